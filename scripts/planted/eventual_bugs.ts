@@ -55,7 +55,7 @@ export const EVENTUAL_BUGS = {
       find: "digestOf(NO_KEY, record)",
       put: "digestOf(NO_KEY, record.subarray(0, 3))",
     }],
-    draw: { faults: ["partition"], levels: [["QUORUM"], ["QUORUM"]], hintedHandoff: false, batches: true },
+    draw: { faults: ["partition"], levels: [["QUORUM"], ["QUORUM"]], hintedHandoff: false, library: true },
   },
   count_hints: {
     seed: 3,

@@ -43,6 +43,7 @@ import { type Fault, FAULT_KINDS, NO_FAULT } from "./scenario/scenario.ts";
 import { type RunOptions, SimRun } from "./sim_run.ts";
 import { settle } from "./world/settle.ts";
 import type { SimReplica } from "./world/sim_replica.ts";
+import { SimSockets } from "./world/sim_sockets.ts";
 
 /**
  * The options of a cluster. `keyspace` and `settings` match the tables of the same names in `cluster.toml`.
@@ -166,7 +167,7 @@ export class SimCluster implements AsyncDisposable {
    */
   async connect(options: ClientDefaults = {}): Promise<KvClient> {
     requireFields("connect", options, { keyspace: "string", level: "string", timeout_ms: "number" });
-    const { world, workload, config } = this.#run;
+    const { world, replicas, workload: { numbers }, config } = this.#run;
     this.#hasApplications = true;
     const name = `application${++this.#clientCount}`;
     let isAwaited = false;
@@ -176,7 +177,13 @@ export class SimCluster implements AsyncDisposable {
     };
     const application: Application = new Application(world, {
       name,
-      link: workload.newLink(world.draw(`link of ${name}`)),
+      link: new SimSockets({
+        world,
+        replicas,
+        numbers,
+        random: world.draw(`link of ${name}`),
+        receive: (action) => application.receive(action),
+      }),
       onBusy: () => {
         // A timer that sets the next one leaves the application idle for a moment, which no waiter sees.
         if (isAwaited) return;

@@ -19,7 +19,10 @@ import { Moves } from "./faults/moves.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { GroupWatch } from "./group_watch.ts";
 import { holdersIn } from "./holders.ts";
-import { judgeBeforeReads, judgeRun, judgesOf, type RunResult } from "./run_judges.ts";
+import { CALL_JUDGES, judgeCalls } from "./programs/call_judges.ts";
+import { Programs } from "./programs/programs.ts";
+import { StoredWrites } from "./programs/stored_writes.ts";
+import { type Finding, judgeBeforeReads, judgeRun, judgesOf, type RunResult } from "./run_judges.ts";
 import { configOf, contentOf, replicaName, type Scenario } from "./scenario/scenario.ts";
 import { settle } from "./world/settle.ts";
 import { SimClock } from "./world/sim_clock.ts";
@@ -57,11 +60,14 @@ export class SimRun {
   readonly disturbances: Disturbances;
   readonly workload: Workload;
   readonly scenario: Scenario;
+  /** Set if the clients use the library. */
+  readonly #library: { readonly programs: Programs; readonly stored: StoredWrites } | undefined;
   readonly #marks: MarkCounts | undefined;
   readonly #moves: Moves;
   readonly #meter: RunMeter | undefined;
   readonly #configurations: ConfigurationWatch;
   #changedMs = -Infinity;
+  #keyspaces: ReadonlyMap<string, Keyspace> = new Map();
   /** The placement of each configuration so far; none while keys move. */
   readonly #placements: { readonly fromMs: number; readonly keyspaces?: ReadonlyMap<string, Keyspace> }[] =
     [];
@@ -101,6 +107,7 @@ export class SimRun {
         onAcknowledged: (coordinator) => this.nemesis.onAcknowledged(coordinator),
         onSent: (message) => meter?.onSent(message),
         onSync: (replica) => this.nemesis.onSync(replica),
+        onStored: (writes) => this.#library?.stored.onStored(writes),
         onCorrupt: (replica) => this.nemesis.onCorrupt(replica),
         onLeftOut: (replica) => this.nemesis.onLeftOut(replica),
         onLost: (replica) => this.nemesis.onLost(replica),
@@ -153,6 +160,22 @@ export class SimRun {
       profile: scenario.clients,
       configOf: (keyspace) => this.#config.keyspaces.get(keyspace),
     });
+    this.#library = scenario.clients.library ? this.#newLibrary() : undefined;
+  }
+
+  #newLibrary(): { readonly programs: Programs; readonly stored: StoredWrites } {
+    const { world, replicas, workload, scenario } = this;
+    const stored = new StoredWrites(world.queue, (keyspace) => this.#keyspaces.get(keyspace));
+    const programs = new Programs({
+      world,
+      replicas,
+      stored,
+      numbers: workload.numbers,
+      profile: scenario.clients,
+      config: () => this.#config,
+      record: (keyspace, operation) => workload.record(keyspace, operation),
+    });
+    return { programs, stored };
   }
 
   get #config(): ClusterConfig {
@@ -173,7 +196,8 @@ export class SimRun {
 
   #onConfig(config: ClusterConfig): void {
     const isStable = this.#configurations.newest.value.step === undefined;
-    this.#placements.push({ fromMs: this.#changedMs, ...isStable && { keyspaces: keyspacesOf(config) } });
+    const keyspaces = this.#keyspaces = keyspacesOf(config);
+    this.#placements.push({ fromMs: this.#changedMs, ...isStable && { keyspaces } });
     this.#requestTimeoutsMs.push(config.settings.requestTimeoutMs);
     for (const { name, replication } of config.keyspaces.values()) {
       this.#copies.set(name, Math.max(replication, this.#copies.get(name) ?? 0));
@@ -186,7 +210,11 @@ export class SimRun {
     if (watch === undefined) {
       watch = new GroupWatch(
         (sentence) => this.world.violate("agreement", `${keyspace}: ${sentence}`),
-        ({ command }) => command && this.#meter?.onCommitted(keyspace, command),
+        ({ command }) => {
+          if (command === undefined) return;
+          this.#meter?.onCommitted(keyspace, command);
+          this.#library?.stored.onCommitted(keyspace, command);
+        },
       );
       this.#watches.set(keyspace, watch);
     }
@@ -220,6 +248,7 @@ export class SimRun {
    */
   histories(): Map<string, History> {
     const histories = new Map<string, History>();
+    const undisturbed = this.#library?.programs.undisturbed();
     for (const [keyspace, operations] of this.workload.operations) {
       if (!this.#config.keyspaces.has(keyspace) || this.#purged.has(keyspace)) continue;
       const placed = this.placedIn(keyspace);
@@ -233,7 +262,7 @@ export class SimRun {
       histories.set(keyspace, {
         keyspace,
         operations: this.#withoutRolledBack(operations, placed).map((each) =>
-          this.#withLive(each, this.#placedDuring(each, placed))
+          undisturbed?.has(each) === false ? each : this.#withLive(each, this.#placedDuring(each, placed))
         ),
         // The history records the highest replication factor so far. Why: with a lower factor, checkers would
         // expect an overlap between read and write quorums that did not overlap.
@@ -338,11 +367,13 @@ export class SimRun {
     const { faultsMs, calmMs, readsMs } = scenario.phases;
     for (const replica of replicas) replica.start();
     nemesis.start(scenario.faults);
-    workload.start(scenario.steps);
+    const programs = this.#library?.programs;
+    const clients = programs ?? workload;
+    clients.start(scenario.steps);
     await world.runUntil(faultsMs);
     nemesis.heal();
     this.network.calm();
-    workload.stop();
+    clients.stop();
     let calmEndMs = faultsMs + calmMs;
     await world.runUntil(calmEndMs);
     // A late configuration change or restart extends the fault-free phase.
@@ -360,12 +391,14 @@ export class SimRun {
     const operations = [...workload.operations.values()].flat();
     if (readsMs > 0) {
       this.readAll();
+      programs?.callAgain();
       await world.runUntil(calmEndMs + readsMs);
     }
+    programs?.finish();
     for (const replica of replicas) replica.verifyLeaves();
     const histories = this.histories();
     const judged = judgeRun(this, histories, operations);
-    findings.push(...judged.findings);
+    findings.push(...judged.findings, ...this.#judgeCalls(histories));
     for (const { sentence } of findings) world.trace(`VIOLATED ${sentence}`);
     return {
       scenario,
@@ -389,9 +422,16 @@ export class SimRun {
     };
   }
 
-  /** The number of checked keyspaces, by checker. The simulator's own checks are counted once. */
+  #judgeCalls(histories: ReadonlyMap<string, History>): Finding[] {
+    if (this.#library === undefined) return [];
+    const { programs: { calls, watched }, stored } = this.#library;
+    const { scenario, config, nemesis, disturbances } = this;
+    return judgeCalls({ calls, watched, stored, histories, scenario, config, nemesis, disturbances });
+  }
+
+  /** The number of checked keyspaces, by checker. The simulator's own checks and those of calls are counted once. */
   #judgedCounts(histories: ReadonlyMap<string, History>): Map<string, number> {
-    const counts = new Map([["simulator", 1]]);
+    const counts = new Map(["simulator", ...this.#library ? CALL_JUDGES : []].map((judge) => [judge, 1]));
     for (const judge of [...histories.keys()].flatMap((keyspace) => judgesOf(this, keyspace))) {
       counts.set(judge, (counts.get(judge) ?? 0) + 1);
     }

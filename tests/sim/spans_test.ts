@@ -36,7 +36,7 @@ async function objectors(atMs: number, lose: (machine: Machine) => unknown): Pro
   });
   await world.runUntil(atMs);
   lose(lab.machines[0]!);
-  judgeSpans(lab, records, { timeoutMs: 1000, backOffMs: 0, sessions: false, batches: false, steers: false });
+  judgeSpans(lab, records, { timeoutMs: 1000, backOffMs: 0, sessions: false });
   return world.complaints.map(({ kind }) => kind).sort();
 }
 

@@ -1,37 +1,44 @@
 /** Runs the client library in a simulated cluster, with virtual time. @module */
-import { Caller, type CallerLink } from "../../client/caller.ts";
-import type { Attempt, AttemptEnd, Link } from "../../client/client.ts";
+import { Caller, type CallerLink, type CallerOptions } from "../../client/caller.ts";
+import type { Attempt, AttemptEnd, Dialer, Link } from "../../client/client.ts";
 import type { Clock } from "../../client/clock.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import { ATTEMPT_MS, type ClientDefaults, openClient } from "../../client/library/open_client.ts";
-import type { Member } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import { encodeRequest, parseRequestLine } from "../../transport/codec/request.ts";
+import type { SimSockets } from "../world/sim_sockets.ts";
 import type { SimWorld } from "../world/sim_world.ts";
+
+type ApplicationLink = Link & Partial<Pick<SimSockets, "connectionTo" | "retire">>;
 
 /** The process of one application: its clock and its connections. */
 export class Application implements Clock, CallerLink {
   onLost: CallerLink["onLost"] = () => {};
+  readonly dialer: Dialer | undefined;
   readonly #world: SimWorld;
   readonly #name: string;
-  readonly #link: Link;
+  readonly #link: ApplicationLink;
   readonly #onBusy: () => void;
   #nameCount = 0;
   #timerCount = 0;
   #pausedUntilMs = 0;
+  #pausedMs = 0;
+  /** What has become due during a pause; undefined while the process runs. */
+  #backlog: { readonly timers: (() => void)[]; readonly input: (() => void)[] } | undefined;
   #isClosed = false;
   readonly #open = new Set<(end: AttemptEnd) => void>();
 
   /** `onBusy` is called when `isBusy` becomes true. */
   constructor(
     world: SimWorld,
-    options: { readonly name: string; readonly link: Link; readonly onBusy: () => void },
+    options: { readonly name: string; readonly link: ApplicationLink; readonly onBusy: () => void },
   ) {
     this.#world = world;
     this.#name = options.name;
     this.#link = options.link;
     this.#onBusy = options.onBusy;
+    this.dialer = options.link.dialer;
   }
 
   /** Whether a real process would keep running. A request in flight has a timer for its deadline. */
@@ -39,7 +46,14 @@ export class Application implements Clock, CallerLink {
     return this.#timerCount > 0;
   }
 
-  connect(members: readonly Member[], defaults: ClientDefaults): Promise<KvClient> {
+  /** The total time for which the process has been paused. */
+  get pausedMs(): number {
+    return this.#pausedMs - Math.max(0, this.#pausedUntilMs - this.nowMs());
+  }
+
+  /** Begins with the member `first` if there is one, and otherwise with any. */
+  connect(members: CallerOptions["replicas"], defaults: ClientDefaults, first = ""): Promise<KvClient> {
+    this.#isClosed = false;
     const options = {
       link: this,
       clock: this,
@@ -48,13 +62,24 @@ export class Application implements Clock, CallerLink {
       timeoutMs: ATTEMPT_MS,
     };
     const caller = new Caller(options);
-    caller.turnTo(this.#world.draw(this.#name).pick(members).id, { stays: false });
+    const { id } = members.find(({ id }) => id === first) ?? this.#world.draw(this.#name).pick(members);
+    caller.turnTo(id, { stays: false });
     return openClient(caller, defaults);
   }
 
   /** Holds back timers and answers, as SIGSTOP does. */
   pause(ms: number): void {
-    this.#pausedUntilMs = this.nowMs() + ms;
+    const untilMs = this.nowMs() + ms;
+    if (untilMs <= this.#pausedUntilMs) return;
+    this.#pausedMs = this.pausedMs + ms;
+    this.#pausedUntilMs = untilMs;
+    this.#backlog ??= { timers: [], input: [] };
+    this.#world.queue.after(ms, () => this.#resume());
+  }
+
+  /** Handles input from a socket, as soon as the process runs. */
+  receive(action: () => void): void {
+    this.#run("input", action);
   }
 
   nowMs(): number {
@@ -72,7 +97,7 @@ export class Application implements Clock, CallerLink {
       isOpen = false;
     };
     if (!isIdle && this.#timerCount++ === 0) this.#onBusy();
-    this.#world.queue.after(ms, () => isOpen && this.#run(() => isOpen && (cancel(), run())));
+    this.#world.queue.after(ms, () => isOpen && this.#run("timers", () => isOpen && (cancel(), run())));
     return cancel;
   }
 
@@ -86,7 +111,19 @@ export class Application implements Clock, CallerLink {
     if (this.#isClosed) return onEnd({ kind: "unreachable", reason: "this client is closed" });
     const failure = refusalOf(attempt.request);
     if (failure !== undefined) return onEnd({ kind: "answered", result: { ok: false, failure } });
-    this.#link.attempt(attempt, (_, end) => this.#run(() => onEnd(end)));
+    this.#link.attempt(attempt, (_, end) => {
+      // Sockets pass their input through `receive` themselves.
+      if (this.dialer === undefined) this.receive(() => onEnd(end));
+      else onEnd(end);
+    });
+  }
+
+  connectionTo(address: string): object | undefined {
+    return this.#link.connectionTo?.(address);
+  }
+
+  retire(address: string): void {
+    this.#link.retire?.(address);
   }
 
   learn(): void {}
@@ -101,11 +138,19 @@ export class Application implements Clock, CallerLink {
     for (const onEnd of this.#open) onEnd({ kind: "answered", result: { ok: false, failure } });
   }
 
-  #run(action: () => void): void {
+  #run(kind: "timers" | "input", action: () => void): void {
+    if (this.#backlog !== undefined) return void this.#backlog[kind].push(action);
+    this.#world.queue.needsSettling = true;
+    action();
+  }
+
+  /** Works off the backlog, one event at a time. As in a real event loop, timers run before sockets are read. */
+  #resume(): void {
     const { queue } = this.#world;
-    if (queue.nowMs < this.#pausedUntilMs) {
-      return queue.after(this.#pausedUntilMs - queue.nowMs, () => this.#run(action));
-    }
+    if (this.#backlog === undefined || queue.nowMs < this.#pausedUntilMs) return;
+    const action = this.#backlog.timers.shift() ?? this.#backlog.input.shift();
+    if (action === undefined) return this.#backlog = undefined;
+    queue.after(0, () => this.#resume());
     queue.needsSettling = true;
     action();
   }

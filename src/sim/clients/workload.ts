@@ -1,6 +1,5 @@
 /** The clients of a simulated run. The clients use the real client code, and record the answers. @module */
 import type { Result } from "../../base/failure.ts";
-import type { Random } from "../../base/random.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { hasLost } from "../../checker/register/register.ts";
 import { Client, type Outcome } from "../../client/client.ts";
@@ -14,7 +13,6 @@ import { RequestNumbers, SimLink } from "../world/sim_link.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import { ClientContexts } from "./contexts.ts";
-import { Joiner, type Send } from "./joiner.ts";
 import { type KeyRequest, recordOperation, requestOf } from "./record.ts";
 import { ClientSession } from "./session.ts";
 import { ClientValues } from "./values.ts";
@@ -46,18 +44,16 @@ export class Workload {
   readonly operations = new Map<string, Operation[]>();
   /** Traced operations. The answer to a traced request may be delayed after its consistency level is met. */
   readonly traced = new Set<Operation>();
+  readonly numbers: RequestNumbers;
   readonly #options: WorkloadOptions;
   readonly #clients = new Map<number, SimClient>();
-  readonly #numbers: RequestNumbers;
-  readonly #joiner: Joiner;
   #isOver = false;
   #endedCount = 0;
   #okCount = 0;
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
-    this.#numbers = options.numbers ?? new RequestNumbers();
-    this.#joiner = new Joiner(options.world.queue);
+    this.numbers = options.numbers ?? new RequestNumbers();
   }
 
   /** Successes and conflicts per 1000 completed operations; 1000 before the first operation ends. */
@@ -102,10 +98,6 @@ export class Workload {
       (isStrong ? values.expect(plain, { isBlind }) : plain);
     const { queue } = world;
     const invokedMs = queue.nowMs;
-    const send: Send = (sent, then) => {
-      client.request(queue.nowMs, sent, then);
-      queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
-    };
     const onOutcome = ({ result, replica }: Outcome): void => {
       const operation = recordOperation({
         client: number,
@@ -120,18 +112,22 @@ export class Workload {
       session.onAnswer(result);
       if (named !== undefined) contexts.onAnswer(named, operation, result);
       else if (isStrong) values.onAnswer(request, operation);
-      world.trace(`client ${number} `, JSON.stringify(operation));
-      this.#endedCount++;
-      if (operation.outcome === "ok" || hasLost(operation)) this.#okCount++;
       if (request.trace) this.traced.add(operation);
-      const list = this.operations.get(request.keyspace);
-      if (list) list.push(operation);
-      else this.operations.set(request.keyspace, [operation]);
+      this.record(request.keyspace, operation);
       done(operation, result);
     };
-    if (profile.batches && !this.#isOver && !isStrong && !siblings) {
-      this.#joiner.request(request, send, onOutcome);
-    } else send(request, onOutcome);
+    client.request(queue.nowMs, request, onOutcome);
+    queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
+  }
+
+  /** Adds a completed operation to the history of its keyspace. */
+  record(keyspace: string, operation: Operation): void {
+    this.#options.world.trace(`client ${operation.client} `, JSON.stringify(operation));
+    this.#endedCount++;
+    if (operation.outcome === "ok" || hasLost(operation)) this.#okCount++;
+    const list = this.operations.get(keyspace);
+    if (list) list.push(operation);
+    else this.operations.set(keyspace, [operation]);
   }
 
   /**
@@ -154,12 +150,6 @@ export class Workload {
   /** Sends later requests to `replica` first. With `stays`, the client tries no other replica. */
   turnTo(number: number, replica: string, { stays }: { readonly stays: boolean }): void {
     this.#clientOf(number).client.turnTo(replica, { stays });
-  }
-
-  /** The connections for another client. */
-  newLink(random: Random): SimLink {
-    const { world, replicas } = this.#options;
-    return new SimLink({ world, random, replicas, numbers: this.#numbers });
   }
 
   /** Starts the next step that is due. */
@@ -192,7 +182,7 @@ export class Workload {
     if (known !== undefined) return known;
     const { world, replicas, profile } = this.#options;
     const random = world.draw(`client ${number}`);
-    const link = this.newLink(random);
+    const link = new SimLink({ world, random, replicas, numbers: this.numbers });
     const ids = replicas.map(({ id }) => id);
     const client = new Client({ replicas: ids, timeoutMs: profile.timeoutMs, link });
     client.turnTo(random.pick(ids), { stays: false });

@@ -50,6 +50,7 @@ export class Disturbances {
     const look = (): void => {
       for (const replica of this.#replicas) {
         if (this.#isTroubled(replica)) this.note(replica.id);
+        if (!replica.isReady || replica.isPaused) this.note(`${replica.id} away`);
         for (const { id } of this.#replicas) {
           if (id !== replica.id && !this.#network.isGood(replica.id, id)) this.note(`${replica.id}>${id}`);
         }
@@ -65,6 +66,11 @@ export class Disturbances {
     const times = this.#times.get(name);
     if (times) times.push(nowMs);
     else this.#times.set(name, [nowMs]);
+  }
+
+  /** Whether a replica was down, starting or paused at some time in between. */
+  wasAway(id: string, firstMs: number, lastMs: number): boolean {
+    return this.#isBetween(`${id} away`, firstMs - LOOK_MS, lastMs + LOOK_MS);
   }
 
   /** Adds the number of replicas that could have served an operation in an eventual keyspace, if it is known. */

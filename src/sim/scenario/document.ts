@@ -38,9 +38,9 @@ import {
 /** A table in a document. */
 type Table = Readonly<Record<string, unknown>>;
 
-/** The kind of each field of a table. Fields without a default are required. */
+/** The kind of each field of a table. Fields without a default are required; a default may be undefined. */
 interface Shape<T> {
-  readonly kinds: { readonly [K in keyof T]: FieldKind<T[K]> };
+  readonly kinds: { readonly [K in keyof Required<T>]: FieldKind<T[K]> };
   readonly defaults: Partial<T>;
 }
 
@@ -137,9 +137,25 @@ const DISK: Shape<DiskProfile> = {
   defaults: { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: 0 },
 };
 
-const CLIENTS: Shape<ClientProfile> = {
-  kinds: { timeoutMs: DURATION, backOffMs: DURATION, sessions: FLAG, batches: FLAG, steers: FLAG },
-  defaults: { timeoutMs: 3000, backOffMs: 0, sessions: false, batches: false, steers: false },
+/** `batches` and `steers` are other names for `library`. */
+const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly steers?: boolean }> = {
+  kinds: {
+    timeoutMs: DURATION,
+    backOffMs: DURATION,
+    sessions: FLAG,
+    library: FLAG,
+    defaultLimits: FLAG,
+    balancer: FLAG,
+    idleMs: DURATION,
+    batches: FLAG,
+    steers: FLAG,
+  },
+  defaults: {
+    timeoutMs: 3000,
+    backOffMs: 0,
+    sessions: false,
+    ...absent("library", "defaultLimits", "balancer", "idleMs", "batches", "steers"),
+  },
 };
 
 const CLOCK: Shape<ClockProfile> = {
@@ -185,6 +201,13 @@ const STEP: Shape<Step> = {
     isBlind: FLAG,
     trace: FLAG,
     coordinator: ID_OR_NONE,
+    isConcurrent: FLAG,
+    timeoutMs: DURATION,
+    abortMs: DURATION,
+    pauseMs: DURATION,
+    omitsKeyspace: FLAG,
+    watchMs: DURATION,
+    watchesAll: FLAG,
   },
   defaults: {
     keyspace: "main",
@@ -196,6 +219,7 @@ const STEP: Shape<Step> = {
     isBlind: false,
     trace: false,
     coordinator: "",
+    ...absent("isConcurrent", "timeoutMs", "abortMs", "pauseMs", "omitsKeyspace", "watchMs", "watchesAll"),
   },
 };
 
@@ -235,6 +259,7 @@ export function parseScenario(document: unknown): Result<Scenario, string> {
     );
   const seed = top.optional("seed", WHOLE) ?? 0;
   const phases = table("phases", PHASES);
+  const { batches, steers, ...clients } = table("clients", CLIENTS);
   const scenario: Scenario = {
     name: top.required("name", TEXT),
     seed,
@@ -243,7 +268,7 @@ export function parseScenario(document: unknown): Result<Scenario, string> {
     changes: top.optional("change", TABLES) ?? [],
     network: table("network", NETWORK),
     disk: table("disk", DISK),
-    clients: table("clients", CLIENTS),
+    clients: batches || steers ? { ...clients, library: true } : clients,
     clocks: tables("clock", CLOCK),
     faults: tables("fault", FAULT),
     steps: [...tables("step", STEP), ...loadSteps(table("load", LOAD), { seed, endMs: phases.faultsMs })],
@@ -282,10 +307,10 @@ function parseTable<T extends object>(input: Table, shape: Shape<T>, where: stri
   const values: Partial<T> = {};
   for (const name of namesOf(shape)) {
     const kind = shape.kinds[name];
-    const defaults = shape.defaults[name];
-    values[name] = defaults === undefined
-      ? fields.required(snakeCase(name), kind)
-      : fields.optional(snakeCase(name), kind) ?? defaults;
+    const value = name in shape.defaults
+      ? fields.optional(snakeCase(name), kind) ?? shape.defaults[name]
+      : fields.required(snakeCase(name), kind);
+    if (value !== undefined) values[name] = value;
   }
   fields.finish();
   if (fields.problem !== undefined) problems.push(`${where}: ${fields.problem}`);
@@ -332,6 +357,11 @@ function problemIn(scenario: Scenario): string | undefined {
   if (step) return `[[step]] or [load]: there is no keyspace ${step.keyspace}`;
   const change = faults.find((fault) => fault.change > changes.length)?.change;
   return change === undefined ? undefined : `[[fault]]: there is no change ${change}`;
+}
+
+/** The defaults of fields that may be left out. */
+function absent(...names: readonly string[]): Record<string, undefined> {
+  return Object.fromEntries(names.map((name) => [name, undefined]));
 }
 
 function namesOf<T extends object>({ kinds }: Shape<T>): (keyof T & string)[] {

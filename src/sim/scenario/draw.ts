@@ -9,10 +9,10 @@ import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts"
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
-import { withBatches } from "./draw_batches.ts";
 import { withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
+import { withPrograms } from "./draw_programs.ts";
 import { withSickness } from "./draw_sickness.ts";
 import {
   type ClientProfile,
@@ -52,8 +52,8 @@ export interface DrawOptions {
   readonly restores?: boolean;
   /** Whether clients use sessions. */
   readonly sessions?: boolean;
-  /** Whether requests without sessions or siblings are joined. By default only if no option but `moves` is given. */
-  readonly batches?: boolean;
+  /** Whether clients are programs that use the library. By default only if no option but `moves` is given. */
+  readonly library?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
   /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
@@ -80,6 +80,7 @@ export const SESSIONS_PER_MILLE = 400;
 
 /** Share of seeds with an additional strong keyspace. */
 const STRONG_PER_MILLE = 400;
+const STRONG_WITH_LIBRARY_PER_MILLE = 600;
 
 /** Share of seeds in which members, keyspaces and replication factors change. */
 const MOVES_PER_MILLE = 300;
@@ -106,8 +107,11 @@ const WITHOUT_FILE: DrawOptions = {
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
 
-/** Share of the seeds without moves that have sick replicas. */
-const SICKNESS_PER_MILLE = 200;
+/** Share of the seeds without expiry, a founder or `withoutFile` whose clients use the library. */
+const LIBRARY_PER_MILLE = 480;
+
+/** The library joins only text keys, and promises most where every replica holds each key and coordinates itself. */
+const SUITS_LIBRARY_PER_MILLE = 650;
 
 /** Share of keyspaces with siblings. */
 const SIBLINGS_PER_MILLE = 250;
@@ -150,17 +154,23 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
     (moves && isOpen && Random.of(seed, "no file").chance(NO_FILE_PER_MILLE));
   const hasFounder = given.founder ??
     (moves && isOpen && !withoutFile && Random.of(seed, "has founder").chance(FOUNDER_PER_MILLE));
-  const options = { ...withoutFile && WITHOUT_FILE, ...hasFounder && FOUNDER, ...given, moves, withoutFile };
+  const hasExpiry = given.expiry ??
+    (!moves && !given.mode && !given.library && !hasFounder &&
+      Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE));
+  const mayUseLibrary = isOpen && !withoutFile && !hasFounder && !hasExpiry;
+  const library = given.library ?? (mayUseLibrary && Random.of(seed, "library").chance(LIBRARY_PER_MILLE));
+  const options = {
+    ...withoutFile && WITHOUT_FILE,
+    ...hasFounder && FOUNDER,
+    ...given,
+    moves,
+    withoutFile,
+    library,
+  };
   const plain = drawWithoutExpiry(seed, options);
-  const hasSiblings = (plain.cluster.keyspace["main"] as Partial<KeyspaceConfig>).siblings;
-  const hasBatches = (given.batches ?? isOpen) && !plain.clients.sessions && !hasSiblings;
-  const scenario = hasBatches ? withBatches(plain) : plain;
-  if (hasFounder) return withFounder(scenario);
-  if (isOpen && !moves && Random.of(seed, "has sickness").chance(SICKNESS_PER_MILLE)) {
-    return withSickness(scenario);
-  }
-  const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
-  return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
+  if (hasFounder) return withFounder(plain);
+  const scenario = library ? withPrograms(moves || given.faults ? plain : withSickness(plain)) : plain;
+  return hasExpiry ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
 }
 
 function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
@@ -215,7 +225,7 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     changes,
     network: drawNetwork(Random.of(seed, "network"), names),
     disk: drawDisk(random),
-    clients: drawClients(random, { sessions, batches: false }),
+    clients: drawClients(random, { sessions }),
     clocks: drawClocks(Random.of(seed, "clocks"), names, skewMsMax),
     faults: [...moves.faults, ...faults],
     steps: drawSteps(
@@ -266,13 +276,15 @@ function drawCluster(
     return { mode: "strong", keys: typeof keys[0] === "string" ? "text" : "byte", replication: copies };
   };
   const declare = (name: string, fromChange: number): Record<string, unknown> => {
-    const isText = random.chance(300);
-    const drawnCopies = random.pick([replicas, replicas, replicas - 1]);
-    const partitioner = options.partitioner ?? placement.pick(isText ? TEXT_PARTITIONERS : PARTITIONERS);
+    const suitsLibrary = options.library === true && placement.chance(SUITS_LIBRARY_PER_MILLE);
+    const isText = random.chance(300) || suitsLibrary;
+    const drawnCopies = random.pick([replicas, replicas, suitsLibrary ? replicas : replicas - 1]);
+    const partitioner = options.partitioner ??
+      (suitsLibrary ? "all" : placement.pick(isText ? TEXT_PARTITIONERS : PARTITIONERS));
     // A partitioned keyspace has a replication factor below the cluster size. Why: if every replica holds
     // every key, the placement of keys makes no difference.
     const copies = partitioner === "all" ? drawnCopies : replicas - 1;
-    const drawnCoordination = spreading.chance(400) ? "spread" : "asked";
+    const drawnCoordination = spreading.chance(400) && !suitsLibrary ? "spread" : "asked";
     const coordination = options.coordination ?? drawnCoordination;
     const isDrawnSiblings = standing.chance(SIBLINGS_PER_MILLE);
     const siblings = options.siblings ?? isDrawnSiblings;
@@ -298,7 +310,7 @@ function drawCluster(
   };
   tables["main"] = declare("main", 0);
   if (random.chance(300)) tables["items"] = declare("items", 0);
-  const isStrongDrawn = logged.chance(STRONG_PER_MILLE);
+  const isStrongDrawn = logged.chance(options.library ? STRONG_WITH_LIBRARY_PER_MILLE : STRONG_PER_MILLE);
   if (options.mode === undefined && isStrongDrawn) {
     // The strong keyspace has few keys. Why: a log orders the writes to all of its keys, and the checker
     // finds most violations on keys that are often requested.
@@ -394,9 +406,9 @@ export function drawDisk(random: Random): DiskProfile {
 
 export function drawClients(
   random: Random,
-  given: Pick<ClientProfile, "sessions" | "batches">,
+  given: Pick<ClientProfile, "sessions">,
 ): ClientProfile {
-  return { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, steers: false, ...given };
+  return { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, ...given };
 }
 
 /** What all clients of a run have in common. */

@@ -1,4 +1,4 @@
-/** Makes replicas sick for a while, and lets the clients leave them as the library does. @module */
+/** Makes replicas sick for a while, so that the client library leaves them. @module */
 import { Random } from "../../base/random.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
@@ -37,15 +37,13 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
 export function withSickness(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "sickness");
   const ids = Array.from({ length: scenario.cluster.replicas }, (_, index) => replicaName(index));
+  // These two make programs leave a replica most often.
+  const names = [...Object.keys(TROUBLES), "frozen", "cut off"];
   const faults = [3000, 13_000, 23_000].flatMap((earliestMs) => {
     const [sick, ...others] = random.shuffle(ids);
     const beginMs = earliestMs + random.below(4000);
-    return random.pick(Object.values(TROUBLES))(sick!, others, random.between(1000, 4000))
+    return TROUBLES[random.pick(names)]!(sick!, others, random.between(1000, 6000))
       .map((fault) => ({ ...NO_FAULT, ...fault, atMs: beginMs + (fault.atMs ?? 0) }));
   });
-  return {
-    ...scenario,
-    faults: [...scenario.faults, ...faults],
-    clients: { ...scenario.clients, steers: true },
-  };
+  return { ...scenario, faults: [...scenario.faults, ...faults] };
 }

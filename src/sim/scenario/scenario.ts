@@ -118,10 +118,14 @@ export interface ClientProfile {
   readonly backOffMs: number;
   /** Whether the requests of `steps` carry the session of their client. */
   readonly sessions: boolean;
-  /** Whether puts or gets that begin together are sent as one batch. */
-  readonly batches: boolean;
-  /** Whether clients leave a slow replica, as the library does. */
-  readonly steers: boolean;
+  /** Whether each client is a program that uses the client library. The fields below need it. */
+  readonly library?: boolean;
+  /** Whether programs leave their time limits to the library, in place of `timeoutMs`. */
+  readonly defaultLimits?: boolean;
+  /** Whether programs know only the address of a load balancer, and connect with `discover: false`. */
+  readonly balancer?: boolean;
+  /** The balancer silently forgets a connection that is idle for longer; never if 0. */
+  readonly idleMs?: number;
 }
 
 /** The initial error of one replica's clock, and its drift. */
@@ -278,9 +282,23 @@ export interface Step {
   readonly trace: boolean;
   /**
    * The replica that the client tries first from this step on. If empty, the client keeps its current
-   * replica.
+   * replica. A program uses only that of its first step.
    */
   readonly coordinator: string;
+  /** Whether the call begins at its time and beside others. This field and those below need `library`. */
+  readonly isConcurrent?: boolean;
+  /** The call's own time limit. */
+  readonly timeoutMs?: number;
+  /** The call is aborted after this time. */
+  readonly abortMs?: number;
+  /** The program stands still for this time, and then makes the call. */
+  readonly pauseMs?: number;
+  /** Whether the call leaves out the name of the default keyspace. */
+  readonly omitsKeyspace?: boolean;
+  /** In place of a call, the program watches the key for this time, beginning with its current state. */
+  readonly watchMs?: number;
+  /** Whether the watch is for all keys of the keyspace. */
+  readonly watchesAll?: boolean;
 }
 
 /** The configuration of a cluster after these changes, or a description of its problems. */

@@ -1,5 +1,6 @@
 /**
- * Connects one simulated client to the replicas. The client connects on demand, and reconnects after a
+ * Connects a client that sends one request at a time to the replicas; `sim_sockets.ts` is for applications.
+ * The client connects on demand, and reconnects after a
  * connection breaks.
  *
  * Requests and answers pass through the real codec. Messages may be reordered, but are lost only if the
@@ -15,7 +16,7 @@ import type { Request } from "../../protocol/request.ts";
 import { decodeReply, encodeReply } from "../../transport/codec/reply.ts";
 import { encodeRequest, parseRequestLine } from "../../transport/codec/request.ts";
 import { receiptOf } from "../clients/session.ts";
-import type { SimReplica } from "./sim_replica.ts";
+import type { Asker, SimReplica } from "./sim_replica.ts";
 import type { SimWorld } from "./sim_world.ts";
 
 /** The longest delay between a client and a replica. */
@@ -30,6 +31,13 @@ export class RequestNumbers {
   }
 }
 
+export interface LinkOptions {
+  readonly world: SimWorld;
+  readonly random: Random;
+  readonly replicas: readonly SimReplica[];
+  readonly numbers: RequestNumbers;
+}
+
 /** The connections of one client. */
 export class SimLink implements Link {
   readonly #world: SimWorld;
@@ -39,12 +47,7 @@ export class SimLink implements Link {
   /** The replicas to which the client has connected, each with its value of `life` at connection time. */
   readonly #connected = new Map<string, number>();
 
-  constructor(options: {
-    readonly world: SimWorld;
-    readonly random: Random;
-    readonly replicas: readonly SimReplica[];
-    readonly numbers: RequestNumbers;
-  }) {
+  constructor(options: LinkOptions) {
     this.#world = options.world;
     this.#random = options.random;
     this.#replicas = new Map(options.replicas.map((replica) => [replica.id, replica]));
@@ -96,22 +99,33 @@ export class SimLink implements Link {
       );
     this.#later(() => {
       if (replica.life !== life) return lose();
-      const id = this.#numbers.next();
-      replica.request(id, carriedRequest(id, request), {
-        onReply: (result) => {
-          checkTrace(request, result);
-          checkSession(request, result);
-          const carried = carriedReply(id, result);
-          this.#later(() => end({ kind: "answered", result: carried }));
-        },
+      deliver(replica, this.#numbers.next(), request, {
+        onReply: (result) => this.#later(() => end({ kind: "answered", result })),
         onLost: lose,
       });
     });
   }
 
   #later(run: () => void): void {
-    this.#world.queue.after(this.#random.below(1000) / 1000 * DELAY_MS_MAX, run);
+    this.#world.queue.after(drawDelayMs(this.#random), run);
   }
+}
+
+/** The delay of a message between a client and a replica. */
+export function drawDelayMs(random: Random): number {
+  return random.below(1000) / 1000 * DELAY_MS_MAX;
+}
+
+/** Passes a request and its answer through the codec, and checks the answer. */
+export function deliver(replica: SimReplica, id: number, request: Request, asker: Asker): void {
+  replica.request(id, carriedRequest(id, request), {
+    onReply: (result) => {
+      checkTrace(request, result);
+      checkSession(request, result);
+      asker.onReply(carriedReply(id, result));
+    },
+    onLost: asker.onLost,
+  });
 }
 
 /** Encodes and decodes a request. */

@@ -98,6 +98,8 @@ export interface SimReplicaOptions {
   readonly onLeftOut: (replica: SimReplica) => void;
   /** Called when the process has lost part of its data, but keeps running. */
   readonly onLost: (replica: SimReplica) => void;
+  /** Called with the writes that the store has synced. */
+  readonly onStored?: (writes: readonly StoreWrite[]) => void;
   /** Without it, the process reads `file`, and starts again by itself. */
   readonly supervisor?: Supervisor;
 }
@@ -174,7 +176,9 @@ export class SimReplica implements SimEndpoint {
   readonly #outbox: SimOutbox;
   readonly #askers = new Map<RequestId, Asker>();
   /** Clients that were waiting when power was cut. Their connections break when the machine comes back up. */
-  #unclosed: Asker[] = [];
+  #unclosed: Pick<Asker, "onLost">[] = [];
+  /** The connections of applications. */
+  readonly #accepted: Pick<Asker, "onLost">[] = [];
 
   constructor(options: SimReplicaOptions) {
     this.id = options.id;
@@ -455,7 +459,7 @@ export class SimReplica implements SimEndpoint {
     this.#leaves = undefined;
     this.#machine = undefined;
     this.#runner = undefined;
-    const askers = [...this.#askers.values()];
+    const askers = [...this.#askers.values(), ...this.#accepted.splice(0)];
     this.#askers.clear();
     this.#outbox.clear();
     if (death === "kill") this.#disk.kill();
@@ -483,6 +487,17 @@ export class SimReplica implements SimEndpoint {
   resume(): void {
     this.#isPaused = false;
     for (const run of this.#missed.splice(0)) run();
+  }
+
+  /** Accepts a connection, and calls `onLost` when it breaks. */
+  accept(onLost: () => void): void {
+    this.#accepted.push({ onLost });
+  }
+
+  /** Runs a function now or, if the process is paused, when it resumes. Never runs it if the process dies first. */
+  whenAwake(run: () => void): void {
+    if (this.#isPaused) this.#missed.push(run);
+    else run();
   }
 
   /** Passes a client's request to the process. Returns false if the process is down. */
@@ -595,6 +610,7 @@ export class SimReplica implements SimEndpoint {
     supervisor?.onOpened(engine.reader);
     const store = new SimStore({
       onStored: (writes, changes) => {
+        this.#options.onStored?.(writes);
         if (supervisor !== undefined) supervisor.onStored(writes, changes);
         else if (!flags.isRestored) this.#checkLineage(writes, changes);
       },

@@ -8,7 +8,7 @@ import type { ClientProfile, Step } from "../../sim/scenario/scenario.ts";
 import type { Lab } from "./lab.ts";
 import { type Recorded, TTL_MS } from "./span_judges.ts";
 
-/** Requests begin at multiples of this time, so that some meet in a batch. */
+/** Requests begin at multiples of this time, so that some meet in a frame. */
 const GRID_MS = 20;
 const CLIENTS_MAX = 6;
 const EXPIRING_PER_MILLE = 80;
@@ -31,7 +31,7 @@ export class Traffic {
     const { world, numbers, replicas } = this.#lab = lab;
     const random = this.#random = world.draw("traffic");
     const sessions = lab.copies === undefined && random.chance(SESSIONS_PER_MILLE);
-    const profile = this.profile = drawClients(random, { sessions, batches: true });
+    const profile = this.profile = drawClients(random, { sessions });
     this.#workload = new Workload({
       world,
       replicas,

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { TROUBLES } from "../../../src/sim/scenario/draw_sickness.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { SimLink } from "../../../src/sim/world/sim_link.ts";
+import { SimSockets } from "../../../src/sim/world/sim_sockets.ts";
 import { sized } from "../../harness/sized.ts";
 
 const LAYOUTS = {
@@ -99,13 +99,13 @@ for (const layout of ["eventual", "strong"] as const) {
 }
 
 function countRequests(): { count(): number } & Disposable {
-  const { attempt } = SimLink.prototype;
+  const { attempt } = SimSockets.prototype;
   let count = 0;
-  SimLink.prototype.attempt = function (...given): void {
+  SimSockets.prototype.attempt = function (...given): void {
     count++;
     attempt.apply(this, given);
   };
-  return { count: () => count, [Symbol.dispose]: () => void (SimLink.prototype.attempt = attempt) };
+  return { count: () => count, [Symbol.dispose]: () => void (SimSockets.prototype.attempt = attempt) };
 }
 
 /** The coordinator's clock is ahead, and its writes reach one peer only, which is each of the two in turn. */

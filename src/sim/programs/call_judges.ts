@@ -1,0 +1,84 @@
+/** Applies the judges of `checker/calls/` to a run whose clients use the library. @module */
+import { groupBy } from "../../base/group_by.ts";
+import type { BrokenPromise, Call } from "../../checker/calls/call.ts";
+import { judgeLimits } from "../../checker/calls/limits.ts";
+import { judgeProgress } from "../../checker/calls/progress.ts";
+import { judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
+import { judgeWatch, type Watched } from "../../checker/calls/watches.ts";
+import { judgeAtMostOnce, judgeCallOrder, judgeWriteOrder } from "../../checker/calls/writes.ts";
+import type { History } from "../../checker/history/history.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { Disturbances } from "../faults/disturbances.ts";
+import type { Nemesis } from "../faults/nemesis.ts";
+import type { Finding } from "../run_judges.ts";
+import type { Scenario } from "../scenario/scenario.ts";
+import type { StoredWrites } from "./stored_writes.ts";
+
+export const CALL_JUDGES = [
+  "limits",
+  "at_most_once",
+  "write_order",
+  "read_your_writes",
+  "watches",
+  "progress",
+] as const;
+
+/** The parts of a run that the judges use. */
+export interface JudgedCalls {
+  readonly calls: readonly Call[];
+  readonly watched: readonly Watched[];
+  readonly histories: ReadonlyMap<string, History>;
+  readonly stored: StoredWrites;
+  readonly scenario: Scenario;
+  readonly config: ClusterConfig;
+  readonly nemesis: Pick<Nemesis, "diskLosses" | "rollbacks">;
+  readonly disturbances: Pick<Disturbances, "wasAway">;
+}
+
+export function judgeCalls(run: JudgedCalls): Finding[] {
+  const { calls, watched, histories, config } = run;
+  const kept = calls.filter(({ keyspace }) => histories.has(keyspace));
+  const byKey = groupBy(kept, ({ keyspace, operation }) => `${keyspace} ${operation.key}`);
+  const strong = watched.filter(({ keyspace }) => config.keyspaces.get(keyspace)?.mode === "strong");
+  const watches = (hasForked(run) ? [] : strong).flatMap((each) =>
+    judgeWatch(each, histories.get(each.keyspace)?.operations ?? [])
+  );
+  return [
+    ...findingsOf("limits", judgeLimits(calls)),
+    ...[...byKey.values()].flatMap((ofKey) => judgeKey(ofKey, run)),
+    ...findingsOf("watches", watches),
+    ...findingsOf("progress", judgeProgress(calls)),
+  ];
+}
+
+function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
+  const { scenario, config, nemesis, disturbances } = run;
+  const { keyspace, operation } = calls[0]!;
+  const { mode, siblings, replication, coordination } = config.keyspaces.get(keyspace)!;
+  const key = { calls, stored: run.stored.of(keyspace, operation.key) };
+  if (mode === "strong" && hasForked(run)) return [];
+  const findings = findingsOf("at_most_once", judgeAtMostOnce(key, { siblings }));
+  if (siblings) return findings;
+  findings.push(...findingsOf("write_order", judgeWriteOrder(key)));
+  if (mode === "strong") return findings;
+  findings.push(...findingsOf("write_order", judgeCallOrder(key)));
+  const isEverywhere = replication === config.members.length &&
+    !scenario.faults.some(({ kind }) => kind === "move");
+  const mayExpire = scenario.steps.some((step) => step.keyspace === keyspace && step.ttlMs > 0);
+  if (!isEverywhere || coordination !== "asked" || mayExpire) return findings;
+  const stale = judgeReadYourWrites(key, {
+    copies: replication,
+    diskLosses: nemesis.diskLosses,
+    wasAway: (id, firstMs, lastMs) => scenario.clients.balancer || disturbances.wasAway(id, firstMs, lastMs),
+  });
+  return [...findings, ...findingsOf("read_your_writes", stale)];
+}
+
+/** Whether several directories went back together, so that a strong keyspace may have two histories. */
+function hasForked({ nemesis }: JudgedCalls): boolean {
+  return nemesis.rollbacks.length > 0;
+}
+
+function findingsOf(judge: typeof CALL_JUDGES[number], broken: readonly BrokenPromise[]): Finding[] {
+  return broken.map((each) => ({ judge, ...each }));
+}

@@ -1,0 +1,150 @@
+/** Records the calls of one program: as operations of the histories, and as calls for the judges of the library. @module */
+import { fail, type Result } from "../../base/failure.ts";
+import type { Call } from "../../checker/calls/call.ts";
+import type { Operation } from "../../checker/history/history.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import { ClientContexts } from "../clients/contexts.ts";
+import { type Asked, type KeyRequest, recordOperation, requestOf } from "../clients/record.ts";
+import { ClientValues } from "../clients/values.ts";
+import type { Step } from "../scenario/scenario.ts";
+import type { Sent } from "../world/sim_sockets.ts";
+import { OpenCall } from "./open_call.ts";
+import { SiblingRequests } from "./sibling_requests.ts";
+import type { StoredWrites } from "./stored_writes.ts";
+
+type Answer = Result<Reply, Failure>;
+
+/** A history has one client for each concurrent call. Its number is that of the program, plus a multiple of this. */
+const CLIENT_STRIDE = 10_000;
+
+/** The library sends 64 calls of a keyspace at once, in groups of 16, and may queue further ones. */
+const OPEN_CALLS_MAX = 48;
+
+/** Separates two events of one program at the same virtual time. */
+const MOMENT_MS = 1e-6;
+
+const UNANSWERED: Answer = fail({ code: "timeout", message: "the run has ended" });
+
+export interface RecorderOptions {
+  readonly program: number;
+  readonly hasSession: boolean;
+  readonly stored: StoredWrites;
+  readonly nowMs: () => number;
+  readonly config: () => ClusterConfig;
+  /** Adds an operation to the history of a keyspace. */
+  readonly record: (keyspace: string, operation: Operation) => void;
+}
+
+/** What only the program knows of a call. */
+export type Circumstances = Pick<Call, "limitMs" | "pausedMs" | "abortedMs" | "cutOff">;
+
+export class CallRecorder {
+  readonly calls: Call[] = [];
+  readonly #options: RecorderOptions;
+  readonly #contexts = new ClientContexts();
+  readonly #values = new ClientValues();
+  readonly #siblings = new SiblingRequests();
+  readonly #open = new Set<OpenCall>();
+  /** For each client that has an operation in progress, the function that ends it. */
+  readonly #ends = new Map<number, (answer: Answer) => void>();
+  #lastMs = 0;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+  }
+
+  /** Begins the call of a step, and returns its request. `end` takes its answer, and then calls `done`. */
+  begin(
+    step: Step,
+    circumstances: () => Circumstances,
+    done: (operation: Operation) => void,
+  ): { readonly request: KeyRequest; readonly end: (answer: Answer) => void } {
+    const { program, hasSession, record } = this.#options;
+    const { keyspace, op } = step;
+    const { siblings = false, mode } = this.#options.config().keyspaces.get(keyspace) ?? {};
+    const plain = { ...requestOf(step), trace: undefined };
+    const named = siblings && op !== "delete" ? this.#contexts.name(plain, step) : undefined;
+    const request = named?.request ?? (mode === "strong" ? this.#values.expect(plain, step) : plain);
+    const open = new OpenCall(request);
+    const isQueued = this.#open.add(open).size > OPEN_CALLS_MAX;
+    const end = this.#beginOperation(request, (begun, given) => {
+      this.#open.delete(open);
+      const answer = siblings && op === "get" ? this.#siblings.whole(request, given) : given;
+      const { observed } = open;
+      const receipt = answer.ok && "receipt" in answer.value ? answer.value.receipt : undefined;
+      const coordinator = receipt?.coordinator ?? observed.sentTo.at(-1) ?? "";
+      const session = hasSession ? `s${program}` : undefined;
+      const asked = { ...begun, coordinator, context: named?.context, session };
+      const operation = this.#withVersion(keyspace, recordOperation(asked, answer));
+      if (named !== undefined) this.#contexts.onAnswer(named, operation, answer);
+      else if (mode === "strong") this.#values.onAnswer(request, operation);
+      this.calls.push({ program, keyspace, operation, isQueued, ...observed, ...circumstances() });
+      const isUntold = mode === "eventual" && this.#mayHideTombstone(step, operation);
+      if (!isUntold && !(siblings && op === "delete")) record(keyspace, operation);
+      done(operation);
+    });
+    return { request, end };
+  }
+
+  /** See `SocketsOptions`. */
+  onSend(sent: Sent): (answer: Answer) => void {
+    const { request, replica: coordinator } = sent;
+    const { defaultKeyspace, keyspaces } = this.#options.config();
+    const keyspace = ("keyspace" in request ? request.keyspace : undefined) ?? defaultKeyspace;
+    for (const open of this.#open) {
+      if (open.request.keyspace === keyspace) open.onSend(this.#options.nowMs(), sent);
+    }
+    const { siblings, defaultLevel } = keyspaces.get(keyspace) ?? {};
+    if (!siblings || request.op !== "get" && request.op !== "delete") return () => {};
+    const whole = { ...request, keyspace, level: request.level ?? defaultLevel };
+    if (request.op === "get") return (answer) => this.#siblings.onAnswer(whole, answer);
+    return this.#beginOperation(whole, (begun, answer) => {
+      const session = `delete at ${begun.invokedMs} of ${begun.client}`;
+      this.#options.record(keyspace, this.#siblings.deletion({ ...begun, coordinator, session }, answer));
+    });
+  }
+
+  /** Ends what is still in progress, with an unknown outcome. */
+  finish(): void {
+    for (const end of this.#ends.values()) end(UNANSWERED);
+  }
+
+  #beginOperation(
+    request: KeyRequest,
+    onEnd: (begun: Omit<Asked, "coordinator">, answer: Answer) => void,
+  ): (answer: Answer) => void {
+    let client = this.#options.program;
+    while (this.#ends.has(client)) client += CLIENT_STRIDE;
+    const copies = this.#options.config().keyspaces.get(request.keyspace)?.replication ?? 1;
+    const invokedMs = this.#nextMs();
+    const end = (answer: Answer): void => {
+      if (this.#ends.get(client) !== end) return;
+      this.#ends.delete(client);
+      onEnd({ client, request, copies, invokedMs, endedMs: this.#nextMs() }, answer);
+    };
+    this.#ends.set(client, end);
+    return end;
+  }
+
+  #nextMs(): number {
+    return this.#lastMs = Math.max(this.#options.nowMs(), this.#lastMs + MOMENT_MS);
+  }
+
+  /** `get` returns no version, but in an eventual keyspace a value that was stored once has only one. */
+  #withVersion(keyspace: string, operation: Operation): Operation {
+    const { op, key, value, version } = operation;
+    if (op !== "get" || value === undefined || version !== undefined) return operation;
+    const [write, other] = this.#options.stored.of(keyspace, key).filter((each) => each.value === value);
+    if (!write?.origin || other !== undefined) return operation;
+    return { ...operation, version: { stamp: write.stamp, origin: write.origin } };
+  }
+
+  /** Whether `get` has found no value, perhaps because of a tombstone. The checkers would need its version. */
+  #mayHideTombstone(step: Step, { op, outcome, value, version }: Operation): boolean {
+    const isEmpty = op === "get" && outcome === "ok" && value === undefined && version === undefined;
+    return isEmpty && step.isConcurrent === true &&
+      this.#options.stored.of(step.keyspace, step.key).some((each) => each.value === null);
+  }
+}

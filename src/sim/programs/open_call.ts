@@ -1,0 +1,49 @@
+/** Follows the requests of a call in progress. @module */
+import type { Call } from "../../checker/calls/call.ts";
+import type { Request } from "../../protocol/request.ts";
+import type { KeyRequest } from "../clients/record.ts";
+import type { Sent } from "../world/sim_sockets.ts";
+
+type Observed = Pick<Call, "sentMs" | "sentTo" | "hasFallenBack" | "deadForMs">;
+
+export class OpenCall {
+  readonly request: KeyRequest;
+  readonly #sentTo = new Set<string>();
+  #sentMs = Infinity;
+  #isRaised = false;
+  #hasFallenBack = false;
+  #deadForMs = 0;
+
+  constructor(request: KeyRequest) {
+    this.request = request;
+  }
+
+  get observed(): Observed {
+    return {
+      sentMs: this.#sentMs,
+      sentTo: [...this.#sentTo],
+      hasFallenBack: this.#hasFallenBack,
+      deadForMs: this.#deadForMs,
+    };
+  }
+
+  /** Requires: the request is for the keyspace of this call. Equal calls cannot be told apart, and share it. */
+  onSend(nowMs: number, { request, replica, deadForMs }: Sent): void {
+    const { op, key, level } = this.request;
+    const value = this.request.op === "put" ? this.request.value : undefined;
+    if (!partsOf(request).some((part) => part.op === op && part.key === key && part.value === value)) return;
+    this.#sentMs = Math.min(this.#sentMs, nowMs);
+    this.#sentTo.add(replica);
+    this.#deadForMs = Math.max(this.#deadForMs, deadForMs);
+    const isOwnLevel = "level" in request && request.level === level;
+    this.#hasFallenBack ||= this.#isRaised && isOwnLevel;
+    this.#isRaised ||= !isOwnLevel;
+  }
+}
+
+function partsOf(request: Request): readonly { op: string; key: unknown; value?: string }[] {
+  if (request.op === "put_many") return request.entries.map(([key, value]) => ({ op: "put", key, value }));
+  if (request.op === "get_many") return request.keys.map((key) => ({ op: "get", key }));
+  if (request.op === "txn") return request.then;
+  return request.op === "get" || request.op === "put" || request.op === "delete" ? [request] : [];
+}

@@ -1,0 +1,170 @@
+/** A program that takes the steps of one client, with the real client library. @module */
+import type { Watched } from "../../checker/calls/watches.ts";
+import type { Operation } from "../../checker/history/history.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import { ATTEMPT_MS } from "../../client/library/open_client.ts";
+import { Application } from "../clients/application.ts";
+import type { ClientProfile, Step } from "../scenario/scenario.ts";
+import { BALANCER, type SimBalancer } from "../world/sim_balancer.ts";
+import type { LinkOptions } from "../world/sim_link.ts";
+import { SimSockets } from "../world/sim_sockets.ts";
+import { CallRecorder, type Circumstances, type RecorderOptions } from "./call_recorder.ts";
+import { failureOf, invoke } from "./invoke.ts";
+
+/** The limit of a call without `timeout_ms`. */
+const DEFAULT_LIMIT_MS = 2 * ATTEMPT_MS;
+
+const RECONNECT_MS = 200;
+
+export interface ProgramOptions
+  extends Omit<LinkOptions, "random">, Omit<RecorderOptions, "hasSession" | "nowMs"> {
+  readonly profile: ClientProfile;
+  readonly balancer: SimBalancer | undefined;
+}
+
+export class Program {
+  readonly recorder: CallRecorder;
+  readonly watched: Watched[] = [];
+  readonly #options: ProgramOptions;
+  readonly #sockets: SimSockets;
+  readonly #application: Application;
+  #kv: KvClient | undefined;
+  /** Steps whose time has come. They begin together, so that the library can join them. */
+  #due: Step[] = [];
+  /** Steps that wait for the step before them. */
+  readonly #waiting: Step[] = [];
+  #isBusy = false;
+  #isOver = false;
+
+  /** Connects through `first`, or through any member if it is empty. */
+  constructor(options: ProgramOptions, first: string) {
+    const { world, program, profile } = this.#options = options;
+    const name = `program${program}`;
+    const nowMs = (): number => world.queue.nowMs;
+    this.recorder = new CallRecorder({ ...options, hasSession: profile.sessions, nowMs });
+    this.#sockets = new SimSockets({
+      ...options,
+      random: world.draw(`link of ${name}`),
+      receive: (action) => this.#application.receive(action),
+      onSend: (sent) => this.recorder.onSend(sent),
+    });
+    this.#application = new Application(world, { name, link: this.#sockets, onBusy(): void {} });
+    this.#connect(first);
+  }
+
+  /** Called at the time of a step. */
+  onDue(step: Step): void {
+    if (step.pauseMs) this.#application.pause(step.pauseMs);
+    if (this.#due.push(step) === 1) this.#application.after(0, () => this.#takeDue());
+  }
+
+  /** Takes no further steps. */
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  /** Makes the call of a step now. Does nothing unless the program has connected. */
+  call(step: Step, done: (operation: Operation) => void): void {
+    if (this.#kv === undefined) return;
+    const { profile, config } = this.#options;
+    const application = this.#application;
+    const [pausedMs, cutOff] = [application.pausedMs, this.#cutOffReplica()];
+    const signal = step.abortMs ? this.#signalAfter(step.abortMs) : undefined;
+    let abortedMs: number | undefined;
+    signal?.addEventListener("abort", () => abortedMs = application.nowMs());
+    const circumstances = (): Circumstances => ({
+      limitMs: step.timeoutMs || (profile.defaultLimits ? DEFAULT_LIMIT_MS : profile.timeoutMs),
+      pausedMs: application.pausedMs - pausedMs,
+      abortedMs,
+      cutOff: cutOff !== undefined && cutOff === this.#cutOffReplica() ? cutOff : undefined,
+    });
+    const { request, end } = this.recorder.begin(step, circumstances, done);
+    const needsVersion = profile.sessions || config().keyspaces.get(step.keyspace)?.siblings;
+    const reader = step.isConcurrent && !needsVersion ? "get" : "read";
+    const timeout_ms = step.timeoutMs || undefined;
+    this.#spawn(invoke(this.#clientOf(step), request, { reader, signal, timeout_ms }).then(end));
+  }
+
+  #connect(first: string): void {
+    const { profile, balancer, config } = this.#options;
+    const { members } = config();
+    const addresses = balancer ? [{ id: BALANCER, host: BALANCER, port: 1 }] : members;
+    const timeout_ms = profile.defaultLimits ? undefined : profile.timeoutMs;
+    const connecting = this.#application.connect(addresses, { timeout_ms, discover: !balancer }, first);
+    this.#spawn(connecting.then((kv) => {
+      this.#kv = profile.sessions ? kv.session() : kv;
+      this.#takeDue();
+    }, (error) => {
+      this.#options.world.trace(`client ${this.#options.program} cannot connect: ${failureOf(error).code}`);
+      this.#application.after(RECONNECT_MS, () => this.#connect(""));
+    }));
+  }
+
+  #takeDue(): void {
+    if (this.#kv === undefined || this.#isOver) return;
+    for (const step of this.#due.splice(0)) {
+      if (step.watchMs) this.#spawn(this.#watch(step, step.watchMs));
+      else if (step.isConcurrent) this.call(step, () => {});
+      else this.#waiting.push(step);
+      this.#takeNext();
+    }
+  }
+
+  #takeNext(): void {
+    const step = this.#isBusy || this.#isOver ? undefined : this.#waiting.shift();
+    if (step === undefined) return;
+    this.#isBusy = true;
+    const next = (): void => {
+      this.#isBusy = false;
+      this.#takeNext();
+    };
+    const { backOffMs } = this.#options.profile;
+    this.call(step, ({ outcome }) => outcome === "ok" ? next() : this.#application.after(backOffMs, next));
+  }
+
+  async #watch(step: Step, forMs: number): Promise<void> {
+    const { program } = this.#options;
+    const byKey = new Map<string, Watched["changes"][number][]>();
+    const watch = this.#clientOf(step).watch({
+      key: step.watchesAll ? undefined : step.key,
+      after: "0",
+      signal: this.#signalAfter(forMs),
+      onReset: () => byKey.clear(),
+    });
+    try {
+      for await (const { key: given, value, version } of watch) {
+        const key = String(given);
+        const changes = byKey.get(key) ?? [];
+        if (changes.length === 0) this.watched.push({ program, keyspace: step.keyspace, key, changes });
+        byKey.set(key, changes);
+        changes.push({ atMs: this.#application.nowMs(), value, stamp: version?.stamp });
+      }
+    } catch (error) {
+      // A move may drop the keyspace.
+      if (failureOf(error).code !== "unknown_keyspace") throw error;
+    }
+  }
+
+  #clientOf({ keyspace, omitsKeyspace }: Step): KvClient {
+    const isDefault = omitsKeyspace && keyspace === this.#options.config().defaultKeyspace;
+    return isDefault ? this.#kv! : this.#kv!.keyspace(keyspace);
+  }
+
+  #signalAfter(ms: number): AbortSignal {
+    const abort = new AbortController();
+    this.#application.after(ms, () => abort.abort());
+    return abort.signal;
+  }
+
+  #cutOffReplica(): string | undefined {
+    const replica = this.#sockets.connectionTo(BALANCER)?.replica;
+    return replica && this.#options.balancer!.wouldAvoid(replica) ? replica.id : undefined;
+  }
+
+  /** Lets work go on beside the caller. An exception is a violation. */
+  #spawn(work: Promise<unknown>): void {
+    const { world } = this.#options;
+    world.queue.needsSettling = true;
+    work.catch((error) => world.violate("throw", `uncaught error: ${error}`));
+  }
+}

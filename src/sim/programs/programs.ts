@@ -1,0 +1,112 @@
+/** The clients of a run in which they are programs that use the client library. @module */
+import { groupBy } from "../../base/group_by.ts";
+import type { Call } from "../../checker/calls/call.ts";
+import type { Watched } from "../../checker/calls/watches.ts";
+import type { Operation } from "../../checker/history/history.ts";
+import { describeOperation } from "../../checker/history/operation_text.ts";
+import type { Step } from "../scenario/scenario.ts";
+import { SimBalancer } from "../world/sim_balancer.ts";
+import { Program, type ProgramOptions } from "./program.ts";
+
+/** The errors of a call that has reached no replica, or too few. */
+const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
+
+/** Enough to open a connection. */
+const AT_ONCE_MS = 10;
+
+export class Programs {
+  readonly #options: Omit<ProgramOptions, "program">;
+  readonly #programs = new Map<number, Program>();
+  #steps: readonly Step[] = [];
+
+  constructor(options: Omit<ProgramOptions, "program" | "balancer">) {
+    const { profile: { balancer, idleMs }, replicas } = options;
+    this.#options = {
+      ...options,
+      balancer: balancer ? new SimBalancer(replicas, idleMs || Infinity) : undefined,
+    };
+  }
+
+  /** The calls that have ended, in the order of their beginnings. */
+  get calls(): Call[] {
+    return [...this.#programs.values()].flatMap(({ recorder }) => recorder.calls)
+      .sort((a, b) => a.operation.invokedMs - b.operation.invokedMs);
+  }
+
+  get watched(): Watched[] {
+    return [...this.#programs.values()].flatMap(({ watched }) => watched);
+  }
+
+  /** The operations that went to one replica at once, with their full limit, as those of a plain client do. */
+  undisturbed(): Set<Operation> {
+    const { timeoutMs } = this.#options.profile;
+    const calls = this.calls.filter(
+      ({ operation, sentTo, sentMs, limitMs, pausedMs, abortedMs, deadForMs }) => {
+        const isDirect = sentTo.length === 1 && sentMs - operation.invokedMs < AT_ONCE_MS && deadForMs === 0;
+        return isDirect && limitMs >= timeoutMs && pausedMs === 0 && abortedMs === undefined;
+      },
+    );
+    return new Set(calls.map(({ operation }) => operation));
+  }
+
+  /** Schedules all steps. */
+  start(steps: readonly Step[]): void {
+    const { queue } = this.#options.world;
+    this.#steps = steps;
+    for (const step of steps) {
+      queue.after(Math.max(0, step.atMs - queue.nowMs), () => this.#programOf(step).onDue(step));
+    }
+  }
+
+  stop(): void {
+    for (const program of this.#programs.values()) program.stop();
+  }
+
+  /** Lets each program put and then get a key in each of its keyspaces. Requires: all faults have ended. */
+  callAgain(): void {
+    const { keyspaces } = this.#options.config();
+    for (const [client, own] of groupBy(this.#steps, ({ client }) => client)) {
+      const lasts = new Map(own.filter(({ ttlMs }) => ttlMs === 0).map((step) => [step.keyspace, step]));
+      const steps = [...lasts.values()].flatMap(({ keyspace, key }): Step[] => {
+        const mode = keyspaces.get(keyspace)?.mode;
+        if (mode === undefined) return [];
+        const level = mode === "strong" ? "LINEARIZABLE" : "QUORUM";
+        const get = { ...PLAIN_GET, client, keyspace, key, level } as const;
+        return [{ ...get, op: "put", value: `last of ${client}` }, get];
+      });
+      this.#expectSuccess(this.#programs.get(client), steps);
+    }
+  }
+
+  /** Records the calls that are still in progress. */
+  finish(): void {
+    for (const { recorder } of this.#programs.values()) recorder.finish();
+  }
+
+  #expectSuccess(program: Program | undefined, [step, ...rest]: readonly Step[]): void {
+    if (step === undefined) return;
+    program?.call(step, (operation) => {
+      if (!UNREACHABLE.includes(operation.code ?? "")) return this.#expectSuccess(program, rest);
+      this.#options.world.violate("calm_call", `after the faults, ${describeOperation(operation)}`);
+    });
+  }
+
+  #programOf({ client, coordinator }: Step): Program {
+    const program = this.#programs.get(client) ??
+      new Program({ ...this.#options, program: client }, coordinator);
+    this.#programs.set(client, program);
+    return program;
+  }
+}
+
+const PLAIN_GET = {
+  atMs: 0,
+  op: "get",
+  value: "",
+  valueChars: 0,
+  escaped: false,
+  ttlMs: 0,
+  isBlind: true,
+  trace: false,
+  coordinator: "",
+} as const;

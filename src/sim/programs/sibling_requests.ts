@@ -1,0 +1,40 @@
+/**
+ * Follows the requests of one program in keyspaces with siblings, of which the library's results tell too little.
+ * `read` leaves out concurrent tombstones, and `delete` writes twice, the second time with a context of its own.
+ * @module
+ */
+import type { Result } from "../../base/failure.ts";
+import { type Operation, touchedVersions } from "../../checker/history/history.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import { type Asked, type KeyRequest, recordOperation } from "../clients/record.ts";
+import { receiptOf } from "../clients/session.ts";
+
+type Answer = Result<Reply, Failure>;
+
+export class SiblingRequests {
+  /** The answers to gets, by keyspace, key and context. */
+  readonly #answers = new Map<string, Answer>();
+
+  onAnswer(get: KeyRequest, answer: Answer): void {
+    const { context } = receiptOf(answer);
+    if (context !== undefined) this.#answers.set(nameOf(get, context), answer);
+  }
+
+  /** The replica's answer from which the library has made this one. */
+  whole(get: KeyRequest, answer: Answer): Answer {
+    return this.#answers.get(nameOf(get, receiptOf(answer).context)) ?? answer;
+  }
+
+  /** One request of a delete as an operation. It replaces what the get with its context has shown. */
+  deletion(asked: Asked, answer: Answer): Operation {
+    const { request } = asked;
+    const shown = this.#answers.get(nameOf(request, request.context));
+    const get = shown && recordOperation({ ...asked, request: { ...request, op: "get" } }, shown);
+    return recordOperation({ ...asked, context: get ? touchedVersions(get) : [] }, answer);
+  }
+}
+
+function nameOf({ keyspace, key }: KeyRequest, context: string | undefined): string {
+  return `${keyspace} ${key} ${context}`;
+}

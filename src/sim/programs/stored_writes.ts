@@ -1,0 +1,78 @@
+/** Collects every version that a replica stores or a Raft group applies, also those that no client ever sees. @module */
+import type { StoredWrite } from "../../checker/calls/call.ts";
+import type { Command } from "../../messages/command.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { keyspaceOfDataKey } from "../../placement/store_keys.ts";
+import type { StoreWrite } from "../../ports.ts";
+import type { Once, WireKey } from "../../protocol/request.ts";
+import { isDrop } from "../../replica/configuration/surplus.ts";
+import { isCollect } from "../../replica/tombstones/collect_record.ts";
+import { decodeRecord } from "../../versions/record.ts";
+import type { EventQueue } from "../world/event_queue.ts";
+
+export class StoredWrites {
+  readonly #queue: EventQueue;
+  readonly #placedIn: (keyspace: string) => Keyspace | undefined;
+  /** By store key, and then by version. */
+  readonly #writes = new Map<string, Map<string, StoredWrite>>();
+  /** The sequences that each registered client has used, and the one below which it repeats none. */
+  readonly #clients = new Map<string, { readonly sequences: Set<number>; ackedBelow: number }>();
+
+  constructor(queue: EventQueue, placedIn: (keyspace: string) => Keyspace | undefined) {
+    this.#queue = queue;
+    this.#placedIn = placedIn;
+  }
+
+  /** The versions of a key, in the order in which they were first stored. */
+  of(keyspace: string, key: WireKey): StoredWrite[] {
+    return [...this.#writes.get(this.#storeKeyOf(keyspace, key))?.values() ?? []];
+  }
+
+  onStored(writes: readonly StoreWrite[]): void {
+    for (const { key, value: record } of writes) {
+      if (key[0] !== "d" || record === undefined || isCollect(record) || isDrop(record)) continue;
+      if (this.#placedIn(keyspaceOfDataKey(key))?.config.mode !== "eventual") continue;
+      for (const { stamp, origin, value = null } of decodeRecord(record)) {
+        this.#add(key, { stamp, origin, value });
+      }
+    }
+  }
+
+  /** Leaves out conditional writes, whose effect only the state machine knows. A stamp alone orders a log. */
+  onCommitted(keyspace: string, command: Command): void {
+    if (command.op !== "write" && command.op !== "txn" || !this.#isNew(command.once)) return;
+    const add = (key: WireKey, value: string | null = null): void =>
+      this.#add(this.#storeKeyOf(keyspace, key), { stamp: command.stamp, origin: "", value });
+    if (command.op === "write" && command.expect === undefined) add(command.key, command.value);
+    if (command.op === "write" || command.if.length > 0) return;
+    for (const each of command.then) {
+      if (each.op === "put") add(each.key, each.value);
+      if (each.op === "delete") add(each.key);
+    }
+  }
+
+  /** A log may have a write several times, and applies it once. */
+  #isNew(once: Once | undefined): boolean {
+    if (once === undefined) return true;
+    const client = this.#clients.get(once.client) ?? { sequences: new Set(), ackedBelow: 0 };
+    this.#clients.set(once.client, client);
+    if (once.sequence < client.ackedBelow) return false;
+    client.ackedBelow = Math.max(client.ackedBelow, once.acked_below);
+    if (client.sequences.has(once.sequence)) return false;
+    client.sequences.add(once.sequence);
+    return true;
+  }
+
+  #add(storeKey: string, write: Omit<StoredWrite, "atMs">): void {
+    const versions = this.#writes.get(storeKey) ?? new Map<string, StoredWrite>();
+    this.#writes.set(storeKey, versions);
+    const name = `${write.origin}@${write.stamp}`;
+    if (!versions.has(name)) versions.set(name, { ...write, atMs: this.#queue.nowMs });
+  }
+
+  #storeKeyOf(keyspace: string, key: WireKey): string {
+    const placed = this.#placedIn(keyspace);
+    const parsed = placed?.parseKey(key);
+    return parsed?.ok ? placed!.storeKey(parsed.value) : "";
+  }
+}

@@ -1,0 +1,167 @@
+/** Turns the clients of a scenario into programs that use the client library, with the habits of programs. @module */
+import { Random } from "../../base/random.ts";
+import type { Scenario, Step } from "./scenario.ts";
+
+/** Bursts and repeats add about as many steps again. */
+const PLAIN_STEPS_MAX = 260;
+const VALUE_CHARS_MAX = 300;
+
+const BALANCER_PER_MILLE = 250;
+
+/** The balancer may forget a connection after this time. Some pauses of a program are longer. */
+const IDLE_MS = 6000;
+const PAUSES_MS = [100, 1500, 3000, IDLE_MS + 1500];
+
+const SHORT_LIMITS_MS = [5, 30, 100, 300];
+const ABORTS_MS = [1, 3, 20, 200];
+
+/** A replica that stands still for this long makes programs leave it. */
+const STALL_MS_MIN = 1000;
+
+export function withPrograms(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "programs");
+  const balancer = random.chance(BALANCER_PER_MILLE);
+  const idleMs = balancer ? random.pick([0, IDLE_MS]) : 0;
+  const clients = { ...scenario.clients, library: true, defaultLimits: random.chance(400), balancer, idleMs };
+  const keptPerMille = Math.min(1000, Math.floor(1000 * PLAIN_STEPS_MAX / scenario.steps.length));
+  const habits = new Habits(random, scenario.steps.filter(() => random.chance(keptPerMille)));
+  const stalls = scenario.faults.filter(({ kind, forMs }) => kind === "pause" && forMs >= STALL_MS_MIN);
+  const steps = [
+    ...habits.everyday(),
+    ...stalls.slice(0, 2).flatMap(({ atMs }) => habits.duringStall(atMs)),
+    ...habits.busyWatches(random.between(2000, 15_000)),
+    ...habits.busyWatches(random.between(15_000, 30_000)),
+  ];
+  return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
+}
+
+/** Makes the steps of programs from plain steps, whose keyspaces, keys and levels they reuse. */
+class Habits {
+  readonly #random: Random;
+  readonly #plain: readonly Step[];
+  readonly #clients: readonly number[];
+  #valueCount = 0;
+
+  constructor(random: Random, steps: readonly Step[]) {
+    this.#random = random;
+    this.#plain = steps.map((step) => ({
+      ...step,
+      valueChars: Math.min(step.valueChars, VALUE_CHARS_MAX),
+      trace: false,
+    }));
+    this.#clients = [...new Set(steps.map(({ client }) => client))];
+  }
+
+  everyday(): Step[] {
+    const random = this.#random;
+    return this.#plain.flatMap((step) => {
+      if (random.chance(60)) return this.#burst(step);
+      const first = { ...this.#varied(step), ...random.chance(10) && { pauseMs: random.pick(PAUSES_MS) } };
+      if (step.op === "get" || !random.chance(400)) return [first];
+      // A program often reads or writes again what it has just written.
+      const again = this.#like(
+        step,
+        random.pick(["get", "get", "put"]),
+        step.atMs + random.pick([1, 50, 600]),
+      );
+      return [first, this.#varied(again)];
+    });
+  }
+
+  /** Some programs write into a stall, give up or not, and then write the same key again, also in a strong keyspace. */
+  duringStall(atMs: number): Step[] {
+    const random = this.#random;
+    return this.#clients.filter(() => random.chance(600)).flatMap((client) => {
+      const [eventual, strong] = [
+        this.#sample(atMs, { isStrong: false }),
+        this.#sample(atMs, { isStrong: true }),
+      ];
+      if (eventual === undefined) return [];
+      const at = (step: Step, op: Step["op"], afterMs: number): Step => ({
+        ...this.#like({ ...step, client }, op, atMs + afterMs),
+        isConcurrent: true,
+      });
+      const stuck = at(eventual, random.pick(["put", "put", "delete"]), 10);
+      const steps = [
+        random.chance(500) ? this.#hurried(stuck) : stuck,
+        this.#hurried(at(eventual, "put", 20)),
+        at(eventual, "put", 500),
+        at(eventual, "get", 900),
+      ];
+      if (strong === undefined || typeof strong.key !== typeof eventual.key) return steps;
+      return [...steps, at({ ...strong, key: eventual.key }, "put", 300), at(strong, "put", 310)];
+    });
+  }
+
+  /** Watches begin with the current state of a strong key, while two programs keep writing it. */
+  busyWatches(atMs: number): Step[] {
+    const random = this.#random;
+    const strong = this.#sample(atMs, { isStrong: true });
+    if (strong === undefined) return [];
+    const at = (op: Step["op"], afterMs: number): Step =>
+      this.#like({ ...strong, client: random.pick(this.#clients) }, op, atMs + afterMs);
+    const spanMs = random.pick([20, 100]);
+    const puts = Array.from(
+      { length: 10 },
+      () => ({ ...at("put", random.below(spanMs)), isConcurrent: true }),
+    );
+    const watches = Array.from({ length: 4 }, (_, index) => ({
+      ...at("get", random.below(2 * spanMs)),
+      watchMs: index === 0 ? 8000 : 500,
+      watchesAll: random.chance(300),
+    }));
+    return [...puts, ...watches];
+  }
+
+  /** Calls that begin together. Most have the same operation and level, so that the library can join them. */
+  #burst(step: Step): Step[] {
+    const random = this.#random;
+    const keys = this.#plain.filter(({ keyspace }) => keyspace === step.keyspace).map(({ key }) => key);
+    const companions = Array.from({ length: random.between(1, 6) }, () => {
+      const op = random.chance(850) ? step.op : random.pick(["get", "put"] as const);
+      const like = this.#like(
+        { ...step, key: random.chance(250) ? step.key : random.pick(keys) },
+        op,
+        step.atMs,
+      );
+      return random.chance(150) ? this.#varied(like) : like;
+    });
+    return [step, ...companions].map((each) => ({ ...each, isConcurrent: true }));
+  }
+
+  #varied(step: Step): Step {
+    const random = this.#random;
+    return {
+      ...random.chance(70) ? this.#hurried(step) : step,
+      ...random.chance(150) && { isConcurrent: true },
+      ...random.chance(400) && { omitsKeyspace: true },
+    };
+  }
+
+  #hurried(step: Step): Step {
+    const random = this.#random;
+    return random.chance(500)
+      ? { ...step, timeoutMs: random.pick(SHORT_LIMITS_MS) }
+      : { ...step, abortMs: random.pick(ABORTS_MS) };
+  }
+
+  /** Another step for the same key, at a level that the scenario uses for its operation. */
+  #like(step: Step, op: Step["op"], atMs: number): Step {
+    const peers = this.#plain.filter((each) =>
+      each.keyspace === step.keyspace && (each.op === "get") === (op === "get")
+    );
+    const isSameKind = (step.op === "get") === (op === "get");
+    const { level } = isSameKind || peers.length === 0 ? step : this.#random.pick(peers);
+    const value = op === "put" ? `w${++this.#valueCount}` : "";
+    const isBlind = step.isBlind || level === "LINEARIZABLE";
+    return { ...step, atMs, op, level, value, valueChars: 0, escaped: false, isBlind, coordinator: "" };
+  }
+
+  /** An earlier step, whose keyspace therefore exists. */
+  #sample(atMs: number, { isStrong }: { readonly isStrong: boolean }): Step | undefined {
+    const steps = this.#plain.filter((step) =>
+      step.atMs <= atMs && (step.level === "LINEARIZABLE") === isStrong
+    );
+    return steps.length === 0 ? undefined : this.#random.pick(steps);
+  }
+}

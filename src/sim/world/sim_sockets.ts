@@ -1,0 +1,260 @@
+/**
+ * The TCP connections of one application. Each connection keeps its order in both directions. A paused replica
+ * accepts requests, and carries them out when it resumes, even if the client has given up.
+ * @module
+ */
+import { fail, type Result } from "../../base/failure.ts";
+import type { Random } from "../../base/random.ts";
+import type { Attempt, AttemptEnd, Dialer, Link, Opening } from "../../client/client.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import { isWrite, type Request } from "../../protocol/request.ts";
+import { BALANCER, type SimBalancer } from "./sim_balancer.ts";
+import { deliver, drawDelayMs, type LinkOptions } from "./sim_link.ts";
+import type { SimReplica } from "./sim_replica.ts";
+
+/** A connection waits this much longer for an answer than the client, as in `TcpLink`. */
+const GRACE_MS = 1000;
+
+/** A connection is replaced if a request times out after at least this much silence, as in `Connection`. */
+const SILENT_MS = 1000;
+
+const REFUSED: AttemptEnd = { kind: "unreachable", reason: "connection refused" };
+
+/** A request on its way to a replica. */
+export interface Sent {
+  readonly request: Request;
+  readonly replica: string;
+  /** The time since the connection was closed by the replica or forgotten by the balancer; 0 if it works. */
+  readonly deadForMs: number;
+}
+
+export interface SocketsOptions extends LinkOptions {
+  /** Runs an action as soon as the application reads its sockets. */
+  readonly receive: (action: () => void) => void;
+  readonly balancer?: SimBalancer | undefined;
+  /** Sees each request. The function that it returns gets the result, if there is one. */
+  readonly onSend?: (sent: Sent) => (result: Result<Reply, Failure>) => void;
+}
+
+type OnOpened = (failed?: AttemptEnd) => void;
+
+interface Handshake {
+  readonly waiters: Set<OnOpened>;
+  hasHello: boolean;
+}
+
+/** One direction of a connection. */
+class Pipe {
+  readonly #options: LinkOptions;
+  readonly #random: Random;
+  readonly #items: (() => void)[] = [];
+
+  constructor(options: LinkOptions) {
+    this.#options = options;
+    this.#random = options.random;
+  }
+
+  /** Each arrival delivers the oldest item, so that no item overtakes another. */
+  send(onArrival: () => void): void {
+    this.#items.push(onArrival);
+    this.#options.world.queue.after(drawDelayMs(this.#random), () => this.#items.shift()!());
+  }
+}
+
+class Socket {
+  readonly replica: SimReplica;
+  /** Whether the client uses this connection for new requests. */
+  isOpen = true;
+  readonly #options: SocketsOptions;
+  readonly #life: number;
+  readonly #idleMsMax: number;
+  readonly #out: Pipe;
+  readonly #in: Pipe;
+  readonly #inFlight = new Map<(result: Result<Reply, Failure>) => void, Request>();
+  #heardMs: number;
+  #usedMs: number;
+  #deadMs = Infinity;
+
+  constructor(options: SocketsOptions, replica: SimReplica, idleMsMax: number) {
+    this.replica = replica;
+    this.#options = options;
+    this.#life = replica.life;
+    this.#idleMsMax = idleMsMax;
+    this.#out = new Pipe(options);
+    this.#in = new Pipe(options);
+    this.#heardMs = this.#usedMs = this.#nowMs;
+    replica.accept(() => this.#toClient(() => this.#onClosed(), { isEnd: true }));
+  }
+
+  get #nowMs(): number {
+    return this.#options.world.queue.nowMs;
+  }
+
+  send({ request, deadlineMs, timeoutMs }: Attempt, done: (result: Result<Reply, Failure>) => void): void {
+    const { world, receive, numbers, onSend } = this.#options;
+    const { replica } = this;
+    const passes = this.#passes();
+    const onResult = onSend?.({
+      request,
+      replica: replica.id,
+      deadForMs: Math.max(0, this.#nowMs - this.#deadMs),
+    });
+    const end = (result: Result<Reply, Failure>): void => {
+      if (!this.#inFlight.delete(end)) return;
+      onResult?.(result);
+      done(result);
+    };
+    this.#inFlight.set(end, request);
+    world.queue.after(Math.max(0, deadlineMs - this.#nowMs) + GRACE_MS, () => {
+      if (this.#inFlight.has(end)) receive(() => this.#onTimeout(end, timeoutMs));
+    });
+    if (!passes) return;
+    this.#out.send(() => {
+      if (replica.life !== this.#life) return;
+      const onReply = (result: Result<Reply, Failure>): void => this.#toClient(() => end(result));
+      deliver(replica, numbers.next(), request, { onReply, onLost(): void {} });
+    });
+  }
+
+  /** Whether data passes now. It does not once the balancer has forgotten the connection. */
+  #passes(): boolean {
+    const forgottenMs = this.#usedMs + this.#idleMsMax;
+    if (this.#nowMs <= forgottenMs) this.#usedMs = this.#nowMs;
+    else this.#deadMs = Math.min(this.#deadMs, forgottenMs);
+    return this.#nowMs <= forgottenMs;
+  }
+
+  #toClient(action: () => void, { isEnd } = { isEnd: false }): void {
+    if (!this.#passes()) return;
+    if (isEnd) this.#deadMs = this.#nowMs;
+    this.#in.send(() =>
+      this.#options.receive(() => {
+        this.#heardMs = this.#nowMs;
+        action();
+      })
+    );
+  }
+
+  #onTimeout(end: (result: Result<Reply, Failure>) => void, timeoutMs: number): void {
+    const request = this.#inFlight.get(end);
+    if (request === undefined) return;
+    if (this.#nowMs - this.#heardMs >= Math.max(timeoutMs, SILENT_MS)) this.isOpen = false;
+    end(unanswered(request, { code: "timeout", message: `no answer from ${this.replica.id}` }));
+  }
+
+  #onClosed(): void {
+    this.isOpen = false;
+    const message = `the connection to ${this.replica.id} was lost`;
+    for (const [end, request] of this.#inFlight) {
+      end(unanswered(request, { code: "connection_lost", message }));
+    }
+  }
+}
+
+export class SimSockets implements Link {
+  readonly #options: SocketsOptions;
+  /** The newest connection to each address. */
+  readonly #sockets = new Map<string, Socket>();
+  readonly #handshakes = new Map<string, Handshake>();
+
+  readonly dialer: Dialer = {
+    isOpen: (address) => this.connectionTo(address) !== undefined,
+    open: (address, _, done) =>
+      this.#open(address, (failed) => done(this.#options.world.queue.nowMs, failed)),
+  };
+
+  constructor(options: SocketsOptions) {
+    this.#options = options;
+  }
+
+  /** The open connection to an address. Each new connection is another object. */
+  connectionTo(address: string): { readonly replica: SimReplica } | undefined {
+    const socket = this.#sockets.get(address);
+    return socket?.isOpen ? socket : undefined;
+  }
+
+  /** Behind a balancer, later requests use a new connection. Those in flight still get their answers. */
+  retire(address: string): void {
+    if (address === BALANCER) this.#sockets.delete(address);
+  }
+
+  attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
+    const { world: { queue }, receive } = this.#options;
+    const send = (): void =>
+      this.#sockets.get(attempt.replica)!.send(
+        attempt,
+        (result) => done(queue.nowMs, { kind: "answered", result }),
+      );
+    if (this.dialer.isOpen(attempt.replica)) return send();
+    let isWaiting = true;
+    const onOpened: OnOpened = (failed) => {
+      if (!isWaiting) return;
+      isWaiting = false;
+      opening.cancel();
+      if (failed === undefined) send();
+      else done(queue.nowMs, failed);
+    };
+    const opening = this.#open(attempt.replica, onOpened);
+    const giveUp = (): void => onOpened({ kind: "unreachable", reason: "the connection timed out" });
+    queue.after(Math.max(0, attempt.connectByMs - queue.nowMs), () => receive(giveUp));
+  }
+
+  /** Waits for a new connection, which all requests for this address share. */
+  #open(address: string, done: OnOpened): Opening {
+    const handshake = this.#handshakes.get(address) ?? this.#dial(address);
+    handshake.waiters.add(done);
+    return {
+      address,
+      get hasHello(): boolean {
+        return handshake.hasHello;
+      },
+      cancel: () => {
+        handshake.waiters.delete(done);
+        const isUseless = handshake.waiters.size === 0 && !handshake.hasHello;
+        if (isUseless && this.#handshakes.get(address) === handshake) this.#handshakes.delete(address);
+      },
+    };
+  }
+
+  #dial(address: string): Handshake {
+    const { world: { queue }, random, replicas, balancer, receive } = this.#options;
+    const handshake: Handshake = { waiters: new Set(), hasHello: false };
+    this.#handshakes.set(address, handshake);
+    const answer = (action: () => void): void =>
+      queue.after(
+        drawDelayMs(random),
+        () => receive(() => this.#handshakes.get(address) === handshake && action()),
+      );
+    const refuse = (): void => answer(() => this.#endHandshake(address, REFUSED));
+    queue.after(drawDelayMs(random), () => {
+      const replica = address === BALANCER ? balancer?.pick() : replicas.find(({ id }) => id === address);
+      if (!replica?.isUp) return refuse();
+      replica.whenAwake(() => {
+        if (!replica.isUp) return refuse();
+        const socket = new Socket(
+          this.#options,
+          replica,
+          address === BALANCER ? balancer!.idleMsMax : Infinity,
+        );
+        answer(() => {
+          handshake.hasHello = true;
+          this.#sockets.set(address, socket);
+          this.#endHandshake(address, socket.isOpen ? undefined : REFUSED);
+        });
+      });
+    });
+    return handshake;
+  }
+
+  #endHandshake(address: string, failed: AttemptEnd | undefined): void {
+    const { waiters } = this.#handshakes.get(address)!;
+    this.#handshakes.delete(address);
+    for (const done of waiters) done(failed);
+  }
+}
+
+/** A read changes nothing, so its failure is always definite. */
+function unanswered(request: Request, failure: Failure): Result<Reply, Failure> {
+  return fail(isWrite(request) ? failure : { ...failure, definite: true });
+}
