@@ -186,6 +186,17 @@ const FAULT: Shape<Fault> = {
   defaults: NO_FAULT,
 };
 
+/** The fields of a step that need the library. */
+const CALL_FIELDS = [
+  "isConcurrent",
+  "timeoutMs",
+  "abortMs",
+  "pauseMs",
+  "omitsKeyspace",
+  "watchMs",
+  "watchesAll",
+] as const;
+
 const STEP: Shape<Step> = {
   kinds: {
     atMs: DURATION,
@@ -219,7 +230,7 @@ const STEP: Shape<Step> = {
     isBlind: false,
     trace: false,
     coordinator: "",
-    ...absent("isConcurrent", "timeoutMs", "abortMs", "pauseMs", "omitsKeyspace", "watchMs", "watchesAll"),
+    ...absent(...CALL_FIELDS),
   },
 };
 
@@ -355,6 +366,11 @@ function problemIn(scenario: Scenario): string | undefined {
   if (led !== undefined && !isLed) return `a scenario without a strong keyspace has no ${led}`;
   const step = steps.find(({ keyspace }) => !last.value.keyspaces.has(keyspace));
   if (step) return `[[step]] or [load]: there is no keyspace ${step.keyspace}`;
+  const needsLibrary = scenario.clients.balancer || scenario.clients.defaultLimits ||
+    steps.some((each) => CALL_FIELDS.some((name) => each[name]));
+  if (needsLibrary && !scenario.clients.library) {
+    return "[clients]: the fields for programs need library = true";
+  }
   const change = faults.find((fault) => fault.change > changes.length)?.change;
   return change === undefined ? undefined : `[[fault]]: there is no change ${change}`;
 }

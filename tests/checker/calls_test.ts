@@ -1,0 +1,158 @@
+/** Tests of the judges in `src/checker/calls/`: each accepts a right run, and objects to a wrong one. @module */
+import { assertEquals } from "@std/assert";
+import type { BrokenPromise, Call, StoredWrite } from "../../src/checker/calls/call.ts";
+import { judgeLimits } from "../../src/checker/calls/limits.ts";
+import { judgeProgress } from "../../src/checker/calls/progress.ts";
+import { type Excuses, judgeReadYourWrites } from "../../src/checker/calls/read_your_writes.ts";
+import { judgeWatch } from "../../src/checker/calls/watches.ts";
+import { judgeAtMostOnce, judgeCallOrder, judgeWriteOrder } from "../../src/checker/calls/writes.ts";
+import type { Operation } from "../../src/checker/history/history.ts";
+
+type Fields = Partial<Operation> & Partial<Omit<Call, "operation">>;
+
+/** A successful call of program 1 through r1. */
+function call(op: Operation["op"], invokedMs: number, endedMs: number, fields: Fields = {}): Call {
+  const plain = { client: 1, key: "k", required: 2, coordinator: "r1", outcome: "ok", acked: [] } as const;
+  return {
+    program: 1,
+    keyspace: "main",
+    limitMs: 1000,
+    pausedMs: 0,
+    isQueued: false,
+    sentMs: invokedMs,
+    sentTo: ["r1"],
+    hasFallenBack: false,
+    deadForMs: 0,
+    ...fields,
+    operation: { ...plain, op, invokedMs, endedMs, ...fields },
+  };
+}
+
+function unknown(op: Operation["op"], invokedMs: number, gaveUpMs: number, fields: Fields = {}): Call {
+  return call(op, invokedMs, Infinity, { outcome: "info", code: "timeout", gaveUpMs, ...fields });
+}
+
+function at(stamp: number, value?: string): Fields {
+  return { version: { stamp, origin: "r1" }, value };
+}
+
+function stored(stamp: number, value: string | null): StoredWrite {
+  return { stamp, origin: "r1", value, atMs: 5 };
+}
+
+function kinds(broken: readonly BrokenPromise[]): string {
+  return broken.map(({ kind }) => kind).join();
+}
+
+Deno.test("A call is late after its limit, unless its program was paused or it was queued", () => {
+  const judge = (endedMs: number, fields?: Fields): string =>
+    kinds(judgeLimits([call("get", 0, endedMs, fields)]));
+  assertEquals([judge(1040), judge(1100)], ["", "late"]);
+  assertEquals([judge(1100, { pausedMs: 100 }), judge(1100, { isQueued: true })], ["", ""]);
+  assertEquals([judge(50, { abortedMs: 50 }), judge(55, { abortedMs: 50 })], ["", "abort_ignored"]);
+});
+
+Deno.test("A put is stored once at most, and not after a definite failure", () => {
+  const judge = (put: Call, ...stamps: number[]): string =>
+    kinds(
+      judgeAtMostOnce({ calls: [put], stored: stamps.map((each) => stored(each, "a")) }, { siblings: false }),
+    );
+  const [lost, refused] = [
+    unknown("put", 0, 9, { value: "a" }),
+    call("put", 0, 9, { value: "a", outcome: "fail" }),
+  ];
+  assertEquals([judge(lost), judge(lost, 1), judge(lost, 1, 2)], ["", "", "put_twice"]);
+  assertEquals([judge(refused), judge(refused, 1)], ["", "definite_failure"]);
+});
+
+Deno.test("Each tombstone needs a delete of its own that may have happened, except with siblings", () => {
+  const judge = (calls: Call[], { siblings } = { siblings: false }): string =>
+    kinds(judgeAtMostOnce({ calls, stored: [stored(1, null), stored(2, null)] }, { siblings }));
+  const done = call("delete", 0, 9, at(2));
+  assertEquals([judge([done]), judge([done], { siblings: true })], ["surplus_delete", ""]);
+  assertEquals(judge([done, unknown("delete", 1, 9)]), "");
+  assertEquals(judge([done, unknown("delete", 6, 9)]), "surplus_delete");
+  assertEquals(judge([done, call("delete", 1, 9, { outcome: "fail" })]), "surplus_delete");
+});
+
+Deno.test("An acknowledged write wins over the writes of its program that had ended, with any outcome", () => {
+  const judge = (value: string | null, ...earlier: Call[]): string =>
+    kinds(judgeWriteOrder({
+      calls: [...earlier, call("put", 10, 20, at(1, "b"))],
+      stored: [stored(2, value), stored(1, "b")],
+    }));
+  assertEquals(judge("a", call("put", 0, 9, at(2, "a"))), "after_acknowledged");
+  assertEquals(judge("a", unknown("put", 0, 9, { value: "a" })), "after_unknown");
+  assertEquals(judge(null, unknown("delete", 0, 9)), "after_unknown");
+  assertEquals(judge("a", call("put", 0, 11, at(2, "a"))), "");
+  assertEquals(judge("a", call("put", 0, 9, { ...at(2, "a"), program: 2 })), "");
+  assertEquals(judge(null, unknown("delete", 0, 9), unknown("delete", 1, 9, { program: 2 })), "");
+});
+
+Deno.test("Overlapping writes keep the order of their calls, unless one was forwarded", () => {
+  const judge = (stamp: number, fields?: Fields): string => {
+    const calls = [call("put", 0, 9, at(2, "a")), call("put", 1, 9, { ...at(stamp, "b"), ...fields })];
+    return kinds(judgeCallOrder({ calls, stored: [] }));
+  };
+  assertEquals([judge(3), judge(1), judge(1, { sentTo: ["r2"] })], ["", "overtaken", ""]);
+});
+
+Deno.test("A get shows the write of its program or a later one, unless it has an excuse", () => {
+  const judge = (
+    get: Fields,
+    put: Fields = {},
+    given: Partial<Excuses> = {},
+    writes: StoredWrite[] = [],
+  ): string => {
+    const calls = [call("put", 0, 9, { ...at(2, "b"), ...put }), call("get", 10, 20, get)];
+    const excuses = { copies: 3, diskLosses: [], wasAway: () => false, ...given };
+    return kinds(judgeReadYourWrites({ calls, stored: writes }, excuses));
+  };
+  const [old, away] = [at(1, "a"), { wasAway: () => true }];
+  assertEquals([judge(at(2, "b")), judge(at(3, "c")), judge(old), judge({})], ["", "", "stale", "stale"]);
+  assertEquals([judge({}, {}, {}, [stored(3, null)]), judge({}, {}, {}, [stored(1, null)])], ["", "stale"]);
+  assertEquals(judge({ ...old, hasFallenBack: true }), "");
+  assertEquals([judge(old, { required: 1 }, away), judge(old, {}, away)], ["", "stale"]);
+  assertEquals(judge(old, { required: 1 }), "stale");
+  assertEquals(judge(old, {}, { diskLosses: [{ replica: "r1", atMs: 9 }] }), "");
+});
+
+Deno.test("A strong watch has no gap or repeat, and never goes back", () => {
+  const puts = [1, 2, 3].map((stamp) => call("put", 0, 9, at(stamp, `v${stamp}`)).operation);
+  const judge = (...stamps: number[]): string => {
+    const changes = stamps.map((stamp) => ({ atMs: 9, stamp, value: `v${stamp}` }));
+    return kinds(judgeWatch({ program: 1, keyspace: "main", key: "k", changes }, puts));
+  };
+  assertEquals([judge(1, 2, 3), judge(2), judge(1, 3), judge(2, 2), judge(2, 1)], [
+    "",
+    "",
+    "gap",
+    "repeat",
+    "back",
+  ]);
+});
+
+Deno.test("A program behind a balancer leaves a replica without a majority", () => {
+  const judge = (...replicas: string[]): string =>
+    kinds(
+      judgeProgress(replicas.map((cutOff, index) =>
+        call("get", 1000 * index, 1000 * index + 999, { outcome: "fail", code: "unavailable", cutOff })
+      )),
+    );
+  assertEquals([judge("r1", "r1"), judge("r1", "r2", "r1"), judge("r1", "r1", "r1")], ["", "", "cut_off"]);
+});
+
+Deno.test("No write is lost in a connection that has long been dead", () => {
+  const judge = (deadForMs: number): string => kinds(judgeProgress([unknown("put", 0, 9, { deadForMs })]));
+  assertEquals([judge(3), judge(5000)], ["", "dead_connection"]);
+});
+
+Deno.test("A write waits only for writes of its own keyspace", () => {
+  const judge = (keyspace: string, sentMs: number): string =>
+    kinds(judgeProgress([
+      unknown("put", 0, 900, { keyspace }),
+      call("put", 10, 950, { sentMs }),
+      call("put", 20, 30, { key: "other" }),
+    ]));
+  assertEquals([judge("items", 11), judge("main", 900), judge("items", 900)], ["", "", "other_keyspace"]);
+});

@@ -1,0 +1,120 @@
+/** Tests of simulated programs, and of their connections. @module */
+import { assert, assertEquals } from "@std/assert";
+import type { AttemptEnd } from "../../src/client/client.ts";
+import { parseScenario } from "../../src/sim/scenario/document.ts";
+import { drawScenario } from "../../src/sim/scenario/draw.ts";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import { SimRun } from "../../src/sim/sim_run.ts";
+import { runScenario } from "../../src/sim/simulation.ts";
+import { BALANCER, SimBalancer } from "../../src/sim/world/sim_balancer.ts";
+import { SimSockets } from "../../src/sim/world/sim_sockets.ts";
+
+const CLUSTER = { replicas: 3, keyspace: { main: { keys: "text" } } };
+
+function scenarioOf(document: object): Scenario {
+  const parsed = parseScenario({ name: "x", cluster: CLUSTER, ...document });
+  assert(parsed.ok, parsed.ok ? "" : parsed.failure);
+  return parsed.value;
+}
+
+/** A running cluster, and the sockets of one application. Its balancer forgets a connection after a second. */
+async function connected(): Promise<{
+  run: SimRun;
+  sockets: SimSockets;
+  put(address: string, value: string): void;
+  pass(ms: number): Promise<void>;
+  ends: string[];
+}> {
+  const run = new SimRun(scenarioOf({}));
+  const { world, replicas, workload: { numbers } } = run;
+  const balancer = new SimBalancer(replicas, 1000);
+  const sockets = new SimSockets({
+    world,
+    replicas,
+    numbers,
+    balancer,
+    random: world.draw("x"),
+    receive: (run) => run(),
+  });
+  const pass = (ms: number): Promise<void> => world.runUntil(world.queue.nowMs + ms);
+  const ends: string[] = [];
+  const put = (replica: string, value: string): void => {
+    const deadlineMs = world.queue.nowMs + 100;
+    const request = { op: "put", key: "k", value, level: "ONE" } as const;
+    const attempt = { replica, request, connectByMs: deadlineMs, deadlineMs, timeoutMs: 100 };
+    sockets.attempt(attempt, (_, end) => ends.push(`${value} ${codeOf(end)}`));
+  };
+  for (const replica of replicas) replica.start();
+  await pass(1500);
+  return { run, sockets, put, pass, ends };
+}
+
+function codeOf(end: AttemptEnd): string {
+  return end.kind !== "answered" ? end.kind : end.result.ok ? "ok" : end.result.failure.code;
+}
+
+Deno.test("A paused replica carries out its requests in order when it resumes, also after their timeouts", async () => {
+  const { run: { replicas: [r1] }, put, pass, ends } = await connected();
+  put("r1", "first");
+  await pass(50);
+  r1!.pause();
+  for (let index = 0; index < 20; index++) put("r1", `v${index}`);
+  await pass(1200);
+  assertEquals([ends.length, ends.at(-1)], [21, "v19 timeout"]);
+  r1!.resume();
+  await pass(200);
+  assertEquals(r1!.held("main").get("k")?.value, "v19");
+});
+
+Deno.test("Only a connection through the balancer can be retired, and its requests still get answers", async () => {
+  const { sockets, put, pass, ends } = await connected();
+  put("r1", "a");
+  put(BALANCER, "b");
+  await pass(50);
+  const before = sockets.connectionTo(BALANCER);
+  put(BALANCER, "c");
+  for (const address of ["r1", BALANCER]) sockets.retire(address);
+  assertEquals([sockets.dialer.isOpen("r1"), sockets.connectionTo(BALANCER)], [true, undefined]);
+  put(BALANCER, "d");
+  await pass(50);
+  assertEquals(ends.sort(), ["a ok", "b ok", "c ok", "d ok"]);
+  assert(sockets.connectionTo(BALANCER)!.replica !== before!.replica);
+});
+
+Deno.test("The balancer forgets an idle connection in silence, and a killed replica closes its own", async () => {
+  const { run: { replicas }, sockets, put, pass, ends } = await connected();
+  put("r3", "a");
+  put(BALANCER, "b");
+  await pass(1100);
+  replicas[2]!.crash("kill");
+  put(BALANCER, "c");
+  await pass(50);
+  assertEquals([sockets.dialer.isOpen("r3"), sockets.dialer.isOpen(BALANCER)], [false, true]);
+  await pass(1100);
+  assertEquals([ends.at(-1), sockets.dialer.isOpen(BALANCER)], ["c timeout", false]);
+});
+
+Deno.test("With library, batches or steers, the calls of a scenario go through the library into the history", async () => {
+  const put = { client: 1, op: "put", key: "a", is_concurrent: true };
+  const step = [1500, 1600, 1600].map((at_ms, index) => ({ ...put, at_ms, value: `v${index}` }));
+  const scenarios = ["library", "batches", "steers"].map((name) =>
+    scenarioOf({ step, clients: { [name]: true }, phases: { faults_ms: 2000, calm_ms: 100, reads_ms: 200 } })
+  );
+  assertEquals(scenarios.slice(1), [scenarios[0], scenarios[0]]);
+  const { findings, histories, judgedCounts } = await runScenario(scenarios[0]!);
+  assertEquals([findings, judgedCounts.get("write_order")], [[], 1]);
+  const puts = histories.get("main")!.operations.filter(({ op }) => op === "put");
+  assertEquals(puts.map(({ client, value }) => `${client} ${value}`), [
+    "1 v0",
+    "1 v1",
+    "10001 v2",
+    "1 last of 1",
+  ]);
+});
+
+Deno.test("About two seeds in five use the library, some of them behind a balancer", () => {
+  const drawn = Array.from({ length: 40 }, (_, seed) => drawScenario(seed).clients);
+  const count = drawn.filter(({ library }) => library).length;
+  assert(count >= 12 && count <= 20, `${count} of 40`);
+  assert(drawn.some(({ balancer }) => balancer));
+});
