@@ -1,5 +1,6 @@
 /** Turns the clients of a scenario into programs that use the client library, with the habits of programs. @module */
 import { Random } from "../../base/random.ts";
+import { CUT_OFF_MS } from "./draw_sickness.ts";
 import type { Scenario, Step } from "./scenario.ts";
 
 /** Bursts and repeats add about as many steps again. */
@@ -26,8 +27,10 @@ export function withPrograms(scenario: Scenario): Scenario {
   const keptPerMille = Math.min(1000, Math.floor(1000 * PLAIN_STEPS_MAX / scenario.steps.length));
   const habits = new Habits(random, scenario.steps.filter(() => random.chance(keptPerMille)));
   const stalls = scenario.faults.filter(({ kind, forMs }) => kind === "pause" && forMs >= STALL_MS_MIN);
+  const cuts = scenario.faults.filter(({ kind, forMs }) => kind === "partition" && forMs >= CUT_OFF_MS);
   const steps = [
     ...habits.everyday(),
+    ...cuts.slice(0, 1).flatMap(({ atMs }) => habits.duringCutOff(atMs)),
     ...stalls.slice(0, 2).flatMap(({ atMs }) => habits.duringStall(atMs)),
     ...habits.busyWatches(random.between(2000, 15_000)),
     ...habits.busyWatches(random.between(15_000, 30_000)),
@@ -90,6 +93,28 @@ class Habits {
       ];
       if (strong === undefined || typeof strong.key !== typeof eventual.key) return steps;
       return [...steps, at({ ...strong, key: eventual.key }, "put", 300), at(strong, "put", 310)];
+    });
+  }
+
+  /** Programs write at `ONE`, leave a cut-off replica when they need a quorum, and read and write the key again. */
+  duringCutOff(atMs: number): Step[] {
+    const random = this.#random;
+    return this.#clients.flatMap((client) => {
+      const eventual = this.#sample(atMs, { isStrong: false });
+      if (eventual === undefined) return [];
+      const at = (op: Step["op"], level: Step["level"], afterMs: number): Step => ({
+        ...this.#like({ ...eventual, client }, op, atMs + afterMs),
+        level,
+        isConcurrent: true,
+        timeoutMs: 1000,
+      });
+      const putMs = random.pick([10, 1500]);
+      return [
+        at("put", "ONE", putMs),
+        ...[1550, 2700, 3850, 5000].map((afterMs) => at("get", "QUORUM", afterMs)),
+        at("get", "ONE", 1900),
+        at("put", random.pick(["ONE", "QUORUM"]), 2000),
+      ];
     });
   }
 

@@ -4,6 +4,9 @@ import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts"
 
 const STUTTER_MS = 350;
 
+/** Long enough for the replica to notice that it is cut off, and then for several calls to fail there. */
+export const CUT_OFF_MS = 7000;
+
 type Trouble = (
   sick: string,
   others: readonly string[],
@@ -42,7 +45,8 @@ export function withSickness(scenario: Scenario): Scenario {
   const faults = [3000, 13_000, 23_000].flatMap((earliestMs) => {
     const [sick, ...others] = random.shuffle(ids);
     const beginMs = earliestMs + random.below(4000);
-    return TROUBLES[random.pick(names)]!(sick!, others, random.between(1000, 6000))
+    const name = random.pick(names);
+    return TROUBLES[name]!(sick!, others, name === "cut off" ? CUT_OFF_MS : random.between(1000, 6000))
       .map((fault) => ({ ...NO_FAULT, ...fault, atMs: beginMs + (fault.atMs ?? 0) }));
   });
   return { ...scenario, faults: [...scenario.faults, ...faults] };
