@@ -84,7 +84,7 @@ class Socket {
     this.#out = new Pipe(options);
     this.#in = new Pipe(options);
     this.#heardMs = this.#usedMs = this.#nowMs;
-    replica.accept(() => this.#toClient(() => this.#onClosed(), { isEnd: true }));
+    replica.accept(() => this.#onBroken());
   }
 
   get #nowMs(): number {
@@ -125,9 +125,8 @@ class Socket {
     return this.#nowMs <= forgottenMs;
   }
 
-  #toClient(action: () => void, { isEnd } = { isEnd: false }): void {
+  #toClient(action: () => void): void {
     if (!this.#passes()) return;
-    if (isEnd) this.#deadMs = this.#nowMs;
     this.#in.send(() =>
       this.#options.receive(() => {
         this.#heardMs = this.#nowMs;
@@ -143,8 +142,15 @@ class Socket {
     end(unanswered(request, { code: "timeout", message: `no answer from ${this.replica.id}` }));
   }
 
-  #onClosed(): void {
-    this.isOpen = false;
+  /** A running client notices at once, so that a test can kill a replica and make its next call without a pause. */
+  #onBroken(): void {
+    if (!this.#passes()) return;
+    this.#deadMs = this.#nowMs;
+    this.#options.receive(() => this.isOpen = false);
+    this.#toClient(() => this.#failInFlight());
+  }
+
+  #failInFlight(): void {
     const message = `the connection to ${this.replica.id} was lost`;
     for (const [end, request] of this.#inFlight) {
       end(unanswered(request, { code: "connection_lost", message }));
