@@ -182,6 +182,7 @@ export class SimCluster implements AsyncDisposable {
         replicas,
         numbers,
         random: world.draw(`link of ${name}`),
+        pausedMs: () => application.pausedMs,
         receive: (action) => application.receive(action),
       }),
       onBusy: () => {

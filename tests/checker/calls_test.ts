@@ -22,7 +22,6 @@ function call(op: Operation["op"], invokedMs: number, endedMs: number, fields: F
     sentMs: invokedMs,
     sentTo: ["r1"],
     hasFallenBack: false,
-    deadForMs: 0,
     ...fields,
     operation: { ...plain, op, invokedMs, endedMs, ...fields },
   };
@@ -140,11 +139,6 @@ Deno.test("A program behind a balancer leaves a replica without a majority", () 
       )),
     );
   assertEquals([judge("r1", "r1"), judge("r1", "r2", "r1"), judge("r1", "r1", "r1")], ["", "", "cut_off"]);
-});
-
-Deno.test("No write is lost in a connection that has long been dead", () => {
-  const judge = (deadForMs: number): string => kinds(judgeProgress([unknown("put", 0, 9, { deadForMs })]));
-  assertEquals([judge(3), judge(5000)], ["", "dead_connection"]);
 });
 
 Deno.test("A write waits only for writes of its own keyspace", () => {

@@ -34,6 +34,7 @@ async function connected(): Promise<{
     numbers,
     balancer,
     random: world.draw("x"),
+    pausedMs: () => 0,
     receive: (run) => run(),
   });
   const pass = (ms: number): Promise<void> => world.runUntil(world.queue.nowMs + ms);
@@ -70,7 +71,7 @@ Deno.test("Only a connection through the balancer can be retired, and its reques
   const { sockets, put, pass, ends } = await connected();
   put("r1", "a");
   put(BALANCER, "b");
-  await pass(50);
+  await pass(600);
   const before = sockets.connectionTo(BALANCER);
   put(BALANCER, "c");
   for (const address of ["r1", BALANCER]) sockets.retire(address);

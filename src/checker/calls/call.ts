@@ -21,8 +21,6 @@ export interface Call {
   readonly sentTo: readonly string[];
   /** Whether a get was sent at a higher level first, and then at its own. */
   readonly hasFallenBack: boolean;
-  /** The longest time for which a connection had been dead when a request of the call was sent into it. */
-  readonly deadForMs: number;
   /** The replica behind the balancer, if it lacked a majority at both ends of the call while another had one. */
   readonly cutOff?: string | undefined;
 }

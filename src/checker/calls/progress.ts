@@ -1,4 +1,4 @@
-/** Checks that calls are not held up by a replica, a connection or a write that they do not need. @module */
+/** Checks that calls are not held up by a replica or a write that they do not need. @module */
 import {
   accuse,
   type BrokenPromise,
@@ -16,9 +16,6 @@ const CUT_OFF_CALLS_MAX = 3;
 /** Calls with a shorter limit may end before the library has tried another connection. */
 const LIMIT_MS_MIN = 1000;
 
-/** A connection that has been dead for less time may have been alive when the program last looked. */
-const DEAD_MS_MAX = 1000;
-
 /** A write that is sent this much later than a later call has waited for something. */
 const HELD_MS_MAX = 300;
 
@@ -28,7 +25,6 @@ const UNKNOWN_MS_MAX = 10_000;
 export function judgeProgress(calls: readonly Call[]): BrokenPromise[] {
   return [...byProgram(calls)].flatMap((own) => [
     ...callsAtCutOffReplica(own),
-    ...own.flatMap(writeIntoDeadConnection),
     ...own.flatMap((call) => waitForOtherKeyspace(call, own)),
   ]);
 }
@@ -46,15 +42,6 @@ function callsAtCutOffReplica(own: readonly Call[]): BrokenPromise[] {
     return [accuse("cut_off", call, problem, ...row.slice(0, -1))];
   }
   return [];
-}
-
-function writeIntoDeadConnection(call: Call): BrokenPromise[] {
-  const { operation, deadForMs, abortedMs, limitMs } = call;
-  const wasCutShort = abortedMs !== undefined || limitMs < LIMIT_MS_MIN;
-  if (operation.outcome !== "info" || wasCutShort || deadForMs <= DEAD_MS_MAX) return [];
-  return [
-    accuse("dead_connection", call, `because its connection had been dead for ${deadForMs.toFixed(0)} ms`),
-  ];
 }
 
 function waitForOtherKeyspace(call: Call, own: readonly Call[]): BrokenPromise[] {

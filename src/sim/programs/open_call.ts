@@ -4,7 +4,7 @@ import type { Request } from "../../protocol/request.ts";
 import type { KeyRequest } from "../clients/record.ts";
 import type { Sent } from "../world/sim_sockets.ts";
 
-type Observed = Pick<Call, "sentMs" | "sentTo" | "hasFallenBack" | "deadForMs">;
+type Observed = Pick<Call, "sentMs" | "sentTo" | "hasFallenBack">;
 
 export class OpenCall {
   readonly request: KeyRequest;
@@ -12,7 +12,6 @@ export class OpenCall {
   #sentMs = Infinity;
   #isRaised = false;
   #hasFallenBack = false;
-  #deadForMs = 0;
 
   constructor(request: KeyRequest) {
     this.request = request;
@@ -23,18 +22,16 @@ export class OpenCall {
       sentMs: this.#sentMs,
       sentTo: [...this.#sentTo],
       hasFallenBack: this.#hasFallenBack,
-      deadForMs: this.#deadForMs,
     };
   }
 
   /** Requires: the request is for the keyspace of this call. Equal calls cannot be told apart, and share it. */
-  onSend(nowMs: number, { request, replica, deadForMs }: Sent): void {
+  onSend(nowMs: number, { request, replica }: Sent): void {
     const { op, key, level } = this.request;
     const value = this.request.op === "put" ? this.request.value : undefined;
     if (!partsOf(request).some((part) => part.op === op && part.key === key && part.value === value)) return;
     this.#sentMs = Math.min(this.#sentMs, nowMs);
     this.#sentTo.add(replica);
-    this.#deadForMs = Math.max(this.#deadForMs, deadForMs);
     const isOwnLevel = "level" in request && request.level === level;
     this.#hasFallenBack ||= this.#isRaised && isOwnLevel;
     this.#isRaised ||= !isOwnLevel;

@@ -46,6 +46,7 @@ export class Program {
       ...options,
       random: world.draw(`link of ${name}`),
       receive: (action) => this.#application.receive(action),
+      pausedMs: () => this.#application.pausedMs,
       onSend: (sent) => this.recorder.onSend(sent),
     });
     this.#application = new Application(world, { name, link: this.#sockets, onBusy(): void {} });

@@ -41,8 +41,8 @@ export class Programs {
   undisturbed(): Set<Operation> {
     const { timeoutMs } = this.#options.profile;
     const calls = this.calls.filter(
-      ({ operation, sentTo, sentMs, limitMs, pausedMs, abortedMs, deadForMs }) => {
-        const isDirect = sentTo.length === 1 && sentMs - operation.invokedMs < AT_ONCE_MS && deadForMs === 0;
+      ({ operation, sentTo, sentMs, limitMs, pausedMs, abortedMs }) => {
+        const isDirect = sentTo.length === 1 && sentMs - operation.invokedMs < AT_ONCE_MS;
         return isDirect && limitMs >= timeoutMs && pausedMs === 0 && abortedMs === undefined;
       },
     );

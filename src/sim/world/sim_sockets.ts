@@ -1,6 +1,8 @@
 /**
  * The TCP connections of one application. Each connection keeps its order in both directions. A paused replica
  * accepts requests, and carries them out when it resumes, even if the client has given up.
+ *
+ * `Socket` stands in for `client/connection.ts`, and must follow its rules for checking and replacing a connection.
  * @module
  */
 import { fail, type Result } from "../../base/failure.ts";
@@ -16,8 +18,15 @@ import type { SimReplica } from "./sim_replica.ts";
 /** A connection waits this much longer for an answer than the client, as in `TcpLink`. */
 const GRACE_MS = 1000;
 
-/** A connection is replaced if a request times out after at least this much silence, as in `Connection`. */
+/** A connection is replaced if a request times out after at least this much silence. */
 const SILENT_MS = 1000;
+
+/** A read goes before a write after this much silence, or after the process was paused for `FROZEN_MS_MIN`. */
+const UNHEARD_MS = 3000;
+const FROZEN_MS_MIN = 300;
+
+/** A newer connection is not retired. */
+const RETIRE_MS_MIN = 500;
 
 const REFUSED: AttemptEnd = { kind: "unreachable", reason: "connection refused" };
 
@@ -25,18 +34,19 @@ const REFUSED: AttemptEnd = { kind: "unreachable", reason: "connection refused" 
 export interface Sent {
   readonly request: Request;
   readonly replica: string;
-  /** The time since the connection was closed by the replica or forgotten by the balancer; 0 if it works. */
-  readonly deadForMs: number;
 }
 
 export interface SocketsOptions extends LinkOptions {
   /** Runs an action as soon as the application reads its sockets. */
   readonly receive: (action: () => void) => void;
+  /** The total time for which the application has been paused. */
+  readonly pausedMs: () => number;
   readonly balancer?: SimBalancer | undefined;
   /** Sees each request. The function that it returns gets the result, if there is one. */
   readonly onSend?: (sent: Sent) => (result: Result<Reply, Failure>) => void;
 }
 
+type OnResult = (result: Result<Reply, Failure>) => void;
 type OnOpened = (failed?: AttemptEnd) => void;
 
 interface Handshake {
@@ -64,6 +74,7 @@ class Pipe {
 
 class Socket {
   readonly replica: SimReplica;
+  readonly openedMs: number;
   /** Whether the client uses this connection for new requests. */
   isOpen = true;
   readonly #options: SocketsOptions;
@@ -71,10 +82,13 @@ class Socket {
   readonly #idleMsMax: number;
   readonly #out: Pipe;
   readonly #in: Pipe;
-  readonly #inFlight = new Map<(result: Result<Reply, Failure>) => void, Request>();
+  readonly #inFlight = new Map<OnResult, Request>();
   #heardMs: number;
   #usedMs: number;
-  #deadMs = Infinity;
+  /** The value of `pausedMs` at the last check. */
+  #checkedPausedMs: number;
+  /** The requests that wait until the replica has shown that the connection is still open. */
+  #unchecked: [Attempt, OnResult][] | undefined;
 
   constructor(options: SocketsOptions, replica: SimReplica, idleMsMax: number) {
     this.replica = replica;
@@ -83,7 +97,8 @@ class Socket {
     this.#idleMsMax = idleMsMax;
     this.#out = new Pipe(options);
     this.#in = new Pipe(options);
-    this.#heardMs = this.#usedMs = this.#nowMs;
+    this.openedMs = this.#heardMs = this.#usedMs = this.#nowMs;
+    this.#checkedPausedMs = options.pausedMs();
     replica.accept(() => this.#onBroken());
   }
 
@@ -91,15 +106,31 @@ class Socket {
     return this.#options.world.queue.nowMs;
   }
 
-  send({ request, deadlineMs, timeoutMs }: Attempt, done: (result: Result<Reply, Failure>) => void): void {
+  send(attempt: Attempt, done: OnResult): void {
+    const wasFrozen = this.#options.pausedMs() - this.#checkedPausedMs > FROZEN_MS_MIN;
+    const mayHaveEnded = wasFrozen || this.#nowMs - this.#heardMs > UNHEARD_MS;
+    if (this.#unchecked !== undefined) this.#unchecked.push([attempt, done]);
+    else if (mayHaveEnded && isWrite(attempt.request)) this.#check(attempt, done);
+    else this.#send(attempt, done);
+  }
+
+  #check(first: Attempt, done: OnResult): void {
+    const waiting: [Attempt, OnResult][] = this.#unchecked = [[first, done]];
+    this.#checkedPausedMs = this.#options.pausedMs();
+    this.#send({ ...first, request: { op: "status", brief: true } }, (result) => {
+      this.#unchecked = undefined;
+      const isLost = !result.ok && ["timeout", "connection_lost"].includes(result.failure.code);
+      for (const [attempt, done] of waiting) {
+        if (isLost) done(result);
+        else this.#send(attempt, done);
+      }
+    });
+  }
+
+  #send({ request, deadlineMs, timeoutMs }: Attempt, done: OnResult): void {
     const { world, receive, numbers, onSend } = this.#options;
     const { replica } = this;
-    const passes = this.#passes();
-    const onResult = onSend?.({
-      request,
-      replica: replica.id,
-      deadForMs: Math.max(0, this.#nowMs - this.#deadMs),
-    });
+    const onResult = onSend?.({ request, replica: replica.id });
     const end = (result: Result<Reply, Failure>): void => {
       if (!this.#inFlight.delete(end)) return;
       onResult?.(result);
@@ -109,7 +140,7 @@ class Socket {
     world.queue.after(Math.max(0, deadlineMs - this.#nowMs) + GRACE_MS, () => {
       if (this.#inFlight.has(end)) receive(() => this.#onTimeout(end, timeoutMs));
     });
-    if (!passes) return;
+    if (!this.#passes()) return;
     this.#out.send(() => {
       if (replica.life !== this.#life) return;
       const onReply = (result: Result<Reply, Failure>): void => this.#toClient(() => end(result));
@@ -119,10 +150,9 @@ class Socket {
 
   /** Whether data passes now. It does not once the balancer has forgotten the connection. */
   #passes(): boolean {
-    const forgottenMs = this.#usedMs + this.#idleMsMax;
-    if (this.#nowMs <= forgottenMs) this.#usedMs = this.#nowMs;
-    else this.#deadMs = Math.min(this.#deadMs, forgottenMs);
-    return this.#nowMs <= forgottenMs;
+    const isForgotten = this.#nowMs - this.#usedMs > this.#idleMsMax;
+    if (!isForgotten) this.#usedMs = this.#nowMs;
+    return !isForgotten;
   }
 
   #toClient(action: () => void): void {
@@ -135,7 +165,7 @@ class Socket {
     );
   }
 
-  #onTimeout(end: (result: Result<Reply, Failure>) => void, timeoutMs: number): void {
+  #onTimeout(end: OnResult, timeoutMs: number): void {
     const request = this.#inFlight.get(end);
     if (request === undefined) return;
     if (this.#nowMs - this.#heardMs >= Math.max(timeoutMs, SILENT_MS)) this.isOpen = false;
@@ -145,7 +175,6 @@ class Socket {
   /** A running client notices at once, so that a test can kill a replica and make its next call without a pause. */
   #onBroken(): void {
     if (!this.#passes()) return;
-    this.#deadMs = this.#nowMs;
     this.#options.receive(() => this.isOpen = false);
     this.#toClient(() => this.#failInFlight());
   }
@@ -182,7 +211,8 @@ export class SimSockets implements Link {
 
   /** Behind a balancer, later requests use a new connection. Those in flight still get their answers. */
   retire(address: string): void {
-    if (address === BALANCER) this.#sockets.delete(address);
+    const ageMs = this.#options.world.queue.nowMs - (this.#sockets.get(address)?.openedMs ?? 0);
+    if (address === BALANCER && ageMs >= RETIRE_MS_MIN) this.#sockets.delete(address);
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
