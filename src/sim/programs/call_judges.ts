@@ -60,12 +60,13 @@ function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
   const findings = findingsOf("at_most_once", judgeAtMostOnce(key, { siblings }));
   if (siblings) return findings;
   findings.push(...findingsOf("write_order", judgeWriteOrder(key)));
-  if (mode === "strong") return findings;
+  // With `spread`, even a write that its first replica coordinates may have been offered to another one before.
+  if (mode === "strong" || coordination === "spread") return findings;
   findings.push(...findingsOf("write_order", judgeCallOrder(key)));
   const isEverywhere = replication === config.members.length &&
     !scenario.faults.some(({ kind }) => kind === "move");
   const mayExpire = scenario.steps.some((step) => step.keyspace === keyspace && step.ttlMs > 0);
-  if (!isEverywhere || coordination !== "asked" || mayExpire) return findings;
+  if (!isEverywhere || mayExpire) return findings;
   const stale = judgeReadYourWrites(key, {
     copies: replication,
     diskLosses: nemesis.diskLosses,
