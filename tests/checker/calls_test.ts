@@ -112,7 +112,11 @@ Deno.test("A get shows the write of its program or a later one, unless it has an
   assertEquals([judge({}, {}, {}, [stored(3, null)]), judge({}, {}, {}, [stored(1, null)])], ["", "stale"]);
   assertEquals(judge({ ...old, hasFallenBack: true }), "");
   assertEquals([judge(old, { required: 1 }, away), judge(old, {}, away)], ["", "stale"]);
-  assertEquals(judge(old, { required: 1 }), "stale");
+  assertEquals([1, 2, 3].map((required) => judge({ ...old, required }, { required: 1 })), [
+    "stale",
+    "",
+    "stale",
+  ]);
   assertEquals(judge(old, {}, { diskLosses: [{ replica: "r1", atMs: 9 }] }), "");
 });
 

@@ -1,4 +1,4 @@
-/** Checks that a get at any level shows the acknowledged writes of its program, or later ones. @module */
+/** Checks that a get shows the acknowledged writes of its program, or later ones. @module */
 import { compareVersions, type DiskLoss, type HistoryVersion } from "../history/history.ts";
 import {
   accuse,
@@ -44,5 +44,7 @@ function mayShow({ operation }: Call, written: HistoryVersion, { stored }: KeyCa
 function isExcused({ operation: write }: Call, { operation: get }: Call, excuses: Excuses): boolean {
   if (excuses.diskLosses.some(({ atMs }) => write.invokedMs <= atMs && atMs <= get.endedMs)) return true;
   const isBelowQuorum = 2 * write.required <= excuses.copies;
+  // Such a write is read from its coordinator, which alone may have it, and alone can answer only at ONE.
+  if (isBelowQuorum && get.required > 1 && get.required + write.required <= excuses.copies) return true;
   return isBelowQuorum && excuses.wasAway(write.coordinator, write.endedMs, get.endedMs);
 }
