@@ -48,14 +48,24 @@ export const EVENTUAL_BUGS = {
   },
   /** The digest ends before the stamp, so a stale copy passes for the newest. */
   short_read_digest: {
-    seed: 0,
+    seed: 4,
     judge: "kept_writes",
     changes: [{
       file: "replica/eventual/read_digest.ts",
       find: "digestOf(NO_KEY, record)",
       put: "digestOf(NO_KEY, record.subarray(0, 3))",
     }],
-    draw: { faults: ["partition"], levels: [["QUORUM"], ["QUORUM"]], hintedHandoff: false, library: true },
+    draw: {
+      faults: ["partition"],
+      levels: [["QUORUM"], ["QUORUM"]],
+      hintedHandoff: false,
+      antiEntropy: false,
+      readRepair: "background",
+      sessions: false,
+      siblings: false,
+      mode: "eventual",
+      library: true,
+    },
   },
   count_hints: {
     seed: 3,
