@@ -21,7 +21,10 @@ function story(
   Deno.test(name, async () => {
     await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
     const kv = await cluster.connect(defaults);
-    await body(cluster, kv, (await kv.put("k", "old", { level: "ALL" })).coordinator);
+    const { coordinator } = await kv.put("k", "old", { level: "ALL" });
+    // This shows the default level. Until then, any put may be below a quorum, and keeps the client at its replica.
+    await kv.get("k");
+    await body(cluster, kv, coordinator);
   });
 }
 
@@ -34,10 +37,10 @@ async function tookMs(cluster: SimCluster, call: Promise<unknown>): Promise<numb
 story(
   "H35 a put that has timed out at a frozen replica does not undo a later one",
   async (cluster, kv, used) => {
-    cluster.fault({ kind: "pause", replicas: [used], forMs: 1500 });
+    cluster.fault({ kind: "pause", replicas: [used], forMs: 600 });
     await assertRejects(() => kv.put("k", "paid", { timeout_ms: 200 }), QuartetError);
     await kv.put("k", "shipped");
-    await cluster.advance(1600);
+    await cluster.advance(700);
     assertEquals(await kv.get("k", { level: "ALL" }), "shipped");
   },
 );
@@ -120,7 +123,6 @@ Deno.test("After its replica has died, a client reads its own put at ONE through
 });
 
 story("A client that has put at ONE stays with its slow replica", async (cluster, kv, used) => {
-  await kv.get("k");
   await kv.put("k", "new", { level: "ONE" });
   cluster.fault({ kind: "pause", replicas: [used], forMs: 300 });
   await kv.get("other");
@@ -129,7 +131,7 @@ story("A client that has put at ONE stays with its slow replica", async (cluster
 
 story("A put that is stuck does not hold back its key in another keyspace", async (cluster, kv, used) => {
   const carts = kv.keyspace("carts");
-  await Promise.all([carts.put("k", "v"), kv.get("k")]);
+  await carts.put("k", "v");
   cluster.fault({ kind: "pause", replicas: [used], forMs: 900 });
   const stuck = kv.put("k", "stuck");
   await cluster.advance(200);
@@ -179,7 +181,6 @@ story("resolve refuses a keyspace without siblings, also in a session", async (_
 });
 
 story("H35 a put waits for an aborted one whose deadline is far ahead", async (cluster, kv, used) => {
-  await kv.get("k");
   cluster.fault({ kind: "pause", replicas: [used], forMs: 1500 });
   const abort = new AbortController();
   const large = kv.put("k", "x".repeat(260_000), { timeout_ms: 60_000, signal: abort.signal });
