@@ -13,7 +13,7 @@ import type { GetAnswer, OperationResult, Receipt, Reply } from "../../protocol/
 import type { KeyRequest, Operation, PutManyRequest, Request } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import { isTtl } from "../../transport/codec/ttl.ts";
-import type { Answer, Call } from "./call.ts";
+import type { Answer, Call, Limits } from "./call.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
 
 /** A call with a longer key or value is sent in its own request. */
@@ -65,9 +65,8 @@ export class Batch {
 
 /** The request that this call could share; undefined if there is none. */
 export function batchOpOf(call: Call, keyspace: KnownKeyspace): BatchOp | undefined {
-  const { request, limits } = call;
-  if (call.isAlone || call.hasSteps || call.numbered !== undefined || limits.signal !== undefined) return;
-  if ((request.op !== "get" && request.op !== "put") || !isPlain(request)) return;
+  const request = keyRequestOf(call);
+  if (call.isAlone || call.numbered !== undefined) return;
   if (request.op !== "put") {
     if (request.level === undefined && keyspace.readLevel === undefined) return;
     if (request.level === undefined && keyspace.readLevel === "LINEARIZABLE") return "txn";
@@ -76,6 +75,7 @@ export function batchOpOf(call: Call, keyspace: KnownKeyspace): BatchOp | undefi
   // A transaction cannot carry a consistency level.
   if (keyspace.mode === "strong") return request.level === undefined ? "txn" : undefined;
   // One silent replica would cost a cache with a short time limit all the puts of a batch.
+  const { limits } = call;
   const isHurried = request.ttl_ms !== undefined && !limits.isElastic && limits.timeoutMs < limits.attemptMs;
   return keyspace.mode === "eventual" && !isHurried ? "put_many" : undefined;
 }
@@ -126,8 +126,9 @@ function answerOf(call: Call, { value, version, created }: OperationResult, shar
   return fail({ code: "not_found", message: `key ${JSON.stringify(keyRequestOf(call).key)} does not exist` });
 }
 
-/** An invalid key, value or level would make the whole request fail. */
-function isPlain(request: KeyRequest): boolean {
+/** Whether a call may ever share a request. An invalid key, value or level would make the whole request fail. */
+export function isJoinable(request: Request, { signal }: Limits): boolean {
+  if (signal !== undefined || (request.op !== "get" && request.op !== "put")) return false;
   const { key, level, session } = request;
   if (session !== undefined || (level !== undefined && !LEVELS.includes(level))) return false;
   if (!isShortText(key, KEY_CHARS_MAX) || key === "") return false;

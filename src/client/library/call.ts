@@ -50,27 +50,45 @@ export type Answer = Result<Reply | Found, Failure>;
 /** What the caller of a get needs. Unless that is the whole answer, it may get a `Found`. */
 export type Need = "value" | "version" | "answer";
 
-/** The states of a call, each with those that may follow it. */
-const NEXT = {
+export type CallState =
   /** Waits for room in the window of its keyspace. */
-  queued: ["ready", "batched", "paused", "ended"],
+  | "queued"
   /** Will be sent within a moment, if the order of its keys allows it. */
-  ready: ["batched", "held", "paused", "ended"],
+  | "ready"
   /** Waits for another write of its key. */
-  held: ["queued", "ready", "batched", "paused", "ended"],
+  | "held"
   /** Is part of the next request. */
-  batched: ["preparing", "sent", "paused", "ended"],
+  | "batched"
   /** Waits for a connection, or for the client's registration. */
-  preparing: ["ready", "backoff", "batched", "paused", "ended"],
-  sent: ["ready", "backoff", "paused", "ended"],
+  | "preparing"
+  | "sent"
   /** Waits before its next attempt. */
-  backoff: ["ready", "batched", "paused", "ended"],
+  | "backoff"
   /** Is between two of its steps, such as the get and the put of `expire`. */
-  paused: ["ready", "ended"],
-  ended: [],
-} as const satisfies Record<string, readonly string[]>;
+  | "paused"
+  | "ended";
 
-export type CallState = keyof typeof NEXT;
+/** The valid transitions. */
+function mayFollow(from: CallState, to: CallState): boolean {
+  switch (to) {
+    case "ready":
+      return from !== "ready" && from !== "batched" && from !== "ended";
+    case "batched":
+      return from !== "batched" && from !== "sent" && from !== "paused" && from !== "ended";
+    case "sent":
+    case "preparing":
+      return from === "batched";
+    case "ended":
+    case "paused":
+      return from !== "ended" && from !== to;
+    case "held":
+      return from === "ready";
+    case "queued":
+      return from === "held";
+    case "backoff":
+      return from === "preparing" || from === "sent";
+  }
+}
 
 /** One attempt of one or several calls. */
 export interface Execution {
@@ -169,8 +187,8 @@ export class Call {
   unknown: Failure | undefined;
   /** The hedged requests of a write that have not been refused. Any of them may still take effect. */
   openHedgeCount = 0;
-  /** Whether the call must not share a request. */
-  isAlone = false;
+  /** Whether the call must not share a request, because of its contents or of a failure. */
+  isAlone = true;
   /** Whether a later write of its key may have happened, so that sending this one again would undo it. */
   isOvertaken = false;
   /** Whether the next attempt goes without the higher level or the session that the client adds after a switch. */
@@ -209,8 +227,7 @@ export class Call {
   }
 
   moveTo(state: CallState): void {
-    const allowed: readonly CallState[] = NEXT[this.#state];
-    assert(allowed.includes(state), () => `a call cannot go from ${this.#state} to ${state}`);
+    assert(mayFollow(this.#state, state), "a call has made a change of state that is not allowed");
     this.#state = state;
   }
 

@@ -7,6 +7,7 @@ import type { KeyRequest, Request } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import type { Clock } from "../clock.ts";
+import { isJoinable } from "./batch.ts";
 import { type Answer, Call, type CallOptions, type Limits, type Need, TIMEOUT_MS_MAX } from "./call.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { SendQueue } from "./send_queue.ts";
@@ -101,6 +102,7 @@ export class Calls {
     const queue = this.#queueOf(request);
     const call = new Call(queue, request, limits, done);
     call.need = need;
+    call.isAlone = !isJoinable(request, limits);
     call.defaultLevel = level;
     queue.add(call);
   }
@@ -143,7 +145,6 @@ export class Calls {
         resolve({ result: answer as Whole, replica: call.execution?.route.replica ?? this.coordinator });
       });
       call.isUrgent = true;
-      call.isAlone = true;
       queue.add(call);
     });
   }

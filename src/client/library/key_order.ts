@@ -11,7 +11,7 @@ import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { isDefinite } from "../../protocol/failure.ts";
 import { AFTER_STAMP_AHEAD_MS } from "../../protocol/limits.ts";
-import type { Request } from "../../protocol/request.ts";
+import type { Transaction } from "../../protocol/request.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Answer, Call, KeyPosition } from "./call.ts";
 import type { Route } from "./coordinator.ts";
@@ -46,13 +46,10 @@ export class KeyOrder {
 
   /** Appends a write to the lists of its keys. */
   enter(call: Call, keyspace: KnownKeyspace): void {
-    call.positions = keysOf(call.request).map((key) => {
-      const before = this.#last.get(key);
-      const position = { call, key, keyspace, before, after: undefined };
-      if (before !== undefined) before.after = position;
-      this.#last.set(key, position);
-      return position;
-    });
+    const { request } = call;
+    call.positions = request.op === "txn"
+      ? keysOf(request).map((key) => this.#append(call, key, keyspace))
+      : [this.#append(call, keyOf(request), keyspace)];
   }
 
   /** Whether a write may be sent now, on this route and with this deadline. */
@@ -72,7 +69,7 @@ export class KeyOrder {
     let calls = NO_CALLS;
     for (const position of positions ?? []) {
       const neighbour = neighbourOf(position, side);
-      if (neighbour !== undefined) calls = [...calls, neighbour.call];
+      if (neighbour !== undefined) calls = calls.length === 0 ? [neighbour.call] : [...calls, neighbour.call];
     }
     return calls;
   }
@@ -122,6 +119,14 @@ export class KeyOrder {
       mustGo && nowMs >= fence.passableMs && fence.keyspace.mayBe(keyspace);
     this.#lift(key, (fence) => fence.isOver(nowMs) || mayPass(fence));
     return this.#fences.get(key)?.some((fence) => fence.keyspace.mayBe(keyspace)) === true;
+  }
+
+  #append(call: Call, key: string, keyspace: KnownKeyspace): KeyPosition {
+    const before = this.#last.get(key);
+    const position = { call, key, keyspace, before, after: undefined };
+    if (before !== undefined) before.after = position;
+    this.#last.set(key, position);
+    return position;
   }
 
   #prune(nowMs: number): void {
@@ -210,9 +215,8 @@ function markOvertaken(position: KeyPosition): void {
   }
 }
 
-/** The keys that a write reads or changes. The request may come from a program without type checks. */
-function keysOf(request: Request): string[] {
-  if (request.op !== "txn") return [keyOf(request)];
+/** The keys that a transaction reads or changes. The request may come from a program without type checks. */
+function keysOf(request: Transaction): string[] {
   return [...new Set([request.if, request.then, request.else].flat().map(keyOf))];
 }
 
