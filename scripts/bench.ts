@@ -3,6 +3,7 @@ import { join } from "@std/path";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { whyNoStrace } from "../tests/harness/abilities.ts";
 import { LocalCluster } from "../tests/harness/processes.ts";
+import { measureEndurance } from "./bench/endurance.ts";
 import { fillCluster } from "./bench/fill.ts";
 import { measureHttp } from "./bench/http_load.ts";
 import { disposable } from "./bench/interrupt.ts";
@@ -53,7 +54,9 @@ async function bench(options: BenchOptions): Promise<number> {
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", directory);
   const machine = await describeMachine(peerVersion);
-  const origin = ["scans", "ycsb", "grow"].includes(mode) ? "its script" : binary ?? "source";
+  const origin = ["scans", "ycsb", "grow"].includes(mode)
+    ? "its script"
+    : binary ?? (mode === "endurance" ? "its script" : "source");
   const show = ({ fields, lines, table, exitCode = 0 }: Report): number => {
     if (table && saveName !== undefined) publish(saveName, savedTableOf(machine, origin, table));
     print(options.isJson ? JSON.stringify({ machine, options, ...fields }) : lines.join("\n"));
@@ -63,6 +66,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (mode === "start") return show(await measureStart(binary));
   if (mode === "ycsb") return show(await measureYcsb(options));
   if (mode === "grow") return show(await measureGrowth(options));
+  if (mode === "endurance") return show(await measureEndurance(options));
   if (mode === "scans") return show(await measureScans(options));
   if (mode === "sick") return show(await measureSick(options));
   if (mode === "overload") return show(await measureOverload(options));

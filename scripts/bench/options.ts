@@ -47,6 +47,10 @@ const FLAGS: Flags = {
   grow: { help: "only load a million records, then restart a replica, and refill it under load" },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
+  endurance: {
+    value: "MINUTES",
+    help: "only run a steady, mixed load, and sample memory, descriptors, disk and CPU time",
+  },
   json: { help: "print one JSON object" },
   help: { help: "show this text", short: "h" },
 };
@@ -62,6 +66,7 @@ const MODES = [
   "overload",
   "ycsb",
   "grow",
+  "endurance",
 ] as const;
 const OPERATIONS: readonly Operation[] = [
   { op: "mix", level: "ONE" },
@@ -166,6 +171,9 @@ export const parseBenchOptions = (args: readonly string[]) => {
     binary: flags.get("binary") ?? binaryUnderTest(),
     checkout: flags.get("scans") ?? flags.get("checkout"),
     fillCount: integer("fill", 5_000_000, 1_000_000_000),
+    minutes: /^0\.[1-9]$/.test(flags.get("endurance") ?? "")
+      ? Number(flags.get("endurance"))
+      : integer("endurance", 90, 100_000),
     isSyncCounted: flags.has("syncs"),
     isJson: flags.has("json"),
     saveName: fileName("save"),
