@@ -37,7 +37,10 @@ export async function measureEndurance({ minutes, binary }: BenchOptions): Promi
   const rows: string[][] = [];
   for (let row = 1; row <= ROW_COUNT; row++) {
     const minute = minutes * row / ROW_COUNT;
-    rows.push([String(Number(minute.toFixed(2))), ...await measureUntil(beginMs + 60_000 * minute, cluster, load)]);
+    rows.push([
+      String(Number(minute.toFixed(2))),
+      ...await measureUntil(beginMs + 60_000 * minute, cluster, load),
+    ]);
     printError(`minute ${rows.at(-1)!.join("  ")}`);
   }
   return tableReport({

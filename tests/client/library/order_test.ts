@@ -213,3 +213,19 @@ story("A key of a wrong type is refused, and a time limit may be text", async (_
   await assertRejects(() => kv.put(Object.create(null), "v"), QuartetError, "key");
   await kv.put("k", "v", { timeout_ms: "1000" as never });
 });
+
+story("After a switch, a get at ONE reads one copy if no quorum answers", async (cluster, kv, used) => {
+  cluster.fault({ kind: "kill", replicas: [used, ALL.find((id) => id !== used)!] });
+  await cluster.advance(10);
+  assertEquals(await kv.get("k", { level: "ONE" }), "old");
+});
+
+story("A watch stays with a replica that is only slow", async (cluster, kv, used) => {
+  let resetCount = 0;
+  const changes = kv.watch({ key: "k", after: "0", onReset: () => resetCount++ });
+  await changes.next();
+  cluster.fault({ kind: "pause", replicas: [used], forMs: 500 });
+  await kv.get("other");
+  assertNotEquals((await kv.put("k", "new")).coordinator, used);
+  assertEquals([(await changes.next()).value?.value, resetCount], ["new", 1]);
+});

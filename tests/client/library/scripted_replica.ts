@@ -53,6 +53,10 @@ export class ScriptedReplica implements AsyncDisposable {
   identity: string | undefined;
   /** Whether new connections are told that they need a secret. */
   needsSecret = false;
+  /** The version of the peer protocol in the hello, by which a client knows the release. */
+  version: number | undefined;
+  /** Whether the next request ends its connection unread, as after a load balancer has forgotten it. */
+  dropsNext = false;
   readonly #name: { readonly id: string; readonly cluster: string };
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #answer: (request: Received) => Answer;
@@ -97,6 +101,7 @@ export class ScriptedReplica implements AsyncDisposable {
         hello: {
           ...{ protocol: 1, ...this.#name, epoch: "ab", nonce: "0".repeat(32), auth: this.needsSecret },
           identity: this.identity,
+          replicas: this.version,
           line_bytes_max: this.lineBytesMax,
         },
       });
@@ -124,6 +129,10 @@ export class ScriptedReplica implements AsyncDisposable {
   }
 
   #answerTo(request: Received): Answer {
+    if (this.dropsNext) {
+      this.dropsNext = false;
+      return "close";
+    }
     if (request.op === "status") {
       this.statusCount++;
       const peers = Object.entries(this.peers).map(([id, address]) => ({ ...PEER, id, address }));
