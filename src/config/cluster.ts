@@ -99,7 +99,7 @@ export interface Settings {
   readonly storeMemoryBytes: number;
   /** Size of the bloom filters. */
   readonly bloomBitsPerKey: number;
-  /** Each replica reads its tables about once in this interval, to find damage. */
+  /** Each replica reads its tables about once in this much running time, to find damage. */
   readonly scrubIntervalMs: number;
   readonly tls: typeof TLS_MODES[number];
 }

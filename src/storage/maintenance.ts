@@ -132,6 +132,7 @@ export class Maintenance {
   #compacting: Promise<void> | undefined;
   /** The running removal of obsolete tables, if any. */
   #removing: Promise<void> | undefined;
+  #savingScrub: Promise<void> | undefined;
   /** The last frame in the frozen memtable, and the current segment when the memtable was frozen. */
   #frozen:
     | { readonly applied: number; readonly position: Wal["position"] }
@@ -153,7 +154,10 @@ export class Maintenance {
 
   constructor(options: MaintenanceOptions) {
     this.#options = options;
-    this.#scrub = new Scrub(() => options.entries.levels.all, options.scrubTicks ?? Infinity);
+    this.#scrub = new Scrub(() => options.entries.levels.all, {
+      ticks: options.scrubTicks ?? Infinity,
+      saved: options.manifest.scrub,
+    });
     this.#manifest = options.manifest;
     this.#nextTable = options.nextTable;
     this.#flushedUntil = options.manifest.applied;
@@ -281,7 +285,19 @@ export class Maintenance {
 
   /** Reads tables to find damage. Throws `CorruptionError`. */
   scrub(): void {
-    if (!this.#isStopped) this.#scrub.tick();
+    if (this.#isStopped) return;
+    const isSaveDue = this.#scrub.tick();
+    if (!isSaveDue || this.#scrub.position === this.#manifest.scrub) return;
+    this.#savingScrub ??= this.#run(() => this.#saveScrub()).then(() => this.#savingScrub = undefined);
+  }
+
+  async #saveScrub(): Promise<void> {
+    try {
+      await this.#switch((manifest) => manifest);
+    } catch (error) {
+      // The position can wait for the next save, so a full disk need not pause flushes and compactions.
+      if (!(error instanceof DiskFullError)) throw error;
+    }
   }
 
   /**
@@ -320,6 +336,7 @@ export class Maintenance {
     await this.#flushing;
     await this.#compacting;
     await this.#removing;
+    await this.#savingScrub;
     // The files of these tables are removed at the next startup.
     for (const table of this.#obsolete.splice(0)) table.close();
   }
@@ -597,14 +614,17 @@ export class Maintenance {
     }
   }
 
-  /** Changes the manifest, one change at a time. Calls `then` as soon as the change is durable. */
+  /**
+   * Changes the manifest, one change at a time. Each change also saves the scrub position. Calls `then` as soon
+   * as the change is durable.
+   */
   async #switch(change: (held: Manifest) => Manifest, then?: () => void): Promise<void> {
     const before = this.#switching;
     let resolve = (): void => {};
     this.#switching = new Promise((done) => resolve = done);
     await before;
     try {
-      const manifest = change(this.#manifest);
+      const manifest = { ...change(this.#manifest), scrub: this.#scrub.position };
       await writeManifest(this.#options.disk, manifest);
       this.#manifest = manifest;
       then?.();

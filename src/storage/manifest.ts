@@ -45,6 +45,19 @@ export interface Manifest {
   readonly end?: number;
   /** The checkpoint of a directory in format 1, which has no tables. */
   readonly checkpoint?: number;
+  /** Absent before the first scrub, and after a start of a release that does not know the field. */
+  readonly scrub?: ScrubPosition;
+}
+
+/** The progress of a pass of `Scrub`. */
+export interface ScrubPosition {
+  /** The pass continues at this offset of this table, or with the next table if this one does not exist. */
+  readonly table: number;
+  readonly offset: number;
+  /** The number of the last table of the pass. */
+  readonly last: number;
+  /** The size of all tables when the pass began, which sets its rate. */
+  readonly bytes: number;
 }
 
 /** Reads the manifest of a directory; undefined if the directory has no manifest. */
@@ -61,7 +74,8 @@ export async function readManifest(disk: Disk, names: readonly string[]): Promis
     isCount(applied) && typeof started === "boolean" && isOptionalCount(last) && isOptionalCount(size) &&
     isOptionalCount(tag) && isOptionalCount(end)
   ) {
-    return { tables, checkpoint, segment, sequence, applied, started, tag, last, size, end };
+    const scrub = parseScrubPosition(result.value.scrub);
+    return { tables, checkpoint, segment, sequence, applied, started, tag, last, size, end, scrub };
   }
   throw new CorruptionError({
     file: MANIFEST,
@@ -74,6 +88,13 @@ export async function readManifest(disk: Disk, names: readonly string[]): Promis
 /** Replaces the manifest durably. */
 export async function writeManifest(disk: Disk, manifest: Manifest): Promise<void> {
   await writeSealed(disk, MANIFEST, "manifest", { ...manifest }, FORMAT);
+}
+
+/** An invalid position is ignored, because no data depends on it. */
+function parseScrubPosition(value: unknown): ScrubPosition | undefined {
+  const { table, offset, last, bytes }: Record<string, unknown> = Object(value);
+  const isValid = isCount(table) && isCount(offset) && isCount(last) && isCount(bytes);
+  return isValid ? { table, offset, last, bytes } : undefined;
 }
 
 function isTableList(value: unknown): value is number[][] {

@@ -1,55 +1,103 @@
 /**
  * Reads all tables once per period, to find corruption while other replicas still have intact copies.
  *
- * The work of a period is spread evenly over its ticks, so a tick usually takes little time. Tables that are
- * added during a period are read in the next period, because their blocks have just been written.
+ * A pass reads the tables in the order of their numbers. Its work is spread evenly over the ticks of a period,
+ * so a tick usually takes little time. Tables that are added during a pass are read in the next pass, because
+ * their blocks have just been written.
+ *
+ * The manifest stores the position, so a pass continues after a restart. The period is running time: the scrub
+ * reads no clock, and does not catch up on downtime.
  * @module
  */
+import type { ScrubPosition } from "../manifest.ts";
 import type { Table } from "../table/table.ts";
+import { sizeOf } from "./picker.ts";
 
-/** An empty iterator. */
-const NOTHING: Iterator<number> = { next: () => ({ done: true, value: undefined }) };
+/** The first save after a start is due after a minute, or after this fraction of the period if that is less. */
+const FIRST_SAVE_TICKS = 3000;
+const FIRST_SAVE_SHARE = 1 / 8;
+
+/** The longest interval between two saves: one hour. */
+const SAVE_TICKS_MAX = 180_000;
+
+/** A table, and its remaining blocks. */
+interface Reading {
+  readonly table: Table;
+  readonly blocks: ReturnType<Table["verify"]>;
+}
 
 /** Verifies the tables of one store in the background. */
 export class Scrub {
   readonly #tables: () => readonly Table[];
   readonly #ticks: number;
-  /** The tables that are still to be read in this period, the current table, and its remaining blocks. */
-  #left: Table[] = [];
-  #table: Table | undefined;
-  #blocks = NOTHING;
+  #position: ScrubPosition | undefined;
+  #current: Reading | undefined;
   /** Bytes that are due but not read yet; negative if no bytes are due. */
   #dueBytes = 0;
   #perTick = 0;
+  #tickCount = 0;
+  #saveTick: number;
 
-  /** `ticks` is the number of ticks in a period. */
-  constructor(tables: () => readonly Table[], ticks: number) {
+  /** `ticks` is the number of ticks in a period, and `saved` the position in the manifest. */
+  constructor(
+    tables: () => readonly Table[],
+    { ticks, saved }: { readonly ticks: number; readonly saved: ScrubPosition | undefined },
+  ) {
     this.#tables = tables;
     this.#ticks = ticks;
+    this.#saveTick = Math.min(FIRST_SAVE_TICKS, FIRST_SAVE_SHARE * ticks);
+    this.#position = saved;
+    if (saved === undefined) return;
+    const bytes = sizeOf(tables().filter(({ number }) => number <= saved.last));
+    this.#perTick = Math.max(saved.bytes, bytes) / ticks;
   }
 
-  /** Reads the blocks that are due. Throws `CorruptionError`. */
-  tick(): void {
+  /** Undefined while there is no pass. The object is replaced whenever the position changes. */
+  get position(): ScrubPosition | undefined {
+    return this.#position;
+  }
+
+  /** Reads the blocks that are due, and returns whether a save is due. Throws `CorruptionError`. */
+  tick(): boolean {
+    this.#read();
+    if (++this.#tickCount < this.#saveTick) return false;
+    // The interval doubles, so a crash loses at most half of the progress of a run, and long runs seldom write.
+    this.#saveTick += Math.min(this.#saveTick, SAVE_TICKS_MAX);
+    return true;
+  }
+
+  #read(): void {
     this.#dueBytes += this.#perTick;
-    const present = this.#tables();
-    // A compaction may have replaced the table.
-    if (this.#table !== undefined && !present.includes(this.#table)) this.#blocks = NOTHING;
     while (this.#dueBytes >= 0) {
-      const { done, value } = this.#blocks.next();
-      if (!done) this.#dueBytes -= value;
-      else if (!this.#enter(present)) return;
+      const position = this.#position;
+      const current = position && this.#enter(position);
+      if (position === undefined || current === undefined) return this.#beginPass();
+      const { done, value } = current.blocks.next();
+      const { number } = current.table;
+      if (done) {
+        this.#position = { ...position, table: number + 1, offset: 0 };
+      } else {
+        this.#position = { ...position, table: number, offset: value.next };
+        this.#dueBytes -= value.bytes;
+      }
     }
   }
 
-  /** Starts to read the next table. If no table is left, prepares the next period and returns false. */
-  #enter(present: readonly Table[]): boolean {
-    this.#left = this.#left.filter((table) => present.includes(table));
-    this.#table = this.#left.pop();
-    this.#blocks = this.#table?.verify()[Symbol.iterator]() ?? NOTHING;
-    if (this.#table !== undefined) return true;
-    this.#left = [...present];
-    this.#perTick = present.reduce((sum, { bytes }) => sum + bytes, 0) / this.#ticks;
+  /** The table at a position, or the next one if a compaction has removed it. Undefined at the end of the pass. */
+  #enter({ table: first, offset, last }: ScrubPosition): Reading | undefined {
+    const present = this.#tables();
+    if (this.#current?.table.number === first && present.includes(this.#current.table)) return this.#current;
+    const [table] = present.filter(({ number }) => number >= first && number <= last)
+      .sort((a, b) => a.number - b.number);
+    return this.#current = table && { table, blocks: table.verify(table.number === first ? offset : 0) };
+  }
+
+  #beginPass(): void {
+    const present = this.#tables();
+    const bytes = sizeOf(present);
+    const last = Math.max(...present.map(({ number }) => number));
+    this.#position = present.length === 0 ? undefined : { table: 0, offset: 0, last, bytes };
+    this.#perTick = bytes / this.#ticks;
     this.#dueBytes = -this.#perTick;
-    return false;
   }
 }

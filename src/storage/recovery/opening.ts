@@ -98,6 +98,7 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
       applied: sequence - 1,
       started: false,
       tag: (entropy.uint32() >>> 11) * 0x1_0000_0000 + entropy.uint32(),
+      scrub: before?.scrub,
     };
     isNamed = true;
     await replaceManifest(disk, manifest, freeSegments);

@@ -173,11 +173,15 @@ export class Table {
 
   /**
    * Reads the filter, the index and all data blocks, and throws `CorruptionError` if any part is damaged.
-   * Yields the size of the filter, and then of each data block.
+   * Yields the size of the filter, and then of each data block, with the `offset` at which a later call can
+   * resume.
    */
-  *verify(): Iterable<number> {
-    yield this.#read(this.footer.filter).bytes.length;
-    for (const { place } of this.places()) yield this.#read(place).bytes.length;
+  *verify(offset = 0): Generator<{ readonly bytes: number; readonly next: number }, void> {
+    if (offset === 0) yield { bytes: this.#read(this.footer.filter).bytes.length, next: FILE_HEADER_BYTES };
+    for (const { place } of this.places()) {
+      if (place.offset < offset) continue;
+      yield { bytes: this.#read(place).bytes.length, next: place.offset + place.length };
+    }
   }
 
   /** Yields the position and the last key of each data block. */
