@@ -258,6 +258,10 @@ export class ReplicaStage {
     return this.#replica.status();
   }
 
+  restMs(): number {
+    return this.#replica.restMs();
+  }
+
   metrics(): ReplicaMetrics {
     return this.#replica.metrics();
   }

@@ -123,7 +123,9 @@ export class Group {
 
   /** The next time at which `tick` has something to do; 0 while the member joins or recovers. */
   get deadlineMs(): number {
-    const { state, raft, isReplacing } = this.#member;
+    const { state, raft, isReplacing, applied } = this.#member;
+    // The startup check reads one page per tick, and starts over after a restart, so it must not be slowed down.
+    if (applied.isChecking) return 0;
     const isChanging = isReplacing || this.isRestoring || state === "listening";
     return this.hasState && !isChanging ? raft!.deadlineMs : 0;
   }

@@ -216,3 +216,20 @@ Deno.test("H29: a member that crashes while it copies the state continues, and d
   cluster.isCarried = () => true;
   expectRenewed(cluster, id, "old");
 });
+
+Deno.test("H29: a replica that has started does not rest before it has checked all values", () => {
+  const cluster = clusterOf(1);
+  const stage = cluster.stage("r1");
+  // The check reads one page per tick, and a page has 512 values.
+  const pageCount = 40;
+  const [version] = stage.held("b");
+  cluster.crash("r1");
+  for (let i = 0; i < 512 * pageCount; i++) stage.plant(`k${i}`, [version!]);
+  cluster.start("r1");
+  let tickCount = 0;
+  until(cluster, "r1 rests", () => {
+    tickCount++;
+    return stage.restMs() > 0;
+  });
+  assert(tickCount >= pageCount, `r1 rests after ${tickCount} ticks`);
+});

@@ -209,6 +209,11 @@ export class AppliedState {
     this.#hashes.delete(index - HASHES_MAX * HASH_EVERY);
   }
 
+  /** Whether the check of the stored values is still running. */
+  get isChecking(): boolean {
+    return this.#state.isChecking;
+  }
+
   /** Stores due changes, repeats refused writes, and continues the check of the stored values. */
   tick(): void {
     const { monotonicMs: nowMs } = this.#queue.now;

@@ -89,6 +89,11 @@ export class StateMachine {
     this.#values.recover(values);
   }
 
+  /** Whether `checkNext` has pages left. */
+  get isChecking(): boolean {
+    return this.#values.isChecking;
+  }
+
   /** Verifies the next page of stored values. Returns true if their hash was wrong and has been corrected. */
   checkNext(): boolean {
     return this.#values.checkNext();

@@ -82,6 +82,11 @@ export class StateValues {
     return this.#totals;
   }
 
+  /** Whether the startup check has pages left. */
+  get isChecking(): boolean {
+    return this.#check !== undefined;
+  }
+
   /** Restores the stored totals from `record`, and starts checking them against the stored values. */
   recover(record: ValuesRecord | undefined): void {
     this.#totals = record && new Totals(record);
