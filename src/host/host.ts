@@ -46,6 +46,9 @@ import { pickPlaces, type Places } from "./open_files.ts";
 import { OpenStore, TICK_MS } from "./open_store.ts";
 import { storageStatus } from "./storage_status.ts";
 
+/** After a start, HTTP requests wait at most this long for the first dials, because their level needs the peers. */
+const START_WAIT_MS = 2000;
+
 /** Maximum time that a shutdown waits for another replica to take over leadership. */
 const HAND_OVER_MS = 500;
 
@@ -101,6 +104,9 @@ export class Host {
   #turnNow: Now | undefined;
   /** Resolves when the last write of the configuration has ended. */
   #kept: Promise<void> = Promise.resolve();
+  /** Resolves when HTTP requests need no longer wait for the start; undefined from then on. */
+  #startWait: Promise<void> | undefined;
+  #isDialling = true;
   #isPaused = false;
   #isStopping = false;
   /** Set when the replica has stopped. Peers may still send messages, but the store must not be used. */
@@ -125,9 +131,9 @@ export class Host {
     this.#replica = this.#newReplica();
     this.#runner = this.#newRunner();
     this.#transport = this.#newTransport();
-    this.ready = Promise.all([this.#recovered.promise, this.#transport.firstDialsEnded()]).then(() =>
-      undefined
-    );
+    const dialled = this.#transport.firstDialsEnded().then(() => this.#isDialling = false);
+    this.ready = Promise.all([this.#recovered.promise, dialled]).then(() => undefined);
+    this.#startWait = this.#waitForStart().finally(() => this.#startWait = undefined);
     for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
     this.#stops.push(
       () => this.#ticker.stop(),
@@ -207,6 +213,14 @@ export class Host {
     return this.#http?.port;
   }
 
+  async #waitForStart(): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const timer = setTimeout(late.resolve, START_WAIT_MS);
+    this.#stops.push(late.resolve);
+    await Promise.race([this.ready, late.promise]);
+    clearTimeout(timer);
+  }
+
   #newFaults(): Faults {
     const { config, id } = this.#options;
     return new Faults({
@@ -237,6 +251,7 @@ export class Host {
       space: engine.space,
       version: QUARTET_VERSION,
       warnings: this.#warnings,
+      isDialling: () => this.#isDialling,
       tlsProblem: () => this.#certificates.problem?.message,
       memory: () => this.#memory.look(performance.now()),
       gauges: () => ({
@@ -344,7 +359,10 @@ export class Host {
       config,
       selfId: id,
       view,
-      ask: (request) => this.#local.ask(request),
+      ask: (request) =>
+        this.#startWait === undefined || request.op === "status"
+          ? this.#local.ask(request)
+          : this.#startWait.then(() => this.#local.ask(request)),
       askMember: async (member, request, timeoutMs) => {
         if (member !== id) return await this.#members.ask(member, request, timeoutMs);
         return request.op === "fault" && this.#answerFault(request) || await this.#local.ask(request);
@@ -353,6 +371,7 @@ export class Host {
       onOldSecret: (host) => this.#oldSecretUsers.add(host, performance.now()),
       status: () => this.status,
       wasDialledBy: (peer) => this.#transport.wasDialledBy(peer),
+      isStopping: () => this.#isStopping,
       metrics: () => ({
         ...this.#replica.metrics(),
         httpConnections: this.#http?.connectionCount ?? 0,
@@ -502,8 +521,20 @@ export class Host {
     this.#local.end(this.#options.id);
   }
 
+  /** Closes the peer links last, because HTTP requests and forwarded writes need them until they are answered. */
   async #closeConnections(drainMs: number): Promise<void> {
-    await Promise.all([this.#transport.stop({ drainMs }), this.#http?.stop({ drainMs })]);
+    const otherRequests = Promise.all([
+      this.#http?.stop({ drainMs }),
+      this.#waitWhile(() => this.#replica.hasForwardedWrites, drainMs),
+    ]);
+    await Promise.all([this.#transport.stop({ drainMs, otherRequests }), otherRequests]);
+  }
+
+  async #waitWhile(condition: () => boolean, limitMs: number): Promise<void> {
+    const endMs = performance.now() + limitMs;
+    while (!this.#isOver && condition() && performance.now() < endMs) {
+      await new Promise((resolve) => setTimeout(resolve, TICK_MS));
+    }
   }
 
   /**
@@ -551,10 +582,15 @@ export class Host {
     await this.#startHttp(refusal);
   }
 
-  /** Closes everything at once after a halt. The outcome of requests in flight is unknown. */
+  /**
+   * Stops at once after a halt. The outcome of requests in flight is unknown. HTTP clients are told so, and their
+   * later requests are refused.
+   */
   async abandon(): Promise<void> {
+    this.#isStopping = true;
     this.#stopTicking();
-    await Promise.all([this.#closeConnections(0), this.#kept]);
+    const closed = [this.#transport.stop({ drainMs: 0 }), this.#http?.stop({ drainMs: CLOSE_MS })];
+    await Promise.all([...closed, this.#kept]);
     await this.#store.close();
   }
 
@@ -582,9 +618,6 @@ export class Host {
   /** Ends all watches, and transfers leadership, so that clients of strong keyspaces need not wait for an election. */
   async #handOver(): Promise<void> {
     this.#guard(() => this.#feed({ kind: "leaving" }));
-    const endMs = performance.now() + HAND_OVER_MS;
-    while (!this.#isOver && this.#replica.isLeading && performance.now() < endMs) {
-      await new Promise((resolve) => setTimeout(resolve, TICK_MS));
-    }
+    await this.#waitWhile(() => this.#replica.isLeading, HAND_OVER_MS);
   }
 }

@@ -129,6 +129,8 @@ export const HEARTBEAT = record({
    * date. A new replica may therefore lack data that the other replicas have.
    */
   "settled?": marker,
+  /** The sender is about to close its links, and refuses forwarded writes to eventual keyspaces. */
+  "stopping?": marker,
   /**
    * The receiver's position in the sender's feed (`until`), and the end of its last gap there (`after`). The
    * receiver has on disk every write of the feed in (`after`, `until`], or a newer version. Valid only while

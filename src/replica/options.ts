@@ -40,6 +40,8 @@ export interface ReplicaOptions {
   >;
   /** The command that starts this replica, for remedies. */
   readonly command?: string | undefined;
+  /** Whether the host has yet to finish its first dial of some peer. */
+  readonly isDialling?: () => boolean;
   /** Why the host has no usable certificate; undefined if it has one. */
   readonly tlsProblem?: () => string | undefined;
   /** The memory use of the process or of V8's heap, and its limit; undefined if there is no limit. */

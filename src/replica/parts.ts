@@ -296,6 +296,7 @@ export class Parts extends Services {
       kept,
       floors,
       collecting,
+      isDialling: () => this.shared.isDialling?.() ?? false,
       isLeftOut: () => this.directory.state === "left out",
       counted: (replicas) => replicas.filter(isCounted),
       uncounted: (replicas) =>

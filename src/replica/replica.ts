@@ -91,6 +91,11 @@ export class Replica {
     return this.#parts.groups.isLeading;
   }
 
+  /** See `Requests`. */
+  get hasForwardedWrites(): boolean {
+    return this.#parts.requests.hasForwardedWrites;
+  }
+
   /** The flags that have yet to act, and so outlast a restart within the process. */
   get pendingFlags(): { readonly isRestored: boolean; readonly acceptLoss: readonly string[] } {
     const groups = [...this.#parts.groups.all()];
@@ -138,6 +143,7 @@ export class Replica {
       case "leaving":
         this.#parts.groups.handOver();
         this.#parts.watches.leave();
+        this.#parts.requests.leave();
         break;
       case "rejected":
         this.#parts.requests.onRejected(event.reason);
@@ -395,7 +401,7 @@ export class Replica {
       epoch,
       directory: directory.state,
       version,
-      ready: requests.refusal === undefined,
+      ready: requests.refusal === undefined && !this.#options.isDialling?.(),
       recovering: !directory.counts,
       ...this.#parts.reason(),
       ...(command !== undefined && { start: { command, file: !config.isFromEnvironment, http } }),

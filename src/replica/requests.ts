@@ -72,6 +72,9 @@ const LOGGED: readonly string[] = ["put", "delete", "increment", "txn"];
 
 const WRITE_LEVELS: readonly Level[] = ["LINEARIZABLE"];
 
+/** The time that peers get to learn of a stop. Until then they may forward writes. */
+const STOP_NOTICE_MS = 200;
+
 /** The parsed target of a request. */
 interface Target {
   readonly keyspace: Keyspace;
@@ -109,6 +112,10 @@ export class Requests {
   readonly #batches: Batches;
   /** The reason why a peer rejected this process; undefined if no peer did. */
   #rejection: string | undefined;
+  /** The time at which the replica began to stop. */
+  #leftMs: number | undefined;
+  /** The eventual writes of peers that have no answer yet; undefined until a peer has forwarded one. */
+  #forwardedWriteCount: number | undefined;
 
   constructor(parts: RequestsOptions) {
     this.#core = parts.core;
@@ -136,6 +143,18 @@ export class Requests {
       : "";
     this.#rejection = reason + hazard;
     this.#core.warnings.set("rejected", this.refusal!.message);
+  }
+
+  /** During a stop: whether an eventual write that a peer has forwarded lacks its answer, or may be on the way. */
+  get hasForwardedWrites(): boolean {
+    if (this.#forwardedWriteCount === undefined || this.#leftMs === undefined) return false;
+    return this.#forwardedWriteCount > 0 || this.#core.queue.now.monotonicMs - this.#leftMs < STOP_NOTICE_MS;
+  }
+
+  /** Refuses further forwarded eventual writes, so that the peers pick another coordinator before the links close. */
+  leave(): void {
+    this.#leftMs = this.#core.queue.now.monotonicMs;
+    this.#core.peers.announceStop();
   }
 
   /** Handles a client's request. Each request gets one reply, unless the replica stops first. */
@@ -223,9 +242,17 @@ export class Requests {
       return mark("forwards: duplicate request ignored");
     }
     const { queue } = this.#core;
+    // A peer can repeat any other request if its coordinator stops.
+    const isEventualWrite = (request.op === "put" || request.op === "delete") &&
+      this.#keyspaceOf(request)?.config.mode === "eventual";
+    if (isEventualWrite) this.#forwardedWriteCount = (this.#forwardedWriteCount ?? 0) + 1;
     const id = queue.internalId((result) => {
+      if (isEventualWrite) this.#forwardedWriteCount!--;
       queue.send([from], { type: "forwarded", round, reply: result as ForwardedMessage["reply"] });
     });
+    if (isEventualWrite && this.#leftMs !== undefined) {
+      return queue.refuse(id, failures.stopping(this.#core.selfId));
+    }
     this.coordinate(id, request, from);
   }
 
@@ -313,8 +340,11 @@ export class Requests {
     const replicas = keyspace.replicasOf(key);
     if (coordinator === undefined) {
       const required = requiredCount(level, keyspace.copies);
-      const outcome = { live: [], uncounted: uncounted(replicas) };
-      queue.refuse(id, failures.unavailable(keyspace, level, required, outcome));
+      const failure = failures.unavailable(keyspace, level, required, {
+        live: [],
+        uncounted: uncounted(replicas),
+      });
+      queue.refuse(id, failures.unlessStarting(this.#core, failure));
       return true;
     }
     const named = { ...request, keyspace: keyspace.name, level };

@@ -293,15 +293,21 @@ export class TcpTransport {
     for (const connection of this.#connections) connection.obstruct();
   }
 
-  /** Accepts no more requests, answers pending requests for at most `drainMs`, then closes everything. */
-  async stop({ drainMs }: { drainMs: number }): Promise<void> {
+  /**
+   * Accepts no more requests, answers pending requests for at most `drainMs`, then closes everything. Within that
+   * time the links also stay open until `otherRequests` resolves, for requests that the transport does not know.
+   */
+  async stop(
+    { drainMs, otherRequests }: { drainMs: number; otherRequests?: Promise<unknown> },
+  ): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#listener.close();
     const { promise: isLate, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, drainMs);
     const clients = [...this.#connections].filter((connection) => connection.peerId === "");
-    await Promise.race([isLate, Promise.all(clients.map((connection) => connection.drain()))]);
+    const drains = clients.map((connection) => connection.drain());
+    await Promise.race([isLate, Promise.all([...drains, otherRequests])]);
     clearTimeout(timer);
     this.#stopSweeps();
     for (const link of this.#links.values()) link.stop();

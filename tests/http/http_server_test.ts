@@ -297,9 +297,12 @@ Deno.test("A stop finishes requests in flight, accepts no more, and closes all c
   const echo = await EchoServer.start({ isHolding: true });
   using busy = await echo.open();
   using idle = await echo.open();
+  await idle.send(GET);
+  await echo.until(() => echo.asked.length === 1, "the first is asked");
+  echo.release();
+  await idle.answer();
   await busy.send(GET + GET);
-  await idle.send("GET /a HT");
-  await echo.until(() => echo.asked.length === 1, "one is asked");
+  await echo.until(() => echo.asked.length === 2, "the second is asked");
   const { port } = echo.server;
   const stopped = echo.server.stop({ drainMs: 10_000 });
   assertEquals(await idle.ended(), "");
@@ -309,7 +312,34 @@ Deno.test("A stop finishes requests in flight, accepts no more, and closes all c
   assertMatch(answer.head, /\r\nConnection: close$/);
   assertEquals(await busy.ended(), "");
   await stopped;
-  assertEquals([echo.asked.length, echo.server.connectionCount, echo.server.heldBytes], [1, 0, 0]);
+  assertEquals([echo.asked.length, echo.server.connectionCount, echo.server.heldBytes], [2, 0, 0]);
+});
+
+Deno.test("A stop answers one more request on each open connection, and announces the close", async () => {
+  await using echo = await EchoServer.start();
+  using fresh = await echo.open();
+  using begun = await echo.open();
+  using kept = await echo.open();
+  await begun.send(GET.slice(0, 9));
+  await kept.send(GET);
+  await kept.answer();
+  const stopped = echo.server.stop({ drainMs: 10_000 });
+  for (const [client, rest] of [[kept, GET], [fresh, GET], [begun, GET.slice(9)]] as const) {
+    await client.send(rest);
+    assertMatch((await client.answer()).head, /^HTTP\/1.1 200 [^]*\r\nConnection: close$/);
+  }
+  await stopped;
+});
+
+Deno.test("A stop ends in time although a request is incomplete and another gets no answer", async () => {
+  await using echo = await EchoServer.start({ isHolding: true });
+  using begun = await echo.open();
+  using held = await echo.open();
+  await begun.send(GET.slice(0, 9));
+  await held.send(GET);
+  await echo.until(() => echo.asked.length === 1, "one is asked");
+  await echo.server.stop({ drainMs: 100 });
+  assertEquals([await begun.ended(), await held.ended()], ["", ""]);
 });
 
 Deno.test("A stop answers no further request of a client that still reads a large response", async () => {

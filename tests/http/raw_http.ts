@@ -69,7 +69,7 @@ export class RawHttp implements Disposable {
       while (this.#text.length < needed && !this.#isEnded) await this.#read({ pauseMs });
       const end = this.#text.indexOf("\r\n\r\n");
       const head = this.#text.slice(0, Math.max(0, end));
-      const length = isHead ? 0 : Number(/\r\nContent-Length: (\d+)/.exec(head)?.[1] ?? 0);
+      const length = isHead ? 0 : Number(/\r\nContent-Length: (\d+)/i.exec(head)?.[1] ?? 0);
       const body = this.#text.slice(end + 4, end + 4 + length);
       if (end >= 0 && body.length === length) {
         this.#text = this.#text.slice(end + 4 + length);
@@ -110,6 +110,24 @@ export class RawHttp implements Disposable {
       // Already closed.
     }
   }
+}
+
+/** Encodes a request such as `GET /healthz`, with `body` as JSON in ASCII. */
+export function encodeRequest(request: string, body?: unknown): string {
+  const text = JSON.stringify(body) ?? "";
+  return `${request} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n` +
+    `Content-Length: ${text.length}\r\n\r\n${text}`;
+}
+
+/** Sends a request on a new connection. Unlike `fetch`, never repeats it. */
+export async function askOnce(
+  { host, port }: { readonly host: string; readonly port: number },
+  request: string,
+  body?: unknown,
+): Promise<RawAnswer> {
+  using client = await RawHttp.open(port, host);
+  await client.send(encodeRequest(request, body));
+  return await client.answer();
 }
 
 /** Releases requests that wait for their response. */

@@ -358,7 +358,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
   Peers: object({
     peers: { type: "array", items: object({ id: text, address: text, "http?": text, alive: boolean }) },
   }),
-  PeersHealth: object({ healthy: boolean, alive: replicaIds, dead: replicaIds }),
+  PeersHealth: object({ healthy: boolean, alive: replicaIds, dead: replicaIds, "reason?": text }),
   AddedPeer: object({ message: text, id: text, alive: { ...count, description: "number of live members" } }),
   View: object({
     address: { ...text, description: "the HTTP address of this member" },

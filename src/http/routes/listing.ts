@@ -7,6 +7,7 @@ import { countRange, type Range, rangePage } from "../../client/ranges.ts";
 import { wrongField } from "../../protocol/fields.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
+import { STOPPING } from "../../transport/connection/refusals.ts";
 import { type DescribedField, LEVEL, PAGE_FIELDS, parametersOf } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses, transactionResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
@@ -101,12 +102,13 @@ function deleteRoute({ ask }: Backend): Route {
   };
 }
 
-/** Refuses further pages once the client has left. */
+/** Refuses further pages once the client has left, or the server stops. */
 function whileConnected(ask: Backend["ask"], { gone }: HttpRequest): Backend["ask"] {
-  return (request) =>
-    gone?.aborted
-      ? Promise.resolve(fail({ code: "unavailable", message: "the client has closed its connection" }))
-      : ask(request);
+  return (request) => {
+    if (!gone?.aborted) return ask(request);
+    const closed = { code: "unavailable", message: "the client has closed its connection" } as const;
+    return Promise.resolve(fail(gone.reason === STOPPING ? STOPPING : closed));
+  };
 }
 
 function readRange(

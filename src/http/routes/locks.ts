@@ -13,6 +13,7 @@ import { orThrow, QuartetError } from "../../client/library/quartet_error.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { wrongField } from "../../protocol/fields.ts";
 import { parseTtl } from "../../transport/codec/ttl.ts";
+import { STOPPING } from "../../transport/connection/refusals.ts";
 import { parametersOf, TTL, TTL_MS } from "../pages/openapi_fields.ts";
 import { transactionResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, jsonResponse } from "../server/exchange.ts";
@@ -124,7 +125,9 @@ const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }, signal) 
     waitMs,
     () => acquire(place, name, { ttlMs, signal, isTry: false, timeout_ms: waitMs }),
     () => acquire(place, name, { ttlMs, signal, isTry: true }),
-  );
+  ).catch((error) => {
+    throw error instanceof QuartetError && signal?.reason === STOPPING ? new QuartetError(STOPPING) : error;
+  });
   lock.stopRenewing();
   return { holder: `${lock.terms.value}-${ttlMs}`, key: lock.key, fencing: lock.fencing, ttl_ms: ttlMs };
 };

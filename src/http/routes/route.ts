@@ -55,6 +55,8 @@ export interface Backend {
   status(): Status;
   /** Whether a peer has connected to this replica since its start. */
   wasDialledBy(peer: string): boolean;
+  /** Whether the replica has begun to stop, or to restart. */
+  readonly isStopping?: () => boolean;
   metrics(): ReplicaMetrics & HostMetrics;
   /** The same replica with only the rights of a token. Without this function, tokens are refused. */
   readonly limitedTo?: (bearer: Bearer) => Backend;

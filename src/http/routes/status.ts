@@ -15,6 +15,8 @@ interface Peer {
   readonly alive: boolean;
 }
 
+const NOT_READY = "the replica is starting, or was rejected because another process uses its id";
+
 /** The routes for health, members and metrics. */
 export function statusRoutes(backend: Backend): Route[] {
   const { ask, status } = backend;
@@ -52,7 +54,7 @@ export function statusRoutes(backend: Backend): Route[] {
           503: "the replica does not serve requests, or may lack data; `reason` says which",
         }),
       },
-      answer: () => readiness(status()),
+      answer: () => readiness(backend),
     },
     {
       method: "GET",
@@ -64,7 +66,7 @@ export function statusRoutes(backend: Backend): Route[] {
           503: "the replica is not ready, or forms no majority with the members that it reaches",
         }),
       },
-      answer: () => majorityReadiness(status()),
+      answer: () => readiness(backend, majorityProblem),
     },
     {
       method: "GET",
@@ -76,7 +78,7 @@ export function statusRoutes(backend: Backend): Route[] {
           503: "the replica is not ready, reaches no majority, or has not been dialled by every live peer",
         }),
       },
-      answer: () => reachableReadiness(backend),
+      answer: () => readiness(backend, (own) => dialProblem(own, backend) ?? majorityProblem(own)),
     },
     {
       method: "GET",
@@ -101,7 +103,8 @@ export function statusRoutes(backend: Backend): Route[] {
         const alive = peers.filter((peer) => peer.alive).map(({ id }) => id);
         const dead = peers.filter((peer) => !peer.alive).map(({ id }) => id);
         const healthy = dead.length === 0;
-        return jsonResponse(healthy ? 200 : 503, { healthy, alive, dead });
+        const reason = healthy || status().ready ? undefined : NOT_READY;
+        return jsonResponse(healthy ? 200 : 503, { healthy, alive, dead, reason });
       },
     },
     {
@@ -120,31 +123,34 @@ export function statusRoutes(backend: Backend): Route[] {
   ];
 }
 
-function readiness({ ready, recovering, disk_full }: Status): HttpResponse {
-  const reason = !ready
-    ? "the replica is starting, or was rejected because another process uses its id"
-    : recovering
-    ? "the replica may lack data that other replicas have; its answers do not count towards any level yet"
-    : undefined;
-  if (reason !== undefined) return jsonResponse(503, { ready: false, reason });
-  return jsonResponse(200, { ready: true, disk_full: disk_full || undefined });
+/** `peerProblem` is checked only while the replica serves, since a starting replica knows nothing of its peers. */
+function readiness(backend: Backend, peerProblem?: (own: Status) => string | undefined): HttpResponse {
+  const notReady = (reason: string): HttpResponse => jsonResponse(503, { ready: false, reason });
+  if (backend.isStopping?.()) return notReady("the replica is stopping");
+  const own = backend.status();
+  if (!own.ready) return notReady(NOT_READY);
+  const problem = peerProblem?.(own);
+  if (problem !== undefined) return notReady(problem);
+  if (own.recovering) {
+    return notReady(
+      "the replica may lack data that other replicas have; its answers do not count towards any level yet",
+    );
+  }
+  return jsonResponse(200, { ready: true, disk_full: own.disk_full || undefined });
 }
 
-function majorityReadiness(status: Status): HttpResponse {
-  const reached = 1 + status.peers.filter(({ alive }) => alive).length;
-  if (2 * reached > 1 + status.peers.length) return readiness(status);
-  return jsonResponse(503, { ready: false, reason: "the replica reaches no majority of the members" });
+function majorityProblem({ peers }: Status): string | undefined {
+  const reached = 1 + peers.filter(({ alive }) => alive).length;
+  return 2 * reached > 1 + peers.length ? undefined : "the replica reaches no majority of the members";
 }
 
 /**
  * Every live peer must have dialled, because a rolling restart may stop any of them next. Once is enough: otherwise
  * one peer that loses its name service would make all the others unready.
  */
-function reachableReadiness({ status, wasDialledBy }: Backend): HttpResponse {
-  const own = status();
-  if (own.peers.every(({ id, alive }) => !alive || wasDialledBy(id))) return majorityReadiness(own);
-  const reason = "a live peer has not connected to this replica yet; it may still have an old address";
-  return jsonResponse(503, { ready: false, reason });
+function dialProblem({ peers }: Status, { wasDialledBy }: Backend): string | undefined {
+  if (peers.every(({ id, alive }) => !alive || wasDialledBy(id))) return undefined;
+  return "a live peer has not connected to this replica yet; it may still have an old address";
 }
 
 function peersOf({ config, selfId, status }: Backend): Peer[] {

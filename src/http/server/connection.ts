@@ -13,6 +13,7 @@ import { byteString, encodeText } from "../../base/bytes.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { HTTP_HEAD_BYTES_MAX } from "../../protocol/limits.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "../../transport/connection/answer_turns.ts";
+import { STOPPING } from "../../transport/connection/refusals.ts";
 import { ChunkedBody } from "./chunked_body.ts";
 import { ClientSocket } from "./client_socket.ts";
 import { forEventSource } from "./event_stream.ts";
@@ -176,6 +177,11 @@ export class HttpConnection {
     return this.#state === "answering" || this.#output.bytes > 0;
   }
 
+  /** Whether the connection waits for a request, or for the rest of one. */
+  get isWaiting(): boolean {
+    return this.#state === "waiting";
+  }
+
   /** Whether the client has sent a request without TLS. */
   get isPlain(): boolean {
     return !this.#isNew && !this.#socket.isSecure;
@@ -220,9 +226,19 @@ export class HttpConnection {
 
   /** Ends the connection after the current response, or at once if there is none. A stream ends early. */
   drain(): void {
+    this.drainAfterResponse();
+    if (this.#state === "waiting") this.#linger();
+  }
+
+  /** Ends the connection after the current response, or after the next if there is none. A stream ends early. */
+  drainAfterResponse(): void {
     this.#isLast = true;
     if (this.#state === "streaming") this.#endStream("stopping");
-    if (this.#state === "waiting") this.#linger();
+  }
+
+  /** Asks a long request, such as the wait for a lock, to end because the server stops. */
+  interrupt(): void {
+    this.#gone.abort(STOPPING);
   }
 
   /** Continues after a pause of the replica. */

@@ -17,7 +17,7 @@ export interface HttpRequest {
   readonly body: Uint8Array;
   /** Absent if the request has not come over a socket. */
   readonly from?: Sender;
-  /** Aborted when the client has closed its side of the connection. */
+  /** Aborted when the client has closed its side of the connection, or with `STOPPING` when the server stops. */
   readonly gone?: AbortSignal;
 }
 

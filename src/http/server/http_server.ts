@@ -68,6 +68,11 @@ const TIMEOUTS: Timeouts = {
   lingerMs: 1000,
 };
 const SWEEP_MS = 200;
+/**
+ * At a stop, an idle connection stays open this long. Its next request may be on the way, and a client cannot
+ * tell whether a write happened if the connection closes without a response.
+ */
+const IDLE_GRACE_MS = 200;
 /** A longer gap between sweeps means that the process was paused. An idle replica has gaps of up to 450 ms. */
 const PAUSE_MS_MIN = 600;
 
@@ -89,6 +94,7 @@ export class HttpServer {
   #heldBytes = 0;
   #isEvicting = false;
   #isPaused = false;
+  #isStopping = false;
   /** Time at which the process was last known to run: the last sweep, or the end of a pause. */
   #ranMs = performance.now();
   /** Time at which the last pause ended. */
@@ -157,23 +163,47 @@ export class HttpServer {
     for (const connection of this.#connections) connection.resume();
   }
 
-  /** Stops accepting requests, waits up to `drainMs` for requests in flight, then closes all connections. */
+  /**
+   * Stops accepting connections, and answers one more request on each open one, with `Connection: close`. Interrupts
+   * long requests after half of `drainMs`, and closes all connections after `drainMs` at the latest.
+   */
   async stop({ drainMs }: { readonly drainMs: number }): Promise<void> {
+    this.#isStopping = true;
+    for (const connection of this.#connections) connection.drainAfterResponse();
+    if (drainMs > 0) await this.#listener!.acceptBacklog();
     const closed = this.#listener!.close();
     const empty = Promise.withResolvers<void>();
     this.#isEmpty = empty.resolve;
-    for (const connection of this.#connections) connection.drain();
     if (!this.#isBusy()) empty.resolve();
-    const timer = setTimeout(empty.resolve, drainMs);
+    const timers = [
+      setTimeout(() => this.#drainIdle(), IDLE_GRACE_MS),
+      setTimeout(() => this.#interrupt(), drainMs / 2),
+      setTimeout(empty.resolve, drainMs),
+    ];
     await empty.promise;
-    clearTimeout(timer);
+    for (const timer of timers) clearTimeout(timer);
     this.#stopSweeps();
     for (const connection of [...this.#connections, ...this.#refused]) connection.close();
     await closed;
   }
 
+  /** Ends the kept-alive connections without a request. A new connection stays, since its request is due. */
+  #drainIdle(): void {
+    for (const connection of this.#connections) {
+      if (connection.idleSinceMs !== undefined && !connection.isSilent) connection.drain();
+    }
+  }
+
+  #interrupt(): void {
+    for (const connection of this.#connections) {
+      if (connection.isSilent) connection.drain();
+      else connection.interrupt();
+    }
+  }
+
   #onSocket(socket: Socket): void {
     const connection = new HttpConnection(socket, this.#context);
+    if (this.#isStopping) connection.drainAfterResponse();
     if (this.#connections.size >= this.#connectionsMax) this.#listener?.onFlood();
     if (this.#hasRoom()) return void this.#connections.add(connection);
     this.counters.refused++;
@@ -296,6 +326,6 @@ export class HttpServer {
   }
 
   #isBusy(): boolean {
-    return [...this.#connections].some((connection) => connection.isAnswering);
+    return [...this.#connections].some((connection) => connection.isAnswering || connection.isWaiting);
   }
 }

@@ -7,6 +7,7 @@
  * @module
  */
 import { createServer, type Server, type Socket } from "node:net";
+import { setImmediate } from "node:timers";
 import type { Place } from "../../config/cluster.ts";
 
 /** The listener is tested after this time without a connection; sooner after a flood of connections. */
@@ -15,6 +16,7 @@ const QUIET_AFTER_FLOOD_MS = 500;
 /** A test checks up to `CHECKS` times, `CHECK_MS` apart, whether its probe connection was accepted. */
 const CHECKS = 5;
 const CHECK_MS = 200;
+const BACKLOG_TURNS_MAX = 10;
 
 /** Options of a listener. */
 export interface ListenerOptions {
@@ -66,6 +68,19 @@ export class Listener {
     this.#test().catch(() => {
       // A test can fail, for example if no file descriptor is free. A later sweep retries.
     }).finally(() => this.#isTesting = false);
+  }
+
+  /**
+   * Resolves after a turn of the event loop that has accepted no connection, or after a few turns. Call it right before
+   * `close`, which resets the connections in the backlog although their clients may have sent a request.
+   */
+  async acceptBacklog(): Promise<void> {
+    for (let turn = 0; turn < BACKLOG_TURNS_MAX; turn++) {
+      const sinceMs = this.#acceptedMs;
+      // The event loop polls for connections between its timers and `setImmediate`.
+      await new Promise((resolve) => setTimeout(() => setImmediate(resolve)));
+      if (this.#acceptedMs === sinceMs) return;
+    }
   }
 
   /** Stops accepting connections. */

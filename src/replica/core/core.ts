@@ -32,6 +32,8 @@ export interface Core {
    * consistency levels in eventual keyspaces.
    */
   readonly isRecovering: () => boolean;
+  /** See `ReplicaOptions`. */
+  readonly isDialling?: () => boolean;
   /** The live replicas in `replicas` whose answers count towards levels, in the same order. */
   readonly counted: (replicas: readonly ReplicaId[]) => ReplicaId[];
   /** The live replicas in `replicas` whose answers do not count towards levels yet, in the same order. */

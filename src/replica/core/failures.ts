@@ -122,9 +122,22 @@ export function lacksSiblings(selfId: ReplicaId): Failure {
   };
 }
 
-/** The replica has just started and is still reading its state from disk. */
+/** The replica has just started, and is still reading its state from disk or dialling its peers. */
 export function starting(selfId: ReplicaId): Failure {
   return { code: "unavailable", ...advised(`${selfId} is starting`, "try again in a moment") };
+}
+
+/** Rewords a failure for a lack of live peers while this replica has yet to dial them: they may all be up. */
+export function unlessStarting(
+  { selfId, isDialling }: { readonly selfId: ReplicaId; readonly isDialling?: () => boolean },
+  failure: Failure,
+): Failure {
+  return isDialling?.() ? { ...failure, ...starting(selfId), code: failure.code } : failure;
+}
+
+/** The replica is stopping, and coordinates no more writes for its peers. */
+export function stopping(selfId: ReplicaId): Failure {
+  return { code: "unavailable", ...advised(`${selfId} is stopping`, "try again") };
 }
 
 /** A peer knows another process with this replica's id. `reason` begins with the peer's message. */

@@ -40,6 +40,7 @@ interface Peer {
   /** The current epoch of the member; undefined before the first heartbeat since the start. */
   epoch: string | undefined;
   isRecovering: boolean;
+  isStopping?: boolean;
   roundTrip: RoundTrip;
   /** Whether the round trip is being measured again, and does not count until then. */
   isTripInDoubt?: boolean;
@@ -88,6 +89,7 @@ export class Peers {
    * that this replica never knew its old directory.
    */
   #isRecovered = false;
+  #isStopping = false;
   #leadMs: number | undefined;
   /** The delays of this replica at the last tick. */
   #delays: Delays = {};
@@ -251,6 +253,17 @@ export class Peers {
     if (peer !== undefined) this.#sendHeartbeat(peer);
   }
 
+  /** Tells the live peers that this replica is about to stop. */
+  announceStop(): void {
+    this.#isStopping = true;
+    for (const id of this.aliveOf(this.ids())) this.ping(id);
+  }
+
+  /** Whether the last heartbeat of a peer has announced its stop. */
+  isStopping(id: ReplicaId): boolean {
+    return this.#peers.get(id)?.isStopping === true;
+  }
+
   /** Whether the peer has been silent for two heartbeat intervals although a message was due. */
   isSilent(id: ReplicaId): boolean {
     const silentMs = this.#detector.silentMs(id, this.#queue.now.monotonicMs);
@@ -316,6 +329,7 @@ export class Peers {
     this.#onTrip(peer);
     peer.delays = heartbeat.delays;
     peer.isRecovering = heartbeat.recovering;
+    peer.isStopping = heartbeat.stopping === true;
     peer.reason = heartbeat.reason;
     peer.epoch = heartbeat.epoch;
     if (!peer.epochs.includes(heartbeat.epoch)) this.#remember(peer, heartbeat.epoch);
@@ -582,6 +596,7 @@ export class Peers {
       delays: this.ownDelays(),
       recovering: this.#isRecovering(),
       ...(this.#hasClusterChanged() ? { settled: true } : {}),
+      ...(this.#isStopping ? { stopping: true } : {}),
       ...this.#reportFor(peer.member.id),
       ...(collection === undefined ? {} : { collection }),
       ...(lives === undefined ? {} : { lives }),

@@ -165,12 +165,18 @@ export class Forwards {
     const isAble = mayWrite(this.#core, keyspace, replicas);
     if (!isSpread && isAble && !isShort) return selfId;
     const live = counted(replicas).filter((id) => id !== selfId || !isShort);
-    const heard = live.filter((id) => id === selfId || !this.#core.peers.isSilent(id));
+    const heard = live.filter((id) => id === selfId || this.#isResponsive(id));
     if (heard.length > 0) {
       return this.#nextOf(keyspace, replicas, keepsTurns(keyspace) ? heard : this.#promptOf(heard));
     }
     mark("forwards: all replicas of the key are silent");
     return isBound && !isAble ? live[0] : selfId;
+  }
+
+  /** A write that is forwarded to a silent or stopping peer may get no answer, and cannot be repeated. */
+  #isResponsive(id: ReplicaId): boolean {
+    const { peers } = this.#core;
+    return !peers.isSilent(id) && !peers.isStopping(id);
   }
 
   /** Forwards a request to another replica. */
@@ -502,10 +508,10 @@ export class Forwards {
 
   /** Picks another coordinator, preferably this replica, for a write that has definitely not been applied. */
   #otherFor({ forward, asked, silent }: Pending): ReplicaId | undefined {
-    const { counted, selfId, peers } = this.#core;
+    const { counted, selfId } = this.#core;
     if (this.#reachesLevel(forward) && !asked.includes(selfId)) return selfId;
     const left = counted(forward.replicas).filter((id) => !asked.includes(id) && !silent.includes(id));
-    return left.find((id) => !peers.isSilent(id)) ?? left[0];
+    return left.find((id) => this.#isResponsive(id)) ?? left[0];
   }
 
   #release(pending: Pending): void {

@@ -207,10 +207,9 @@ export class Reads {
     const live = this.#core.counted(replicas);
     if (live.length < required) {
       mark("reads: refused because too few replicas are live");
-      return queue.refuse(
-        request.id,
-        failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(replicas) }),
-      );
+      const standing = { live, uncounted: this.#core.uncounted(replicas) };
+      const failure = failures.unavailable(keyspace, level, required, standing);
+      return queue.refuse(request.id, failures.unlessStarting(this.#core, failure));
     }
     const vector = needsFresh && !keyspace.config.siblings && !next
       ? request.causal.session!.vector

@@ -227,7 +227,8 @@ export class Scans {
     if (short !== undefined) {
       mark("scans: refused because too few replicas are live");
       const outcome = { replicas: short, live: counted(short), uncounted: uncounted(short) };
-      return queue.refuse(scan.id, failures.keysUnavailable(keyspace, scan.level, required, outcome));
+      const failure = failures.keysUnavailable(keyspace, scan.level, required, outcome);
+      return queue.refuse(scan.id, failures.unlessStarting(this.#core, failure));
     }
     const next = keyspace.nextQuorumsAfter(range.after, scan.level);
     const holders = new Set([...replicas, ...next.map((quorum) => quorum.replicas)].flat());

@@ -174,18 +174,17 @@ export class Writes {
     const live = this.#core.counted(counting);
     if (live.length < required) {
       mark("writes: refused because too few replicas are live");
-      return failures.unavailable(keyspace, level, required, {
-        live,
-        uncounted: this.#core.uncounted(counting),
-      });
+      const standing = { live, uncounted: this.#core.uncounted(counting) };
+      return failures.unlessStarting(this.#core, failures.unavailable(keyspace, level, required, standing));
     }
     const short = quorums?.find((quorum) => this.#core.counted(quorum.replicas).length < quorum.required);
     if (short !== undefined) {
-      return failures.nextUnavailable(keyspace, level, short, this.#core.counted(short.replicas));
+      const able = this.#core.counted(short.replicas);
+      return failures.unlessStarting(this.#core, failures.nextUnavailable(keyspace, level, short, able));
     }
     if (!kept.isKnown && collectsTombstones(keyspace.config)) {
       mark("writes: refused until the floors of others are known");
-      return failures.floorsUnknown(selfId);
+      return failures.unlessStarting(this.#core, failures.floorsUnknown(selfId));
     }
     return { replicas, required, quorums };
   }

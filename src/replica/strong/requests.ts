@@ -508,7 +508,8 @@ export class StrongRequests {
         timeoutMs,
       });
     mark("strong requests: a request timed out");
-    this.#end(pending, fail(failure));
+    const lacksLeader = failure.code === "no_leader";
+    this.#end(pending, fail(lacksLeader ? failures.unlessStarting(this.#core, failure) : failure));
   }
 
   /** Ends a request with another replica's answer. That replica's steps are usually added to the trace. */

@@ -67,6 +67,19 @@ for (const asked of ["r1", "r4"]) {
   });
 }
 
+Deno.test("A stopping replica refuses the forwarded writes that are on their way, and gets no more", () => {
+  const cluster = four();
+  const [stopping, asked] = [cluster.stage("r2"), cluster.stage("r4")];
+  const put = { op: "put", key: 7, value: "after", level: "QUORUM" } as const;
+  const ids = HOLDERS.map(() => asked.request(put));
+  stopping.leave();
+  cluster.carry();
+  const forwardedCount = asked.counter("forwarded");
+  ids.push(...askAll(cluster, "r4", put));
+  assertEquals(ids.map((id) => asked.reply(id)?.ok), ids.map(() => true));
+  assertEquals([forwardedCount, asked.counter("forwarded"), stopping.counter("coordinated")], [4, 7, 0]);
+});
+
 Deno.test("H15: a write is forwarded only after a heartbeat from its coordinator, and is otherwise coordinated locally", () => {
   for (const asked of ["r1", "r4"]) {
     for (
