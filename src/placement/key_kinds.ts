@@ -79,6 +79,13 @@ export function purgedIn(store: Pick<StoreReader, "get">, { agreement }: Cluster
   return Object.fromEntries(kinds.filter(([name]) => Object.hasOwn(purged, name) && number < purged[name]!));
 }
 
+/** The names that were purged lately, and have not been used again. */
+export function purgedNames({ agreement, keyspaces, dropped = {} }: ClusterConfig): string[] {
+  return Object.keys(agreement?.purged ?? {}).filter((name) =>
+    !keyspaces.has(name) && !Object.hasOwn(dropped, name)
+  );
+}
+
 /** The properties of a keyspace that decide how its stored data is merged. */
 export type Merged = Pick<KeyspaceConfig, "name" | "mode" | "siblings">;
 

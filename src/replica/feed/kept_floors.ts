@@ -7,8 +7,10 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { purgedNames } from "../../placement/key_kinds.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { FILLED_KEY, FLOORS_KEY } from "../../placement/store_keys.ts";
 import type { StoreReader, StoreWrite } from "../../ports.ts";
@@ -39,6 +41,7 @@ export class KeptFloors {
   readonly #queue: EffectQueue;
   readonly #stored: StoreReader;
   readonly #clock: Clock;
+  readonly #config: ClusterConfig;
   readonly #selfId: ReplicaId;
   readonly #isRestored: boolean;
   readonly #layout: () => string;
@@ -60,6 +63,7 @@ export class KeptFloors {
     readonly queue: EffectQueue;
     readonly store: StoreReader;
     readonly clock: Clock;
+    readonly config: ClusterConfig;
     readonly selfId: ReplicaId;
     readonly isRestored: boolean;
     /** Identifies the members and the placement of keys. */
@@ -69,6 +73,7 @@ export class KeptFloors {
     this.#queue = options.queue;
     this.#stored = options.store;
     this.#clock = options.clock;
+    this.#config = options.config;
     this.#selfId = options.selfId;
     this.#isRestored = options.isRestored;
     this.#layout = options.layout;
@@ -95,17 +100,21 @@ export class KeptFloors {
   /** Resets the floors that another placement or other members make invalid. */
   configure(): void {
     const layout = this.#layout();
+    // A dropped keyspace needs its floors when it returns with its data. A purged one has no data.
+    const purged = new Set(purgedNames(this.#config));
     let isMoved = false;
     const follow = (floors: ReadonlyMap<string, StoredFloors>): ByKeyspace =>
-      new Map(Array.from(floors, ([name, kept]) => {
-        const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
-        const isSame = holding === kept.holding;
-        // For keys that are new to this replica, the old floor would reject versions that only others have.
-        const floor = isSame ? kept.floor : 0;
-        const { proven = 0, own = proven } = layout === kept.layout ? kept : NONE;
-        isMoved ||= !isSame || layout !== kept.layout;
-        return [name, { floor, most: kept.most, holding, proven, own, layout }];
-      }));
+      new Map(
+        [...floors].filter(([name]) => !purged.has(name)).map(([name, kept]) => {
+          const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
+          const isSame = holding === kept.holding;
+          // For keys that are new to this replica, the old floor would reject versions that only others have.
+          const floor = isSame ? kept.floor : 0;
+          const { proven = 0, own = proven } = layout === kept.layout ? kept : NONE;
+          isMoved ||= !isSame || layout !== kept.layout;
+          return [name, { floor, most: kept.most, holding, proven, own, layout }];
+        }),
+      );
     this.#floors = follow(this.#floors);
     this.#keptFloors = follow(this.#keptFloors);
     this.#generation++;

@@ -15,9 +15,11 @@
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
 import type { Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { purgedNames } from "../../placement/key_kinds.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { TombstoneStatus } from "../../protocol/status.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
@@ -51,6 +53,7 @@ export interface CollectingCore extends Core {
 
 /** The parts of the replica that tombstone collection uses. */
 interface CollectingOptions {
+  readonly config: ClusterConfig;
   readonly queue: EffectQueue;
   readonly counters: Counters;
   readonly clock: Clock;
@@ -110,7 +113,8 @@ export class Collecting {
   }
 
   configure(): void {
-    const { spaces, kept, peerIds } = this.#options;
+    const { spaces, kept, peerIds, config } = this.#options;
+    for (const name of purgedNames(config)) this.#most.delete(name);
     for (const { name } of spaces) {
       this.#most.set(name, Math.max(kept.of(name).most, this.#most.get(name) ?? 0));
     }
