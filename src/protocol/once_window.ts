@@ -18,14 +18,14 @@ export class OnceWindow {
    * Whether each write is in flight, indexed by sequence number modulo the array length. A `Set` is not used.
    * Why: V8 would keep the set's old hash tables in memory.
    */
-  readonly #open: boolean[];
+  readonly #open: Uint8Array;
   /** The sequence number of the oldest write in flight; `#next` if there is none. */
   #first = 0;
   #next = 0;
 
   constructor(client: string, countMax: number) {
     this.client = client;
-    this.#open = Array.from({ length: countMax }, () => false);
+    this.#open = new Uint8Array(countMax);
   }
 
   /** Whether new writes must wait until the oldest write in flight has ended. */
@@ -36,7 +36,7 @@ export class OnceWindow {
   /** Begins a write and returns its number; undefined if `isFull`. */
   begin(): number | undefined {
     if (this.isFull) return undefined;
-    this.#open[this.#next % this.#open.length] = true;
+    this.#open[this.#next % this.#open.length] = 1;
     return this.#next++;
   }
 
@@ -44,7 +44,7 @@ export class OnceWindow {
   end(sequence: number): void {
     if (sequence < this.#first) return;
     const { length } = this.#open;
-    this.#open[sequence % length] = false;
+    this.#open[sequence % length] = 0;
     while (this.#first < this.#next && !this.#open[this.#first % length]) this.#first++;
   }
 

@@ -242,6 +242,7 @@ export class Replica {
     disposal.close(how);
     changeLive(config, next);
     leaves.configure(config);
+    this.#queue.meter.retain(config.keyspaces);
     for (const part of this.#parts.having("configure")) part.configure();
     for (const id of before) if (!peers.has(id)) this.#onPeer(id, "down");
   }

@@ -6,6 +6,7 @@
 import type { Result } from "../../base/failure.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { Recent } from "../../base/recent.ts";
+import { retainKeys } from "../../base/retain_keys.ts";
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, LEVELS } from "../../protocol/level.ts";
@@ -215,6 +216,11 @@ export class RequestMeter {
   failures(nowMs: number): Pick<Status, "failures"> {
     const count = this.#failures.count(nowMs);
     return count === 0 ? {} : { failures: { count, code: this.#lastFailure } };
+  }
+
+  /** Drops the counts of all other keyspaces. */
+  retain(keyspaces: ReadonlyMap<string, unknown>): void {
+    retainKeys(this.#byKeyspace, keyspaces);
   }
 
   /** The requests of each keyspace, for `status`. */

@@ -5,6 +5,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
+import { retainKeys } from "../../base/retain_keys.ts";
 import {
   DATA_RANGE,
   EXPIRY_RANGE,
@@ -51,6 +52,11 @@ export class ExpiryIndex {
   onOpened(store: StoreReader, { isWhole }: { readonly isWhole: boolean }): void {
     this.#store = store;
     this.#isInvalid = !isWhole;
+  }
+
+  /** Drops the cached positions of all other keyspaces. */
+  retain(keyspaces: ReadonlyMap<string, unknown>): void {
+    retainKeys(this.#first, keyspaces);
   }
 
   /** Updates the index for a changed record. */

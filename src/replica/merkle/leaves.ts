@@ -354,6 +354,7 @@ export class Leaves implements Derivation {
   /** Follows another configuration. Requires: a keyspace that is new here has no records. */
   configure(config: ClusterConfig): void {
     this.#setSpaces(spacesOf(config));
+    this.expiries.retain(config.keyspaces);
   }
 
   #setSpaces(spaces: Iterable<CellSpace>): void {

@@ -10,6 +10,7 @@ import type { ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
+import { retainKeys } from "../../base/retain_keys.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
@@ -79,6 +80,12 @@ export class StrongRequests {
   /** The number of pending requests, and the length of their values. */
   get load(): { readonly count: number; readonly bytes: number } {
     return { count: this.#pending.size, bytes: this.#bytes };
+  }
+
+  configure(): void {
+    const { keyspaces } = this.#core.config;
+    this.#names.retain(keyspaces);
+    retainKeys(this.#lastAnswered, keyspaces);
   }
 
   /** Starts a request. */

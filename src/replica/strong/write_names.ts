@@ -2,6 +2,7 @@
  * Assigns ids to the writes that a replica forwards, so that a repeated write is applied only once.
  * @module
  */
+import { retainKeys } from "../../base/retain_keys.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
@@ -52,6 +53,11 @@ export class WriteNames {
     if (window === undefined) return;
     window.isRegistering = false;
     window.isRegistered = isRegistered;
+  }
+
+  /** Drops the windows of all other keyspaces. */
+  retain(keyspaces: ReadonlyMap<string, unknown>): void {
+    retainKeys(this.#windows, keyspaces);
   }
 
   /** Drops a window whose client the Raft group has forgotten. */
