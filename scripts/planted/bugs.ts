@@ -7,6 +7,7 @@ import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 import type { Bug } from "./bug.ts";
 import { EVENTUAL_BUGS } from "./eventual_bugs.ts";
 import { FEED_BUGS } from "./feed_bugs.ts";
+import { LEAK_BUGS } from "./leak_bugs.ts";
 import { LIBRARY_BUGS } from "./library_bugs.ts";
 import { MOVE_BUGS } from "./move_bugs.ts";
 import { OPERATOR_BUGS } from "./operator_bugs.ts";
@@ -21,6 +22,7 @@ const BUGS = {
   ...STRONG_BUGS,
   ...MOVE_BUGS,
   ...OPERATOR_BUGS,
+  ...LEAK_BUGS,
   ...LIBRARY_BUGS,
 };
 
