@@ -9,9 +9,15 @@ import { QUARTET_VERSION } from "../base/quartet_version.ts";
 import { Warnings } from "../base/warnings.ts";
 import { type ClusterConfig, isLoopback } from "../config/cluster.ts";
 import { errorInFormatOf, HttpApi } from "../http/api.ts";
+import { retryRefused } from "../http/start_retry.ts";
 import { corsHeaders } from "../http/cors.ts";
 import type { Backend } from "../http/routes/route.ts";
-import { errorResponse, type HttpHead, type HttpResponse } from "../http/server/exchange.ts";
+import {
+  errorResponse,
+  type HttpHead,
+  type HttpRequest,
+  type HttpResponse,
+} from "../http/server/exchange.ts";
 import { HttpServer } from "../http/server/http_server.ts";
 import type { Now } from "../ports.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -46,7 +52,7 @@ import { pickPlaces, type Places } from "./open_files.ts";
 import { OpenStore, TICK_MS } from "./open_store.ts";
 import { storageStatus } from "./storage_status.ts";
 
-/** After a start, HTTP requests wait at most this long for the first dials, because their level needs the peers. */
+/** After a start, an HTTP request that is refused for a lack of peers is repeated for at most this long. */
 const START_WAIT_MS = 2000;
 
 /** Maximum time that a shutdown waits for another replica to take over leadership. */
@@ -104,9 +110,10 @@ export class Host {
   #turnNow: Now | undefined;
   /** Resolves when the last write of the configuration has ended. */
   #kept: Promise<void> = Promise.resolve();
-  /** Resolves when HTTP requests need no longer wait for the start; undefined from then on. */
-  #startWait: Promise<void> | undefined;
+  /** Until when refused HTTP requests are repeated; 0 once the replica is ready. */
+  #startWaitEndMs = performance.now() + START_WAIT_MS;
   #isDialling = true;
+  readonly #ended = new AbortController();
   #isPaused = false;
   #isStopping = false;
   /** Set when the replica has stopped. Peers may still send messages, but the store must not be used. */
@@ -132,8 +139,9 @@ export class Host {
     this.#runner = this.#newRunner();
     this.#transport = this.#newTransport();
     const dialled = this.#transport.firstDialsEnded().then(() => this.#isDialling = false);
-    this.ready = Promise.all([this.#recovered.promise, dialled]).then(() => undefined);
-    this.#startWait = this.#waitForStart().finally(() => this.#startWait = undefined);
+    this.ready = Promise.all([this.#recovered.promise, dialled]).then(() => {
+      this.#startWaitEndMs = 0;
+    });
     for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
     this.#stops.push(
       () => this.#ticker.stop(),
@@ -211,14 +219,6 @@ export class Host {
   /** The port for HTTP; undefined if HTTP is off. */
   get httpPort(): number | undefined {
     return this.#http?.port;
-  }
-
-  async #waitForStart(): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const timer = setTimeout(late.resolve, START_WAIT_MS);
-    this.#stops.push(late.resolve);
-    await Promise.race([this.ready, late.promise]);
-    clearTimeout(timer);
   }
 
   #newFaults(): Faults {
@@ -336,7 +336,7 @@ export class Host {
       },
       secureContext: () => this.#certificates.offer?.context,
       headersFor: (headers) => corsHeaders(config, headers),
-      answer: async (asked) => failure && refusal(asked) || await this.#api!.answer(asked),
+      answer: async (asked) => failure && refusal(asked) || await this.#answerHttp(asked),
       onError: (cause) => {
         const text = cause instanceof Error ? cause.stack ?? cause.message : String(cause);
         log.write("error", `an HTTP request failed because of a bug: ${text}`);
@@ -345,6 +345,12 @@ export class Host {
   }
 
   /** Requires: the replica has an HTTP address. */
+  #answerHttp(request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    if (this.#startWaitEndMs === 0) return this.#api!.answer(request);
+    const mayRetry = (): boolean => !this.#isStopping && performance.now() < this.#startWaitEndMs;
+    return retryRefused(request, (each) => this.#api!.answer(each), mayRetry);
+  }
+
   #newApi(): HttpApi {
     const { config, id, listening } = this.#options;
     const place = config.members.find((member) => member.id === id)!.http!;
@@ -359,10 +365,7 @@ export class Host {
       config,
       selfId: id,
       view,
-      ask: (request) =>
-        this.#startWait === undefined || request.op === "status"
-          ? this.#local.ask(request)
-          : this.#startWait.then(() => this.#local.ask(request)),
+      ask: (request) => this.#local.ask(request),
       askMember: async (member, request, timeoutMs) => {
         if (member !== id) return await this.#members.ask(member, request, timeoutMs);
         return request.op === "fault" && this.#answerFault(request) || await this.#local.ask(request);
@@ -371,6 +374,8 @@ export class Host {
       onOldSecret: (host) => this.#oldSecretUsers.add(host, performance.now()),
       status: () => this.status,
       wasDialledBy: (peer) => this.#transport.wasDialledBy(peer),
+      ended: this.#ended,
+      isDialling: () => this.#isDialling,
       isStopping: () => this.#isStopping,
       metrics: () => ({
         ...this.#replica.metrics(),
@@ -518,6 +523,7 @@ export class Host {
     this.#isOver = true;
     for (const stop of this.#stops.splice(0)) stop();
     this.#members.close();
+    this.#ended.abort();
     this.#local.end(this.#options.id);
   }
 

@@ -402,7 +402,7 @@ export class Replica {
       epoch,
       directory: directory.state,
       version,
-      ready: requests.refusal === undefined && !this.#options.isDialling?.(),
+      ready: requests.refusal === undefined,
       recovering: !directory.counts,
       ...this.#parts.reason(),
       ...(command !== undefined && { start: { command, file: !config.isFromEnvironment, http } }),

@@ -99,6 +99,23 @@ clusterTest("A stop takes a waiter out of the line of a lock, and says so", OPTI
   assertEquals(await lineLength(), 1);
 });
 
+clusterTest(
+  "H15 a stop does not call a wait for a lock refused if its key may stay",
+  OPTIONS,
+  async (cluster) => {
+    const acquire = "POST /v1/keyspaces/ledger/locks/door/acquire?ttl=10m";
+    assertEquals((await ask(cluster, "r2", acquire)).status, 200);
+    const waiter = ask(cluster, "r1", `${acquire}&wait=60s`);
+    await until(
+      "the waiter is in line",
+      async () => JSON.parse((await ask(cluster, "r2", "GET /v1/keyspaces/ledger/count")).body).count === 2,
+    );
+    for (const id of ["r2", "r3"]) await fault(cluster, "pause", id);
+    const [{ status, body }] = await Promise.all([waiter, cluster.stop("r1")]);
+    assertEquals([status, JSON.parse(body).error.definite], [503, false]);
+  },
+);
+
 clusterTest("A restarted replica serves the first request that reaches it", OPTIONS, async (cluster) => {
   await cluster.stop("r1");
   const started = cluster.start("r1");
@@ -117,7 +134,7 @@ clusterTest("A replica says that it is starting until it has dialled its peers",
   const started = cluster.start("r1");
   try {
     await until("r1 listens", () => ask(cluster, "r1", "GET /healthz"));
-    const checks = ["/readyz", "/readyz/majority", "/readyz/reachable", "/peers/healthcheck"];
+    const checks = ["/readyz/majority", "/readyz/reachable", "/peers/healthcheck"];
     for (const path of [...checks, "/v1/keyspaces/items/keys/a", "/v1/keyspaces/items/keys"]) {
       const { status, body } = await ask(cluster, "r1", `GET ${path}`);
       assert(status === 503 && body.includes("is starting"), `${path}: ${status} ${body}`);

@@ -11,7 +11,7 @@ import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Request } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
-import type { Clock } from "../clock.ts";
+import { type Clock, pause } from "../clock.ts";
 import { answersIn, type Batch, type BatchOp, batchOpOf, requestOf } from "./batch.ts";
 import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } from "./call.ts";
 import { Coordinator, type Route } from "./coordinator.ts";
@@ -356,7 +356,7 @@ export class Dispatcher {
       this.#adapt(nowMs, call, failure, sent, { isWhole });
       this.#decide(nowMs, call, failure, backoff, { isShared: isShared || isRefusedAddition(sent, failure) });
     }
-    backoff.start(this.clock);
+    backoff.start(this.clock, this.#options.closed);
   }
 
   /** Changes how a call is sent next time, if there is a next time. */
@@ -399,7 +399,7 @@ export class Dispatcher {
     for (const call of calls) {
       if (call.state === "preparing") this.#decide(nowMs, call, definite, backoff, { isShared: false });
     }
-    backoff.start(this.clock);
+    backoff.start(this.clock, this.#options.closed);
   }
 
   #decide(
@@ -443,9 +443,10 @@ class Backoff {
     this.#ms = Math.min(this.#ms, ms);
   }
 
-  start(clock: Clock): void {
-    if (this.#ms === 0) resumeAll(this.#calls, "backoff");
-    else if (this.#calls.length > 0) clock.after(this.#ms, () => resumeAll(this.#calls, "backoff"));
+  start(clock: Clock, closed: AbortSignal): void {
+    const resume = (): void => resumeAll(this.#calls, "backoff");
+    if (this.#ms === 0) resume();
+    else if (this.#calls.length > 0) void pause(clock, this.#ms, closed).then(resume);
   }
 }
 

@@ -30,6 +30,9 @@ const RETRY_MS = 100;
 /** How long a caller that gives up waits for its key to be deleted, beyond the time that a write has taken before. */
 const LEAVE_MS = 400;
 
+/** The `cause` of an abort after which the cluster has not confirmed that the caller has left the line. */
+export const MAY_BE_IN_LINE = "the caller's key may stay in the line for the lock until it expires";
+
 /** A lock that this program holds. */
 export interface Lock extends Lease {
   /** The fencing token. It is greater than that of every earlier holder. */
@@ -92,7 +95,11 @@ export async function acquire(place: LeasePlace, name: string, wish: Wish): Prom
   }
   // The cluster may have failed during the wait.
   const hasLeft = await contender?.leave() === true;
-  if (signal?.aborted) throw new QuartetError(aborted(signal));
+  if (signal?.aborted) {
+    const error = new QuartetError(aborted(signal));
+    if (contender !== undefined && !hasLeft) error.cause = MAY_BE_IN_LINE;
+    throw error;
+  }
   if (calls.isClosed) throw new QuartetError(CLOSED);
   const held = contender?.isBehind === true && (hasLeft || isTry);
   const message =
@@ -114,6 +121,7 @@ export async function waitOrTry<T>(
     if (waitMs !== 0) return await wait();
   } catch (error) {
     if (!(error instanceof QuartetError) || error.code !== "timeout" || error.held) throw error;
+    if (error.cause === MAY_BE_IN_LINE) throw error;
   }
   return await attempt();
 }

@@ -7,7 +7,7 @@ import { parseSpan } from "../../base/span_text.ts";
 import { Caller, type CallerLink } from "../../client/caller.ts";
 import { Calls } from "../../client/library/calls.ts";
 import { type LeasePlace, leaseTtlMs, RenewedKey } from "../../client/library/lease.ts";
-import { acquire, termsOf, waitOrTry } from "../../client/library/lock.ts";
+import { acquire, MAY_BE_IN_LINE, termsOf, waitOrTry } from "../../client/library/lock.ts";
 import { LockLine } from "../../client/library/lock_line.ts";
 import { orThrow, QuartetError } from "../../client/library/quartet_error.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
@@ -126,7 +126,8 @@ const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }, signal) 
     () => acquire(place, name, { ttlMs, signal, isTry: false, timeout_ms: waitMs }),
     () => acquire(place, name, { ttlMs, signal, isTry: true }),
   ).catch((error) => {
-    throw error instanceof QuartetError && signal?.reason === STOPPING ? new QuartetError(STOPPING) : error;
+    if (!(error instanceof QuartetError) || signal?.reason !== STOPPING) throw error;
+    throw new QuartetError({ ...STOPPING, definite: error.cause !== MAY_BE_IN_LINE });
   });
   lock.stopRenewing();
   return { holder: `${lock.terms.value}-${ttlMs}`, key: lock.key, fencing: lock.fencing, ttl_ms: ttlMs };
@@ -154,7 +155,7 @@ function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
 }
 
 /** A client whose requests go to `ask`, and so have the rights of the caller's token. */
-function localClient({ ask, config, selfId }: Backend): Calls {
+function localClient({ ask, config, selfId, ended }: Backend): Calls {
   const link: CallerLink = {
     attempt: ({ request }, done) =>
       void ask(request).then((result) => done(REAL_CLOCK.nowMs(), { kind: "answered", result })),
@@ -166,5 +167,5 @@ function localClient({ ask, config, selfId }: Backend): Calls {
   const attemptMs = config.settings.requestTimeoutMs + GRACE_MS;
   const replicas = [{ id: selfId, host: "", port: 0 }];
   const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: attemptMs });
-  return new Calls(caller, { attemptMs, timeoutMs: 2 * attemptMs });
+  return new Calls(caller, { attemptMs, timeoutMs: 2 * attemptMs }, ended);
 }

@@ -55,8 +55,12 @@ export interface Backend {
   status(): Status;
   /** Whether a peer has connected to this replica since its start. */
   wasDialledBy(peer: string): boolean;
+  /** Whether the replica has yet to finish its first dial of some peer. */
+  readonly isDialling?: () => boolean;
   /** Whether the replica has begun to stop, or to restart. */
   readonly isStopping?: () => boolean;
+  /** Aborted when the replica has stopped. This ends the calls that routes have left running. */
+  readonly ended?: AbortController;
   metrics(): ReplicaMetrics & HostMetrics;
   /** The same replica with only the rights of a token. Without this function, tokens are refused. */
   readonly limitedTo?: (bearer: Bearer) => Backend;

@@ -103,7 +103,7 @@ export function statusRoutes(backend: Backend): Route[] {
         const alive = peers.filter((peer) => peer.alive).map(({ id }) => id);
         const dead = peers.filter((peer) => !peer.alive).map(({ id }) => id);
         const healthy = dead.length === 0;
-        const reason = healthy || status().ready ? undefined : NOT_READY;
+        const reason = healthy ? undefined : startingReason(backend);
         return jsonResponse(healthy ? 200 : 503, { healthy, alive, dead, reason });
       },
     },
@@ -123,14 +123,19 @@ export function statusRoutes(backend: Backend): Route[] {
   ];
 }
 
-/** `peerProblem` is checked only while the replica serves, since a starting replica knows nothing of its peers. */
+/** Peers that the replica has not dialled yet may all be up. */
+function startingReason({ status, isDialling }: Backend): string | undefined {
+  if (!status().ready) return NOT_READY;
+  return isDialling?.() ? "the replica is starting" : undefined;
+}
+
 function readiness(backend: Backend, peerProblem?: (own: Status) => string | undefined): HttpResponse {
   const notReady = (reason: string): HttpResponse => jsonResponse(503, { ready: false, reason });
   if (backend.isStopping?.()) return notReady("the replica is stopping");
   const own = backend.status();
   if (!own.ready) return notReady(NOT_READY);
   const problem = peerProblem?.(own);
-  if (problem !== undefined) return notReady(problem);
+  if (problem !== undefined) return notReady(startingReason(backend) ?? problem);
   if (own.recovering) {
     return notReady(
       "the replica may lack data that other replicas have; its answers do not count towards any level yet",
