@@ -1,4 +1,4 @@
-/** What the simulator needs of `node:buffer`, `node:zlib` and the event loop, for a browser. @module */
+/** What the simulator needs of `node:buffer`, `node:timers`, `node:zlib` and the event loop, for a browser. @module */
 const encoder = new TextEncoder();
 
 export const Buffer = {
@@ -11,6 +11,9 @@ export const Buffer = {
     },
   },
 };
+
+/** The client library imports these for its real clock, which a simulated application does not use. */
+export const { setTimeout, clearTimeout } = globalThis;
 
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, rest) => {
   for (let bit = 0; bit < 8; bit++) rest = rest >>> 1 ^ (rest & 1) * 0xedb88320;
