@@ -12,6 +12,7 @@ import type { KeyRequest, Request } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import { type Clock, pause } from "../clock.ts";
+import { TICK_MS_MAX } from "../patience.ts";
 import { answersIn, type Batch, type BatchOp, batchOpOf, requestOf } from "./batch.ts";
 import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } from "./call.ts";
 import { Coordinator, type Route } from "./coordinator.ts";
@@ -444,9 +445,15 @@ class Backoff {
   }
 
   start(clock: Clock, closed: AbortSignal): void {
-    const resume = (): void => resumeAll(this.#calls, "backoff");
-    if (this.#ms === 0) resume();
-    else if (this.#calls.length > 0) void pause(clock, this.#ms, closed).then(resume);
+    if (this.#calls.length === 0) return;
+    if (this.#ms === 0) return resumeAll(this.#calls, "backoff");
+    const dueMs = clock.nowMs() + this.#ms;
+    void pause(clock, this.#ms, closed).then(() => {
+      // The default limit does not count a freeze of this process.
+      const frozenMs = clock.nowMs() - dueMs;
+      for (const call of this.#calls) if (frozenMs > TICK_MS_MAX) call.extend(call.endMs, frozenMs);
+      resumeAll(this.#calls, "backoff");
+    });
   }
 }
 

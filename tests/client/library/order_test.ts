@@ -229,3 +229,14 @@ story("A watch stays with a replica that is only slow", async (cluster, kv, used
   assertNotEquals((await kv.put("k", "new")).coordinator, used);
   assertEquals([(await changes.next()).value?.value, resetCount], ["new", 1]);
 });
+
+story(
+  "A freeze of the client between two attempts adds its own time to the default limit, and no more",
+  async (cluster, kv) => {
+    cluster.fault({ kind: "kill", replicas: ALL });
+    const took = tookMs(cluster, kv.get("k"));
+    await cluster.advance(2100);
+    cluster.pauseClient(kv, 6000);
+    assertEquals(Math.round(await took / 1000), 11);
+  },
+);
