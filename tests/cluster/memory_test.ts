@@ -1,5 +1,6 @@
 /** Stores more data in real replicas than fits into their memory. @module */
 import { assert, assertEquals } from "@std/assert";
+import { attempt } from "../../src/base/attempt.ts";
 import { print } from "../../scripts/print.ts";
 import { requiredInCi } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
@@ -42,8 +43,9 @@ function sizeOf(number: number): number {
 /** The peak memory of a replica since its start. */
 function peakMib(cluster: LocalCluster, id: string): number {
   if (!cluster.isRunning(id)) return 0;
-  const status = Deno.readTextFileSync(`/proc/${cluster.pid(id)}/status`);
-  return Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)![1]) / 1024);
+  const status = attempt(() => Deno.readTextFileSync(`/proc/${cluster.pid(id)}/status`)) ?? "";
+  // A process that has just been killed has no such line.
+  return Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024);
 }
 
 Deno.test({

@@ -1,6 +1,7 @@
 /** What HTTP clients see of a replica that stops or starts. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Connection } from "../../src/client/connection.ts";
+import type { FaultRequest } from "../../src/protocol/request.ts";
 import { type ClusterOptions, PATIENT } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
@@ -41,9 +42,21 @@ function untilClosed(cluster: LocalCluster): Promise<true> {
   return until("r1 closes its port", () => ask(cluster, "r1", "GET /healthz").then(() => false, () => true));
 }
 
-async function fault(cluster: LocalCluster, ...words: string[]): Promise<void> {
-  const { code, stderr } = await cluster.client("fault", ...words);
-  assertEquals(code, 0, stderr);
+/** Returns a function that ends the pauses. The command line would first wait for the replica that is stopping. */
+async function pause(cluster: LocalCluster, ...ids: string[]): Promise<() => Promise<void>> {
+  const limit = { timeoutMs: 20_000 };
+  const places = cluster.places.filter(({ id }) => ids.includes(id));
+  const connections = await Promise.all(places.map((place) => Connection.open({ ...place, ...limit })));
+  const askAll = async (request: FaultRequest): Promise<void> => {
+    const results = await Promise.all(connections.map((each) => each.request(request, limit)));
+    assertEquals(results.filter(({ ok }) => !ok), []);
+  };
+  await askAll({ op: "fault", action: "set", fault: { kind: "pause" } });
+  return async () => {
+    await askAll({ op: "fault", action: "heal" });
+    for (const connection of connections) connection.close();
+    await Promise.all(connections.map(({ closed }) => closed));
+  };
 }
 
 clusterTest("A stop answers the HTTP requests that still need the peers", OPTIONS, async (cluster) => {
@@ -51,7 +64,7 @@ clusterTest("A stop answers the HTTP requests that still need the peers", OPTION
   const { host, httpPort } = cluster.places[0]!;
   using late = await RawHttp.open(httpPort, host);
   using probe = await RawHttp.open(httpPort, host);
-  for (const id of ["r2", "r3"]) await fault(cluster, "pause", id);
+  const heal = await pause(cluster, "r2", "r3");
   const requests: [string, unknown?][] = [
     ["PUT /v1/keyspaces/items/keys/a", VALUE],
     ["GET /v1/keyspaces/items/keys"],
@@ -64,7 +77,7 @@ clusterTest("A stop answers the HTTP requests that still need the peers", OPTION
   await untilClosed(cluster);
   await late.send(encodeRequest("PUT /v1/keyspaces/items/keys/late", VALUE));
   await probe.send(encodeRequest("GET /readyz/majority"));
-  await fault(cluster, "heal");
+  await heal();
   for (const { status, body } of [...await answers, await late.answer()]) {
     assert(status === 200 && !body.includes('"error"'), `${status} ${body}`);
   }
@@ -73,13 +86,13 @@ clusterTest("A stop answers the HTTP requests that still need the peers", OPTION
 });
 
 clusterTest("A stop finishes the writes that peers have forwarded", OPTIONS, async (cluster) => {
-  await fault(cluster, "pause", "r3");
+  const heal = await pause(cluster, "r3");
   const puts = Array.from({ length: 24 }, (_, i) => `PUT /v1/keyspaces/pairs/keys/k${i}`);
   const answers = Promise.all(puts.map((request) => ask(cluster, "r2", request, VALUE)));
   await untilCounted(cluster, { coordinated: 1 });
   const stopped = cluster.stop("r1");
   await untilClosed(cluster);
-  await fault(cluster, "heal");
+  await heal();
   await stopped;
   const bodies = (await answers).map(({ body }) => body);
   assertEquals(bodies.filter((body) => body.includes("forwarded to r1")), []);
@@ -110,8 +123,9 @@ clusterTest(
       "the waiter is in line",
       async () => JSON.parse((await ask(cluster, "r2", "GET /v1/keyspaces/ledger/count")).body).count === 2,
     );
-    for (const id of ["r2", "r3"]) await fault(cluster, "pause", id);
+    const heal = await pause(cluster, "r2", "r3");
     const [{ status, body }] = await Promise.all([waiter, cluster.stop("r1")]);
+    await heal();
     assertEquals([status, JSON.parse(body).error.definite], [503, false]);
   },
 );
