@@ -1,7 +1,11 @@
 /** Writes `src/manual/reference.md` from the types and doc comments of the package. @module */
-import { join } from "@std/path";
+import { join, toFileUrl } from "@std/path";
+import { OPS } from "../src/checker/history/history.ts";
+import { MODELS } from "../src/checker/judge.ts";
+import { JUDGES } from "../src/checker/verdict.ts";
 import { ERRORS } from "../src/protocol/error_codes.ts";
 import { LEVELS } from "../src/protocol/level.ts";
+import { REAL_FAULT_KINDS } from "../src/testing/real_fault.ts";
 import { ROOT } from "./repository.ts";
 
 /** The fields that we use of a declaration or a member in `deno doc --json`. */
@@ -16,25 +20,75 @@ interface Module {
   readonly symbols: { name: string; declarations: Declaration[] }[];
 }
 
-/** The modules in the order of the page. Without `names`, all exports are shown. */
-const SOURCES: readonly { heading?: string; path: string; names?: string[] }[] = [
+interface Source {
+  readonly heading?: string;
+  readonly path: string;
+  /** By default, all exports are shown. */
+  readonly names?: readonly string[];
+  /** The name that the page uses for this module's `Operation`, if that is not the one of the library. */
+  readonly operation?: string;
+}
+
+const RECORDED = "RecordedOperation";
+
+/** The modules in the order of the page. */
+const SOURCES: readonly Source[] = [
   { heading: "quartet-kv", path: "src/client/library/exports.ts" },
-  { heading: "quartet-kv/testing", path: "src/testing/exports.ts" },
+  { heading: "quartet-kv/testing", path: "src/testing/exports.ts", operation: RECORDED },
   {
     heading: "Types that are not exported",
     path: "src/protocol/request.ts",
-    names: ["WireKey", "Expectation"],
+    names: ["WireKey", "Expectation", "Operation"],
+    operation: "WireOperation",
   },
+  { path: "src/protocol/failure.ts", names: ["Failure"] },
   { path: "src/protocol/reply.ts", names: ["Sibling"] },
   { path: "src/protocol/version_name.ts", names: ["VersionName"] },
+  { path: "src/protocol/trace.ts", names: ["TraceStep"] },
+  { path: "src/client/library/open_client.ts", names: ["ClientDefaults"] },
+  { path: "src/client/watch.ts", names: ["WatchBatch"] },
+  { path: "src/base/failure.ts", names: ["Result"] },
   { path: "src/sim/sim_cluster.ts", names: ["AskOptions"] },
+  { path: "src/testing/cluster_toml.ts", names: ["ClusterOptions"] },
+  { path: "src/testing/real_fault.ts", names: ["RealFault"] },
+  {
+    path: "src/checker/history/history.ts",
+    names: ["FinalState", "HeldKey", "HeldVersion", "HistoryVersion", "Operation"],
+    operation: RECORDED,
+  },
+  { path: "src/checker/verdict.ts", names: ["Verdict", "Violation"], operation: RECORDED },
 ];
 
 /** These come first in their section; the others follow in alphabetical order. */
 const MAIN = ["connect", "ConnectOptions", "KvClient", "QuartetError", "RealCluster", "SimCluster"];
 
-/** The values of the types that are derived from constants. */
-const VALUES: Record<string, readonly string[]> = { ErrorCode: Object.keys(ERRORS), Level: LEVELS };
+const WIRE = "`src/transport/PROTOCOL.md` in the sources";
+
+/** Types whose declaration would not help: they are derived from constants, or another page describes them. */
+const IN_WORDS: Readonly<Record<string, string>> = {
+  ErrorCode: oneOf(Object.keys(ERRORS)),
+  Level: oneOf(LEVELS),
+  Model: oneOf(MODELS),
+  JudgeName: oneOf(JUDGES),
+  Op: oneOf(OPS),
+  Fault: "A [fault of a scenario](scenarios.md#kinds-of-faults), with field names such as `forMs`.",
+  Fields: "The keys of a table of [cluster.toml](configuration.md), with their values.",
+  History:
+    `The \`operations\` of a run, each a \`${RECORDED}\`, with the other facts of a [history](histories.md).`,
+  KeyRequest: 'A `Request` whose `op` is "put", "get" or "delete", and which names its `keyspace`.',
+  Remedy: "A way out that an operator can take, as in the `remedies` of `status --json`.",
+  ReplicaWatchOptions: "`keyspace`, and `key`, `prefix`, `after` and `signal` as in `WatchOptions`.",
+  Reply: `An answer of a replica; ${WIRE} lists them.`,
+  Request: `A request to a replica; ${WIRE} lists them.`,
+  RunOptions:
+    "`onTrace?: (atMs: number, line: string) => void` receives every line of the simulator's trace.",
+  Stamp: "A number: the time of a write, from a hybrid logical clock.",
+  Status: "The state of one replica. `/docs` describes its fields under `/v1/status`.",
+};
+
+function oneOf(values: readonly string[]): string {
+  return `One of \`${values.join("`, `")}\`.`;
+}
 
 /** The text of the page, for the present sources. */
 export async function referencePage(): Promise<string> {
@@ -43,32 +97,41 @@ export async function referencePage(): Promise<string> {
     "[Applications](applications.md) has examples. `deno task reference` makes this page from the types.",
   ];
   const rank = (name: string): string => MAIN.includes(name) ? String(MAIN.indexOf(name)) : name;
-  for (const { heading, path, names } of SOURCES) {
+  // In one call, `deno doc` would not resolve the exports of the entries that the other modules declare.
+  const entries = await readModules(SOURCES.filter(({ names }) => names === undefined));
+  const modules = { ...entries, ...await readModules(SOURCES.filter(({ names }) => names !== undefined)) };
+  for (const { heading, path, names, operation = "Operation" } of SOURCES) {
     if (heading !== undefined) blocks.push(`## ${heading}`);
-    const { symbols } = await moduleAt(path);
+    const { symbols } = modules[toFileUrl(join(ROOT, path)).href]!;
+    const rename = (code: string): string => code.replaceAll(/\bOperation\b/g, operation);
     for (const { name, declarations } of symbols.sort((a, b) => rank(a.name) < rank(b.name) ? -1 : 1)) {
-      if (names?.includes(name) ?? true) blocks.push(`### ${name}`, ...describe(name, declarations[0]!));
+      if (!(names?.includes(name) ?? true)) continue;
+      blocks.push(`### ${rename(name)}`, ...describe(name, declarations[0]!, rename));
     }
+  }
+  for (const [name, text] of Object.entries(IN_WORDS)) {
+    if (!blocks.includes(`### ${name}`)) blocks.push(`### ${name}`, wrap(text));
   }
   return blocks.filter((block) => block !== "").join("\n\n") + "\n";
 }
 
-async function moduleAt(path: string): Promise<Module> {
-  const args = ["doc", "--json", path];
+/** Returns the modules by their URL. */
+async function readModules(sources: readonly Source[]): Promise<Record<string, Module>> {
+  const args = ["doc", "--json", ...sources.map(({ path }) => path)];
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), { args, cwd: ROOT }).output();
   if (!success) throw new Error(new TextDecoder().decode(stderr));
-  return Object.values<Module>(JSON.parse(new TextDecoder().decode(stdout)).nodes)[0]!;
+  return JSON.parse(new TextDecoder().decode(stdout)).nodes;
 }
 
-function describe(name: string, declaration: Declaration): string[] {
-  if (VALUES[name]) return [wrap(`One of \`${VALUES[name].join("`, `")}\`.`)];
+function describe(name: string, declaration: Declaration, rename: (code: string) => string): string[] {
+  if (IN_WORDS[name]) return [wrap(IN_WORDS[name])];
   const { properties = [], methods = [] } = declaration.def ?? {};
   const members = [...properties, ...methods].map((member) => {
     const doc = member.jsDoc?.doc;
-    return wrap(`- \`${signatureOf(member)}\`${doc ? ` – ${doc}` : ""}`).replaceAll("\n", "\n  ");
+    return wrap(`- \`${rename(signatureOf(member))}\`${doc ? ` – ${doc}` : ""}`).replaceAll("\n", "\n  ");
   });
-  const signature = signatureOf(declaration);
-  const head = signature === `interface ${name}` ? "" : wrap(`\`${signature}\``);
+  const signature = rename(signatureOf(declaration));
+  const head = signature === `interface ${rename(name)}` ? "" : wrap(`\`${signature}\``);
   return [head, wrap(declaration.jsDoc?.doc ?? ""), members.join("\n")];
 }
 
@@ -83,7 +146,8 @@ function signatureOf({ kind, location }: Declaration): string {
     .replaceAll(/\s+/g, " ")
     .replaceAll(/(?<=\() |, (?=\))|(?<==) \|/g, "")
     .replaceAll(/: (\w+) = this[.#\w]+/g, "?: $1")
-    .replaceAll("NO_OPTIONS", "{}");
+    .replaceAll("NO_OPTIONS", "{}")
+    .replaceAll("typeof REAL_FAULT_KINDS[number]", `"${REAL_FAULT_KINDS.join('" | "')}"`);
 }
 
 /** Fills lines that fit 100 columns even when indented. No line begins like a table. */

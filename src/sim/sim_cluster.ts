@@ -23,7 +23,7 @@ import type { Failure } from "../protocol/failure.ts";
 import type { Level } from "../protocol/level.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
-import { type WatchBatch, watchKeys, type WatchOptions } from "../client/watch.ts";
+import { type WatchBatch, watchKeys, type WatchOptions as ReplicaWatchOptions } from "../client/watch.ts";
 import type { KvClient } from "../client/library/kv_client.ts";
 import type { ClientDefaults } from "../client/library/open_client.ts";
 import { Application } from "./clients/application.ts";
@@ -234,7 +234,9 @@ export class SimCluster implements AsyncDisposable {
    * Watches keys as a new client. The client connects to the replica `through` first,
    * and switches to another replica on failure.
    */
-  async *watch({ through, ...options }: WatchOptions & Pick<AskOptions, "through"> = {}): AsyncGenerator<
+  async *watch(
+    { through, ...options }: ReplicaWatchOptions & Pick<AskOptions, "through"> = {},
+  ): AsyncGenerator<
     WatchBatch
   > {
     const client = ++this.#clientCount;

@@ -11,3 +11,15 @@ Deno.test("The reference is current, and has every method of the client", async 
     if (name !== "constructor") assertMatch(page, new RegExp(`^- \`(get )?${name}[(<]`, "m"));
   }
 });
+
+Deno.test("The reference defines each type that it names, and each only once", () => {
+  const page = manualPage("reference")!;
+  const defined = Array.from(page.matchAll(/^### (\w+)/gm), ([, name]) => name!);
+  assertEquals(defined, [...new Set(defined)]);
+  const ofTypeScript = /^(Async\w+|ArrayBufferView|Extract|Omit|Partial|Pick|Readonly\w*|Record|Required)$/;
+  const signatures = page.match(/^(- )?`[^`]+`/gm)!.join().replaceAll(/"[^"]*"/g, "");
+  const named = new Set(signatures.match(/\b[A-Z][a-z]\w*/g));
+  const isKnown = (name: string): boolean =>
+    defined.includes(name) || ofTypeScript.test(name) || (name in globalThis && name !== "Request");
+  assertEquals([...named].filter((name) => !isKnown(name)), []);
+});
