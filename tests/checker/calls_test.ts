@@ -49,6 +49,10 @@ Deno.test("A call is late after its limit, unless its program was paused or it w
   assertEquals([judge(1040), judge(1100)], ["", "late"]);
   assertEquals([judge(1100, { pausedMs: 100 }), judge(1100, { isQueued: true })], ["", ""]);
   assertEquals([judge(50, { abortedMs: 50 }), judge(55, { abortedMs: 50 })], ["", "abort_ignored"]);
+  const behindPut = (fields: Fields): string =>
+    kinds(judgeLimits([call("put", 0, 500), call("put", 1, 1500, { sentMs: 500, ...fields })]));
+  assertEquals([behindPut({}), behindPut({ hasDefaultLimit: true })], ["late", ""]);
+  assertEquals(behindPut({ hasDefaultLimit: true, sentMs: 1 }), "late");
 });
 
 Deno.test("A put is stored once at most, and not after a definite failure", () => {

@@ -10,6 +10,7 @@ export interface Call {
   readonly keyspace: string;
   readonly operation: Operation;
   readonly limitMs: number;
+  readonly hasDefaultLimit?: boolean;
   /** For how long the program was paused during the call. */
   readonly pausedMs: number;
   readonly abortedMs?: number | undefined;

@@ -170,7 +170,7 @@ export class Dispatcher {
     for (const call of calls) call.moveTo("preparing");
     this.#executions.start(execution, this.#options, (_, { result }) => {
       if (!result.ok && result.failure.code !== "malformed_request") {
-        if (blamesReplica(result.failure)) this.coordinator.leave(route);
+        if (blamesReplica(result.failure)) this.#leave(route, result.failure);
         return this.#onUnsent(calls, result.failure);
       }
       known.onRegistration(window, result.ok ? "strong" : "eventual");
@@ -346,7 +346,7 @@ export class Dispatcher {
     }
     // The client switches even after the last attempt, so that later calls do not wait for the same replica.
     if (failed.some(([, failure]) => blamesReplica(failure))) {
-      if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.coordinator.leave(route);
+      if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.#leave(route, failed[0]![1]);
       if (sent.addition === "former route" && isUnanswered(failed[0]![1])) this.#own.forget(route);
     }
     const backoff = new Backoff();
@@ -358,6 +358,14 @@ export class Dispatcher {
       this.#decide(nowMs, call, failure, backoff, { isShared: isShared || isRefusedAddition(sent, failure) });
     }
     backoff.start(this.clock, this.#options.closed);
+  }
+
+  /** The other requests at a replica that has not answered follow the client, if they may be repeated. */
+  #leave(route: Route, failure: Failure): void {
+    this.coordinator.leave(route);
+    if (route.replica === this.#caller.coordinator || !isUnanswered(failure)) return;
+    this.#own.onSwitch(this.clock.nowMs());
+    this.#executions.strand(route.replica);
   }
 
   /** Changes how a call is sent next time, if there is a next time. */

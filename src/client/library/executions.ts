@@ -91,6 +91,11 @@ export class Executions {
     return this.#own.mayLeave(nowMs);
   }
 
+  /** Called when the client has left a replica that is slow or silent. */
+  strand(replica: string): void {
+    for (const [entry] of this.#inFlight) entry.isStranded ||= entry.execution.route.replica === replica;
+  }
+
   #onOutcome(nowMs: number, entry: InFlight, outcome: Outcome): void {
     const { request, route, sentMs } = entry.execution;
     if (entry.isStranded) this.#policy.onStranded(route.replica, nowMs - sentMs);
@@ -205,9 +210,7 @@ export class Executions {
     this.#policy.onLeft(nowMs, route.replica);
     this.#policy.onStranded(route.replica, nowMs - sentMs);
     this.#coordinator.switchTo(replica);
-    for (const [entry] of this.#inFlight) {
-      entry.isStranded ||= entry.execution.route.replica === route.replica;
-    }
+    this.strand(route.replica);
   }
 
   /** Sends stranded requests to the present coordinator once they are late. Writes keep their order. */

@@ -147,8 +147,10 @@ export class SendQueue implements CallOwner {
   ): void {
     if (answer !== undefined && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
     const next = this.#order.neighboursOf(call, "after");
-    // Like a queued call, a write with the default limit does not time out while the writes before it are answered.
-    for (const each of next) if (isAnswered && each.state === "held") each.extend(nowMs);
+    // Like a queued call, an unsent write with the default limit does not time out while those before it are answered.
+    for (const each of next) {
+      if (isAnswered && each.state === "held" && each.failedCount === 0) each.extend(nowMs);
+    }
     if (call.state === "paused" && call.readsSiblings) return;
     this.#order.leave(call);
     for (const each of next) each.owner.release(each);

@@ -75,6 +75,7 @@ export class Program {
     signal?.addEventListener("abort", () => abortedMs = application.nowMs());
     const circumstances = (): Circumstances => ({
       limitMs: step.timeoutMs || (profile.defaultLimits ? DEFAULT_LIMIT_MS : profile.timeoutMs),
+      hasDefaultLimit: !step.timeoutMs && profile.defaultLimits,
       pausedMs: application.pausedMs - pausedMs,
       abortedMs,
       cutOff: cutOff !== undefined && cutOff === this.#cutOffReplica() ? cutOff : undefined,

@@ -240,3 +240,31 @@ story(
     assertEquals(Math.round(await took / 1000), 11);
   },
 );
+
+story(
+  "A strong put follows the client, when a put that got no answer has made it leave its replica",
+  async (cluster, kv, used) => {
+    // After a put at ONE, the client does not hedge.
+    await kv.put("weak", "v", { level: "ONE" });
+    cluster.fault({ kind: "pause", replicas: [used], forMs: 10_000 });
+    await cluster.advance(2000);
+    const strong = tookMs(cluster, kv.keyspace("ledger").put("k", "v"));
+    await assertRejects(() => kv.put("k", "v", { timeout_ms: 200 }), QuartetError);
+    assert(await strong < 1000);
+  },
+);
+
+story(
+  "A put that was refused gets no more time when an earlier put of its key succeeds",
+  async (cluster, kv, used) => {
+    const [down, slow] = ALL.filter((id) => id !== used);
+    cluster.fault({ kind: "kill", replicas: [down!] });
+    await cluster.advance(2000);
+    cluster.fault({ kind: "pause", replicas: [slow!], forMs: 600 });
+    const [, refusedMs] = await Promise.all([
+      kv.put("k", "first"),
+      tookMs(cluster, kv.put("k", "second", { level: "ALL" })),
+    ]);
+    assert(refusedMs <= 5050, `${refusedMs} ms`);
+  },
+);
