@@ -10,7 +10,8 @@ export const KEYSPACES = {
 
 const ROUND_MS = 100;
 const KEY_COUNT = 1000;
-const VALUE = "v".repeat(1000);
+/** With smaller values, a memtable takes longer to fill than a row of the table lasts. */
+const VALUE = "v".repeat(10_000);
 
 export class MixedLoad implements AsyncDisposable {
   callCount = 0;
@@ -46,7 +47,7 @@ export class MixedLoad implements AsyncDisposable {
     }
   }
 
-  /** Six calls in each round, and one rarer call in every second round. */
+  /** Six calls in each round, and sometimes a rarer one. */
   #callsOf(round: number): Promise<unknown>[] {
     const key = `k${round % KEY_COUNT}`;
     const place = this.#places[round % this.#places.length]!;
@@ -58,15 +59,21 @@ export class MixedLoad implements AsyncDisposable {
       this.#overHttp(place, `PUT /v1/keyspaces/items/keys/http${key}`, VALUE),
       this.#overHttp(place, "GET /readyz/majority"),
     ];
-    return round % 2 === 0 ? calls : [...calls, this.#rareCall((round >> 1) % 5, key)];
+    if (round % 2 === 1) calls.push(this.#rareCall((round >> 1) % 4, key));
+    // A strong keyspace remembers 4,096 clients. At this rate it has seen them after half an hour.
+    if (round % 4 === 0) calls.push(this.#script(key));
+    return calls;
   }
 
   async #rareCall(kind: number, key: string): Promise<unknown> {
     if (kind === 0) return await Array.fromAsync(this.#items.scan({ prefix: "k", limit: 20 }));
     if (kind === 1) return await (await this.#ledger.lock(key)).release();
     if (kind === 2) return await this.#items.session().delete(key);
-    if (kind === 3) return await this.#ledger.get(key);
-    // A script: a new client that writes once.
+    return await this.#ledger.get(key);
+  }
+
+  /** A new client that writes once. */
+  async #script(key: string): Promise<unknown> {
     this.connectionCount++;
     await using script = await connectTo(this.#places, "ledger");
     return await script.put(`script/${key}`, "v");
