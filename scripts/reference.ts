@@ -152,7 +152,7 @@ function signatureOf({ kind, location }: Declaration): string {
 
 /** Fills lines that fit 100 columns even when indented. No line begins like a table. */
 function wrap(text: string): string {
-  return text.replaceAll(/\s+/g, " ").replaceAll(/(.{1,98})( (?!\|)|$)/g, "$1\n").trim();
+  return text.replaceAll(/\s+/g, " ").replaceAll(/(.{1,96})( (?!\|)|$)/g, "$1\n").trim();
 }
 
 if (import.meta.main) await Deno.writeTextFile(join(ROOT, "src/manual/reference.md"), await referencePage());

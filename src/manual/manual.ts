@@ -25,6 +25,7 @@ import security from "./security.md" with { type: "text" };
 import teaching from "./teaching.md" with { type: "text" };
 import tour from "./tour.md" with { type: "text" };
 import troubleshooting from "./troubleshooting.md" with { type: "text" };
+import upgrade from "./upgrade.md" with { type: "text" };
 
 /** One page of the manual. */
 export interface Topic {
@@ -40,7 +41,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Start: { tour, install, lab, experiments },
   Concepts: { concepts, guarantees },
   Build: { applications, http, proving, teaching },
-  Operate: { operation, security, backup, troubleshooting },
+  Operate: { operation, security, backup, upgrade, troubleshooting },
   Reference: { client, reference, configuration, faults, histories, scenarios, limits, glossary },
 };
 
