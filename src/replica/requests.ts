@@ -175,7 +175,9 @@ export class Requests {
       const answer = (): void => this.#core.queue.reply(id, { kind: "status", status: this.#parts.status() });
       return this.#core.peers.askReach(answer);
     }
-    if (request.op === "fault") return this.#core.queue.refuse(id, failures.faultsOff(this.#core.selfId));
+    if (request.op === "fault") {
+      return this.#core.queue.refuse(id, failures.faultsOff(this.#core.selfId, this.#core.config));
+    }
     if (isAboutConfig(request)) {
       const { configuration, isReady } = this.#parts;
       if (configuration !== undefined && isReady()) return configuration.onRequest(id, request);

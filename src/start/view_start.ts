@@ -19,6 +19,7 @@ export const VIEW_ENVIRONMENT: readonly (readonly [name: string, meaning: string
   ["K", "number of members that hold copies (default: all); the others forward requests"],
   ["PORT", "without VIEW and IPPORT: a single replica with HTTP on 127.0.0.1:PORT"],
   ["QUARTET_HOST", "with PORT: the address to listen on instead of 127.0.0.1; 0.0.0.0 for all"],
+  ["QUARTET_FAULTS", "with VIEW or PORT: true allows quartet client fault; needs a secret beyond loopback"],
 ];
 
 /** The port for peers and clients is the HTTP port plus this offset. */
@@ -60,6 +61,8 @@ export function parseView(
   const { places, self } = view.value;
   const count = copyCount(wordOf(env, "K"), places.length);
   if (!count.ok) return count;
+  const faults = allowsFaults(wordOf(env, "QUARTET_FAULTS"));
+  if (!faults.ok) return faults;
   const memberId = ({ host, port }: Place): string => idOf({ host: spell(host), port });
   const id = memberId(self);
   const parsed = parseClusterConfig({
@@ -83,7 +86,8 @@ export function parseView(
     },
   });
   if (!parsed.ok) return fail(`VIEW: ${parsed.failure.map(({ message }) => message).join("; ")}`);
-  const config = { ...parsed.value, isFromEnvironment: true };
+  // `faults` stays out of the content, which the members share: it must not spread to members that join.
+  const config = { ...parsed.value, faults: faults.value, isFromEnvironment: true };
   return ok({ config, id, dataDirectory: resolve(join("data", `${self.host}_${self.port}`)) });
 }
 
@@ -178,6 +182,12 @@ function placeAt(name: string, text: string, host: string, port: string): Result
     `${name}=${text}: invalid port ${JSON.stringify(port)}; allowed: 1 to ${max}, ` +
       `because peers connect to the port + ${WIRE_PORT_OFFSET}`,
   );
+}
+
+function allowsFaults(text: string): Result<boolean, string> {
+  if (["true", "1"].includes(text)) return ok(true);
+  if (["false", "0", ""].includes(text)) return ok(false);
+  return fail(`QUARTET_FAULTS=${text} is invalid; allowed: true or false`);
 }
 
 /** The number of members that hold copies: `K`, or all if `K` is not set or there are fewer members. */

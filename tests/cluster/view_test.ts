@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { eventually } from "../../src/testing/eventually.ts";
 import { pickPort } from "../harness/ports.ts";
+import { runQuartet } from "../harness/processes.ts";
 import {
   ask,
   type Env,
@@ -119,6 +120,11 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
     [{ VIEW: other, IPPORT: own }, [], /^error: IPPORT=\S+ is not in VIEW=/],
     [{ VIEW: own, IPPORT: own, K: "0" }, [], /^error: K=0 is not a number of replicas/],
     [{ IPPORT: "127.0.0.1:60000" }, [], /^error: IPPORT=127\.0\.0\.1:60000: invalid port "60000"/],
+    [
+      { IPPORT: own, QUARTET_FAULTS: "true" },
+      ["--insecure", "--listen", "0.0.0.0"],
+      /^error: QUARTET_FAULTS is set, but no secret is set, .*; set QUARTET_SECRET on all members/,
+    ],
     [{ PORT: "7777" }, ["--check"], /^error: --check needs a cluster file/],
     [{ PORT: "7777" }, ["--id", "r1"], /^error: cluster\.toml: no such file/],
     [{ PORT: "7777" }, ["--config", "none.toml"], /^error: none\.toml: no such file/],
@@ -146,4 +152,29 @@ Deno.test("If other machines can connect, a start by environment warns once, and
   const { stderr } = await stop(child);
   assertEquals(stderr.split("no secret is set").length, 2, stderr);
   assertStringIncludes(stderr, "QUARTET_SECRET");
+});
+
+Deno.test("QUARTET_FAULTS holds for its own member after a join, and does not spread to the other", async () => {
+  await using members = new Members();
+  const [first = "", second = ""] = pickView(2);
+  members.start({ IPPORT: first, QUARTET_FAULTS: "true" });
+  members.start({ IPPORT: second });
+  await met([first, second]);
+  assertEquals((await ask(first, "PUT", "/kv-store/update_view?type=add", { ip_port: second })).status, 200);
+  await met([first, second]);
+  const delay = (member: string): ReturnType<typeof runQuartet> =>
+    runQuartet([
+      "client",
+      "--connect",
+      first.replace(":", ":1"),
+      "fault",
+      "delay",
+      idOfAddress(member),
+      "1ms",
+    ]);
+  const allowed = await delay(first);
+  assertEquals(allowed.code, 0, allowed.stderr);
+  const refused = await delay(second);
+  assertEquals(refused.code, 2, refused.stderr);
+  assertStringIncludes(refused.stderr, "restart it with QUARTET_FAULTS=true");
 });

@@ -155,3 +155,15 @@ Deno.test("VIEW, IPPORT or PORT start a replica without a file, K alone does not
   assert(has({ PORT: "1" }) && has({ VIEW: "x" }) && has({ IPPORT: "x" }));
   assert(!has({}) && !has({ K: "3" }) && !has({ PORT: "", VIEW: "" }));
 });
+
+Deno.test("QUARTET_FAULTS is off by default, is checked, and stays out of the shared configuration", () => {
+  const configWith = (QUARTET_FAULTS: string): ViewStart["config"] =>
+    started({ PORT: "81", QUARTET_FAULTS }).config;
+  const texts = ["", "false", "0", "true", "1", "true\r"];
+  assertEquals(texts.map((text) => configWith(text).faults), [false, false, false, true, true, true]);
+  assertEquals(configWith("true").content, configWith("").content);
+  assertMatch(
+    problem({ PORT: "81", QUARTET_FAULTS: "on" }),
+    /^QUARTET_FAULTS=on is invalid; allowed: true or false/,
+  );
+});

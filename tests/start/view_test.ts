@@ -4,8 +4,9 @@ import { join } from "@std/path";
 import { findStart } from "../../src/start/find_cluster.ts";
 import { siteAt } from "../../src/start/site.ts";
 import { openView, VIEW_FILE } from "../../src/start/view.ts";
+import { parseView } from "../../src/start/view_start.ts";
 import { openLockedDisk } from "../../src/host/data_directory.ts";
-import { runningConfig } from "../../src/replica/configuration/stored.ts";
+import { runningConfig, startOf } from "../../src/replica/configuration/stored.ts";
 import { openIdentity } from "../../src/storage/identity.ts";
 import { MANIFEST } from "../../src/storage/manifest.ts";
 
@@ -83,4 +84,25 @@ Deno.test("A replica starts though its process ended while it moved its old data
     assertEquals(names.includes(MANIFEST), crashAt === 1, `crash at rename ${crashAt}`);
     await Deno.remove(data, { recursive: true });
   }
+});
+
+Deno.test("Without a secret, QUARTET_FAULTS ends when the cluster gets a member beyond loopback", () => {
+  const own = parseView(new Map([["IPPORT", A], ["QUARTET_FAULTS", "true"]]));
+  assert(own.ok);
+  const allowsFaults = (other: string, secret?: string): boolean => {
+    const grown = parseView(new Map([["IPPORT", A], ["VIEW", `${A},${other}`]]));
+    assert(grown.ok);
+    const start = startOf({
+      id: own.value.id,
+      file: { ...own.value.config, secret },
+      stored: undefined,
+      isNew: true,
+      joined: { number: 1, value: { content: grown.value.config.content } },
+    });
+    assert(start.ok);
+    return runningConfig(start.value).faults;
+  };
+  assertEquals(allowsFaults(B), true);
+  assertEquals(allowsFaults("192.0.2.1:81"), false);
+  assertEquals(allowsFaults("192.0.2.1:81", "sixteen characters"), true);
 });

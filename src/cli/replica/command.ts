@@ -215,6 +215,12 @@ async function runView(flags: Arguments["flags"]): Promise<number> {
   });
   if (!opened.ok) throw new UsageError(opened.failure);
   const warning = openAddressProblem(opened.value.file, listenIn(flags));
+  if (warning !== undefined && opened.value.file.faults) {
+    throw new UsageError(
+      `QUARTET_FAULTS is set, but ${warning}: anyone could inject faults; ` +
+        "set QUARTET_SECRET on all members, or unset QUARTET_FAULTS",
+    );
+  }
   const source = ["VIEW", "IPPORT", "PORT"].find((name) => environment().has(name))!;
   return await runReplica(opened.value, { flags, path: source, warning, onLog: (each) => log = each });
 }

@@ -19,7 +19,7 @@ import {
   isWithout,
   memberTables,
 } from "../../config/agreed.ts";
-import { asChosen, type ClusterConfig } from "../../config/cluster.ts";
+import { asChosen, type ClusterConfig, isLoopback } from "../../config/cluster.ts";
 import { type Edit, editGroups, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { VoterState } from "../../consensus/register.ts";
@@ -263,6 +263,16 @@ function localEdits({ content }: Agreed, edits: readonly Edit[]): Edit[] {
   return configOf({ content: withEdits(content, local) }).ok ? local : [];
 }
 
+/**
+ * Whether `QUARTET_FAULTS` is in effect. The start checks only the addresses in `VIEW`, and members that join
+ * later may have others.
+ */
+function environmentAllowsFaults(file: ClusterConfig, { members }: ClusterConfig): boolean {
+  if (!file.isFromEnvironment || !file.faults) return false;
+  const hosts = members.flatMap(({ host, http }) => [host, http?.host ?? host]);
+  return file.secret !== undefined || hosts.every(isLoopback);
+}
+
 /** The configuration with which the replica works: the agreed one, with the local edits and the secret. */
 export function runningConfig(start: ConfigurationStart): ClusterConfig {
   const { number, value } = start.stored.vote.chosen;
@@ -280,6 +290,7 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
     ...(tlsFiles !== undefined && { tlsFiles, authority }),
     ...(httpOrigins && { httpOrigins }),
     ...(isFromEnvironment && { isFromEnvironment }),
+    ...(environmentAllowsFaults(start.file, config.value) && { faults: true }),
     ...(local && { local, members: config.value.members.map((member) => asChosen(member, local)) }),
     agreement: {
       number,

@@ -1,6 +1,7 @@
 /** Failures for clients and peers, with messages that name the problem and usually the remedy. @module */
 import { advised } from "../../base/problem.ts";
 import { counted } from "../../base/counted.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -154,12 +155,11 @@ export function unknownKeyspace(name: string, known: readonly string[]): Failure
 }
 
 /** Fault injection is disabled. */
-export function faultsOff(selfId: ReplicaId): Failure {
-  return {
-    code: "malformed_request",
-    message:
-      `fault injection is disabled on ${selfId}; set faults = true in its cluster.toml, and restart it`,
-  };
+export function faultsOff(selfId: ReplicaId, { isFromEnvironment }: ClusterConfig): Failure {
+  const fix = isFromEnvironment
+    ? "restart it with QUARTET_FAULTS=true; unless all members are on loopback, they also need QUARTET_SECRET"
+    : "set faults = true in its cluster.toml, and restart it";
+  return { code: "malformed_request", message: `fault injection is disabled on ${selfId}; ${fix}` };
 }
 
 /** This replica was started without a cluster file. */
