@@ -8,6 +8,7 @@ import backup from "./backup.md" with { type: "text" };
 import client from "./client.md" with { type: "text" };
 import concepts from "./concepts.md" with { type: "text" };
 import configuration from "./configuration.md" with { type: "text" };
+import course from "./course.md" with { type: "text" };
 import experiments from "./experiments.md" with { type: "text" };
 import faults from "./faults.md" with { type: "text" };
 import glossary from "./glossary.md" with { type: "text" };
@@ -38,7 +39,7 @@ export interface Topic {
 
 /** The pages as Markdown, by section and topic, in reading order. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  Start: { tour, install, lab, experiments },
+  Start: { tour, course, install, lab, experiments },
   Concepts: { concepts, guarantees },
   Build: { applications, http, proving, teaching },
   Operate: { operation, security, backup, upgrade, troubleshooting },

@@ -20,10 +20,11 @@ export const KEYS = {
   pasteEnd: "\x1b[201~",
 } as const;
 
-/** The environment variables and the width of the terminal. */
+/** The environment variables, the width of the terminal, and how long `shows` waits. */
 export interface TerminalOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly columns?: number;
+  readonly withinMs?: number;
 }
 
 /** One command in a terminal. Requires: the `script` of Linux is installed. */
@@ -31,6 +32,7 @@ export class Terminal implements AsyncDisposable {
   readonly #child: Deno.ChildProcess;
   readonly #keys: WritableStreamDefaultWriter<Uint8Array>;
   readonly #isOver: Promise<void>;
+  readonly #withinMs: number;
   #raw = "";
   /** The end of the last match in `text`. */
   #seen = 0;
@@ -38,8 +40,9 @@ export class Terminal implements AsyncDisposable {
   private constructor(
     command: string,
     args: readonly string[],
-    { env = {}, columns = 100 }: TerminalOptions,
+    { env = {}, columns = 100, withinMs = SHOWN_WITHIN_MS }: TerminalOptions,
   ) {
+    this.#withinMs = withinMs;
     const line = [command, ...args].map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" ");
     this.#child = new Deno.Command("script", {
       args: ["-qec", `stty cols ${columns} rows 30; exec ${line}`, "/dev/null"],
@@ -71,6 +74,11 @@ export class Terminal implements AsyncDisposable {
       .replaceAll("\r", "");
   }
 
+  /** The end of the last match of `shows` in `text`. */
+  get seen(): number {
+    return this.#seen;
+  }
+
   /** Types keys. */
   async type(...keys: readonly string[]): Promise<void> {
     for (const key of keys) await this.#keys.write(new TextEncoder().encode(key));
@@ -89,7 +97,7 @@ export class Terminal implements AsyncDisposable {
       ? new RegExp(pattern.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&"))
       : pattern;
     const match = await eventually(() => wanted.exec(this.text.slice(this.#seen)) ?? undefined, {
-      withinMs: SHOWN_WITHIN_MS,
+      withinMs: this.#withinMs,
       what: `the terminal shows ${wanted}`,
     }).catch((cause) => {
       throw new Error(
