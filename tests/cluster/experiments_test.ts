@@ -2,11 +2,12 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { manualPage } from "../../src/manual/manual.ts";
-import { unless } from "../harness/abilities.ts";
+import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";
 import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
+import { typeExamples } from "../harness/typing.ts";
 
 async function follow(examples: readonly Example[]): Promise<void> {
   await using machine = await LoneMachine.make();
@@ -32,9 +33,12 @@ Deno.test(unless(WHY_NOT, "Every experiment of the manual prints what the page s
 });
 
 Deno.test(
-  unless(WHY_NOT, "The beginning of the tour, and the faults, work in an empty directory"),
+  unless(
+    WHY_NOT ?? await whyNoProgram("script", "bash"),
+    "The beginning of the tour, and the faults, work in an empty directory",
+  ),
   async () => {
     const beginning = manualPage("tour")!.split("\n## Lose the hint")[0]!;
-    await follow([beginning, manualPage("faults")!].flatMap(consoleExamplesOf));
+    await typeExamples([beginning, manualPage("faults")!].flatMap(consoleExamplesOf));
   },
 );

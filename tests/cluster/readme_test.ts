@@ -6,9 +6,10 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { dirname, join } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
 import { ROOT } from "../../scripts/repository.ts";
-import { hasProgram, unless } from "../harness/abilities.ts";
+import { hasProgram, unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
+import { opensConsole, type Outcome, Shell } from "../harness/typing.ts";
 
 /** The lines of each block of a language, without comments. */
 function blocksOf(page: string, language: string): Example[][] {
@@ -27,17 +28,14 @@ function blocksOf(page: string, language: string): Example[][] {
 class Clone implements AsyncDisposable {
   readonly #parent = Deno.makeTempDirSync({ prefix: "quartet-readme-" });
   readonly #directory = join(this.#parent, "quartet");
-  /**
-   * The host of the replicas, because other programs may use the fixed ports on 127.0.0.1. Only Linux has
-   * other loopback hosts.
-   */
+  /** The host of the replicas, because other programs may use the fixed ports on 127.0.0.1. */
   readonly #host: string;
   readonly #env: Record<string, string>;
 
   constructor(env: Record<string, string>) {
     const [a, b] = crypto.getRandomValues(new Uint8Array(2));
-    this.#host = Deno.build.os === "linux" ? `127.${1 + a! % 254}.${b}.1` : "127.0.0.1";
-    this.#env = env;
+    this.#host = `127.${1 + a! % 254}.${b}.1`;
+    this.#env = { ...env, HOME: join(this.#parent, "home") };
   }
 
   static async make(): Promise<Clone> {
@@ -77,23 +75,39 @@ class Clone implements AsyncDisposable {
   }
 
   /** Runs a command. Returns its exit code, and its output on both streams in the form of the page. */
-  async run(command: string): Promise<{ readonly code: number; readonly printed: string }> {
-    const { code, stdout } = await new Deno.Command("sh", {
-      args: ["-c", `exec 2>&1\n${command.replaceAll("127.0.0.1", this.#host)}`],
-      cwd: this.#directory,
-      clearEnv: true,
-      env: { ...this.#env, HOME: join(this.#parent, "home") },
-      stdin: "null",
-    }).output();
-    const printed = new TextDecoder().decode(stdout)
+  async run(example: Example): Promise<Outcome> {
+    const here = { ...example, command: example.command.replaceAll("127.0.0.1", this.#host) };
+    const { code, printed: raw } = opensConsole(here)
+      ? await this.#type(here)
+      : await this.#execute(here.command);
+    const printed = raw
       // Removes the lines about the task itself and about downloads.
       .replaceAll(/^(Task|Download|Initialize) .*\n/gm, "")
       .replaceAll(this.#host, "127.0.0.1");
     return { code, printed: spaced(printed) };
   }
 
+  async #execute(command: string): Promise<Outcome> {
+    const { code, stdout } = await new Deno.Command("sh", {
+      args: ["-c", `exec 2>&1\n${command}`],
+      cwd: this.#directory,
+      clearEnv: true,
+      env: this.#env,
+      stdin: "null",
+    }).output();
+    return { code, printed: new TextDecoder().decode(stdout) };
+  }
+
+  /** Types each line of the command into a terminal. Returns the outcome of the last one. */
+  async #type({ command, expected }: Example): Promise<Outcome> {
+    await using shell = await Shell.open(this.#directory, this.#env);
+    const lines = command.split("\n");
+    for (const line of lines.slice(0, -1)) await shell.run({ command: line });
+    return await shell.run({ command: lines.at(-1)!, expected });
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.run("deno task cluster stop");
+    await this.#execute("deno task cluster stop");
     await Deno.remove(this.#parent, { recursive: true });
   }
 }
@@ -104,16 +118,33 @@ async function outputOf(command: string, args: string[]): Promise<string> {
   return new TextDecoder().decode(stdout);
 }
 
+/** Masks what differs between runs: times, versions, the release, and which replicas were the fastest. */
+function masked(output: string): string {
+  return output
+    .replaceAll(/\d\d:\d\d:\d\d\.\d{3}/g, "TIME")
+    .replaceAll(/[\d.]+ (ms|s)\b/g, "DURATION")
+    .replaceAll(/\b\d{16}\b/g, "VERSION")
+    .replace(/^quartet [\d.]+,/, "quartet RELEASE,")
+    .replaceAll(/acked( r\d){3}( \(QUORUM of 4\) owed r\d| r\d \(QUORUM of 4\))/g, "acked QUORUM");
+}
+
 /** Runs the command in the clone: it must exit with 0 and print what the page shows. Returns the output. */
-async function check(clone: Clone, path: string, { line, command, expected }: Example): Promise<string> {
-  const { code, printed } = await clone.run(command);
+async function check(clone: Clone, path: string, example: Example): Promise<string> {
+  const { line, command, expected } = example;
+  const { code, printed } = await clone.run(example);
   const where = `${path}:${line}: $ ${command}`;
-  if (expected !== undefined) assertMatch(printed, patternOf(expected), `${where} prints\n${printed}`);
+  if (expected !== undefined) {
+    const isExact = !expected.join().includes("…");
+    if (isExact) assertEquals(masked(printed), masked(spaced([...expected, ""].join("\n"))), where);
+    else assertMatch(printed, patternOf(expected), `${where} prints\n${printed}`);
+  }
   assertEquals(code, 0, `${where} ends with exit code ${code}\n${printed}`);
   return printed;
 }
 
-const WHY_NOT = binaryUnderTest() === undefined ? undefined : "the page is about the sources";
+const WHY_NOT = binaryUnderTest() === undefined
+  ? WHY_NOT_LINUX ?? await whyNoProgram("script", "bash")
+  : "the page is about the sources";
 
 Deno.test({
   ...unless(WHY_NOT, "Every command of README.md works in a fresh clone"),
@@ -121,15 +152,16 @@ Deno.test({
     await using clone = await Clone.make();
     const path = "README.md";
     const page = await clone.page(path);
+    const [start, ...requests] = blocksOf(page, "sh").flat();
+    assertStringIncludes(await check(clone, path, start!), "4 replicas ready");
     for (const example of consoleExamplesOf(page)) await check(clone, path, example);
-    const [get, stop, test] = [...page.matchAll(/`(deno task (?:client get 7|cluster stop|test))`/g)]
+    const [stop, test] = [...page.matchAll(/`(deno task (?:cluster stop|test))`/g)]
       .map(([, command]) => ({ line: 0, command: command! }));
     // This command would run this test again.
     assertEquals(test!.command, "deno task test");
     assertMatch(deno.tasks.test.command, /^deno run -A scripts\/\w+\.ts$/);
     assertStringIncludes(page, "`npx -y deno@2.8.3` in place of `deno`");
-    assertStringIncludes(await check(clone, path, get!), "hello\n");
-    for (const example of blocksOf(page, "sh").flat()) {
+    for (const example of requests) {
       if (example.command.includes("| nc ") && !await hasProgram("nc")) continue;
       assertStringIncludes(await check(clone, path, example), '"coordinator":', example.command);
     }
