@@ -185,8 +185,8 @@ function placeAt(name: string, text: string, host: string, port: string): Result
 }
 
 function allowsFaults(text: string): Result<boolean, string> {
-  if (["true", "1"].includes(text)) return ok(true);
-  if (["false", "0", ""].includes(text)) return ok(false);
+  const isAllowed = ["true", "1"].includes(text);
+  if (isAllowed || ["false", "0", ""].includes(text)) return ok(isAllowed);
   return fail(`QUARTET_FAULTS=${text} is invalid; allowed: true or false`);
 }
 

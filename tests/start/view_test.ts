@@ -102,7 +102,7 @@ Deno.test("Without a secret, QUARTET_FAULTS ends when the cluster gets a member 
     assert(start.ok);
     return runningConfig(start.value).faults;
   };
-  assertEquals(allowsFaults(B), true);
-  assertEquals(allowsFaults("192.0.2.1:81"), false);
-  assertEquals(allowsFaults("192.0.2.1:81", "sixteen characters"), true);
+  assert(allowsFaults(B));
+  assert(!allowsFaults("192.0.2.1:81"));
+  assert(allowsFaults("192.0.2.1:81", "sixteen characters"));
 });
