@@ -89,7 +89,7 @@ export function judgeConvergenceInTime(history: History): Judgement {
 }
 
 /** The latest known end of a fault or write; 0 if there was no fault or write. */
-function lastDisturbanceMs({ operations, faults = [], diskLosses }: History): number {
+export function lastDisturbanceMs({ operations, faults = [], diskLosses }: History): number {
   let lastMs = 0;
   for (const { atMs, untilMs = atMs } of faults) lastMs = Math.max(lastMs, untilMs);
   for (const { atMs } of diskLosses) lastMs = Math.max(lastMs, atMs);

@@ -32,9 +32,39 @@ export function tell(operation: Operation, name: Namer = brief): string {
 
 /** Such as `A client of r1 got blue for key 7, after a client of r2 had already put red`. */
 export function tellAfter(later: Operation, earlier: Operation, who = `a ${clientOf(earlier)}`): string {
-  const values = [...new Set([later, earlier].flatMap(touchedValues))];
-  const name = new Set(values.map(brief)).size === values.length ? brief : showValue;
+  const name = namerOf(later, earlier);
   return `${tell(later, name)}, after ${who} had already ${deedOf(earlier, name)}`;
+}
+
+/** Such as `A client of r1 got blue for key 7, but a client of r2 got red`. */
+export function tellBoth(one: Operation, other: Operation): string {
+  const name = namerOf(one, other);
+  return `${tell(one, name)}, but a ${clientOf(other)} ${deedOf(other, name)}`;
+}
+
+/** Such as `A client of r1 got the new value red for key 7, and then a client of r2 got the old value blue`. */
+export function tellNewThenOld(first: Operation, second: Operation): string {
+  const name = namerOf(first, second);
+  const earlier = first.value === undefined
+    ? `A ${clientOf(first)} found ${keyName(first.key)} deleted`
+    : tell(first, (value) => `the new value ${name(value)}`);
+  return `${earlier}, and then a ${clientOf(second)} ${
+    deedOf(second, (value) => `the old value ${name(value)}`)
+  }`;
+}
+
+/** Such as `Clients got blue for key 7 both before and after a client of r2 put red`. */
+export function tellAround(get: Operation, write: Operation): string {
+  const name = namerOf(get, write);
+  return `Clients ${deedOf(get, name)} for ${keyName(get.key)} both before and after a ${clientOf(write)} ${
+    deedOf(write, name)
+  }`;
+}
+
+/** Shortens the values, unless two of them would then look the same. */
+function namerOf(...operations: Operation[]): Namer {
+  const values = [...new Set(operations.flatMap(touchedValues))];
+  return new Set(values.map(brief)).size === values.length ? brief : showValue;
 }
 
 /** Such as `got blue`. */

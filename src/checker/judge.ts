@@ -1,5 +1,6 @@
 /** Checks a history against a consistency model. The model selects the checkers. @module */
 import { counted } from "../base/counted.ts";
+import { judgeAgreement } from "./agreement.ts";
 import { judgeAvailability } from "./availability.ts";
 import { judgeCausality } from "./causal/causality.ts";
 import { judgeReadValues } from "./causal/read_values.ts";
@@ -22,13 +23,14 @@ const JUDGES_OF = {
   quorum: [readValues, judgeKeptWritesOf, judgeConvergenceInTime, judgeAvailability],
   sessions: [readValues, judgeSessions, judgeAvailability],
   causal: [readValues, judgeSessions, judgeCausality, judgeAvailability],
+  convergent: [readValues, judgeAgreement],
 } as const satisfies Record<string, readonly Judge[]>;
 
 /** A consistency model. */
 export type Model = keyof typeof JUDGES_OF;
 
 /** All models. */
-export const MODELS: readonly Model[] = ["linearizable", "quorum", "sessions", "causal"];
+export const MODELS: readonly Model[] = ["linearizable", "quorum", "sessions", "causal", "convergent"];
 
 /** The model named by `text`, or undefined. */
 export function parseModel(text: string): Model | undefined {

@@ -20,7 +20,7 @@ export const WRONG_REGISTERS: readonly WrongCase[] = [
     lines: ["c1 put x=a 1-2", "c1 put x=b 3-20", "c2 get x=b 4-5", "c3 get x=a 6-7"],
     right: { 3: "c3 get x=b 6-7" },
     sentence:
-      /^client 3 got x = a at 6\.0–7\.0 ms, but no order of the other operations on key x explains this: .*client 2 got x = b/,
+      /^client 2 got x = b at 4\.0–5\.0 ms, and client 3 got x = a at 6\.0–7\.0 ms, so the later get returned the older value: /,
     guilty: [0, 1, 2, 3],
   },
   {
@@ -74,7 +74,7 @@ export const WRONG_REGISTERS: readonly WrongCase[] = [
       "c5 get x=b 14-15",
     ],
     right: { 2: "c3 get x=b 10-11" },
-    sentence: /^client \d got x = b .* no order of the other operations/,
+    sentence: /^client 3 got x = a .*, and client \d got x = b .* disagree on which write came last/,
     guilty: [0, 1, 2, 4],
   },
   {
@@ -112,7 +112,7 @@ export const WRONG_REGISTERS: readonly WrongCase[] = [
     lines: ["c1 put x=a 1-2", "c1 put x=b 3-9 info:timeout", "c2 get x=b 10-11", "c2 get x=a 12-13"],
     right: { 2: "c2 get x=a 10-11" },
     sentence:
-      /^client 2 got x = a at 12.*client 1 tried to put x = b from 3\.0 ms on, with unknown outcome \(timeout\)/,
+      /^client 2 got x = b at 10.*client 2 got x = a at 12.*client 1 tried to put x = b from 3\.0 ms on, with unknown outcome \(timeout\)/,
     guilty: [0, 1, 2, 3],
   },
   {

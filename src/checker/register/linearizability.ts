@@ -60,6 +60,7 @@ import { describeOperation, describeOperations, showValue } from "../history/ope
 import type { Judgement, Violation } from "../verdict.ts";
 import { linearize } from "./linearization.ts";
 import { hasLost } from "./register.ts";
+import { explainTwoValues } from "./two_values.ts";
 
 /** Maximum number of search steps for a whole history. A million steps take about a second. */
 const STEPS_MAX = 5_000_000;
@@ -154,7 +155,7 @@ function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "he
   const [between] = rest;
   const isStale = rest.length === 1 && between!.op !== "get" && between!.endedMs < last.invokedMs &&
     writers.every(({ endedMs }) => endedMs < between!.invokedMs);
-  if (!isStale) return fallback;
+  if (!isStale) return explainTwoValues(operations) ?? fallback;
   const after = writers.map((writer) => `, after ${describeOperation(writer)}`).join("");
   return {
     kind: "stale",

@@ -37,6 +37,7 @@ export const CHECK: LocalVerb = {
   linearizable  every key behaves like a single register
   sessions      each client reads its own writes, and never an older value than before
   causal        the guarantees of sessions also hold across clients that read each other's writes, and a single order of all writes explains all reads
+  convergent    some time after the last write, all servers return the same value, and that value was put; for workload --servers --converge
 
 quorum exempts a stale get whose level does not overlap that of the write, such as ONE after QUORUM, and a write that only lost
 disks had acknowledged. sessions and causal exempt a get marked maybe_stale. An ok verdict counts these operations.
@@ -116,8 +117,9 @@ export function verdictObject(
     outcome: verdict.outcome,
     model,
     sentence: verdict.sentence,
-    violations: violations.map(({ judge, sentence, operations }) => ({
+    violations: violations.map(({ judge, headline, sentence, operations }) => ({
       judge,
+      headline: headlineOf({ headline, sentence }),
       sentence,
       operations: operations.map(describeOperation),
     })),

@@ -25,10 +25,10 @@ import type { ClusterWatch } from "./cluster_watch.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 
 /** The client number under which writes from before the workload are recorded. */
-const CLIENT_BEFORE = 0;
+export const CLIENT_BEFORE = 0;
 
 /** The client number under which the final reads are recorded. */
-const CLIENT_AFTER = 1000;
+export const CLIENT_AFTER = 1000;
 
 /** Time limit for all replicas to be up and reach each other. */
 const HEALTHY_WITHIN_MS = 30_000;

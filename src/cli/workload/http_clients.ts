@@ -4,7 +4,9 @@ import { encodeCompletion, encodeInvocation } from "../../checker/history/encode
 import type { Operation } from "../../checker/history/history.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 import { BACK_OFF_MS, type WorkloadClientsOptions } from "./clients.ts";
-import { askStore, type HttpStore, serverName } from "./http_store.ts";
+import { CLIENT_BEFORE } from "./ends.ts";
+import { HttpEvidence } from "./http_evidence.ts";
+import { askStore, type Completion, type HttpStore, serverName } from "./http_store.ts";
 
 const WANDER_PER_MILLE = 50;
 
@@ -19,24 +21,26 @@ interface HttpClientsOptions extends Pick<WorkloadClientsOptions, "plan" | "seed
 
 export class HttpClients {
   readonly counts: Record<Operation["outcome"], number> = { ok: 0, fail: 0, info: 0 };
+  /** The number of other operations in the history: values from earlier runs, and final reads. */
+  readonly others = { before: 0, after: 0 };
+  readonly evidence: HttpEvidence;
+  /** The end of the last put that may have happened. */
+  lastPutMs = 0;
   readonly #options: HttpClientsOptions;
   readonly #noted = new Set<string>();
   readonly #serving = new Set<URL>();
+  readonly #writtenKeys = new Set<string>();
+  readonly #leftovers = new Set<string>();
   #valueCount = 0;
-  #hasReadBack = false;
-  #hasFoundNothing = false;
 
   constructor(options: HttpClientsOptions) {
     this.#options = options;
+    this.evidence = new HttpEvidence(options.run, options.plan.firstKey === undefined);
   }
 
-  /** Why the run could not have shown a lost write, if so. */
-  get inconclusive(): string | undefined {
-    if (!this.#hasReadBack) {
-      return "no get returned a value that was put: do --put, --get and --field fit this store?";
-    }
-    if (this.#hasFoundNothing) return undefined;
-    return "no get reported a missing key, so a lost key would go unnoticed: answer such a get with status 404";
+  /** The keys of all puts that may have happened. */
+  get writtenKeys(): string[] {
+    return [...this.#writtenKeys];
   }
 
   /** Runs all clients until the time is up or the signal is aborted; resolves after the last answer. */
@@ -57,13 +61,15 @@ export class HttpClients {
     for (let count = client; dueMs < endMs; count++) {
       await pauseFor(dueMs - history.nowMs(), signal);
       if (signal.aborted) return;
-      const key = `${run}-${random.below(plan.keys)}`;
+      const index = random.below(plan.keys);
+      const key = plan.firstKey === undefined ? `${run}-${index}` : String(plan.firstKey + index);
       const value = random.chance(plan.getPerMille) ? undefined : `${run}.${++this.#valueCount}`;
-      const isProbe = !this.#hasFoundNothing && count % PROBE_EVERY === 0;
-      const isOk = await this.#ask(
+      const isProbe = this.evidence.needsProbe && count % PROBE_EVERY === 0;
+      const { outcome } = await this.ask(
         server,
         isProbe ? { client, key: `${run}-missing` } : { client, key, value },
       );
+      const isOk = outcome === "ok";
       // Leaves a failing server. Why: if only a leader answers, most requests must still succeed.
       const other = servers[random.below(servers.length)]!;
       if (random.chance(WANDER_PER_MILLE) || !isOk) server = other;
@@ -72,8 +78,9 @@ export class HttpClients {
     }
   }
 
-  async #ask(server: URL, request: Pick<Operation, "client" | "key" | "value">): Promise<boolean> {
-    const { history, store, run, note } = this.#options;
+  /** Sends a put, or without `value` a get, and records it. */
+  async ask(server: URL, request: Pick<Operation, "client" | "key" | "value">): Promise<Completion> {
+    const { history, store, plan } = this.#options;
     const op = request.value === undefined ? "get" : "put";
     const begun = {
       ...request,
@@ -83,19 +90,40 @@ export class HttpClients {
       invokedMs: history.nowMs(),
     } as const;
     history.write(encodeInvocation(begun));
-    const completion = await askStore(store, server, request);
+    const { exchange, ...completion } = await askStore(store, server, request);
     const endedMs = history.nowMs();
     history.write(encodeCompletion({ ...begun, ...completion, endedMs, gaveUpMs: endedMs, acked: [] }));
-    this.counts[completion.outcome]++;
-    if (completion.outcome === "ok") {
-      this.#serving.add(server);
-      this.#hasReadBack ||= completion.value?.startsWith(run) === true;
-      this.#hasFoundNothing ||= op === "get" && completion.value === undefined;
-      return true;
+    if (request.client <= plan.clients) this.counts[completion.outcome]++;
+    else this.others.after++;
+    this.evidence.add({ ...begun, ...completion }, exchange);
+    if (op === "put" && completion.outcome !== "fail") {
+      this.#writtenKeys.add(request.key);
+      this.lastPutMs = endedMs;
     }
-    const failure = `${op} through ${server.host}: ${completion.code}`;
-    if (!this.#noted.has(failure)) note(failure);
+    if (completion.value !== undefined) this.#recordLeftover(request.key, completion.value);
+    if (completion.outcome === "ok") this.#serving.add(server);
+    else this.#noteOnce(`${op} through ${server.host}: ${completion.code}`);
+    return completion;
+  }
+
+  /**
+   * An integer key may still have a value from an earlier run. Records such a value as a put that ended at
+   * time 0, so that it is legal until it is overwritten. Reading all keys before the run would miss the values
+   * of a server that is down then.
+   */
+  #recordLeftover(key: string, value: string): void {
+    const { plan, run, history } = this.#options;
+    const name = `${key} ${value}`;
+    if (plan.firstKey === undefined || value.includes(run) || this.#leftovers.has(name)) return;
+    this.#leftovers.add(name);
+    const put = { client: CLIENT_BEFORE, op: "put", key, value, required: 0, coordinator: "" } as const;
+    const done = { ...put, invokedMs: 0, endedMs: 0, outcome: "ok", acked: [] } as const;
+    history.write(encodeInvocation(done) + encodeCompletion(done));
+    this.others.before++;
+  }
+
+  #noteOnce(failure: string): void {
+    if (!this.#noted.has(failure)) this.#options.note(failure);
     this.#noted.add(failure);
-    return false;
   }
 }

@@ -1,10 +1,14 @@
 /** Puts and gets keys of any store over HTTP, and tells what each answer proves. @module */
 import { parseJsonInput } from "../../base/json_input.ts";
+import { printable } from "../../base/printable.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { UsageError } from "../text/arguments.ts";
-import type { FlagRules } from "../text/syntax.ts";
+import { durationFlag, type FlagRules } from "../text/syntax.ts";
 
 const ANSWER_CHARS_MAX = 65_536;
+
+/** An example shows this much of an answer. */
+const SHOWN_CHARS_MAX = 200;
 
 /** `path` and `body` may contain `{key}` and `{value}`. */
 interface RequestTemplate {
@@ -28,7 +32,15 @@ interface Answer {
   readonly hasLength: boolean;
 }
 
-type Completion = Pick<Operation, "outcome" | "value" | "code">;
+export type Completion = Pick<Operation, "outcome" | "value" | "code">;
+
+/** A request and its answer, each as one printable line. */
+export interface Exchange {
+  readonly request: string;
+  readonly answer: string;
+  /** False if `answer` is the error of a connection. */
+  readonly isAnswered: boolean;
+}
 
 const TEMPLATES = {
   put: { method: "PUT", path: "/{key}", body: "{value}" },
@@ -58,6 +70,11 @@ export const HTTP_STORE_FLAGS = {
     value: "NAME",
     help: "JSON field with the value, such as node.value; default the whole answer",
     needs: "servers",
+  },
+  converge: {
+    ...durationFlag("the time after the last put in which all servers must agree, such as 5s"),
+    needs: "servers",
+    excludes: "no-final",
   },
 } satisfies FlagRules;
 
@@ -91,11 +108,21 @@ export async function askStore(
   store: HttpStore,
   server: URL,
   { key, value }: Pick<Operation, "key" | "value">,
-): Promise<Completion> {
+): Promise<Completion & { readonly exchange: Exchange }> {
   const op = value === undefined ? "get" : "put";
   const { method, path, body } = store[op] ?? TEMPLATES[op];
   const fill = (text: string): string => text.replaceAll("{key}", key).replaceAll("{value}", value ?? "");
-  const answer = await exchange(server, { method, path: fill(path), body: fill(body) }, store.timeoutMs);
+  const request = { method, path: fill(path), body: fill(body) };
+  const answer = await send(server, request, store.timeoutMs);
+  const exchange = {
+    request: printable(`${method} ${server.origin}${request.path} ${request.body}`.trimEnd()),
+    answer: typeof answer === "string" ? answer : answerText(answer),
+    isAnswered: typeof answer !== "string",
+  };
+  return { ...completionOf(op, answer, store.field), exchange };
+}
+
+function completionOf(op: "get" | "put", answer: Answer | string, field: string | undefined): Completion {
   // Only a refused connection proves that a put had no effect: a store may apply it and then report an error.
   if (typeof answer === "string") {
     return { outcome: answer === "ECONNREFUSED" ? "fail" : "info", code: answer };
@@ -107,7 +134,13 @@ export async function askStore(
   if (answer.text === "" && !answer.hasLength) {
     return { outcome: "info", code: "no body and no Content-Length" };
   }
-  return valueIn(answer.text, store.field);
+  return valueIn(answer.text, field);
+}
+
+function answerText({ status, text }: Answer): string {
+  const body = text.trim().replaceAll(/\s*\n\s*/g, " ");
+  const shown = body.length > SHOWN_CHARS_MAX ? `${body.slice(0, SHOWN_CHARS_MAX)}…` : body;
+  return printable(`${status} ${shown || "(no body)"}`);
 }
 
 function valueIn(text: string, field: string | undefined): Completion {
@@ -123,7 +156,7 @@ function valueIn(text: string, field: string | undefined): Completion {
  * Returns the answer, or the code of the error. Unlike `fetch`, it never reuses a connection or repeats a
  * request, so a refused request has not been sent before.
  */
-async function exchange(
+async function send(
   server: URL,
   { method, path, body }: RequestTemplate,
   timeoutMs: number,

@@ -10,6 +10,8 @@ import { levelFlag } from "../verbs/data/keys.ts";
 /** The number of keys in a keyspace with byte keys. */
 const BYTE_KEYS_MAX = 256;
 
+const KEYS_MAX = 10_000;
+
 /** The parsed flags. */
 export interface WorkloadPlan {
   readonly history: string;
@@ -17,7 +19,10 @@ export interface WorkloadPlan {
   readonly clients: number;
   /** Gets per thousand operations. */
   readonly getPerMille: number;
+  /** The number of keys. */
   readonly keys: number;
+  /** Present if the keys of another store are consecutive integers. */
+  readonly firstKey?: number;
   /** Target operations per second across all clients. The actual rate is lower if answers are slow. */
   readonly rate: number;
   /** Level of writes. The default is QUORUM, or LINEARIZABLE in a strong keyspace. */
@@ -44,7 +49,11 @@ export const WORKLOAD_FLAGS = {
     help: "share of gets, from 0 to 1; default 0.5; a tenth of the rest are deletes",
     parse: numberIn([0, 1]),
   },
-  keys: integerFlag("number of keys; default 16", [1, 10_000]),
+  keys: {
+    value: "N",
+    help: "number of keys; default 16; with --servers also a range of integer keys, such as 0-255",
+    parse: parseKeys,
+  },
   rate: integerFlag("operations per second across all clients; default 200", [1, 10_000]),
   "write-level": levelFlag("level of puts and deletes; default QUORUM, or LINEARIZABLE in strong keyspaces"),
   "read-level": levelFlag("level of gets; same default as --write-level"),
@@ -67,7 +76,7 @@ export function parseWorkload(flags: Partial<FlagValues<typeof WORKLOAD_FLAGS>>)
     seconds: flags.seconds ?? 60,
     clients: flags.clients ?? 8,
     getPerMille: Math.round((flags.mix ?? 0.5) * 1000),
-    keys: flags.keys ?? 16,
+    ...(flags.keys ?? { keys: 16 }),
     rate: flags.rate ?? 200,
     writeLevel: flags["write-level"],
     readLevel: flags["read-level"],
@@ -112,6 +121,15 @@ export function keyspaceOf(
 }
 
 type Range = readonly [min: number, max: number];
+
+function parseKeys(text: string, name: string): Pick<WorkloadPlan, "keys" | "firstKey"> {
+  const range = /^(\d{1,15})-(\d{1,15})$/.exec(text);
+  if (range === null) return { keys: integerFlag("", [1, KEYS_MAX]).parse(text, name) };
+  const firstKey = Number(range[1]);
+  const keys = Number(range[2]) - firstKey + 1;
+  if (keys >= 1 && keys <= KEYS_MAX) return { keys, firstKey };
+  throw new UsageError(`--${name} ${text}: a range must ascend, and have at most ${KEYS_MAX} keys`);
+}
 
 function integerFlag(help: string, range: Range): TypedFlag<number> {
   const parse = (text: string, name: string): number => {

@@ -17,7 +17,8 @@ import { ClusterWatch } from "./cluster_watch.ts";
 import { compareAfter, type Comparison, recordBefore, type WorkloadEnds } from "./ends.ts";
 import { HistoryWriter } from "./history_writer.ts";
 import { HttpClients } from "./http_clients.ts";
-import { HTTP_STORE_FLAGS, serverName } from "./http_store.ts";
+import { compareServers } from "./http_convergence.ts";
+import { type Exchange, HTTP_STORE_FLAGS, serverName } from "./http_store.ts";
 import { keyspaceOf, parseWorkload, WORKLOAD_FLAGS, type WorkloadPlan } from "./plan.ts";
 
 const PROGRESS_MS = 5000;
@@ -59,10 +60,16 @@ a keyspace with text keys gets new keys. Exits with 0 even if some requests fail
 with 74 if FILE could not be written, and with 130 after a second Ctrl-C.
 
 With --servers the clients put and get new keys of any store over HTTP, for check --model linearizable. This needs no cluster
-file, and records no faults and no final reads. A get finds nothing if the status is 404, or the value is empty or null. Any 2xx
+file, and records no faults. A get finds nothing if the status is 404, or the value is empty or null. Any 2xx
 status acknowledges a put, whatever the body says. A put may have happened after any failure but a refused connection. Redirects
 count as failures, and after a failure the client picks a server at random. --timeout is 2s by default. The history calls the
-servers s1, s2 and so on. Unless some get returns a value and some get finds nothing, the run is inconclusive and exits with 5.
+servers s1, s2 and so on. Unless some get returns a value and some get finds nothing, the run is inconclusive: it shows a request
+and its answer, and exits with 5.
+
+If the store takes only integer keys, give a range: --keys 0-255. Values from earlier runs then count as earlier writes, and no
+get needs to find nothing. If the store promises only convergence, add --converge TIME, and check with --model convergent. The
+workload then reads each written key through each server, during TIME for the sake of read repair, and once more after it. A
+server that does not answer then makes the run inconclusive.
 
 EXAMPLES
   quartet client workload --seconds 60 --history out.ndjson
@@ -71,7 +78,8 @@ EXAMPLES
   quartet client workload --sessions --write-level ONE --read-level ONE --history out.ndjson
   quartet client check out.ndjson --model causal
   quartet client workload --keyspace ledger --history out.ndjson
-  quartet client workload --servers http://127.0.0.1:8001,http://127.0.0.1:8002 --history out.ndjson`,
+  quartet client workload --servers http://127.0.0.1:8001,http://127.0.0.1:8002 --history out.ndjson
+  quartet client workload --servers http://127.0.0.1:8001,http://127.0.0.1:8002 --keys 0-255 --converge 5s --history out.ndjson`,
   countError: strayWordError,
   operands: {},
   flags: { ...WORKLOAD_FLAGS, ...HTTP_STORE_FLAGS },
@@ -83,6 +91,11 @@ EXAMPLES
       throw new UsageError("workload takes no --coordinator: its clients use all replicas");
     }
     const plan = parseWorkload(flags);
+    if (plan.firstKey !== undefined) {
+      throw new UsageError(
+        "a range in --keys needs --servers; for a quartet cluster, give the number of keys",
+      );
+    }
     return (call) => runWorkload(call, plan);
   },
 });
@@ -99,6 +112,10 @@ export interface WorkloadSummary {
   readonly comparison: Comparison;
   /** Why a run on another store proves nothing, although requests succeeded. */
   readonly inconclusive?: string;
+  /** Requests to another store that show why its templates do not fit. */
+  readonly examples?: readonly Exchange[];
+  /** The time that another store had to converge. */
+  readonly convergeMs?: number;
 }
 
 async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
@@ -151,7 +168,7 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
     const before = keyspace.keys === "byte" ? await recordBefore(ends) : ok(0);
     if (!before.ok) return reportFailure(before.failure, output);
     const beginMs = history.nowMs();
-    const end = await unlessLeft(clients.run(signal.stop.signal), signal.leave.signal);
+    await unlessLeft(clients.run(signal.stop.signal), signal.leave.signal);
     const seconds = (history.nowMs() - beginMs) / 1000;
     const isEndless = !ends.isStrong && keyspace.readRepair === "off" && !keyspace.hintedHandoff &&
       !keyspace.antiEntropy;
@@ -160,7 +177,9 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
       output.note(
         `copies are not compared: nothing repairs them in keyspace "${keyspace.name}"`,
       );
-    } else if (plan.isCompared && end === "done" && clients.counts.ok > 0 && history.lost === undefined) {
+    } else if (
+      plan.isCompared && !signal.leave.signal.aborted && clients.counts.ok > 0 && history.lost === undefined
+    ) {
       const note = (text: string): void => output.note(text);
       comparison = await compareAfter({ ...ends, clients, note }, signal.leave.signal);
     }
@@ -182,24 +201,41 @@ async function runOverHttp({ words, flags }: Arguments, output: Output): Promise
   const foreign = QUARTET_FLAGS.find((flag) => flags.has(flag));
   if (foreign !== undefined) throw new UsageError(`--servers and --${foreign} cannot be used together`);
   const plan = parseWorkload(parseFlags(WORKLOAD_FLAGS, flags));
-  const { servers = [], ...requests } = parseFlags(HTTP_STORE_FLAGS, flags);
+  const { servers = [], converge: convergeMs, ...requests } = parseFlags(HTTP_STORE_FLAGS, flags);
   const store = { servers, ...requests, timeoutMs: parseTimeoutMs(flags.get("timeout") ?? "2s") };
   const { seed, run } = drawRun(plan);
   using signal = new StopSignal(() => output.note("stopping the clients; Ctrl-C again exits at once"));
   using history = new HistoryWriter(plan.history, () => signal.stop.abort());
   const replicas = servers.map((server) => serverName(store, server));
-  history.write(encodeHeader({ copies: replicas.length, replicas, clockSpreadMs: Infinity }));
+  history.write(
+    encodeHeader({
+      copies: replicas.length,
+      replicas,
+      clockSpreadMs: Infinity,
+      convergenceBoundMs: convergeMs,
+    }),
+  );
   const clients = new HttpClients({ plan, seed, run, store, history, note: (text) => output.note(text) });
-  await unlessLeft(clients.run(signal.stop.signal), signal.leave.signal);
-  const { counts } = clients;
-  const inconclusive = counts.ok > 0 ? clients.inconclusive : undefined;
+  const leave = signal.leave.signal;
+  await unlessLeft(clients.run(signal.stop.signal), leave);
+  const seconds = history.nowMs() / 1000;
+  const { counts, others, evidence } = clients;
+  const canCompare = counts.ok > 0 && clients.writtenKeys.length > 0 && history.lost === undefined;
+  const final = convergeMs !== undefined && canCompare
+    ? await unlessLeft(compareServers({ clients, servers, history, convergeMs, leave }), leave)
+    : undefined;
+  const comparison = final?.comparison ?? "skipped";
+  const inconclusive = counts.ok > 0 ? evidence.inconclusive ?? final?.inconclusive : undefined;
   if (inconclusive !== undefined) {
     history.write(encodeInconclusive(inconclusive));
     output.note(inconclusive);
   }
-  const [seconds, others] = [history.nowMs() / 1000, { before: 0, after: 0 }];
-  const summary = { plan, seed, seconds, counts, others, inconclusive };
-  print({ ...summary, clockSpreadMs: undefined, comparison: "skipped" }, output);
+  const { examples } = evidence;
+  for (const { request, answer } of examples) {
+    output.note(`  request: ${request}\n  answer:  ${answer}`, { isWrapped: false });
+  }
+  const summary = { plan, seed, seconds, counts, others, comparison, inconclusive, examples, convergeMs };
+  print({ ...summary, clockSpreadMs: undefined }, output);
   return exitCodeOf(summary, { history, signal, output });
 }
 
@@ -225,12 +261,12 @@ function exitCodeOf(
   return counts.ok > 0 && !inconclusive ? 0 : ERRORS.unavailable.exit;
 }
 
-/** Returns `done` if the work ends before the signal is aborted, else `left`. */
-function unlessLeft(work: Promise<void>, leave: AbortSignal): Promise<"done" | "left"> {
-  if (leave.aborted) return Promise.resolve("left");
+/** The result of the work, or undefined if the signal is aborted first. */
+function unlessLeft<T>(work: Promise<T>, leave: AbortSignal): Promise<T | undefined> {
+  if (leave.aborted) return Promise.resolve(undefined);
   return new Promise((resolve, reject) => {
-    leave.addEventListener("abort", () => resolve("left"), { once: true });
-    work.then(() => resolve("done"), reject);
+    leave.addEventListener("abort", () => resolve(undefined), { once: true });
+    work.then(resolve, reject);
   });
 }
 
@@ -247,12 +283,11 @@ function countsText({ ok, fail, info }: WorkloadClients["counts"]): string {
 
 /** The object that `workload --json` prints. */
 export function workloadObject(
-  { plan, seed, seconds, counts: { ok, fail, info }, clockSpreadMs, comparison, inconclusive }: Omit<
-    WorkloadSummary,
-    "others"
-  >,
+  summary: Omit<WorkloadSummary, "others">,
   keyspace: string,
 ): Record<string, unknown> {
+  const { plan, seed, seconds, counts: { ok, fail, info }, clockSpreadMs, comparison } = summary;
+  const { inconclusive, examples = [] } = summary;
   return {
     ok: ok > 0 && !inconclusive,
     history: plan.history,
@@ -267,11 +302,17 @@ export function workloadObject(
     unknown: info,
     final: comparison,
     clock_spread_ms: clockSpreadMs,
+    ...(inconclusive !== undefined && { inconclusive }),
+    ...(examples.length > 0 && { examples: examples.map(({ request, answer }) => ({ request, answer })) }),
   };
 }
 
 /** A model that can decide the history. `quorum` cannot without the final states of the copies. */
-function adviceFor({ plan, comparison }: WorkloadSummary, keyspace: KeyspaceConfig | undefined): string {
+function adviceFor(
+  { plan, comparison, convergeMs }: WorkloadSummary,
+  keyspace: KeyspaceConfig | undefined,
+): string {
+  if (convergeMs !== undefined) return "convergent";
   if (keyspace === undefined || keyspace.mode === "strong") return "linearizable";
   if (plan.hasSessions) return "causal";
   if (comparison !== "skipped") return "quorum";

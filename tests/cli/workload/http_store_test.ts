@@ -17,7 +17,8 @@ Deno.test("A failed put may have happened, unless its connection was refused", a
   const url = new URL(`http://127.0.0.1:${server.addr.port}`);
   const put = HTTP_STORE_FLAGS.put.parse('POST /put {"{key}": "{value}"}', "put");
   const ask = (value?: string): Promise<unknown> =>
-    askStore({ servers: [url], put, field: "a.b", timeoutMs: 10_000 }, url, { key: "k", value });
+    askStore({ servers: [url], put, field: "a.b", timeoutMs: 10_000 }, url, { key: "k", value })
+      .then(({ exchange: _, ...completion }) => completion);
   const results = [await ask("v"), await ask("v"), await ask("v"), await ask(), await ask(), await ask()];
   await server.shutdown();
   assertEquals([...results, await ask("v")], [

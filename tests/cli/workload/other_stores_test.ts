@@ -41,13 +41,22 @@ async function run(handlers: readonly Handler[], ...flags: string[]): Promise<[s
 }
 
 Deno.test("H24: a run that never reads a value back is inconclusive", async () => {
-  const [result] = await run([store((value) => Response.json({ value }))], "--field", "val");
+  const [result, notes] = await run([store((value) => Response.json({ value }))], "--field", "val");
+  assertMatch(notes, /request: GET http:\S+-0\n +answer: +200 \{"value":"\w+\.\d+"\}\n/);
   assertMatch(result, /^5 inconclusive, unknown: no get returned a value/);
 });
 
 Deno.test("H24: a store that fails on a missing key cannot hide a loss that way", async () => {
-  const [result] = await run([store((value) => new Response(value, { status: value ? 200 : 500 }))]);
+  const [result, notes] = await run([store((value) => new Response(value, { status: value ? 200 : 500 }))]);
+  assertMatch(notes, /request: GET .*\n +answer: +500 \(no body\)\n/);
   assertMatch(result, /^5 inconclusive, unknown: no get reported a missing key/);
+});
+
+Deno.test("A wrong template shows one request and its answer", async () => {
+  const [result, notes] = await run([() => new Response("use\n/kv/\x1b[2J", { status: 404 })]);
+  assertMatch(result, /^5 /);
+  assertMatch(notes, /request: PUT http:\S+-0 \w+\.\d+\n +answer: +404 use \/kv\/\\u001b\[2J\n/);
+  assertEquals(notes.match(/request:/g)?.length, 1);
 });
 
 Deno.test("The advised model decides on a store whose leader answers in JSON, and whose followers refuse", async () => {

@@ -26,6 +26,14 @@ function clusterOf(): ClusterConfig {
   return parsed.value;
 }
 
+Deno.test("--keys takes a range of integer keys", () => {
+  const { keys, firstKey } = planOf({ keys: "0-255" });
+  assertEquals([keys, firstKey], [256, 0]);
+  for (const keys of ["9-3", "0-10000", "-5", "1-"]) {
+    assertThrows(() => planOf({ keys }), UsageError, "--keys");
+  }
+});
+
 Deno.test("All flags except --history have a default, and levels are case-insensitive", () => {
   assertThrows(() => parseWorkload({}), UsageError, "--history FILE");
   assertEquals(planOf({}), {
