@@ -157,4 +157,7 @@ Deno.test("A write waits only for writes of its own keyspace", () => {
       call("put", 20, 30, { key: "other" }),
     ]));
   assertEquals([judge("items", 11), judge("main", 900), judge("items", 900)], ["", "", "other_keyspace"]);
+  const brief = call("put", 0, 100, { keyspace: "items" });
+  const late = [brief, call("put", 10, 950, { sentMs: 900 }), call("put", 20, 30, { key: "other" })];
+  assertEquals(kinds(judgeProgress(late)), "");
 });

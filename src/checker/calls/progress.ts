@@ -49,13 +49,15 @@ function waitForOtherKeyspace(call: Call, own: readonly Call[]): BrokenPromise[]
   const heldUntilMs = Math.min(call.sentMs, endOf(call));
   if (!isWriting(call) || call.isQueued || heldUntilMs - invokedMs - call.pausedMs <= HELD_MS_MAX) return [];
   const open = own.filter((other) => other.operation.key === key && mayHoldBack(other, invokedMs));
-  if (open.length === 0 || open.some((other) => other.keyspace === keyspace)) return [];
+  // A call that is late although those writes ended soon has waited for something else, such as its registration.
+  const stuck = open.find((other) => mayHoldBack(other, invokedMs + HELD_MS_MAX));
+  if (stuck === undefined || open.some((other) => other.keyspace === keyspace)) return [];
   const passing = own.find((other) =>
     other.keyspace === keyspace && isAcknowledged(other) && other.operation.invokedMs > invokedMs &&
     endOf(other) + HELD_MS_MAX + call.pausedMs < heldUntilMs
   );
   if (passing === undefined) return [];
-  const problem = `but it waited for a write in keyspace ${open[0]!.keyspace}: ${describeCall(open[0]!)}`;
+  const problem = `but it waited for a write in keyspace ${stuck.keyspace}: ${describeCall(stuck)}`;
   return [accuse("other_keyspace", call, problem, passing)];
 }
 
