@@ -14,6 +14,7 @@ import { runningExecutable, typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
+import type { OwnCluster } from "./own_cluster.ts";
 import { presentCluster } from "./present.ts";
 import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
@@ -48,10 +49,16 @@ export interface Access {
   readonly found?: string;
 }
 
+interface Search {
+  readonly flags: Arguments["flags"];
+  readonly timeoutMs: number | undefined;
+  readonly output: Output;
+}
+
 /**
  * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file,
- * and a cluster that is running on this machine. If it only guesses the cluster, `output` is told whose it is. Throws
- * `UsageError`.
+ * a running local cluster of this account, and a cluster on the default ports. It says which of the last two it took.
+ * Throws `UsageError`.
  */
 export async function accessOf(
   flags: Arguments["flags"],
@@ -80,10 +87,30 @@ export async function accessOf(
     };
   }
   const path = flags.get("config") ?? await defaultFile();
-  if (!flags.has("config") && !await exists(path)) {
-    const credentials = await credentialsIn(flags, undefined);
-    return { credentials, ...await runningAccess(credentials, { coordinator, timeoutMs, output }) };
-  }
+  if (flags.has("config") || await exists(path)) return await fileAccess(path, { flags, timeoutMs, output });
+  // Most commands have a file, and need not load the code that looks at processes.
+  const own = await (await import("./own_cluster.ts")).findOwnCluster();
+  if (own !== undefined) return await ownAccess(own, { flags, timeoutMs, output });
+  const credentials = await credentialsIn(flags, undefined);
+  return { credentials, ...await runningAccess(credentials, { coordinator, timeoutMs, output }) };
+}
+
+/** Acts as if `--config` named the file, so that remedies name it too. Even with `--json`, it says which cluster it took. */
+async function ownAccess({ file, choiceCount }: OwnCluster, search: Search): Promise<Access> {
+  const { cluster, members, local } = await configOf(file);
+  const at = placeText(members[0]!);
+  const flags = new Map(search.flags).set("config", file);
+  const access = await fileAccess(file, { ...search, flags }, `cluster "${cluster}" on ${at}`);
+  const choice = choiceCount > 1
+    ? `; you run ${choiceCount} local clusters, and --config FILE chooses one`
+    : "";
+  writeNote(`using ${markText(local?.mark)}, found on ${at}; there is no ${DEFAULT_FILE} here${choice}`);
+  return access;
+}
+
+/** `where` names the cluster in the error for an unknown coordinator. */
+async function fileAccess(path: string, { flags, timeoutMs, output }: Search, where = path): Promise<Access> {
+  const coordinator = flags.get("coordinator");
   const config = await configOf(path);
   const { members, cluster, settings } = config;
   const local = await ownLocalCluster(config, path);
@@ -111,7 +138,7 @@ export async function accessOf(
   };
   const isKnown = coordinator === undefined || members.some(({ id }) => id === coordinator);
   const replicas = isKnown ? members : await membersNow(options);
-  requireMember(coordinator, replicas, path);
+  requireMember(coordinator, replicas, where);
   return {
     credentials,
     config,

@@ -1,5 +1,5 @@
 /** What a supervisor checks and takes before it starts replicas: the data directory, and the ports. @module */
-import { join, resolve } from "@std/path";
+import { join } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
 import { isWithout } from "../../config/agreed.ts";
 import { type Place, placeText } from "../../config/cluster.ts";
@@ -10,6 +10,7 @@ import { retryIfBusySync } from "../../host/busy_file.ts";
 import { reasonOf } from "../../host/disk_error.ts";
 import { readStored } from "../../start/find_cluster.ts";
 import { siteAt } from "../../start/site.ts";
+import { replicasOfFile } from "./by_hand.ts";
 import {
   clusterFilePath,
   type ClusterSetup,
@@ -22,7 +23,7 @@ import {
   replicaDirectories,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
-import { ignoreMissing, isListingCostly, listProcesses } from "./os_process.ts";
+import { ignoreMissing, isListingCostly } from "./os_process.ts";
 import { whyTaken } from "./port_owner.ts";
 import { placesOf, type Reservation, reservePorts } from "./ports.ts";
 import { shortPath, typedPath } from "./program.ts";
@@ -68,9 +69,9 @@ function refuse(...obstacles: (string | undefined)[]): void {
 
 /** Returns the locked file that keeps other supervisors out. */
 async function claimDirectory(setup: ClusterSetup, report: (line: string) => void): Promise<Deno.FsFile> {
-  const { dataDirectory, clusterCommand } = setup;
+  const { dataDirectory, configFile, clusterCommand } = setup;
   const path = clusterFilePath(dataDirectory);
-  const cluster = findCluster(dataDirectory);
+  const cluster = findCluster(dataDirectory, { configFile });
   const { file, supervisor } = cluster;
   if (file && supervisor) {
     const ways = `see ${clusterCommand} status, or stop it: ${clusterCommand} stop; ` +
@@ -138,13 +139,9 @@ function secondClusterProblem({ config, configFile, dataDirectory }: ClusterSetu
       return `${running} with --data ${typedPath(last.data)}; ${way}`;
     }
   }
-  const byHand = Deno.build.os !== "linux" ? undefined : listProcesses().find(({ pid, command }) => {
-    const [, id] = / replica .*--id[ =](\S+)/.exec(command) ?? [];
-    if (!config.members.some((member) => member.id === id)) return false;
-    const [, path = "cluster.toml"] = / --config[ =](.+?)(?: --|$)/.exec(command) ?? [];
-    // The working directories of other accounts cannot be read.
-    return attempt(() => realFile(resolve(Deno.readLinkSync(`/proc/${pid}/cwd`), path))) === file;
-  });
+  const byHand = replicasOfFile(configFile).find(({ id }) =>
+    config.members.some((member) => member.id === id)
+  );
   return byHand && `${running} (process ${byHand.pid}); ${way}`;
 }
 

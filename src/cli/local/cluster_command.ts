@@ -11,8 +11,9 @@ import {
   elsewhereText,
   endLeftovers,
   findCluster,
-  hasLockedReplica,
   leftoverText,
+  replicaDirectories,
+  unknownUserText,
 } from "./data_directory.ts";
 import { followLogs, mergedLines } from "./log_file.ts";
 import { shortPath } from "./program.ts";
@@ -89,7 +90,7 @@ async function control(
   startFlags: readonly string[],
 ): Promise<void> {
   const { dataDirectory, configFile, config, clusterCommand } = setup;
-  const cluster = findCluster(dataDirectory, { isThorough: verb === "stop" });
+  const cluster = findCluster(dataDirectory, { isThorough: verb === "stop", configFile });
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
     if (setup.isPrivate && config.secret === undefined) {
@@ -102,7 +103,12 @@ async function control(
     const batches = verb === "restart" ? ids.map((id) => [id]) : [ids];
     for (const batch of batches) print(await askSupervisor(file, verb, ...batch, ...startFlags));
   } else if (replicas.length > 0) {
-    if (verb === "stop" && ids.length === 0) return print(await endLeftovers(dataDirectory, cluster));
+    if (verb === "stop" && ids.length === 0) {
+      print(await endLeftovers(dataDirectory, cluster));
+      const unknown = unknownUserOf(setup);
+      if (unknown !== undefined) throw new Error(unknown);
+      return;
+    }
     const pidOf = (id: string): string => String(replicas.find((replica) => replica.id === id)?.pid ?? "-");
     const rows = config.members.map((member) => [member.id, placeText(member), pidOf(member.id)]);
     if (verb === "status") print(formatTable([["id", "address", "pid"], ...rows]).join("\n"));
@@ -112,16 +118,15 @@ async function control(
     await superviseInBackground(setup);
   } else {
     const stale = file ? ` (the last supervisor, process ${file.supervisor.pid}, has exited)` : "";
-    const unlisted = file && hasLockedReplica(dataDirectory)
-      ? `replicas still use ${
-        shortPath(dataDirectory)
-      }${stale}, but their processes were not found; end them by hand`
-      : undefined;
     throw new Error(
-      await elsewhereText(cluster, setup) ?? unlisted ??
+      await elsewhereText(cluster, setup) ?? unknownUserOf(setup) ??
         `no cluster is running in ${shortPath(dataDirectory)}${stale}; start one: ${clusterCommand} -d`,
     );
   }
+}
+
+function unknownUserOf(setup: ClusterSetup): string | undefined {
+  return replicaDirectories(setup).flatMap((each) => unknownUserText(each) ?? []).join("\n") || undefined;
 }
 
 async function showLogs(

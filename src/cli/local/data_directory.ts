@@ -13,6 +13,7 @@ import { makeDirectory } from "../../host/deno_disk.ts";
 import { codeOf } from "../../host/disk_error.ts";
 import { LOCK_FILE } from "../../storage/identity.ts";
 import { attempt } from "../../base/attempt.ts";
+import { replicasIn, stopReplica } from "./by_hand.ts";
 import { endProcess, ignoreMissing, isListingCostly, isRunning, type OsProcess } from "./os_process.ts";
 import { type Program, shortPath } from "./program.ts";
 import { findReplicas, type Launch, STOP_WITHIN_MS } from "./replica_process.ts";
@@ -58,7 +59,7 @@ export interface FoundCluster {
   /** The content of `cluster.json`; undefined if the file does not exist or is not valid. */
   readonly file?: ClusterFile;
   readonly supervisor?: OsProcess;
-  readonly replicas: ClusterFile["replicas"];
+  readonly replicas: readonly (ClusterFile["replicas"][number] & { readonly isByHand?: true })[];
 }
 
 export function replicaDirectories({ config, dataDirectory }: ClusterSetup): string[] {
@@ -88,12 +89,16 @@ export function readClusterFile(dataDirectory: string): ClusterFile | undefined 
 
 /**
  * Finds the running processes that `cluster.json` lists. If the file is missing or invalid, finds the
- * processes whose command lines refer to this directory.
+ * processes whose command lines refer to this directory. Adds the replicas that were started by hand, from the
+ * cluster file that `cluster.json` names or else from `configFile`.
  *
  * Where listing processes is costly, the locks answer if they can. They do not show replicas whose directory was
  * removed; `isThorough` looks for those too.
  */
-export function findCluster(dataDirectory: string, { isThorough = false } = {}): FoundCluster {
+export function findCluster(
+  dataDirectory: string,
+  { isThorough = false, configFile }: { readonly isThorough?: boolean; readonly configFile?: string } = {},
+): FoundCluster {
   const stored = readClusterFile(dataDirectory);
   const file = stored && !isCopy(stored, dataDirectory) ? stored : undefined;
   if (isListingCostly()) {
@@ -101,12 +106,23 @@ export function findCluster(dataDirectory: string, { isThorough = false } = {}):
     if (isSupervised) return { file, supervisor: file.supervisor, replicas: file.replicas };
     if (!isThorough && !hasLockedReplica(dataDirectory)) return { file, replicas: [] };
   }
-  if (!file) return findReplicas(dataDirectory);
-  const supervisor = isRunning(file.supervisor) ? file.supervisor : undefined;
-  return { file, supervisor, replicas: file.replicas.filter(isRunning) };
+  const { supervisor, replicas } = file === undefined ? findReplicas(dataDirectory) : {
+    supervisor: isRunning(file.supervisor) ? file.supervisor : undefined,
+    replicas: file.replicas.filter(isRunning),
+  };
+  const path = file?.configFile ?? configFile;
+  const byHand = (path === undefined ? [] : replicasIn(dataDirectory, path, replicas))
+    .map((each) => ({ ...each, isByHand: true as const }));
+  return { file, supervisor, replicas: [...replicas, ...byHand].sort((a, b) => a.id < b.id ? -1 : 1) };
 }
 
-export function hasLockedReplica(dataDirectory: string): boolean {
+/** An error for the user if a process has locked the directory of a replica that is not known to run. */
+export function unknownUserText(directory: string): string | undefined {
+  if (!isLocked(join(directory, LOCK_FILE))) return undefined;
+  return `an unknown process uses ${shortPath(directory)}; if it is a replica, stop it where it was started`;
+}
+
+function hasLockedReplica(dataDirectory: string): boolean {
   const entries = attempt(() => [...Deno.readDirSync(dataDirectory)]) ?? [];
   return entries.some(({ name }) => isLocked(join(dataDirectory, name, LOCK_FILE)));
 }
@@ -133,9 +149,10 @@ export function leftoverText({ file, replicas }: FoundCluster, setup: ClusterSet
   const problem = attempt(() => Deno.statSync(path))
     ? "is damaged"
     : "does not exist (was the directory removed?)";
-  const cause = file
-    ? `their supervisor (process ${file.supervisor.pid}) has exited`
+  const withoutFile = replicas.every(({ isByHand }) => isByHand)
+    ? "they were started by hand, without a supervisor"
     : `${shortPath(path)} ${problem}`;
+  const cause = file ? `their supervisor (process ${file.supervisor.pid}) has exited` : withoutFile;
   const ids = replicas.map(({ id }) => id).join(", ");
   return `replicas are still running (${ids}), but ${cause}; stop them: ${setup.clusterCommand} stop`;
 }
@@ -145,11 +162,7 @@ export async function endLeftovers(dataDirectory: string, cluster: FoundCluster)
   // Stop the supervisor first, with a longer timeout. Why: the supervisor stops its replicas itself, and
   // would report a problem if the replicas exited first.
   if (cluster.supervisor) await endProcess(cluster.supervisor, 2 * STOP_WITHIN_MS);
-  const lines = await Promise.all(cluster.replicas.map(async (replica) => {
-    const hasStopped = await endProcess(replica, STOP_WITHIN_MS);
-    const how = hasStopped ? "stopped" : `was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`;
-    return `${replica.id} ${how} (process ${replica.pid})`;
-  }));
+  const lines = await Promise.all(cluster.replicas.map(stopReplica));
   ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(clusterFilePath(dataDirectory))));
   return lines.join("\n");
 }
@@ -201,14 +214,14 @@ export async function clean(
   setup: ClusterSetup,
   named: readonly string[],
 ): Promise<string> {
-  const { dataDirectory, config, clusterCommand } = setup;
-  const cluster = findCluster(dataDirectory);
+  const { dataDirectory, configFile, config, clusterCommand } = setup;
+  const cluster = findCluster(dataDirectory, { configFile });
   const { supervisor, replicas } = cluster;
   const elsewhere = await elsewhereText(cluster, setup);
   if (elsewhere !== undefined) throw new Error(`nothing was removed: ${elsewhere}`);
   const isAll = named.length === 0;
   if (isAll ? supervisor || replicas.length > 0 : replicas.some(({ id }) => named.includes(id))) {
-    const stop = [clusterCommand, "stop", ...named].join(" ");
+    const stop = [clusterCommand, "stop", ...supervisor ? named : []].join(" ");
     throw new Error(`nothing was removed: replicas are running here; stop them first: ${stop}`);
   }
   const ids = isAll ? config.members.map(({ id }) => id) : named;

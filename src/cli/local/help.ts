@@ -37,8 +37,9 @@ USAGE
 
 DESCRIPTION
 Without a verb, starts the replicas of the cluster file and shows their logs. Ctrl-C stops them. If there is no cluster
-file, it makes one in quartet-local, with N replicas (default: ${REPLICAS_DEFAULT}). A client in the same directory finds the cluster.
-If its ports are taken, the cluster gets others. -d keeps it running after you log out.
+file, it makes one in quartet-local, with N replicas (default: ${REPLICAS_DEFAULT}). A client in this directory or below it finds the cluster.
+If its ports are taken, the cluster gets others. -d keeps it running after you log out. The verbs also control replicas
+that you have started by hand from the same cluster file.
 A cluster that was started with --config or --data needs the same flags in later commands. See also: quartet help lab
 
 VERBS

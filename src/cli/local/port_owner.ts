@@ -4,6 +4,7 @@
  */
 import { printable } from "../../base/printable.ts";
 import { attempt } from "../../base/attempt.ts";
+import { openPaths } from "./open_files.ts";
 import { listProcesses, type OsProcess } from "./os_process.ts";
 
 const COMMAND_LENGTH_MAX = 80;
@@ -29,11 +30,7 @@ export function whyTaken(host: string, port: number): string | undefined {
  */
 function describeOwner(host: string, port: number): string {
   const sockets = listeningSockets(host, port);
-  const isOwner = ({ pid }: OsProcess): boolean => {
-    const directory = `/proc/${pid}/fd`;
-    const files = attempt(() => [...Deno.readDirSync(directory)]) ?? [];
-    return files.some(({ name }) => sockets.has(attempt(() => Deno.readLinkSync(`${directory}/${name}`))));
-  };
+  const isOwner = ({ pid }: OsProcess): boolean => openPaths(pid).some((path) => sockets.has(path));
   const owner = sockets.size === 0 ? undefined : listProcesses().find(isOwner);
   if (!owner) return "another process";
   const command = printable(owner.command.replaceAll(/\s+/g, " "));

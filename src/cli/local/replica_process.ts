@@ -79,7 +79,7 @@ export class ReplicaProcess {
     if (this.#child) throw new Error(`${this.id} is already running`);
     Deno.mkdirSync(dirname(this.logFile), { recursive: true, mode: 0o700 });
     const logBegin = sizeOf(this.logFile);
-    // `findReplicas` recognizes this command.
+    // `launchedReplica` recognizes this command.
     const words = ["replica", "--config", this.launch.configFile, "--id", this.id];
     const files = ["--data", this.dataDirectory, "--log", this.logFile];
     const [command, ...first] = this.launch.program;
@@ -201,6 +201,12 @@ export class ReplicaProcess {
   }
 }
 
+/** The id and the data directory in the command line of a replica that `ReplicaProcess` has started. */
+export function launchedReplica(command: string): { readonly id: string; readonly data: string } | undefined {
+  const [, id, data] = / replica --config .+ --id (\S+) --data (.+) --log /.exec(command) ?? [];
+  return id === undefined || data === undefined ? undefined : { id, data };
+}
+
 /**
  * Finds the replicas that were started for this data directory, and their supervisor, by their command lines.
  * Does not use `cluster.json`. Why: that file is lost if the directory is removed.
@@ -210,7 +216,7 @@ export function findReplicas(
 ): { replicas: ({ id: string } & OsProcess)[]; supervisor?: OsProcess } {
   const processes = listProcesses();
   const found = processes.flatMap((process) => {
-    const [, id, data] = / replica --config .+ --id (\S+) --data (.+) --log /.exec(process.command) ?? [];
+    const { id, data } = launchedReplica(process.command) ?? {};
     return id !== undefined && data === join(dataDirectory, id) ? [{ id, ...process }] : [];
   });
   const supervisor = processes.find((process) =>

@@ -16,6 +16,16 @@ import { reasonOf } from "../../host/disk_error.ts";
 import type { Status } from "../../protocol/status.ts";
 import { writeAll } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
+import {
+  isPaused,
+  type ListedReplica,
+  replicasIn,
+  replicasOfFile,
+  signalReplica,
+  SIGNALS,
+  type SignalVerb,
+  stopReplica,
+} from "./by_hand.ts";
 import { type ControlReply, serveControl } from "./control.ts";
 import {
   type ClusterFile,
@@ -23,6 +33,7 @@ import {
   type ClusterSetup,
   readClusterFile,
   TOUCH_MS,
+  unknownUserText,
 } from "./data_directory.ts";
 import { type Claim, claim } from "./claim.ts";
 import { nextSteps } from "./next_steps.ts";
@@ -129,6 +140,28 @@ export function logPrinter(
   return ({ id, text }) => print(`${colorOf(id)(`${id.padEnd(width)} |`)} ${text}`);
 }
 
+function isSignalVerb(verb: string): verb is SignalVerb {
+  return Object.hasOwn(SIGNALS, verb);
+}
+
+function signalledText(verb: SignalVerb, id: string, clusterCommand: string): string {
+  return {
+    kill: `${id} was killed (SIGKILL); start it again: ${clusterCommand} start ${id}`,
+    pause: `${id} is paused (SIGSTOP); continue it: ${clusterCommand} resume ${id}`,
+    resume: `${id} continues`,
+  }[verb];
+}
+
+function stateText(
+  { state, ending, process, dataDirectory }: ReplicaProcess,
+  byHand: ListedReplica | undefined,
+): string {
+  if (byHand !== undefined) return `${isPaused(byHand) ? "paused" : "running"}, started by hand`;
+  if (!process && unknownUserText(dataDirectory) !== undefined) return "data in use by an unknown process";
+  const words: Record<string, string> = { ended: ending, idle: "stopped", lost: "data directory lost" };
+  return words[state] ?? state;
+}
+
 /** Runs the replicas of one local cluster, and serves requests on the control port. */
 class Supervisor {
   /** Resolves when `stop` without ids has stopped all replicas. */
@@ -175,19 +208,33 @@ class Supervisor {
   /** Formats the status table, with one row per replica. */
   table(): string {
     const { members } = this.setup.config;
-    const rows = this.#replicas.map(({ id, state, ending, process, dataDirectory }, index) => {
+    const byHand = this.#startedByHand();
+    const rows = this.#replicas.map((replica, index) => {
       const { http, ...place } = members[index]!;
-      const words: Record<string, string> = { ended: ending, idle: "stopped", lost: "data directory lost" };
-      const [pid, data] = [String(process?.pid ?? "-"), shortPath(dataDirectory)];
-      return [id, placeText(place), http ? placeText(http) : "-", pid, words[state] ?? state, data];
+      const { id, process, dataDirectory } = replica;
+      const pid = String((process ?? byHand.get(id))?.pid ?? "-");
+      const state = stateText(replica, byHand.get(id));
+      return [id, placeText(place), http ? placeText(http) : "-", pid, state, shortPath(dataDirectory)];
     });
     const table = [["id", "address", "http", "pid", "state", "data"], ...rows];
     const hasHttp = members.some(({ http }) => http);
     return formatTable(hasHttp ? table : table.map((row) => row.toSpliced(2, 1))).join("\n");
   }
 
+  /** The replicas of this cluster that run although this supervisor has not started them, by id. */
+  #startedByHand(): ReadonlyMap<string, ListedReplica> {
+    const { configFile, dataDirectory } = this.setup;
+    const children = this.#replicas.flatMap(({ id, process }) => process ? [{ id, ...process }] : []);
+    const found = [...replicasOfFile(configFile), ...replicasIn(dataDirectory, configFile, children)]
+      .filter(({ id }) => !children.some((child) => child.id === id));
+    return new Map(found.map((each) => [each.id, each]));
+  }
+
   async #stopAll(): Promise<ControlReply> {
-    const reply = await this.#each("stop");
+    const { ok, text } = await this.#each("stop");
+    // Members that were added since the start are not in `#replicas`.
+    const added = await Promise.all([...this.#startedByHand().values()].map(stopReplica));
+    const reply = { ok, text: [text, ...added].join("\n") };
     ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(clusterFilePath(this.setup.dataDirectory))));
     await this.claim.release();
     this.finished.resolve(reply);
@@ -204,12 +251,15 @@ class Supervisor {
     const chosen = this.#replicas.filter(({ id }) => ids.length === 0 ? isOfAll(id) : ids.includes(id));
     // `start` first reports the replicas that are already running.
     if (verb === "start") chosen.sort((a, b) => Number(!a.process) - Number(!b.process));
-    const replies = await Promise.all(chosen.map((replica) =>
-      this.#act(verb, replica, flags).then(
-        (text) => ({ ok: true, text }),
-        ({ message }) => ({ ok: false, text: `cannot ${verb}: ${message}` }),
-      )
-    ));
+    const byHand = this.#startedByHand();
+    const replies = await Promise.all(
+      chosen.map((replica) =>
+        this.#act(verb, replica, flags, byHand.get(replica.id)).then(
+          (text) => ({ ok: true, text }),
+          ({ message }) => ({ ok: false, text: `cannot ${verb}: ${message}` }),
+        )
+      ),
+    );
     return { ok: replies.every(({ ok }) => ok), text: replies.map(({ text }) => text).join("\n") };
   }
 
@@ -217,9 +267,17 @@ class Supervisor {
    * Applies a verb to one replica. Resolves to a message for the user. Rejects if the verb fails or is not
    * allowed in the replica's current state.
    */
-  async #act(verb: string, replica: ReplicaProcess, flags: readonly string[]): Promise<string> {
+  async #act(
+    verb: string,
+    replica: ReplicaProcess,
+    flags: readonly string[],
+    byHand: ListedReplica | undefined,
+  ): Promise<string> {
+    if (byHand !== undefined) return await this.#actByHand(verb, replica, flags, byHand);
     const { id, state } = replica;
     const { clusterCommand } = this.setup;
+    const unknown = replica.process ? undefined : unknownUserText(replica.dataDirectory);
+    if (unknown !== undefined) throw new Error(unknown);
     if (verb === "restart" || verb === "start") {
       if (verb === "restart" || state === "lost") await replica.stop();
       return await this.#start(replica, flags);
@@ -232,14 +290,28 @@ class Supervisor {
       if (state === "lost") return `${id} stopped; its data directory was lost`;
       throw new Error(`${id} ${replica.ending} when it was stopped; see ${clusterCommand} logs ${id}`);
     }
-    const done = {
-      kill: `was killed (SIGKILL); start it again: ${clusterCommand} start ${id}`,
-      pause: `is paused (SIGSTOP); continue it: ${clusterCommand} resume ${id}`,
-      resume: "continues",
-    };
-    if (verb !== "kill" && verb !== "pause" && verb !== "resume") throw new Error("unknown verb");
+    if (!isSignalVerb(verb)) throw new Error("unknown verb");
     await replica[verb]();
-    return `${id} ${done[verb]}`;
+    return signalledText(verb, id, clusterCommand);
+  }
+
+  /** Like `#act`, for a replica that was started by hand. After `restart`, the replica is supervised again. */
+  async #actByHand(
+    verb: string,
+    replica: ReplicaProcess,
+    flags: readonly string[],
+    byHand: ListedReplica,
+  ): Promise<string> {
+    if (verb === "start") return `${replica.id} is already running`;
+    // How the last supervised process has ended is out of date.
+    replica.state = "idle";
+    if (verb === "stop" || verb === "restart") {
+      const stopped = await stopReplica(byHand);
+      return verb === "stop" ? stopped : await this.#start(replica, flags);
+    }
+    if (!isSignalVerb(verb)) throw new Error("unknown verb");
+    await signalReplica(byHand, verb);
+    return signalledText(verb, replica.id, this.setup.clusterCommand);
   }
 
   async #start(replica: ReplicaProcess, flags: readonly string[]): Promise<string> {
@@ -279,7 +351,10 @@ class Supervisor {
    */
   async #waitUntilConnected(): Promise<void> {
     const { members } = this.setup.config;
-    const ready = members.filter((_, index) => this.#replicas[index]!.state === "ready");
+    const byHand = [...this.#startedByHand().values()].filter((each) => !isPaused(each)).map(({ id }) => id);
+    const ready = members.filter(({ id }, index) =>
+      this.#replicas[index]!.state === "ready" || byHand.includes(id)
+    );
     const full = new Set<string>();
     const problemsOf = async (member: Member): Promise<string[]> => {
       const [{ id }, status] = [member, await this.#statusOf(member)];

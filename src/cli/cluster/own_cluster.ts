@@ -1,0 +1,123 @@
+/**
+ * Finds a running local cluster of the user's account, for a client without a cluster file.
+ *
+ * The search begins with running processes and with data directories that the account owns. A cluster file is read only
+ * if they lead to it, because a file in a parent directory may name production, or be written by another account.
+ * @module
+ */
+import { basename, dirname, join, resolve } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { readConfigFile } from "../../config/file/config_file.ts";
+import { findRecord, ownAccount, realFile, RECORD_FILE } from "../../config/file/local_record.ts";
+import { LOCK_FILE } from "../../storage/identity.ts";
+import { clusterFilePath, findCluster, SUPERVISOR_LOCK } from "../local/data_directory.ts";
+import { isOwnAndNear, openPaths } from "../local/open_files.ts";
+import { isListingCostly, listProcesses } from "../local/os_process.ts";
+import { launchedReplica } from "../local/replica_process.ts";
+import { DEFAULT_FILE, LOCAL_FILE } from "./default_file.ts";
+import { WIRE_PORT } from "./new_file.ts";
+
+const LOCAL_DIRECTORY = dirname(LOCAL_FILE);
+
+export interface OwnCluster {
+  /** The absolute path of the cluster file. */
+  readonly file: string;
+  /** The number of clusters that were equally good choices, including this one. */
+  readonly choiceCount: number;
+}
+
+/**
+ * Prefers the cluster of the nearest parent directory. Otherwise the choice depends only on the ports, so that
+ * consecutive commands reach the same cluster: the default ports come first, and then the lowest.
+ */
+export async function findOwnCluster(): Promise<OwnCluster | undefined> {
+  const parents = parentDirectories();
+  const near = runningFiles(
+    parents.flatMap((each) => [join(each, "data"), join(each, LOCAL_DIRECTORY, "data")]),
+  );
+  const others = near.length > 0 && isListingCostly() ? [] : runningFiles(dataOfProcesses());
+  const clusters = [];
+  for (const file of new Set([...near, ...others])) {
+    const index = parents.indexOf(startDirectoryOf(file));
+    const config = await readConfigFile(file);
+    // A mistake in the file of a parent is reported later, as in that directory itself.
+    if (config.ok ? config.value.local?.mark === undefined : index < 0) continue;
+    const distance = index < 0 ? parents.length : index;
+    clusters.push({ file, distance, rank: config.ok ? portRank(config.value) : 0 });
+  }
+  const [best] = clusters.sort((a, b) => a.distance - b.distance || a.rank - b.rank);
+  if (best === undefined) return undefined;
+  return {
+    file: best.file,
+    choiceCount: clusters.filter(({ distance }) => distance === best.distance).length,
+  };
+}
+
+function portRank({ members }: ClusterConfig): number {
+  const ports = members.map(({ port }) => port);
+  return ports.includes(WIRE_PORT) ? 0 : Math.min(...ports);
+}
+
+function startDirectoryOf(file: string): string {
+  const directory = dirname(file);
+  return basename(directory) === LOCAL_DIRECTORY ? dirname(directory) : directory;
+}
+
+/** The real paths of the working directory and its parents; then those that the shell shows, if it came through a link. */
+function parentDirectories(): string[] {
+  const upwards = (path: string): string[] =>
+    dirname(path) === path ? [path] : [path, ...upwards(dirname(path))];
+  const here = realPathOf(".");
+  if (here === undefined) return [];
+  const shown = Deno.env.get("PWD");
+  const linked = shown && realPathOf(shown) === here ? upwards(resolve(shown)) : [];
+  return [...new Set([...upwards(here), ...linked.flatMap((each) => realPathOf(each) ?? [])])];
+}
+
+/** The directories in which supervisors and replicas on this machine keep the data of their clusters. */
+function dataOfProcesses(): string[] {
+  const processes = attempt(listProcesses) ?? [];
+  if (Deno.build.os !== "linux") {
+    return processes.flatMap(({ command }) => launchedReplica(command) ?? []).map(({ data }) =>
+      dirname(data)
+    );
+  }
+  return processes
+    .filter(({ pid, command }) => / replica |\bcluster\.ts\b/.test(command) && isOwnAndNear(pid))
+    .flatMap(({ pid }) => openPaths(pid))
+    .flatMap((path) => {
+      if (basename(path) === SUPERVISOR_LOCK) return [dirname(path)];
+      return basename(path) === LOCK_FILE ? [dirname(dirname(path))] : [];
+    });
+}
+
+function runningFiles(dataDirectories: readonly string[]): string[] {
+  return [...new Set(dataDirectories)].flatMap((each) => attempt(() => runningFile(each)) ?? []);
+}
+
+/** The file of the local cluster that this account runs in a data directory; undefined if it runs none there. */
+function runningFile(dataDirectory: string): string | undefined {
+  const data = Deno.realPathSync(dataDirectory);
+  if (isForeign(data) || isForeign(clusterFilePath(data))) return undefined;
+  // Replicas that were started by hand after a stop have no `cluster.json`.
+  const configFile = join(dirname(data), DEFAULT_FILE);
+  const { file, supervisor, replicas } = findCluster(data, { configFile });
+  if (![supervisor, ...replicas].some((each) => each !== undefined && isOwnAndNear(each.pid))) {
+    return undefined;
+  }
+  const path = realFile(file?.configFile ?? configFile);
+  const found = findRecord(path);
+  if (found === undefined || isForeign(join(found.directory, RECORD_FILE))) return undefined;
+  return found.record.account === ownAccount() && realPathOf(found.record.data) === data ? path : undefined;
+}
+
+/** Whether the path exists and belongs to another account. Windows does not tell. */
+function isForeign(path: string): boolean {
+  const owner = attempt(() => Deno.lstatSync(path).uid) ?? undefined;
+  return Deno.build.os !== "windows" && owner !== undefined && owner !== Deno.uid();
+}
+
+function realPathOf(path: string): string | undefined {
+  return attempt(() => Deno.realPathSync(path));
+}
