@@ -59,7 +59,7 @@ export async function runAnyCommand(
 
   function help(word: string | undefined): number {
     const page = word === undefined
-      ? clientPage(LOCAL_VERBS)
+      ? clientPage()
       : verbPage(LOCAL_VERBS.find((verb) => verb.name === word) ?? verbOf(word, LOCAL_NAMES));
     showHelp(page, output, { isAsked: true });
     return 0;

@@ -3,12 +3,13 @@
  * hint.
  * @module
  */
+import { parseArgs } from "@std/cli/parse-args";
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
-import { manualPage, manualSections, manualTopics } from "../manual/manual.ts";
-import { clientPage, TASKS } from "./console/client_help.ts";
+import { manualPage, manualTopics } from "../manual/manual.ts";
+import { clientReference, ENVIRONMENT_ROW, environmentPage, verbOverview } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
 import { nearestOf } from "../base/nearest.ts";
@@ -25,59 +26,74 @@ const FILES: ReadonlyMap<string, string> = new Map([["start_over_ssh", sshScript
   service,
 ]]);
 
+/** The pages of `quartet help NAME` that are generated from the tables of the commands. */
+const REFERENCES: ReadonlyMap<string, () => string> = new Map([
+  ["replica", replicaPage],
+  ["client", () => clientReference(LOCAL_VERBS)],
+  ["environment", environmentPage],
+]);
+
 function topPage(): string {
-  const sections = manualSections().map(([section, topics]) =>
-    [`${section.toUpperCase()} TOPICS`, ...rowLines(topics.map(({ name, title }) => [name, title]))].join(
-      "\n",
-    )
-  );
+  const examples = rowLines([
+    ["quartet replica --local 4", "start four replicas on this machine"],
+    ["quartet client put 7 hi TWO", "store a value, and wait for two replicas"],
+    ["quartet client get 7 TWO", "read it from two replicas"],
+    ["quartet client", "open a console, or run the commands on stdin"],
+  ]);
+  const more = rowLines([
+    ["quartet replica --help", "how to run one replica"],
+    ["quartet client --help", "the flags of the client; help VERB has examples"],
+    ENVIRONMENT_ROW,
+    ["quartet help start_over_ssh", "a script that starts replicas over ssh"],
+    ["quartet help quartet@.service", "a service file for systemd"],
+  ]);
   return `quartet – a replicated key-value store
 
-USAGE
-${
-    rowLines([
-      ["quartet replica --local N", "start N replicas on this machine"],
-      ["quartet replica --config FILE --id ID", "run one replica"],
-      [
-        "quartet client VERB …",
-        "run a verb",
-      ],
-      ["quartet client", "open a console, or run the commands on stdin"],
-      ["quartet help replica|client", "flags, environment and exit codes"],
-      ["quartet help TOPIC", "a page of the manual"],
-      ["quartet help start_over_ssh", "a script that starts replicas over ssh"],
-      ["quartet help quartet@.service", "a service file for systemd"],
-      ["quartet --version", "the version and its commit"],
-    ]).join("\n")
-  }
-
-VERBS
-${rowLines(Object.entries(TASKS).map(([task, names]) => [task.toLowerCase(), names])).join("\n")}
-
-${sections.join("\n\n")}
-
-DESCRIPTION
-Each key is stored on several replicas. A request can set how many of them must answer, from ONE to ALL.
-
 EXAMPLES
-  quartet replica --local 4
-  quartet replica --config cluster.toml --id r1
-  quartet client put 7 hello TWO
-  quartet client get 7 TWO
+${examples.join("\n")}
+
+USAGE
+  quartet replica --local [N|VERB]
+  quartet replica --config FILE --id ID
+  quartet client [VERB …]
+  quartet help [TOPIC]
+  quartet --version
+
+VERBS OF THE CLIENT
+${verbOverview()}
+
+TOPICS
+${rowLines(manualTopics().map(({ name, title }) => [name, title])).join("\n")}
+
+MORE HELP
+${more.join("\n")}
 `;
 }
 
 /** Runs `quartet` without a known subcommand, and returns the exit code. */
 export function topCommand(args: readonly string[]): number {
-  const [word, about] = args;
+  const unknownFlags: string[] = [];
+  const flags = parseArgs(args, {
+    boolean: ["help", "version"],
+    string: ["_"],
+    alias: { h: "help", V: "version" },
+    stopEarly: true,
+    unknown: (arg, key) => {
+      if (key !== undefined) unknownFlags.push(arg);
+      return key === undefined;
+    },
+  });
+  const [word, about] = [...flags.help ? ["help"] : [], ...flags._.map(String)];
   const output = new Output({ isJson: false });
-  if (word === "--version" || word === "-V" || word === "version") {
+  // Whatever follows a request for the version is accepted, as in `quartet client --version --json`.
+  if ((flags.version || word === "version") && unknownFlags[0] !== args[0]) {
     writeAll(Deno.stdout, `quartet ${buildText(QUARTET_VERSION, runningCommit())}\n`);
     return 0;
   }
-  if (word === "--help" || word === "-h" || word === "help") return help(about, output);
-  if (word !== undefined) {
-    output.note(`error: unknown subcommand "${printable(withoutSecrets(word))}"; ${hintFor(word)}\n`);
+  if (word === "help" && unknownFlags.length === 0) return help(about, output);
+  const wrong = unknownFlags[0] ?? args[0];
+  if (wrong !== undefined) {
+    output.note(`error: unknown subcommand "${printable(withoutSecrets(wrong))}"; ${hintFor(wrong)}\n`);
   }
   showHelp(topPage(), output, { isAsked: false });
   return EXIT_MISUSE;
@@ -88,8 +104,7 @@ export function topCommand(args: readonly string[]): number {
  * error for an unknown WORD. Without WORD, prints the overview.
  */
 function help(about: string | undefined, output: Output): number {
-  const references = new Map([["replica", replicaPage], ["client", () => clientPage(LOCAL_VERBS)]]);
-  const reference = about === undefined ? topPage : references.get(about);
+  const reference = about === undefined ? topPage : REFERENCES.get(about);
   const page = about === undefined ? undefined : FILES.get(about) ?? manualPage(about);
   if (reference === undefined && page === undefined) {
     output.note(`error: no help page for "${printable(about!)}"; ${pageHintFor(about!)}`);
@@ -108,7 +123,9 @@ function clientVerb(word: string): { readonly name: string } | undefined {
 function pageHintFor(word: string): string {
   const verb = clientVerb(word);
   if (verb !== undefined) return `${verb.name} is a verb of the client: quartet client help ${verb.name}`;
-  const pages = ["replica", ...manualTopics().map(({ name }) => name), ...FILES.keys()];
+  const pages = [
+    ...new Set([...REFERENCES.keys(), ...manualTopics().map(({ name }) => name), ...FILES.keys()]),
+  ];
   const nearest = nearestOf(word, pages);
   return nearest === undefined ? `known: ${pages.join(", ")}` : `did you mean ${nearest}?`;
 }

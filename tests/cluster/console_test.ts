@@ -131,9 +131,9 @@ consoleTest(
     await terminal.enter("--help");
     await terminal.shows("each line is a verb with its arguments");
     await terminal.enter("help use");
-    await terminal.shows(/USAGE\n {2}use \[KEYSPACE\]\n\nEXAMPLES\n {2}use main\n/);
+    await terminal.shows(/EXAMPLES\n {2}use main\n[^]*USAGE\n {2}use \[KEYSPACE\]\n/);
     await terminal.enter("help put");
-    const [page] = await terminal.shows(/DESCRIPTION[^]*EXAMPLES/);
+    const [page] = await terminal.shows(/EXAMPLES[^]*DESCRIPTION[^]*?(?=main ONE r1> )/);
     assert(!page.includes("stdin"), page);
     await terminal.shows("main ONE r1> ");
     await terminal.type(KEYS.ctrlD);

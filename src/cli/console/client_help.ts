@@ -15,7 +15,15 @@ export const SESSION_FLAGS: Flags = {
   "keep-going": { help: "continue a script after a failure; exit with the code of the first failure" },
 };
 
-const CLIENT_ENVIRONMENT: readonly (readonly [name: string, meaning: string])[] = [
+type Row = readonly [term: string, meaning: string];
+
+/** Names the topic of `environmentPage` on other pages. */
+export const ENVIRONMENT_ROW: Row = [
+  "quartet help environment",
+  "environment variables, files and exit codes",
+];
+
+const CLIENT_ENVIRONMENT: readonly Row[] = [
   ...SECRET_ENVIRONMENT,
   ["QUARTET_TOKEN", "a token, which is used instead of any secret"],
   ["NO_COLOR", "any value except an empty one turns colours off; pipes and files never get colours"],
@@ -24,14 +32,14 @@ const CLIENT_ENVIRONMENT: readonly (readonly [name: string, meaning: string])[] 
   ["XDG_STATE_HOME", "if it is set, the history file is quartet/history in this directory"],
 ];
 
-const CLIENT_FILES: readonly (readonly [path: string, meaning: string])[] = [
+const CLIENT_FILES: readonly Row[] = [
   ["cluster.toml", "the cluster file, in the current directory: replicas, addresses, keyspaces, secret"],
   [LOCAL_FILE, "the cluster file that quartet replica --local writes; used if there is no cluster.toml"],
   ["~/.quartet_history", "the last lines typed in the console"],
 ];
 
 /** The overview of the verbs. It leaves out `watch-leader` in favour of `show events`. */
-export const TASKS: Readonly<Record<string, string>> = {
+const TASKS: Readonly<Record<string, string>> = {
   "READ AND WRITE": "get put delete expire resolve keys scan count watch",
   "COORDINATE CLIENTS": "cas increment txn lock",
   "BACK UP AND MOVE DATA": "backup restore export import",
@@ -42,6 +50,11 @@ export const TASKS: Readonly<Record<string, string>> = {
   "BREAK AND TEST": "fault workload check sim",
 };
 
+/** The names of the verbs, with one line for each task. */
+export function verbOverview(): string {
+  return rowLines(Object.entries(TASKS).map(([task, names]) => [task.toLowerCase(), names])).join("\n");
+}
+
 function verbSections(verbs: readonly CommandShape[]): string {
   return Object.entries(TASKS).map(([task, names]) => {
     const own = names.split(" ").flatMap((name) => verbs.filter((verb) => verb.name === name));
@@ -49,38 +62,64 @@ function verbSections(verbs: readonly CommandShape[]): string {
   }).join("\n\n");
 }
 
-/** The page of `quartet client --help`. `localVerbs` are the verbs that need no cluster. */
-export function clientPage(localVerbs: readonly CommandShape[]): string {
+/** The page of `quartet client --help`. */
+export function clientPage(): string {
+  return pageAround(`VERBS\n${verbOverview()}`, [
+    ["quartet client help VERB", "one verb, with examples"],
+    ["quartet help client", "what each verb does; the console and scripts"],
+    ENVIRONMENT_ROW,
+  ]);
+}
+
+/** The page of `quartet help client`. `localVerbs` are the verbs that need no cluster. */
+export function clientReference(localVerbs: readonly CommandShape[]): string {
+  const description = `DESCRIPTION
+Any replica accepts any request; the default is the first reachable replica in the cluster file. Without a cluster file,
+the client uses a running local cluster of your account, else one that answers on ${SEARCHED}, and says which.
+
+A receipt shows which replicas acknowledged or answered, which replicas still need the write (owed), when and by which
+replica the value was written, its version, and the coordinator. A value that starts with a dash and a letter must
+follow --.`;
+  return pageAround(`${description}\n\n${verbSections([...VERBS, ...localVerbs])}`, [
+    ["quartet client help VERB", "one verb, with examples"],
+    ENVIRONMENT_ROW,
+  ]);
+}
+
+function pageAround(verbs: string, more: readonly Row[]): string {
   return `quartet client – reads and writes a replicated key-value store
+
+EXAMPLES
+  quartet client put 7 hello TWO
+  quartet client get 7 TWO
+  quartet client --coordinator r2 --json get 7 one
+  quartet client --connect 127.0.0.1:7411 status
+  quartet client --failover < commands.txt
+  value=$(quartet client get 7) || echo "exit code $?"
 
 USAGE
   quartet client [FLAG…] VERB [ARGUMENT…]
   quartet client [FLAG…]
-  quartet client help VERB    the help of a verb, with examples
-  quartet help                the manual: topics such as client, faults, http
 
-DESCRIPTION
-Runs one verb. Any replica accepts any request; the default is the first reachable replica in
-the cluster file. Without a cluster file, the client uses the cluster that "quartet replica --local" started in
-this directory, else one that answers on ${SEARCHED}. LEVEL is the number of replicas that must answer: ONE, TWO, THREE, QUORUM (more than
-half) or ALL, in upper or lower case.
+Without a verb, the client opens a console, or runs the commands on stdin. A level such as TWO says how many replicas
+must answer: ONE, TWO, THREE, QUORUM (more than half) or ALL, in upper or lower case.
 
-Values, tables and --json go to stdout; receipts, warnings and errors go to stderr. A receipt shows which
-replicas acknowledged or answered, which replicas still need the write (owed), when and by which replica
-the value was written, its version, and the coordinator. A value that starts with a dash and a letter
-must follow --.
-
-Without a verb, quartet client is a console with line editing, history, completion and help. If stdin is
-not a terminal, it runs the commands on stdin, one on each line, and stops at the first failure with its
-exit code.
-
-${verbSections([...VERBS, ...localVerbs])}
+${verbs}
 
 FLAGS
 ${flagLines(CLIENT_FLAGS).join("\n")}
 
 FLAGS OF CONSOLE AND SCRIPTS
 ${flagLines(SESSION_FLAGS).join("\n")}
+
+MORE HELP
+${rowLines(more).join("\n")}
+`;
+}
+
+/** The page of `quartet help environment`. */
+export function environmentPage(): string {
+  return `quartet client – environment, files and exit codes
 
 ENVIRONMENT
 ${rowLines(CLIENT_ENVIRONMENT).join("\n")}
@@ -91,13 +130,8 @@ ${rowLines(CLIENT_FILES).join("\n")}
 EXIT CODES
 ${rowLines(exitRows(CLIENT_EXITS)).join("\n")}
 
-EXAMPLES
-  quartet client put 7 hello TWO
-  quartet client get 7 TWO
-  quartet client --coordinator r2 --json get 7 one
-  quartet client --connect 127.0.0.1:7411 status
-  quartet client --failover < commands.txt
-  value=$(quartet client get 7) || echo "exit code $?"
+MORE HELP
+  quartet help replica  the environment, files and exit codes of a replica
 `;
 }
 
@@ -112,7 +146,7 @@ export function verbPage(verb: Omit<Verb, "parse">): string {
     `  quartet client [FLAG…] ${name} ${words}`.trimEnd(),
     "",
     ...(aliases.length === 0 ? [] : [`Aliases: ${aliases.join(", ")}.`]),
-    "For the flags of all verbs, and exit codes: quartet client --help",
+    "For the flags of all verbs, see quartet client --help; for exit codes, quartet help environment.",
     "",
     ...(Object.keys(flags).length === 0 ? [] : ["FLAGS", ...flagLines(flags), ""]),
     "DESCRIPTION",
@@ -120,6 +154,6 @@ export function verbPage(verb: Omit<Verb, "parse">): string {
   ].join("\n");
 }
 
-function verbRow({ name, words, summary }: CommandShape): [term: string, meaning: string] {
+function verbRow({ name, words, summary }: CommandShape): Row {
   return [`${name} ${words}`.trimEnd(), summary];
 }

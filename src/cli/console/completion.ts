@@ -55,7 +55,7 @@ const TOP: readonly CommandShape[] = [
   { name: "replica", words: "", summary: "runs one replica" },
   {
     name: "help",
-    words: `[${["replica", ...manualTopics().map(({ name }) => name)].join("|")}]`,
+    words: `[${["replica", "environment", ...manualTopics().map(({ name }) => name)].join("|")}]`,
     summary: "shows a page of the manual",
   },
 ];

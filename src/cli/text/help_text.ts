@@ -18,7 +18,7 @@ const WIDTH_MAX = 100;
 const INDENT = "  ";
 
 /** A longer term has its meaning on the next line, so that it does not widen the column of all terms. */
-const TERM_WIDTH_MAX = 28;
+const TERM_WIDTH_MAX = 29;
 
 /** Options for the format of a page. */
 export interface HelpStyle {
@@ -31,11 +31,21 @@ export interface HelpStyle {
  * Prints a page to stdout if the user asked for it, or to stderr after an invalid command line. With `--json`
  * the page always goes to stdout.
  */
-export function showHelp(page: string, output: Output, { isAsked }: { isAsked: boolean }): void {
+export function showHelp(source: string, output: Output, { isAsked }: { isAsked: boolean }): void {
+  const page = withExamplesFirst(source);
   const { paintOut, paintErr, widthOut, widthErr } = output;
   if (output.isJson) output.json({ ok: true, help: page.trim() });
   else if (isAsked) output.line(helpText(page, { paint: paintOut, widthMax: widthOut }));
   else output.note(helpText(page, { paint: paintErr, widthMax: widthErr }));
+}
+
+/** Moves the section EXAMPLES directly below the title, because most readers look for what to type. */
+function withExamplesFirst(page: string): string {
+  const [title = "", ...sections] = page.trim().split(/\n\n+(?=[A-Z][A-Z ]+\n)/);
+  const isExamples = (section: string): boolean => section.startsWith("EXAMPLES\n");
+  return [title, ...sections.filter(isExamples), ...sections.filter((each) => !isExamples(each))].join(
+    "\n\n",
+  );
 }
 
 /** Formats a page for a terminal. */

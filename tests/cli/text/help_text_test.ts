@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import pc from "picocolors";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { CLIENT_FLAGS } from "../../../src/cli/verb_run.ts";
-import { clientPage, verbPage } from "../../../src/cli/console/client_help.ts";
+import { clientPage, clientReference, verbPage } from "../../../src/cli/console/client_help.ts";
 import { LOCAL_VERBS } from "../../../src/cli/console/completion.ts";
 import { REPLICA_FLAGS, replicaPage } from "../../../src/cli/replica/help.ts";
 import { CLIENT_EXITS } from "../../../src/cli/text/exit_codes.ts";
@@ -53,7 +53,7 @@ Deno.test("headings are bold only if colours are on", () => {
   assert(!helpText(PAGE, { paint: PLAIN }).includes("\u001b"));
 });
 
-const PAGES = [clientPage(LOCAL_VERBS), replicaPage(), ...[...VERBS, ...LOCAL_VERBS].map(verbPage)];
+const PAGES = [clientReference(LOCAL_VERBS), replicaPage(), ...[...VERBS, ...LOCAL_VERBS].map(verbPage)];
 
 Deno.test("every page has usage, description and examples, and fits 80 columns", () => {
   for (const page of PAGES) {
@@ -79,21 +79,57 @@ Deno.test("one long term does not squeeze the descriptions of a page into a narr
   }
 });
 
-Deno.test("the first page names every verb, and `quartet help VERB` names the command for its page", async () => {
-  const { stdout } = await runQuartet(["help"]);
-  for (const { name } of [...VERBS, ...LOCAL_VERBS].filter(({ name }) => name !== "watch-leader")) {
-    assertStringIncludes(stdout.replaceAll(/\s+/g, " "), ` ${name}`);
+Deno.test("the two first pages fit on two screens, and name every verb and the topic with the rest", async () => {
+  for (const args of [["--help"], ["client", "--help"]]) {
+    const { stdout } = await runQuartet(args);
+    const lines = stdout.trimEnd().split("\n");
+    assert(lines.length <= 62 && lines.every((line) => widthOf(line) <= 80), stdout);
+    for (const { name } of [...VERBS, ...LOCAL_VERBS].filter(({ name }) => name !== "watch-leader")) {
+      assertMatch(stdout, new RegExp(` ${name}\\s`));
+    }
+    assertStringIncludes(stdout, "quartet help environment");
   }
-  const { stderr } = await runQuartet(["help", "check"]);
-  assertStringIncludes(stderr, "check is a verb of the client: quartet client help check");
+  const { stdout } = await runQuartet(["help", "environment"]);
+  for (const term of ["QUARTET_TOKEN", "~/.quartet_history", ...CLIENT_EXITS.map(({ exit }) => exit)]) {
+    assertStringIncludes(stdout, `\n  ${term} `);
+  }
+});
+
+Deno.test("help begins with the examples", async () => {
+  const verbs = [...VERBS, ...LOCAL_VERBS].map(({ name }) => ["client", "help", name]);
+  for (const args of [["-h"], ["client", "-h"], ["help", "client"], ["help", "replica"], ...verbs]) {
+    assertMatch((await runQuartet(args)).stdout, /^quartet.*\n(.+\n)?\nEXAMPLES\n/);
+  }
+});
+
+Deno.test("quartet takes each spelling of help and version, and refuses other flags", async () => {
+  for (const args of [["-V"], ["version"], ["--version", "--json"], ["client", "--version", "get"]]) {
+    assertMatch((await runQuartet(args)).stdout, /^quartet \d/);
+  }
+  for (const args of [["-h", "lab"], ["--help", "lab"], ["help", "lab", "--version"]]) {
+    assertEquals((await runQuartet(args)).stdout, manualPage("lab"));
+  }
+  const refusals = [
+    [["help", "check"], "check is a verb of the client: quartet client help check"],
+    [["help", "007"], 'no help page for "007"'],
+    [["--verison"], 'unknown subcommand "--verison"; did you mean --version?'],
+    [["--json", "--version"], 'unknown subcommand "--json"'],
+    [["--help", "--all"], 'unknown subcommand "--all"'],
+    [["--", "client"], 'unknown subcommand "--"'],
+  ] as const;
+  for (const [args, text] of refusals) {
+    const { code, stderr } = await runQuartet(args);
+    assertEquals(code, 64);
+    assertStringIncludes(stderr, text);
+  }
 });
 
 Deno.test("the pages name every flag, every verb and every exit code", () => {
-  for (const name of Object.keys(CLIENT_FLAGS)) assertStringIncludes(clientPage(LOCAL_VERBS), `--${name}`);
+  for (const name of Object.keys(CLIENT_FLAGS)) assertStringIncludes(clientPage(), `--${name}`);
   for (const name of Object.keys(REPLICA_FLAGS)) assertStringIncludes(replicaPage(), `--${name}`);
   for (const verb of [...VERBS, ...LOCAL_VERBS]) {
     assertEquals(
-      clientPage(LOCAL_VERBS).includes(`\n  ${verb.name} `),
+      clientReference(LOCAL_VERBS).includes(`\n  ${verb.name} `),
       verb.name !== "watch-leader",
       verb.name,
     );
