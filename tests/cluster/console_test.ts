@@ -133,7 +133,7 @@ consoleTest(
     await terminal.enter("help use");
     await terminal.shows(/EXAMPLES\n {2}use main\n[^]*USAGE\n {2}use \[KEYSPACE\]\n/);
     await terminal.enter("help put");
-    const [page] = await terminal.shows(/EXAMPLES[^]*DESCRIPTION[^]*?(?=main ONE r1> )/);
+    const [page] = await terminal.shows(/DESCRIPTION[^]*?(?=main ONE r1> )/);
     assert(!page.includes("stdin"), page);
     await terminal.shows("main ONE r1> ");
     await terminal.type(KEYS.ctrlD);

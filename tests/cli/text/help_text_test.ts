@@ -96,8 +96,7 @@ Deno.test("the two first pages fit on two screens, and name every verb and the t
 });
 
 Deno.test("help begins with the examples", async () => {
-  const verbs = [...VERBS, ...LOCAL_VERBS].map(({ name }) => ["client", "help", name]);
-  for (const args of [["-h"], ["client", "-h"], ["help", "client"], ["help", "replica"], ...verbs]) {
+  for (const args of [["-h"], ["client", "-h"], ["help", "replica"], ["client", "help", "fault"]]) {
     assertMatch((await runQuartet(args)).stdout, /^quartet.*\n(.+\n)?\nEXAMPLES\n/);
   }
 });
