@@ -9,7 +9,7 @@ import { ignoreMissing } from "../src/cli/local/os_process.ts";
 import { bundleProgram, CompileError } from "./compile/binary.ts";
 import { writeDeclarations } from "./package/declarations.ts";
 import { DENO_VERSION } from "./package/find_deno.ts";
-import { bundle, conditionsOf, legacyFields, writeJson, writeModules } from "./package/modules.ts";
+import { bundle, conditionsOf, ENTRIES, legacyFields, writeJson, writeModules } from "./package/modules.ts";
 import { packPlayground, writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
@@ -17,9 +17,10 @@ import { answerWords } from "./task.ts";
 
 const HELP = `Makes the npm package: the client library with its types, and the command quartet.
 
-  deno task package                make dist/npm, and dist/npm.tgz with the same files
-  npm install PATH/dist/npm.tgz    install it in the folder of an application
-  npm install -g ./dist/npm.tgz    install only the command`;
+  deno task package                      make dist/npm, and two tarballs with the same files
+  npm install PATH/dist/npm.tgz          install it in the folder of an application
+  npm install PATH/dist/npm-client.tgz   the same without Deno (100 MB), which only replicas need
+  npm install -g ./dist/npm.tgz          install only the command`;
 
 /** The programs beside `main.js`: the path in the package, the source, and the text before the code. */
 const PROGRAMS = [
@@ -27,7 +28,7 @@ const PROGRAMS = [
   { path: "bin/watchdog.js", source: "src/testing/watchdog_main.ts", head: "" },
 ];
 
-/** The content of `package.json`. */
+/** The content of `package.json`, without the dependency on Deno. */
 function manifest(): Record<string, unknown> {
   const { name, version } = deno;
   return {
@@ -40,10 +41,9 @@ function manifest(): Record<string, unknown> {
     engines: { ["node"]: ">=20" },
     bin: { quartet: "bin/quartet.js" },
     ...legacyFields("client", "."),
-    exports: { ".": conditionsOf("client"), "./testing": conditionsOf("testing") },
-    // The dependency is optional, so `--omit=optional` skips it. Why: the client library does not need Deno,
-    // which takes 100 MB.
-    optionalDependencies: { deno: DENO_VERSION },
+    exports: Object.fromEntries(
+      Object.keys(ENTRIES).map((entry) => [entry === "client" ? "." : `./${entry}`, conditionsOf(entry)]),
+    ),
   };
 }
 
@@ -65,13 +65,19 @@ export async function makePackage(directory: string): Promise<void> {
   ]);
   for (const step of steps) if (step.status === "rejected") throw step.reason;
   await Deno.chmod(join(directory, "bin/quartet.js"), 0o755);
-  await writeJson(join(directory, "package.json"), manifest());
-  await writeJson(join(directory, "testing/package.json"), legacyFields("testing", ".."));
+  for (const entry of Object.keys(ENTRIES).filter((entry) => entry !== "client")) {
+    await writeJson(join(directory, entry, "package.json"), legacyFields(entry, ".."));
+  }
   await Deno.copyFile(join(ROOT, "LICENSE"), join(directory, "LICENSE"));
   await Deno.copyFile(join(ROOT, "scripts/package/readme.md"), join(directory, "README.md"));
-  // Also makes a tarball. Why: for a folder, npm only creates a link, and does not install the dependencies
-  // of the package.
-  const args = ["-czf", `${directory}.tgz`, "-C", dirname(directory), basename(directory)];
+  await pack(directory, `${directory}-client.tgz`, manifest());
+  await pack(directory, `${directory}.tgz`, { ...manifest(), optionalDependencies: { deno: DENO_VERSION } });
+}
+
+/** Makes a tarball. For a folder, npm would only create a link, and not install the dependencies. */
+async function pack(directory: string, tarball: string, content: unknown): Promise<void> {
+  await writeJson(join(directory, "package.json"), content);
+  const args = ["-czf", tarball, "-C", dirname(directory), basename(directory)];
   const { success, stderr } = await new Deno.Command("tar", { args }).output();
   if (!success) throw new CompileError(`tar failed: ${new TextDecoder().decode(stderr)}`);
 }

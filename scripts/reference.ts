@@ -10,6 +10,7 @@ import { ROOT } from "./repository.ts";
 
 /** The fields that we use of a declaration or a member in `deno doc --json`. */
 interface Declaration {
+  readonly name?: string;
   readonly kind?: string;
   readonly location: { readonly filename: string; readonly byteIndex: number };
   readonly jsDoc?: { readonly doc?: string };
@@ -34,6 +35,10 @@ const RECORDED = "RecordedOperation";
 /** The modules in the order of the page. */
 const SOURCES: readonly Source[] = [
   { heading: "quartet-kv", path: "src/client/library/exports.ts" },
+  ...["express-session", "express-rate-limit", "keyv"].map((name) => ({
+    heading: `quartet-kv/${name}`,
+    path: `src/adapters/${name.replaceAll("-", "_")}.ts`,
+  })),
   { heading: "quartet-kv/testing", path: "src/testing/exports.ts", operation: RECORDED },
   {
     heading: "Types that are not exported",
@@ -126,13 +131,18 @@ async function readModules(sources: readonly Source[]): Promise<Record<string, M
 function describe(name: string, declaration: Declaration, rename: (code: string) => string): string[] {
   if (IN_WORDS[name]) return [wrap(IN_WORDS[name])];
   const { properties = [], methods = [] } = declaration.def ?? {};
-  const members = [...properties, ...methods].map((member) => {
-    const doc = member.jsDoc?.doc;
+  const members = [...properties, ...methods.filter(isImplementation)].map((member) => {
+    // The comment stands at the first overload.
+    const doc = (methods.find(({ name }) => name === member.name) ?? member).jsDoc?.doc;
     return wrap(`- \`${rename(signatureOf(member))}\`${doc ? ` – ${doc}` : ""}`).replaceAll("\n", "\n  ");
   });
   const signature = rename(signatureOf(declaration));
   const head = signature === `interface ${rename(name)}` ? "" : wrap(`\`${signature}\``);
   return [head, wrap(declaration.jsDoc?.doc ?? ""), members.join("\n")];
+}
+
+function isImplementation(method: Declaration, at: number, all: readonly Declaration[]): boolean {
+  return all[at + 1]?.name !== method.name;
 }
 
 /** A declaration as the formatted source has it, on one line and without its body. */

@@ -83,9 +83,10 @@ const IMPORTS: ImportTable = {
     "transport/secret_proof.ts",
   ],
   "client/known_cluster.ts": ["config/local.ts"],
-  "client/tcp_link.ts": ["config"],
+  "client/tcp_link.ts": ["config", "transport/connection/tcp_connect.ts"],
   "client/library": ["client", "versions", "transport/codec"],
   "client/library/connect.ts": ["config"],
+  adapters: ["protocol", "client/library", "client/counter.ts", "client/warning.ts"],
   // `sim` may import storage. Why: the simulator runs the real engine and reads its content.
   sim: [
     "base",
@@ -188,6 +189,8 @@ const EDGES = [
   "playground/browser",
   "config/file",
   "backup/files",
+  "base/real_time.ts",
+  "client/warning.ts",
   "client/connection.ts",
   "client/tcp_link.ts",
   "client/real_clock.ts",
@@ -199,6 +202,7 @@ const EDGES = [
   "transport/repeat.ts",
   "transport/tcp_transport.ts",
   "sim/world/settle.ts",
+  "adapters",
   "start",
   "testing",
 ];

@@ -31,9 +31,10 @@ const ERRORS: Readonly<Record<string, typeof NotFound>> = {
 };
 
 function translated(error: unknown): unknown {
-  if (!(error instanceof Error) || !("code" in error)) return error;
-  const type = ERRORS[String(error.code)];
-  return type === undefined ? error : new type(error.message, { cause: error });
+  // Under jest, the errors of Node are no instances of the global `Error`.
+  const { code, message } = Object(error);
+  const type = ERRORS[String(code)];
+  return type === undefined ? error : new type(message, { cause: error });
 }
 
 async function translating<T>(result: Promise<T>): Promise<T> {

@@ -1,7 +1,6 @@
 /**
- * Builds the modules that applications import. A process must load the library only once, or `instanceof
- * QuartetError` would fail. Both entries therefore share a chunk, and `import` and `require` get the same
- * format:
+ * Builds the modules that applications import. The entries share their code in chunks, and `import` and `require` get
+ * the same format, so that a process loads the library only once:
  *
  * - `lib/` is CommonJS, for Node and Deno. `import` gets a wrapper around it. The types are here too.
  * - `esm/` has ES modules, for bundlers, which cannot put `require("node:net")` into an ES module.
@@ -12,8 +11,10 @@ import deno from "../../deno.json" with { type: "json" };
 import { CompileError, runDeno } from "../compile/binary.ts";
 import { ROOT } from "../repository.ts";
 
-const ENTRIES = { client: deno.exports["."], testing: deno.exports["./testing"] };
-type Entry = keyof typeof ENTRIES;
+/** The source of each entry, by its name in the package. */
+export const ENTRIES: Readonly<Record<string, string>> = Object.fromEntries(
+  Object.entries(deno.exports).map(([path, source]) => [path.slice("./".length) || "client", source]),
+);
 
 /** Makes the code use the imported `Deno` instead of the global one, which Node does not have. */
 const IMPORT_DENO = 'import { Deno } from "./deno_on_node.js";\n';
@@ -23,8 +24,11 @@ const EMPTY_META = /\bimport_meta = \{\}/;
 /** A getter, so that the client still loads if it is bundled into an ES module, which has no `__filename`. */
 const META = 'import_meta = { get url() { return require("node:url").pathToFileURL(__filename).href; } }';
 
+/** jest refuses `import()` in CommonJS. */
+const LATE_IMPORT = /\bawait import\(("node:[^"]+")\)/g;
+
 /** The conditions of an entry in `exports` of `package.json`. */
-export function conditionsOf(entry: Entry): Record<string, unknown> {
+export function conditionsOf(entry: string): Record<string, unknown> {
   return {
     types: { import: `./lib/${entry}.d.mts`, require: `./lib/${entry}.d.ts` },
     module: `./esm/${entry}.js`,
@@ -34,7 +38,7 @@ export function conditionsOf(entry: Entry): Record<string, unknown> {
 }
 
 /** The fields of `package.json` for tools that do not know `exports`. `top` is the path to the package. */
-export function legacyFields(entry: Entry, top: string): { main: string; types: string } {
+export function legacyFields(entry: string, top: string): { main: string; types: string } {
   return { main: `${top}/lib/${entry}.js`, types: `${top}/lib/${entry}.d.ts` };
 }
 
@@ -47,7 +51,10 @@ export async function writeModules(directory: string): Promise<void> {
   const sources = names.map((name) => join(esm, name));
   await bundle("--format", "cjs", "--inline-imports=false", "--outdir", lib, ...sources);
   for (const path of names.map((name) => join(lib, name))) {
-    await Deno.writeTextFile(path, (await Deno.readTextFile(path)).replace(EMPTY_META, META));
+    await Deno.writeTextFile(
+      path,
+      (await Deno.readTextFile(path)).replace(EMPTY_META, META).replaceAll(LATE_IMPORT, "require($1)"),
+    );
   }
   await writeJson(join(lib, "package.json"), { type: "commonjs" });
   for (const [entry, source] of Object.entries(ENTRIES)) {
@@ -61,7 +68,7 @@ export async function writeModules(directory: string): Promise<void> {
   }
 }
 
-/** Writes an ES module for each entry, and one with the code that they share. */
+/** Writes an ES module for each entry, and those with the code that they share. */
 async function writeEntries(esm: string): Promise<void> {
   const split = await Deno.makeTempDir({ prefix: "quartet-modules-" });
   try {

@@ -23,7 +23,7 @@ export interface Import {
 
 /**
  * Finds forbidden imports in `main.ts` and `src/`. Files outside `main.ts` and `edges` may import only
- * `crc32` and `Buffer` from packages. Only `exports.ts`, an entry point of the npm package, may re-export.
+ * the `DETERMINISTIC` names from packages. Only `exports.ts`, an entry point of the npm package, may re-export.
  */
 export function checkImports(file: SourceText, table: ImportTable, edges: readonly string[]): Problem[] {
   const problems: Problem[] = [];
@@ -41,7 +41,9 @@ export function checkImports(file: SourceText, table: ImportTable, edges: readon
     } else if (!specifier.startsWith(".")) {
       if (isEdge || isDeterministic(found)) continue;
       report(
-        `imports "${specifier}"; outside the EDGES of scripts/tidy.ts, the only allowed package imports are crc32 of node:zlib and Buffer of node:buffer`,
+        `imports "${specifier}"; outside the EDGES of scripts/tidy.ts, the only allowed package imports are ${
+          DETERMINISTIC.join(", ")
+        }`,
         `move the code that needs the package to ${edges.join(", ")}`,
       );
     } else {
@@ -117,10 +119,18 @@ export function matches(owner: string, pattern: string): boolean {
   return owner.length >= pattern.length - 1 && owner.startsWith(before) && owner.endsWith(after);
 }
 
-/** Whether the import is `crc32` or `Buffer`, which behave identically on every machine. */
+const DETERMINISTIC = [
+  "crc32 of node:zlib",
+  "Buffer of node:buffer",
+  "TextDecoder of node:util",
+  "TextEncoder of node:util",
+];
+
+/** Whether the import has only names that behave identically on every machine. */
 function isDeterministic({ specifier, names }: Import): boolean {
-  const name = /^\{\s*(\w+)(?:\s+as\s+\w+)?\s*,?\s*\}$/.exec(names.trim())?.[1];
-  return specifier === "node:zlib" && name === "crc32" || specifier === "node:buffer" && name === "Buffer";
+  const listed = /^\{(.+?),?\s*\}$/s.exec(names.trim())?.[1]?.split(",");
+  return listed?.every((each) => DETERMINISTIC.includes(`${each.trim().split(" ")[0]} of ${specifier}`)) ??
+    false;
 }
 
 /** Finds every import and re-export of a file, in order. */

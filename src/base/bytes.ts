@@ -1,6 +1,7 @@
 /** Byte strings, which are the keys of the storage engine, and conversions between bytes and text. @module */
 
 import { Buffer } from "node:buffer";
+import { TextDecoder, TextEncoder } from "node:util";
 
 /**
  * A string in which each character is one byte (0–255).
@@ -65,7 +66,7 @@ export function prefixEnd(prefix: ByteString): ByteString {
 
 /** UTF-8 bytes of a well-formed string. */
 export function encodeText(text: string): Uint8Array<ArrayBuffer> {
-  return encoder.encode(text);
+  return encoder.encode(text) as Uint8Array<ArrayBuffer>;
 }
 
 /**

@@ -3,6 +3,7 @@
  * selects the encoding and is removed; invalid text is rejected with the number of the first invalid line.
  * @module
  */
+import { TextDecoder } from "node:util";
 import { advised, type Problem } from "./problem.ts";
 import { decodeText } from "./bytes.ts";
 import { fail, ok, type Result } from "./failure.ts";
@@ -24,7 +25,8 @@ export function parseTextInput(bytes: Uint8Array): Result<string, TextProblem> {
   try {
     text = encoding === "utf-8" ? decodeText(bytes) : strictDecoder(encoding).decode(bytes);
   } catch (cause) {
-    if (!(cause instanceof TypeError)) throw cause;
+    // Under jest, the errors of Node are no instances of the global classes.
+    if ((cause as Error).name !== "TypeError") throw cause;
     return fail({ reason: `is not ${encodingName(encoding)}`, line: wrongLine(bytes, encoding) });
   }
   if (text.startsWith(MARK)) text = text.slice(1);

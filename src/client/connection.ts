@@ -3,6 +3,7 @@
  * deadlines. A connection never retries a request.
  * @module
  */
+import { clearInterval, Date, nextTick, performance, setInterval } from "../base/real_time.ts";
 import { advised, prefixed, type Problem, ProblemError } from "../base/problem.ts";
 import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
@@ -461,9 +462,9 @@ function channelOver(socket: Socket): LineChannel {
     lineBytesMax: LINE_BYTES_MAX,
     readBytesMax: READ_BYTES_MAX,
     onChange: () => {},
-    // The error is rethrown in a microtask, where no caller can catch it, because a bug must end the process.
+    // The error is rethrown later, where no caller can catch it, because a bug must end the process.
     halt: (cause) =>
-      queueMicrotask(() => {
+      nextTick(() => {
         throw cause;
       }),
   });

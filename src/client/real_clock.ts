@@ -1,5 +1,6 @@
 /** The `Clock` of a client on a real machine. @module */
-import { clearTimeout, setTimeout } from "node:timers";
+import { randomUUID } from "node:crypto";
+import { clearTimeout, Date, performance, setTimeout } from "../base/real_time.ts";
 import type { Clock } from "./clock.ts";
 
 export const REAL_CLOCK: Clock = {
@@ -10,5 +11,5 @@ export const REAL_CLOCK: Clock = {
     if (options?.isIdle) timer.unref();
     return () => clearTimeout(timer);
   },
-  uniqueName: () => crypto.randomUUID(),
+  uniqueName: () => randomUUID(),
 };

@@ -3,12 +3,16 @@
  * on demand, and reconnects if the connection is lost.
  * @module
  */
+import { clearTimeout, performance, setTimeout } from "../base/real_time.ts";
+import { byteString, encodeText } from "../base/bytes.ts";
 import { advised, causeOf } from "../base/problem.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { asChosen, type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
+import { connectTcp } from "../transport/connection/tcp_connect.ts";
+import { unlessAborted } from "./abort.ts";
 import { type Attempt, type AttemptEnd, type Dialer, type Link, type Opening, tooSlow } from "./client.ts";
 import { ConnectError, Connection, type RequestOptions } from "./connection.ts";
 import { KnownCluster } from "./known_cluster.ts";
@@ -297,12 +301,7 @@ async function unlessHttp(
   );
   const connection = await Promise.race([opening, silence]).finally(() => clearTimeout(timer));
   if (connection !== undefined || handshake.hasHello) return await opening;
-  const isHttp = fetch(`http://${placeText(place)}/`, {
-    signal: AbortSignal.timeout(GRACE_MS),
-    redirect: "manual",
-  })
-    .then((response) => response.body?.cancel().then(() => true) ?? true, () => false);
-  if (!await Promise.race([isHttp, opening.then(() => false)])) return await opening;
+  if (!await Promise.race([speaksHttp(place), opening.then(() => false)])) return await opening;
   handshake.attempt.abort();
   throw new ConnectError("rejected", {
     code: "unsupported_version",
@@ -310,6 +309,21 @@ async function unlessHttp(
       placeText(place)
     } speaks HTTP; use the replica's address from cluster.toml, not its HTTP address`,
   });
+}
+
+/** Avoids `fetch`, which the tests of an application may lack or replace. */
+async function speaksHttp(place: ReplicaAddress): Promise<boolean> {
+  const end = new AbortController();
+  const timer = setTimeout(() => end.abort(), GRACE_MS);
+  const socket = await connectTcp(place, end.signal).catch(() => undefined);
+  const answer = new Uint8Array("HTTP/".length);
+  const exchange = socket?.write(encodeText("HEAD / HTTP/1.0\r\n\r\n")).then(() => socket.read(answer));
+  if (exchange !== undefined) await unlessAborted(exchange.catch(() => {}), end.signal);
+  clearTimeout(timer);
+  // In Deno 2.8, `close` alone neither ends a pending read nor tells the other side.
+  await socket?.closeWrite().catch(() => {});
+  socket?.close();
+  return byteString(answer) === "HTTP/";
 }
 
 function endOf(

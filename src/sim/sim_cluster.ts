@@ -11,6 +11,7 @@
  * ```
  * @module
  */
+import { isErrorOf } from "../base/error_class.ts";
 import type { Result } from "../base/failure.ts";
 import { judgeConvergence } from "../checker/convergence.ts";
 import type { FinalState, History, Operation } from "../checker/history/history.ts";
@@ -85,6 +86,11 @@ export class RequestFailedError extends Error {
   constructor(operation: Operation, reason: string) {
     super(`${describeOperation(operation)}: ${reason}`);
     this.operation = operation;
+  }
+
+  /** `instanceof` also holds for the errors of another copy of this package. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isErrorOf(this, RequestFailedError, value, { name: "RequestFailedError", field: "operation" });
   }
 }
 
@@ -166,7 +172,12 @@ export class SimCluster implements AsyncDisposable {
    * to do. To wait in virtual time, an application uses `advance`. Its calls are not recorded in the history.
    */
   async connect(options: ClientDefaults = {}): Promise<KvClient> {
-    requireFields("connect", options, { keyspace: "string", level: "string", timeout_ms: "number" });
+    requireFields("connect", options, {
+      keyspace: "string",
+      level: "string",
+      timeout_ms: "number",
+      lazy: "boolean",
+    });
     const { world, replicas, workload: { numbers }, config } = this.#run;
     this.#hasApplications = true;
     const name = `application${++this.#clientCount}`;

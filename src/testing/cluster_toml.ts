@@ -1,4 +1,5 @@
 /** Writes the `cluster.toml` of a test cluster, and picks addresses for its replicas. @module */
+import { randomBytes } from "node:crypto";
 import { join } from "@std/path";
 
 type Fields = Readonly<Record<string, string | number | boolean>>;
@@ -88,7 +89,7 @@ export async function removeReplicas(configFile: string, ...ids: string[]): Prom
 export function pickPlaces(count: number): Place[] {
   const ids = Array.from({ length: count }, (_, index) => `r${index + 1}`);
   if (Deno.build.os === "linux") {
-    const [a, b, c] = crypto.getRandomValues(new Uint8Array(3));
+    const [a, b, c] = randomBytes(3);
     const host = `127.${1 + a! % 254}.${b}.${1 + c! % 254}`;
     return ids.map((_, index) => placeAt(host, index));
   }

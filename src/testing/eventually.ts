@@ -1,4 +1,5 @@
 /** Waits for a condition instead of a fixed time. @module */
+import { performance, setTimeout } from "../base/real_time.ts";
 
 const POLL_MS = 20;
 

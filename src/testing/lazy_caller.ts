@@ -3,7 +3,7 @@
  * of a test running that has not stopped its cluster.
  * @module
  */
-import { clearTimeout, setTimeout } from "node:timers";
+import { clearTimeout, setTimeout } from "../base/real_time.ts";
 import { Caller } from "../client/caller.ts";
 import { TcpLink } from "../client/tcp_link.ts";
 import type { ClusterConfig } from "../config/cluster.ts";

@@ -1,4 +1,5 @@
 /** Records the operations and faults of a cluster of real processes, for the judges. @module */
+import { performance } from "../base/real_time.ts";
 import type {
   DiskLoss,
   FinalState,

@@ -3,6 +3,7 @@
  * Node, so it imports neither the commands nor the host; `LocalCluster` in `processes.ts` adds those.
  * @module
  */
+import { TextDecoder } from "node:util";
 import { join, resolve } from "@std/path";
 import { PROGRAM_ROOT, quartetCommand, quartetProgram } from "./quartet_command.ts";
 import { lastLines } from "../cli/local/log_file.ts";

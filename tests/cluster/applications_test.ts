@@ -68,19 +68,19 @@ class Terminal {
     return stdout;
   }
 
-  /** Runs a program, which must print what its comments say. */
+  /** Runs a program, which must print what its comments say, and no warning. */
   async runProgram(program: string): Promise<void> {
     this.save("app.mjs", program);
     const promised = [...program.matchAll(/console\.log.* \/\/ (.*\n)/g)].map(([, comment]) => comment);
-    assertEquals(await this.run(`${RUN} app.mjs`), promised.join(""));
+    assertEquals(await this.run(`${RUN} --quiet app.mjs 2>&1`), promised.join(""));
   }
 }
 
 async function shortPrograms(terminal: Terminal): Promise<void> {
   await terminal.runProgram(blocksIn("ts", README)[0]!);
   await terminal.runProgram(programWith('"user:1"'));
-  // jobs.test.mjs starts its own clusters. `package_test.ts` runs it, with the installed package.
-  const examples = blocksIn("js").filter((code) => !code.startsWith("// jobs.test.mjs"));
+  // `package_test.ts` runs the programs that need the installed package.
+  const examples = blocksIn("js").filter((code) => !/^\/\/ (jobs\.test|shop)\.mjs/.test(code));
   await terminal.runProgram(withClient(examples.join("")));
 }
 

@@ -16,10 +16,13 @@ Deno.test("The reference defines each type that it names, and each only once", (
   const page = manualPage("reference")!;
   const defined = Array.from(page.matchAll(/^### (\w+)/gm), ([, name]) => name!);
   assertEquals(defined, [...new Set(defined)]);
-  const ofTypeScript = /^(Async\w+|ArrayBufferView|Extract|Omit|Partial|Pick|Readonly\w*|Record|Required)$/;
+  const ofTypeScript =
+    /^(A(sync|waited)\w*|ArrayBufferView|Extract|Omit|Partial|Pick|Readonly\w*|Record|Required)$/;
   const signatures = page.match(/^(- )?`[^`]+`/gm)!.join().replaceAll(/"[^"]*"/g, "");
   const named = new Set(signatures.match(/\b[A-Z][a-z]\w*/g));
+  const parameters = Array.from(signatures.matchAll(/[a-z]\w*<(\w+)[^>(]*>\(/g), ([, name]) => name);
   const isKnown = (name: string): boolean =>
-    defined.includes(name) || ofTypeScript.test(name) || (name in globalThis && name !== "Request");
+    defined.includes(name) || parameters.includes(name) || ofTypeScript.test(name) ||
+    (name in globalThis && name !== "Request");
   assertEquals([...named].filter((name) => !isKnown(name)), []);
 });

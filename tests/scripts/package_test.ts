@@ -11,6 +11,8 @@ import { commitOf } from "../../src/host/commit.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { RealCluster } from "../../src/testing/real_cluster.ts";
+import { useInApplication } from "./package_application.ts";
+import { makeFolder, run } from "./package_folder.ts";
 
 const APPLICATION = `
 import process from "node:process";
@@ -129,31 +131,6 @@ const TOO_NEW = [
   /\.(keys|values|entries)\(\)\.(?!next\b)\w+\(/,
 ];
 
-/** Runs a command, and returns its output. Throws if it fails. */
-async function run(cwd: string, command: string, ...args: readonly string[]): Promise<string> {
-  // The PATH includes this Deno. Why: the command of the package must find Deno.
-  const env = {
-    PATH: `${cwd}/bin:${Deno.env.get("PATH")}`,
-    NO_COLOR: "1",
-    // The clusters of the package run its own program.
-    QUARTET_BINARY: "",
-    QUARTET_BUNDLE: "",
-    npm_config_update_notifier: "false",
-  };
-  const { success, stdout, stderr } = await new Deno.Command(command, { args: [...args], cwd, env }).output();
-  const decoder = new TextDecoder();
-  if (success) return decoder.decode(stdout);
-  throw new Error(`${command} ${args.join(" ")}: ${decoder.decode(stdout)}${decoder.decode(stderr)}`);
-}
-
-/** Makes an empty folder whose `bin` has the Deno of this process. */
-async function makeFolder(): Promise<string> {
-  const folder = await Deno.makeTempDir({ prefix: "quartet-test-" });
-  await Deno.mkdir(join(folder, "bin"));
-  await Deno.symlink(Deno.execPath(), join(folder, "bin", "deno"));
-  return folder;
-}
-
 Deno.test(
   unless(
     await whyNoProgram("node", "npm", "tar"),
@@ -162,8 +139,9 @@ Deno.test(
   async (t) => {
     const folder = await makeFolder();
     await makePackage(join(folder, "made"));
-    // Omits the optional package. Why: that package is Deno itself, which takes 100 MB.
-    await run(folder, "npm", "install", "--omit=optional", "--no-audit", "--no-fund", "./made.tgz");
+    assertMatch(await run(folder, "tar", "-xzOf", "made.tgz", "made/package.json"), /"deno": "2\./);
+    await run(folder, "npm", "install", "--no-audit", "--no-fund", "./made-client.tgz");
+    assert(!existsSync(join(folder, "node_modules/deno")));
     assertEquals(
       await run(folder, "npx", "quartet", "--version"),
       `quartet ${buildText(deno.version, commitOf(ROOT))}\n`,
@@ -212,6 +190,7 @@ Deno.test(
         what: "the replica and its directory are gone",
       });
     });
+    await useInApplication(t, folder);
     await t.step("the modules have one QuartetError, and use nothing that Node 20 lacks", () => {
       const esm = join(folder, "made", "esm");
       const lines = [...Deno.readDirSync(esm)].flatMap(({ name }) =>

@@ -92,7 +92,7 @@ Deno.test("Tidy rejects imports from outside src", () => {
   assertEquals(broken("src/cli/console.ts", 'import { M } from "../storage/engine.ts";'), []);
 });
 
-Deno.test("Tidy allows packages only at the edges, except crc32 of node:zlib and Buffer of node:buffer", () => {
+Deno.test("Tidy allows packages only at the edges, except a few deterministic names", () => {
   assertEquals(broken("src/cli/output.ts", 'import colors from "picocolors";'), []);
   assertEquals(broken("src/base/crc32.ts", 'import { crc32 as zlibCrc32 } from "node:zlib";'), []);
   assertEquals(broken("src/base/crc32.ts", 'import { crc32, gzipSync } from "node:zlib";').length, 1);

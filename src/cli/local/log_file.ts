@@ -1,5 +1,7 @@
 /** Reads the replicas' log files: merges their last lines, and follows newly written lines. @module */
+import { TextDecoder } from "node:util";
 import { closeSync, openSync, readSync } from "node:fs";
+import { clearInterval, setInterval } from "../../base/real_time.ts";
 import { attempt } from "../../base/attempt.ts";
 
 /** To find the last lines of a file, at most this many bytes are read from its end. */

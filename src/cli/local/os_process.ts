@@ -5,6 +5,8 @@
  * The list of processes comes from /proc on Linux, from PowerShell on Windows, and from `ps` elsewhere.
  * @module
  */
+import { TextDecoder } from "node:util";
+import { Date, setTimeout } from "../../base/real_time.ts";
 import { attempt } from "../../base/attempt.ts";
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";

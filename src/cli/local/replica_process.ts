@@ -3,7 +3,9 @@
  * replicas that an earlier command started.
  * @module
  */
+import { TextDecoder } from "node:util";
 import { dirname, join } from "@std/path";
+import { clearTimeout, Date, setTimeout } from "../../base/real_time.ts";
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { formatLogLine } from "../../host/log.ts";
@@ -157,9 +159,9 @@ export class ReplicaProcess {
   }
 
   async #watch(child: Deno.ChildProcess, onReady: () => void): Promise<void> {
-    const errors = new Response(child.stderr).text();
+    const errors = wholeText(child.stderr);
     let output = "";
-    for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
+    for await (const text of textsIn(child.stdout)) {
       output += text;
       if (this.state === "starting" && /^ready\b/m.test(output)) {
         this.state = "ready";
@@ -224,4 +226,16 @@ export function findReplicas(
     found.some((replica) => isChildOf(replica, process))
   );
   return { supervisor, replicas: found.sort((a, b) => a.id < b.id ? -1 : 1) };
+}
+
+/** Avoids `TextDecoderStream` and `Response`, which a test under jsdom lacks. */
+async function* textsIn(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  for await (const bytes of stream) yield decoder.decode(bytes, { stream: true });
+}
+
+async function wholeText(stream: AsyncIterable<Uint8Array>): Promise<string> {
+  let whole = "";
+  for await (const text of textsIn(stream)) whole += text;
+  return whole;
 }

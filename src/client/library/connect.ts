@@ -7,7 +7,6 @@
  * ```
  * @module
  */
-import { emitWarning } from "node:process";
 import { isAddress, splitAddress } from "../../base/address.ts";
 import { type Credentials, credentialsOf, withAuthority } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
@@ -16,20 +15,27 @@ import type { Level } from "../../protocol/level.ts";
 import { parseToken } from "../../protocol/rights.ts";
 import { trimSecret, withoutQuotes, withoutSecrets } from "../../protocol/secret_text.ts";
 import { Caller } from "../caller.ts";
+import { warn } from "../warning.ts";
 import type { KvClient } from "./kv_client.ts";
 import { ATTEMPT_MS, openClient } from "./open_client.ts";
-import { optionsProblem } from "./options.ts";
+import { checkOptions } from "./options.ts";
 import { type ReplicaAddress, TcpLink } from "../tcp_link.ts";
 
 /** The cluster to connect to, and the defaults for all calls. */
 export interface ConnectOptions {
   /**
-   * Addresses of replicas, such as `127.0.0.1:7411`. The client starts with a random one. It learns the other
-   * members from the cluster, also those that join later, and tries them when these addresses fail.
+   * Addresses of replicas, such as `127.0.0.1:7411`, in an array or separated by commas. The client starts with a
+   * random one. It learns the other members from the cluster, also those that join later, and tries them when these
+   * addresses fail.
    */
   readonly addresses?: string | readonly string[];
   /** With `false`, the client uses only the given addresses, as it must behind a tunnel or a load balancer. */
   readonly discover?: boolean;
+  /**
+   * With `true`, `connect` does not wait for the cluster, which may be down. The client connects when it can. Until then
+   * each call waits for up to its time limit, and fails with the cause, such as `unavailable` or `unauthorized`.
+   */
+  readonly lazy?: boolean;
   /**
    * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set
    * in these options or in the environment. The client follows a local cluster to other ports, and keeps away from
@@ -81,7 +87,7 @@ interface Cluster {
  * have replaced a cluster. A local cluster stays the same when its owner wipes and restarts it.
  */
 export async function connect(options: ConnectOptions): Promise<KvClient> {
-  const problem = optionsProblem(options);
+  const problem = checkOptions("connect", options);
   if (problem !== undefined) throw new TypeError(`connect: ${problem}`);
   const { config } = options;
   const { link, replicas, attemptMs } = config === undefined
@@ -112,7 +118,7 @@ function credentialsIn(
     ...(secret !== undefined && secretsIn(String(secret))),
     ...(token !== undefined && { secret: token.trim(), oldSecret: undefined }),
     ...(authority !== undefined &&
-      withAuthority(String(authority), (text) => emitWarning(text, "QuartetWarning"))),
+      withAuthority(String(authority), warn)),
     ...(tls !== undefined && { requiresTls: true }),
   };
 }
@@ -128,7 +134,8 @@ function secretsIn(text: string): Credentials {
 
 function clusterAt(options: ConnectOptions): Cluster {
   const { addresses = [] } = options;
-  const texts = typeof addresses === "string" ? [addresses] : addresses;
+  const parts = [addresses].flat().flatMap((each) => String(each).split(","));
+  const texts = [...new Set(parts.map((part) => part.trim()))].filter((text) => text !== "");
   if (texts.length === 0) {
     throw new TypeError("connect needs `addresses`, such as 127.0.0.1:7411, or `config`");
   }
@@ -173,8 +180,8 @@ function rereader(path: string, options: ConnectOptions): () => Promise<Credenti
 }
 
 function placeOf(text: string): { readonly host: string; readonly port: number } {
-  if (isAddress(String(text))) return splitAddress(String(text));
+  if (isAddress(text)) return splitAddress(text);
   throw new TypeError(
-    `"${withoutSecrets(String(text))}" is not an address; allowed: HOST:PORT, such as 127.0.0.1:7411`,
+    `"${withoutSecrets(text)}" is not an address; allowed: HOST:PORT, such as 127.0.0.1:7411`,
   );
 }

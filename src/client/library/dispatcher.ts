@@ -16,7 +16,7 @@ import { TICK_MS_MAX } from "../patience.ts";
 import { answersIn, type Batch, type BatchOp, batchOpOf, requestOf } from "./batch.ts";
 import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } from "./call.ts";
 import { Coordinator, type Route } from "./coordinator.ts";
-import { Executions } from "./executions.ts";
+import { Executions, STATUS } from "./executions.ts";
 import { KeyOrder } from "./key_order.ts";
 import { Keyspaces, type KnownKeyspace } from "./keyspaces.ts";
 import type { Lane } from "./lane.ts";
@@ -66,6 +66,7 @@ export class Dispatcher {
   readonly #executions: Executions;
   /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
   #orderedMs = -Infinity;
+  #needsStatus: boolean;
 
   constructor(caller: Caller, options: DispatcherOptions) {
     const { clock } = caller;
@@ -73,6 +74,7 @@ export class Dispatcher {
     this.attemptMs = options.attemptMs;
     this.#caller = caller;
     this.#options = options;
+    this.#needsStatus = options.hasHeartbeats;
     this.coordinator = new Coordinator(caller, options, () => this.#own.onSwitch(clock.nowMs()));
     this.#executions = new Executions(caller, this.coordinator, this.#own);
     this.order = new KeyOrder((stamp) => {
@@ -119,6 +121,7 @@ export class Dispatcher {
       ? undefined
       : source.keyspace.dueRegistration(nowMs, () => this.clock.uniqueName());
     if (due !== undefined) this.#register(nowMs, calls, due, route, source.keyspace);
+    else if (this.#needsStatus && source.keyspace.mode === "eventual") this.#askForClock(nowMs, calls, route);
     else this.#write(nowMs, calls, op, route, source);
   }
 
@@ -153,11 +156,26 @@ export class Dispatcher {
     route: Route,
     known: KnownKeyspace,
   ): void {
-    const first = calls[0]!;
     const isFirstWrite = known.mode === undefined;
+    const { keyspace } = calls[0]!.request as KeyRequest;
+    this.#prepare(nowMs, calls, { op: "register", keyspace, client: window.client }, route, (_, result) => {
+      known.onRegistration(window, result.ok ? "strong" : "eventual");
+      for (const call of calls) call.isAlone ||= isFirstWrite;
+    });
+  }
+
+  /** Sends a request that must precede these calls. `malformed_request` counts as an answer. */
+  #prepare(
+    nowMs: number,
+    calls: readonly Call[],
+    request: Request,
+    route: Route,
+    onAnswer: (nowMs: number, result: Outcome["result"]) => void,
+  ): void {
+    const first = calls[0]!;
     const execution: Execution = {
       calls,
-      request: { op: "register", keyspace: (first.request as KeyRequest).keyspace, client: window.client },
+      request,
       route,
       isWrite: false,
       isRepeatable: true,
@@ -168,14 +186,21 @@ export class Dispatcher {
       outcome: { isKnown: false },
     };
     for (const call of calls) call.moveTo("preparing");
-    this.#executions.start(execution, this.#options, (_, { result }) => {
+    this.#executions.start(execution, this.#options, (endedMs, { result }) => {
       if (!result.ok && result.failure.code !== "malformed_request") {
         if (blamesReplica(result.failure)) this.#leave(route, result.failure);
         return this.#onUnsent(calls, result.failure);
       }
-      known.onRegistration(window, result.ok ? "strong" : "eventual");
-      for (const call of calls) call.isAlone ||= isFirstWrite;
+      onAnswer(endedMs, result);
       resumeAll(calls, "preparing");
+    });
+  }
+
+  /** The deadline of an eventual write needs the replicas' clock, which a lazy client may not know yet. */
+  #askForClock(sentMs: number, calls: readonly Call[], route: Route): void {
+    this.#prepare(sentMs, calls, STATUS, route, (nowMs, result) => {
+      this.#needsStatus = false;
+      if (result.ok) this.#learnFromRead(nowMs, { sentMs }, result.value, STATUS);
     });
   }
 
@@ -299,11 +324,12 @@ export class Dispatcher {
     if (failed !== undefined) this.#onFailures(nowMs, sent, failed, { isWhole: !result.ok });
   }
 
-  #learnFromRead(nowMs: number, { sentMs }: Sent, reply: Reply, answered: Request): void {
+  #learnFromRead(nowMs: number, { sentMs }: Pick<Sent, "sentMs">, reply: Reply, answered: Request): void {
     if ("receipt" in reply) this.keyspaces.onRead(answered, reply.receipt);
     else if (reply.kind === "page") this.keyspaces.onRead(answered, reply.page);
     else if (reply.kind === "status") {
       const { clock_stamp, peers } = reply.status;
+      this.#needsStatus = false;
       if (clock_stamp !== undefined) this.#stamps.onClock(clock_stamp, sentMs, nowMs);
       if (peers.some(({ alive }) => !alive)) this.#own.onPeerDown(nowMs);
     }

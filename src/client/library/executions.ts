@@ -35,7 +35,7 @@ interface InFlight {
 const HEDGED: ReadonlySet<Request["op"]> = new Set(
   ["get", "get_many", "scan", "put", "put_many", "delete", "increment", "txn", "register"] as const,
 );
-const PROBE = { op: "status", brief: true } as const;
+export const STATUS = { op: "status", brief: true } as const;
 const NONE: readonly string[] = [];
 
 export class Executions {
@@ -185,7 +185,7 @@ export class Executions {
     onRaced?: (nowMs: number, hasWon: boolean) => void,
   ): void {
     const { request, calls, isRepeatable, isWrite, sentMs, timeoutMs } = entry.execution;
-    const hedged = isRepeatable ? this.#own.overlapping(hedgedMs, request) : PROBE;
+    const hedged = isRepeatable ? this.#own.overlapping(hedgedMs, request) : STATUS;
     const writers = isRepeatable && isWrite ? calls : [];
     for (const call of writers) call.openHedgeCount++;
     entry.hedgedTo = [...entry.hedgedTo, replica];
@@ -199,7 +199,7 @@ export class Executions {
         for (const call of writers) if (isRefused && call.openHedgeCount > 0) call.openHedgeCount--;
         const hasWon = this.#inFlight.has(entry) && isGood(outcome);
         onRaced?.(nowMs, hasWon);
-        if (hasWon && hedged !== PROBE) this.#end(nowMs, entry, outcome, hedged);
+        if (hasWon && hedged !== STATUS) this.#end(nowMs, entry, outcome, hedged);
       },
       1,
     );

@@ -15,6 +15,7 @@ import type {
   KeyRequest,
   Operation as WireOperation,
   Request,
+  Transaction,
   WireKey,
 } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
@@ -30,7 +31,7 @@ import type { Answer, CallOptions, Found, Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
-import { optionsProblem } from "./options.ts";
+import { checkOptions, mergeOptions, type Method } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
 import { isTemporary } from "./retry_policy.ts";
@@ -85,6 +86,16 @@ export interface KeysOptions extends ScanOptions {
   readonly separator?: string;
 }
 
+/** Options with a prefix, which only text keys can have. */
+export interface Prefixed {
+  readonly prefix: string;
+}
+
+/** What is found under a prefix has a text key. */
+export interface TextKey {
+  readonly key: string;
+}
+
 /** The answer to a read of one key. */
 export interface Reading {
   readonly key: WireKey;
@@ -134,6 +145,7 @@ export interface Defaults {
 }
 
 const NO_OPTIONS = {};
+const NONE: readonly string[] = [];
 
 /** The fields that the operations of a batch may have. */
 const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
@@ -145,7 +157,8 @@ const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * A client for one keyspace of a cluster. Most methods throw a `QuartetError` if their request fails; `batch`
- * returns errors in its results instead. An unknown option is an error. The client keeps up to 2,048 calls of
+ * returns errors in its results instead. An unknown option is an error, and one that only other methods take
+ * causes a warning. The client keeps up to 2,048 calls of
  * a keyspace in flight, fewer if they are slow, and queues the rest. A queued call times out only if the
  * whole queue stalls. Up to 64 puts or gets of text keys share a request. Such puts are answered together, so
  * a key whose replicas are silent delays the others. Calls with a session or a `signal` are sent alone, as
@@ -165,12 +178,12 @@ export class KvClient implements AsyncDisposable {
 
   /** Reads a value; undefined if the key does not exist. */
   get(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
-    return this.#read(key, options, "value", textOf);
+    return this.#read("get", key, options, "value", textOf);
   }
 
   /** Reads a value and its version; undefined if the key does not exist. */
   async entry(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Entry | undefined> {
-    const reading = await this.read(key, options);
+    const reading = await this.#reading("entry", key, options);
     return reading.value === undefined ? undefined : reading as Entry;
   }
 
@@ -180,28 +193,17 @@ export class KvClient implements AsyncDisposable {
    * next write.
    */
   read(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Reading> {
-    return this.#read(key, options, "answer", (answer) => readingIn(key, answer));
+    return this.#reading("read", key, options);
   }
 
   /** Writes a value. */
   put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
-    return new Promise((resolve) => {
-      const { context, level } = this.#checked(options);
-      const ttl_ms = ttlMsOf(options);
-      const { keyspace } = this.#defaults;
-      const session = this.#session?.token;
-      // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
-      const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
-      this.#start(request, options, this.#settling(receiptIn, resolve));
-    });
+    return this.#put("put", key, value, options);
   }
 
   /** Deletes a key. The key does not have to exist. With siblings and no `context`, deletes those that a get shows. */
   async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
-    const { context } = this.#checked(options);
-    const request = { op: "delete", key, context, ...this.#where(options) } as const;
-    const steps = (ask: Ask): ReturnType<Ask> => deleteShown(ask, request);
-    return receiptOf(orThrow(await this.#inSteps(options, steps, { readsSiblings: context === undefined })));
+    return await this.#delete(key, this.#checked("delete", options));
   }
 
   /**
@@ -216,20 +218,24 @@ export class KvClient implements AsyncDisposable {
     if (typeof merge !== "function") {
       throw new TypeError("resolve takes a function, such as (values) => values[0]");
     }
-    if ((this.#checked(options) as PutOptions).context !== undefined) {
+    if ((options as PutOptions | null)?.context !== undefined) {
       refuse("resolve reads its own context; use put");
     }
-    const reading = await this.read(key, options);
+    const reading = await this.#reading("resolve", key, options);
     const { value, siblings = [{ value }], context } = reading;
     // In a session, a get has a context in any eventual keyspace.
     const isUnclear = context !== undefined && this.#session !== undefined && reading.siblings === undefined;
-    const shown = isUnclear ? await new KvClient(this.#calls, this.#defaults).read(key, options) : reading;
+    const shown = isUnclear
+      ? await new KvClient(this.#calls, this.#defaults).#reading("resolve", key, options)
+      : reading;
     if (shown.context === undefined) {
       refuse("this keyspace has no siblings (siblings = true is not set); use put or cas");
     }
     const merged = await merge(siblings.flatMap((sibling) => sibling.value ?? []));
     const replacing = { ...options, context };
-    return await (merged === null ? this.delete(key, replacing) : this.put(key, merged, replacing));
+    return await (merged === null
+      ? this.#delete(key, replacing)
+      : this.#put(undefined, key, merged, replacing));
   }
 
   /**
@@ -244,7 +250,7 @@ export class KvClient implements AsyncDisposable {
     options: ReadOptions = NO_OPTIONS,
   ): Promise<Receipt | undefined> {
     const { keyspace } = this.#defaults;
-    this.#checked(options);
+    this.#checked("expire", options);
     const ttl_ms = typeof ttl === "string" ? ttlMsOf({ ttl }) : ttl;
     if (ttl_ms !== null && !isTtl(ttl_ms)) {
       throw new QuartetError(wrongField("ttl_ms", ttl_ms, `null, or milliseconds from 1 to ${TTL_MS_MAX}`));
@@ -269,7 +275,7 @@ export class KvClient implements AsyncDisposable {
     value: string | null,
     options: Omit<PutOptions, "context"> = NO_OPTIONS,
   ): Promise<Receipt | undefined> {
-    const common = { key, expect: expectationOf(expected), ...this.#where(this.#checked(options)) };
+    const common = { key, expect: expectationOf(expected), ...this.#where(this.#checked("cas", options)) };
     const request: KeyRequest = value === null
       ? { op: "delete", ...common }
       : { op: "put", value, ttl_ms: ttlMsOf(options), ...common };
@@ -284,7 +290,7 @@ export class KvClient implements AsyncDisposable {
    * its sum is not a safe integer; `batch` and `transaction` return any sum, as text.
    */
   async increment(key: WireKey, by = 1, options: IncrementOptions = NO_OPTIONS): Promise<number> {
-    const sum = await this.#increment(key, by, this.#checked(options));
+    const sum = await this.#increment(key, by, this.#checked("increment", options));
     if (Number.isSafeInteger(Number(sum))) return Number(sum);
     throw new RangeError(
       `the increment was applied, but a number cannot hold its sum ${sum} exactly; ` +
@@ -305,9 +311,7 @@ export class KvClient implements AsyncDisposable {
     if (unknown !== undefined) throw new QuartetError(unknown);
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
     const lists = { if: conditions, then: withTtlMs(then), else: withTtlMs(otherwise) };
-    const request = { op: "txn", ...lists, ...this.#where(this.#checked(options)) } as const;
-    const { succeeded, results } = expected("transacted", orThrow(await this.#ask(request, options)));
-    return { succeeded, results };
+    return await this.#transact(lists, this.#checked("transaction", options));
   }
 
   /**
@@ -316,7 +320,7 @@ export class KvClient implements AsyncDisposable {
    * failure of the cluster the later operations on the same key are not sent.
    */
   async batch(operations: readonly Operation[], options: PutOptions = NO_OPTIONS): Promise<BatchResult[]> {
-    this.#checked(options);
+    this.#checked("batch", options);
     const latest = new Map<string, Promise<BatchResult>>();
     return await Promise.all(operations.map((operation) => {
       const { key } = operation;
@@ -355,7 +359,7 @@ export class KvClient implements AsyncDisposable {
    * `expire` counts as a write by someone else.
    */
   keepAlive(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Lease> {
-    return this.#lease(key, value, options);
+    return this.#lease("keepAlive", key, value, options);
   }
 
   /**
@@ -363,23 +367,42 @@ export class KvClient implements AsyncDisposable {
    * itself. Watch a registry with `renewals: false` to see only arrivals, new values and departures.
    */
   async register(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Registration> {
-    return new ReturningKey(this.#leasePlace, await this.#lease(key, value, options));
+    return new ReturningKey(this.#leasePlace, await this.#lease("register", key, value, options));
   }
 
-  /** Yields the keys in order. Text keys are sorted bytewise, and integer keys numerically. */
-  async *keys(options: string | KeysOptions = {}): AsyncGenerator<WireKey, void, void> {
-    for await (const { key } of this.#pages(options, { keys_only: true })) yield key;
+  /**
+   * Yields the keys in order. Text keys are sorted bytewise, and integer keys numerically. With a prefix, keys have the
+   * type `string`, also in `scan` and `watch`.
+   */
+  keys(prefix: "", options?: KeysOptions): AsyncGenerator<WireKey, void, void>;
+  keys(prefix: string | KeysOptions & Prefixed, options?: KeysOptions): AsyncGenerator<string, void, void>;
+  keys(prefix?: string | KeysOptions, options?: KeysOptions): AsyncGenerator<WireKey, void, void>;
+  async *keys(
+    prefix: string | KeysOptions = {},
+    options: KeysOptions = {},
+  ): AsyncGenerator<WireKey, void, void> {
+    for await (const { key } of this.#pages("keys", prefix, options)) yield key;
   }
 
   /** Yields keys and values in key order. A scan is not a snapshot: each page is read at a different time. */
-  scan(options: string | ScanOptions = {}): AsyncGenerator<Entry, void, void> {
-    return this.#pages(options, {}) as AsyncGenerator<Entry, void, void>;
+  scan(prefix: "", options?: ScanOptions): AsyncGenerator<Entry, void, void>;
+  scan(
+    prefix: string | ScanOptions & Prefixed,
+    options?: ScanOptions,
+  ): AsyncGenerator<Entry & TextKey, void, void>;
+  scan(prefix?: string | ScanOptions, options?: ScanOptions): AsyncGenerator<Entry, void, void>;
+  scan(prefix: string | ScanOptions = {}, options: ScanOptions = {}): AsyncGenerator<Entry, void, void> {
+    return this.#pages("scan", prefix, options) as AsyncGenerator<Entry, void, void>;
   }
 
   /** Counts what `keys` would yield, and takes about as long. */
-  async count(options: string | Omit<KeysOptions, "limit"> = {}): Promise<number> {
-    const given = typeof options === "string" ? { prefix: options } : this.#checked(options);
-    refuseOptions("count", given, ["limit", "key"]);
+  count(prefix: string, options: Omit<KeysOptions, "limit">): Promise<number>;
+  count(prefix?: string | Omit<KeysOptions, "limit">): Promise<number>;
+  async count(
+    prefix: string | Omit<KeysOptions, "limit"> = {},
+    options: Omit<KeysOptions, "limit"> = {},
+  ): Promise<number> {
+    const given = this.#selection("count", prefix, options, ["limit", "key"]);
     return orThrow(await countRange(this.#scanner(given), this.#rangeOf(given)));
   }
 
@@ -389,21 +412,13 @@ export class KvClient implements AsyncDisposable {
    * an error that is not `definite` the work may be half done; call it again.
    */
   async deletePrefix(prefix: string, options: ReadOptions = NO_OPTIONS): Promise<number> {
-    const { keyspace, level } = this.#rangeOf(this.#checked(options));
-    refuseOptions("deletePrefix", options, [
-      "prefix",
-      "after",
-      "before",
-      "separator",
-      "limit",
-      "key",
-      "context",
-    ]);
+    const refused = ["prefix", "after", "before", "separator", "limit", "key", "context"];
+    const { keyspace, level } = this.#rangeOf(this.#checked("deletePrefix", options, refused));
     const deletion = await deletePrefix({
       send: this.#scanner(options),
       delete: async (key, { session, level: found }) => {
         const client = session === undefined ? this : this.session(session);
-        const receipt = await client.delete(
+        const receipt = await client.#delete(
           key,
           level === undefined ? { ...options, level: found } : options,
         );
@@ -419,15 +434,20 @@ export class KvClient implements AsyncDisposable {
    * change, or with the current state if `after` is "0". The watch survives lost connections, and ends when
    * its signal is aborted or the client is closed.
    */
-  watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
-    const watched = typeof options === "string" ? { prefix: options } : this.#checked(options);
-    refuseOptions("watch", watched, ["before", "separator"]);
+  watch(prefix: "", options?: WatchOptions): AsyncGenerator<Change, void, void>;
+  watch(
+    prefix: string | WatchOptions & Prefixed,
+    options?: WatchOptions,
+  ): AsyncGenerator<Change & TextKey, void, void>;
+  watch(prefix?: string | WatchOptions, options?: WatchOptions): AsyncGenerator<Change, void, void>;
+  watch(prefix: string | WatchOptions = {}, options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
+    const watched = this.#selection("watch", prefix, options, ["before", "separator"]);
     return watchChanges(this.#calls, this.#defaults.keyspace, watched);
   }
 
   /** Reads a value that `putJson` has written; undefined if the key does not exist. */
   async getJson<T = unknown>(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<T | undefined> {
-    const value = await this.get(key, options);
+    const value = await this.#read("getJson", key, options, "value", textOf);
     if (value === undefined) return undefined;
     try {
       return JSON.parse(value);
@@ -440,12 +460,12 @@ export class KvClient implements AsyncDisposable {
   async putJson(key: WireKey, value: unknown, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
     const text = JSON.stringify(value, refuseLossy);
     if (text === undefined) throw new TypeError(`a value of type ${typeof value} cannot be written as JSON`);
-    return await this.put(key, text, options);
+    return await this.#put("putJson", key, text, options);
   }
 
   /** Reads bytes that `putBytes` has written; undefined if the key does not exist. */
   async getBytes(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Uint8Array | undefined> {
-    const value = await this.get(key, options);
+    const value = await this.#read("getBytes", key, options, "value", textOf);
     const bytes = value === undefined ? undefined : bytesOfBase64(value);
     // Returns a copy. Why: small buffers share their memory.
     if (bytes !== undefined) return new Uint8Array(bytes);
@@ -459,7 +479,7 @@ export class KvClient implements AsyncDisposable {
     value: ArrayBufferView | ArrayBuffer,
     options: PutOptions = NO_OPTIONS,
   ): Promise<Receipt> {
-    return await this.put(key, base64Of(bytesOf(value)), options);
+    return await this.#put("putBytes", key, base64Of(bytesOf(value)), options);
   }
 
   /**
@@ -467,7 +487,7 @@ export class KvClient implements AsyncDisposable {
    * keyspace applies.
    */
   keyspace(name: string, options: { readonly level?: Level } = {}): KvClient {
-    refuse(optionsProblem(options));
+    refuse(checkOptions("keyspace", options));
     return new KvClient(this.#calls, { keyspace: name, level: options.level }, this.#session);
   }
 
@@ -478,6 +498,7 @@ export class KvClient implements AsyncDisposable {
    * another process.
    */
   session(saved = ""): KvClient {
+    mergeOptions("session", NO_OPTIONS, arguments[1]);
     return new KvClient(this.#calls, this.#defaults, new SessionToken(saved));
   }
 
@@ -497,13 +518,62 @@ export class KvClient implements AsyncDisposable {
     return Promise.resolve();
   }
 
-  /** Returns the options. Throws `QuartetError` if they would be ignored. */
-  #checked<Options extends object>(options: Options): Options {
+  /**
+   * Returns the options. Throws `QuartetError` for an unknown one, and for those in `refused`, which would select other
+   * keys. A method passes its own name also when it works through another one.
+   */
+  #checked<Options extends object>(
+    method: Method,
+    options: Options,
+    refused: readonly string[] = NONE,
+  ): Options {
     if (options === NO_OPTIONS) return options;
-    refuse(optionsProblem(options));
+    const name = refused.find((each) => (options as Record<string, unknown> | null)?.[each] !== undefined);
+    refuse(name === undefined ? checkOptions(method, options) : `${method} has no option ${show(name)}`);
     const { keyspace = this.#defaults.keyspace } = options as Partial<Defaults>;
     if (keyspace === this.#defaults.keyspace) return options;
     return refuse(`a call cannot choose its keyspace; use kv.keyspace(${show(keyspace)})`)!;
+  }
+
+  /** The options of a listing or a watch, from both of its arguments. */
+  #selection<Options extends object>(
+    method: Method,
+    first: string | Options,
+    second: unknown,
+    refused?: readonly string[],
+  ): Options {
+    const given = typeof first === "string" ? { prefix: first } : this.#checked(method, first, refused);
+    return mergeOptions(method, given as Options, second);
+  }
+
+  /** Without a `method`, the options have been checked. */
+  #put(method: Method | undefined, key: WireKey, value: string, options: PutOptions): Promise<Receipt> {
+    return new Promise((resolve) => {
+      const { context, level } = method === undefined ? options : this.#checked(method, options);
+      const ttl_ms = ttlMsOf(options);
+      const { keyspace } = this.#defaults;
+      const session = this.#session?.token;
+      // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
+      const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
+      this.#start(request, options, this.#settling(receiptIn, resolve));
+    });
+  }
+
+  async #delete(key: WireKey, options: WriteOptions): Promise<Receipt> {
+    const { context } = options;
+    const request = { op: "delete", key, context, ...this.#where(options) } as const;
+    const steps = (ask: Ask): ReturnType<Ask> => deleteShown(ask, request);
+    return receiptOf(orThrow(await this.#inSteps(options, steps, { readsSiblings: context === undefined })));
+  }
+
+  async #transact(lists: Transaction, options: CallOptions): Promise<TransactionResult> {
+    const request = { op: "txn", ...lists, ...this.#where(options) } as const;
+    const { succeeded, results } = expected("transacted", orThrow(await this.#ask(request, options)));
+    return { succeeded, results };
+  }
+
+  #reading(method: Method, key: WireKey, options: ReadOptions): Promise<Reading> {
+    return this.#read(method, key, options, "answer", (answer) => readingIn(key, answer));
   }
 
   get #leasePlace(): LeasePlace {
@@ -511,7 +581,7 @@ export class KvClient implements AsyncDisposable {
   }
 
   async #acquire(name: string, options: LockOptions, { isTry }: { readonly isTry: boolean }): Promise<Lock> {
-    const { timeout_ms, signal } = this.#checked(options);
+    const { timeout_ms, signal } = this.#checked(isTry ? "tryLock" : "lock", options);
     if (typeof name !== "string" || name === "") throw new QuartetError(wrongField("name", name, "text"));
     if (timeout_ms !== undefined && !(timeout_ms > 0 && timeout_ms <= DAY_MS)) {
       throw new TypeError(
@@ -526,8 +596,8 @@ export class KvClient implements AsyncDisposable {
     });
   }
 
-  async #lease(key: WireKey, value: string, options: IncrementOptions): Promise<RenewedKey> {
-    const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(options)));
+  async #lease(method: Method, key: WireKey, value: string, options: IncrementOptions): Promise<RenewedKey> {
+    const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(method, options)));
     const lease = new RenewedKey(this.#leasePlace, { key, value, ttlMs, isUnique: false });
     await lease.begin({ timeout_ms: this.#calls.timeoutOf(options), signal: options.signal });
     return lease;
@@ -565,6 +635,7 @@ export class KvClient implements AsyncDisposable {
       switch (op) {
         case "get": {
           const { value, version } = await this.#read(
+            "batch",
             key,
             options,
             "version",
@@ -575,11 +646,11 @@ export class KvClient implements AsyncDisposable {
         case "put": {
           const ttl_ms = ttlMsOf(operation);
           const own = ttl_ms === undefined ? options : { ...options, ttl: undefined, ttl_ms };
-          const { version, created } = await this.put(key, operation.value, own);
+          const { version, created } = await this.#put(undefined, key, operation.value, own);
           return { key, version, ...(created && { created }) };
         }
         case "delete":
-          await this.delete(key, options);
+          await this.#delete(key, options);
           return { key };
         case "increment":
           return { key, value: await this.#increment(key, operation.by ?? 1, options) };
@@ -598,14 +669,20 @@ export class KvClient implements AsyncDisposable {
       return expected("value", orThrow(await this.#ask({ ...increment, ...this.#where(options) }, options)))
         .value;
     }
-    const { results } = await this.transaction(expiringIncrement(key, by, ttl_ms), options);
+    const { results } = await this.#transact(expiringIncrement(key, by, ttl_ms), options);
     return results.at(-1)!.value!;
   }
 
-  #read<T>(key: WireKey, options: ReadOptions, need: Need, convert: (answer: Answer) => T): Promise<T> {
+  #read<T>(
+    method: Method,
+    key: WireKey,
+    options: ReadOptions,
+    need: Need,
+    convert: (answer: Answer) => T,
+  ): Promise<T> {
     return new Promise((resolve) => {
       const { keyspace } = this.#defaults;
-      const { level = this.#defaults.level } = this.#checked(options);
+      const { level = this.#defaults.level } = this.#checked(method, options);
       const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
       this.#calls.start(
         request,
@@ -668,13 +745,15 @@ export class KvClient implements AsyncDisposable {
   }
 
   async *#pages(
-    options: string | KeysOptions,
-    { keys_only }: { readonly keys_only?: true },
+    method: "keys" | "scan",
+    first: string | KeysOptions,
+    second: unknown,
   ): AsyncGenerator<PageEntry | Folder, void, void> {
-    const given = typeof options === "string" ? { prefix: options } : this.#checked(options);
-    if (!keys_only && given.separator !== undefined) {
+    const keys_only = method === "keys" || undefined;
+    if (!keys_only && (first as KeysOptions | null)?.separator !== undefined) {
       refuse("folders have no values; use keys with a separator");
     }
+    const given = this.#selection(method, first, second);
     const range = { ...this.#rangeOf(given), keys_only };
     let { limit: left = Infinity } = given;
     if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
@@ -711,12 +790,6 @@ function notSentAfter({ code, message }: QuartetError): QuartetError {
 /** Throws `QuartetError` if there is a problem. */
 function refuse(problem: string | undefined): undefined {
   if (problem !== undefined) throw new QuartetError({ code: "malformed_request", message: problem });
-}
-
-/** Throws `QuartetError` for an option that selects keys in other calls, and that this one would ignore. */
-function refuseOptions(call: string, options: object, names: readonly string[]): void {
-  const name = names.find((each) => (options as Record<string, unknown>)[each] !== undefined);
-  if (name !== undefined) refuse(`${call} has no option ${show(name)}`);
 }
 
 function expectationOf(expected: string | undefined | Expectation | Reading): Expectation {

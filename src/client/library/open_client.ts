@@ -1,9 +1,10 @@
 /** Puts a client for applications together, for a real or a simulated cluster. @module */
 import type { Level } from "../../protocol/level.ts";
-import type { Status } from "../../protocol/status.ts";
 import { onAbort } from "../abort.ts";
 import type { Caller } from "../caller.ts";
+import type { Outcome } from "../client.ts";
 import { Calls } from "./calls.ts";
+import { STATUS } from "./executions.ts";
 import { KvClient } from "./kv_client.ts";
 import { QuartetError } from "./quartet_error.ts";
 
@@ -11,7 +12,6 @@ import { QuartetError } from "./quartet_error.ts";
 export const ATTEMPT_MS = 2500;
 
 const HEARTBEAT_MS = 2000;
-const STATUS = { op: "status", brief: true } as const;
 
 /** The defaults of a client's calls; see `ConnectOptions`. */
 export interface ClientDefaults {
@@ -19,12 +19,16 @@ export interface ClientDefaults {
   readonly level?: Level;
   readonly timeout_ms?: number;
   readonly discover?: boolean;
+  readonly lazy?: boolean;
 }
 
-/** Waits until a replica answers. The time limit of `caller` is that of one attempt. Throws `QuartetError`. */
+/**
+ * Waits until a replica answers, unless the client is lazy. The time limit of `caller` is that of one attempt. Throws
+ * `QuartetError`.
+ */
 export async function openClient(
   caller: Caller,
-  { keyspace, level, discover = true, timeout_ms }: ClientDefaults,
+  { keyspace, level, discover = true, lazy = false, timeout_ms }: ClientDefaults,
 ): Promise<KvClient> {
   const calls = new Calls(caller, {
     attemptMs: caller.timeoutMs,
@@ -32,18 +36,22 @@ export async function openClient(
     isElastic: timeout_ms === undefined,
     isApplication: true,
   });
-  const { result, replica } = await calls.sendUrgent(STATUS, calls.limitsOf({ timeout_ms }));
-  if (!result.ok) {
+  const limits = calls.limitsOf({ timeout_ms });
+  const first = lazy ? undefined : await calls.sendUrgent(STATUS, limits);
+  if (first?.result.ok === false) {
     calls.close();
-    throw new QuartetError(result.failure);
+    throw new QuartetError(first.result.failure);
   }
   caller.spread();
-  const first = result.value.kind === "status" ? result.value.status : undefined;
-  const onStatus = (status: Status, asked: string): void => {
-    if (discover && status.cluster === first?.cluster) caller.tryPeersOf(status, asked);
+  let cluster: string | undefined;
+  const onAnswer = ({ result, replica }: Outcome): void => {
+    if (!result.ok || result.value.kind !== "status") return;
+    const { status } = result.value;
+    cluster ??= status.cluster;
+    if (discover && status.cluster === cluster) caller.tryPeersOf(status, replica);
   };
-  if (first !== undefined) onStatus(first, replica);
-  startHeartbeats(calls, caller.timeoutMs, onStatus);
+  if (first !== undefined) onAnswer(first);
+  startHeartbeats(calls, caller.timeoutMs, lazy ? 0 : HEARTBEAT_MS, onAnswer);
   return new KvClient(calls, { keyspace, level });
 }
 
@@ -54,21 +62,22 @@ export async function openClient(
 function startHeartbeats(
   calls: Calls,
   timeoutMs: number,
-  onStatus: (status: Status, asked: string) => void,
+  firstMs: number,
+  onAnswer: (outcome: Outcome) => void,
 ): void {
   const beat = async (): Promise<void> => {
     calls.invariants();
-    const { result, replica } = await calls.sendUrgent(STATUS, {
+    const outcome = await calls.sendUrgent(STATUS, {
       timeoutMs,
       attemptMs: timeoutMs,
       isElastic: true,
       isRefusalFinal: true,
     });
     if (calls.isClosed) return;
-    if (result.ok && result.value.kind === "status") onStatus(result.value.status, replica);
-    cancel = later();
+    onAnswer(outcome);
+    cancel = later(HEARTBEAT_MS);
   };
-  const later = (): () => void => calls.clock.after(HEARTBEAT_MS, beat, { isIdle: true });
-  let cancel = later();
+  const later = (ms: number): () => void => calls.clock.after(ms, beat, { isIdle: true });
+  let cancel = later(firstMs);
   onAbort(calls.closed, () => cancel());
 }

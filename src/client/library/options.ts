@@ -1,24 +1,72 @@
 /** Checks the options of calls, which programs without type checks may get wrong. @module */
 import { nearestOf } from "../../base/nearest.ts";
+import { FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import { show } from "../../protocol/fields.ts";
+import { parseLevel } from "../../protocol/level.ts";
+import { warn } from "../warning.ts";
+import { TIMEOUT_MS_MAX } from "./call.ts";
 
-/** The options of all calls. Each call accepts them all, so that a program can use one object for several calls. */
-const KNOWN: ReadonlySet<string> = new Set([
-  ...["timeout_ms", "signal", "level", "context", "ttl", "ttl_ms"],
-  ...[
-    "prefix",
-    "after",
-    "before",
-    "separator",
-    "limit",
-    "key",
-    "onReset",
-    "onProgress",
-    "onFailure",
-    "renewals",
+const LIMITS = ["timeout_ms", "signal"];
+const READ = [...LIMITS, "level"];
+const TTL = ["ttl", "ttl_ms"];
+const PUT = [...READ, ...TTL, "context"];
+const LEASE = [...LIMITS, ...TTL];
+const RANGE = [...READ, "prefix", "after", "before"];
+
+/** The options that have an effect in each method. */
+export const OPTIONS_OF = {
+  connect: [
+    ...["addresses", "config", "secret", "token", "tls", "authority", "discover", "lazy"],
+    ...["keyspace", "level", "timeout_ms"],
   ],
-  ...["addresses", "config", "secret", "token", "tls", "authority", "keyspace", "discover"],
-]);
+  keyspace: ["level"],
+  session: [],
+  get: READ,
+  entry: READ,
+  read: READ,
+  getJson: READ,
+  getBytes: READ,
+  put: PUT,
+  putJson: PUT,
+  putBytes: PUT,
+  batch: PUT,
+  delete: [...READ, "context"],
+  resolve: [...READ, ...TTL],
+  cas: [...READ, ...TTL],
+  increment: [...READ, ...TTL],
+  transaction: READ,
+  expire: READ,
+  deletePrefix: READ,
+  lock: LEASE,
+  tryLock: LEASE,
+  keepAlive: LEASE,
+  register: LEASE,
+  keys: [...RANGE, "separator", "limit"],
+  scan: [...RANGE, "limit"],
+  count: [...RANGE, "separator"],
+  watch: ["signal", "key", "prefix", "after", "renewals", "onReset", "onProgress", "onFailure"],
+} as const satisfies Record<string, readonly string[]>;
+
+export type Method = keyof typeof OPTIONS_OF;
+
+/** These accept the options of a put without a warning, so that a program can use one object for its gets and puts. */
+const GETS: readonly Method[] = ["get", "entry", "read", "getJson", "getBytes"];
+
+/** Where the list of the methods that take an option would not help. */
+const ADVICE: Readonly<Record<string, string>> = {
+  "connect ttl": "pass it to each put",
+  "connect prefix": "put the prefix into the keys, or use another keyspace",
+  "keyspace ttl": "pass it to each put",
+  "transaction ttl": "give it to each put of the transaction",
+  "expire ttl": "the time to live is the second argument",
+  "delete prefix": "use deletePrefix",
+  "watch timeout_ms": "end a watch with signal: AbortSignal.timeout(ms)",
+};
+
+const KNOWN: ReadonlySet<string> = new Set(Object.values(OPTIONS_OF).flat());
+
+/** The methods and options of which this process has warned. */
+const warned = new Set<string>();
 
 /** What other libraries call these options. */
 const MEANT: Readonly<Record<string, string>> = {
@@ -39,25 +87,117 @@ const MEANT: Readonly<Record<string, string>> = {
   password: "secret",
   ssl: "tls",
   ca: "authority",
+  lazyconnect: "lazy",
 };
 
-/** What is wrong with the options of a call; undefined if nothing is. */
-export function optionsProblem(options: unknown): string | undefined {
-  if (typeof options !== "object" || options === null || Array.isArray(options)) {
+/** Returns what is wrong with the options of a call, if anything. Warns of options that only other methods take. */
+export function checkOptions(method: Method, options: unknown): string | undefined {
+  if (!isObject(options)) {
     return `the options are ${show(options)}, but must be an object, such as { ttl_ms: 60000 }`;
   }
-  for (const name of ["renewals", "discover"]) {
-    const value = (options as Record<string, unknown>)[name];
-    if (value !== undefined && typeof value !== "boolean") {
-      return `${name} is ${show(value)}; allowed: true, false`;
+  for (const name of ["renewals", "discover", "lazy"]) {
+    if (options[name] !== undefined && typeof options[name] !== "boolean") {
+      return `${name} is ${show(options[name])}; allowed: true, false`;
     }
   }
+  const taken: readonly string[] = GETS.includes(method) ? PUT : OPTIONS_OF[method];
   for (const name of Object.keys(options)) {
-    if (KNOWN.has(name) || (options as Record<string, unknown>)[name] === undefined) continue;
-    const word = name.toLowerCase();
-    const meant = Object.hasOwn(MEANT, word) ? MEANT[word] : nearestOf(word, [...KNOWN]);
-    const advice = meant === undefined ? `known: ${[...KNOWN].join(", ")}` : `did you mean ${meant}?`;
-    return `there is no option ${show(name)}; ${advice}`;
+    // A client accepts the name of its own keyspace, and refuses any other.
+    if (taken.includes(name) || options[name] === undefined || (name === "keyspace" && method !== name)) {
+      continue;
+    }
+    if (!KNOWN.has(name)) return `there is no option ${show(name)}; ${adviceFor(method, name)}`;
+    warnOnce(method, name, adviceFor(method, name));
   }
   return undefined;
+}
+
+/**
+ * Adds the second argument of a listing or a watch to its first. Programs that were written for 0.4.0 may pass anything
+ * there, as `Array.map` does, so this leaves out what cannot be used, and warns of it.
+ */
+export function mergeOptions<Options extends object>(
+  method: Method,
+  first: Options,
+  second: unknown,
+): Options {
+  if (second === undefined || second === null) return first;
+  if (!isObject(second)) {
+    warnOnce(method, "the second argument", "the options must be an object");
+    return first;
+  }
+  const merged = { ...first } as Record<string, unknown>;
+  for (const [name, value] of Object.entries(second)) {
+    if (value === undefined || value === merged[name]) continue;
+    const advice = whyUnusable(method, name, value, merged);
+    if (advice === undefined) merged[name] = value;
+    else warnOnce(method, name, advice);
+  }
+  return merged as Options;
+}
+
+function whyUnusable(
+  method: Method,
+  name: string,
+  value: unknown,
+  given: Readonly<Record<string, unknown>>,
+): string | undefined {
+  if (!takes(method, name)) return adviceFor(method, name);
+  const rivals = name === "key" || name === "prefix" ? ["key", "prefix"] : [name];
+  const rival = rivals.find((each) => given[each] !== undefined);
+  if (rival !== undefined) return `the call already has a ${rival}`;
+  return isValid(method, name, value, given) ? undefined : `its value cannot be ${show(value)}`;
+}
+
+function isValid(method: Method, name: string, value: unknown, { prefix }: { prefix?: unknown }): boolean {
+  const isText = typeof value === "string" && value !== "" && !/\p{Surrogate}/u.test(value);
+  switch (name) {
+    case "timeout_ms":
+      return typeof value === "number" && value > 0 && value <= TIMEOUT_MS_MAX;
+    case "limit":
+      return value === Infinity || (Number.isSafeInteger(value) && Number(value) >= 0);
+    case "signal":
+      return isObject(value) && typeof value.addEventListener === "function";
+    case "level":
+      return isText && parseLevel(value) !== undefined;
+    case "renewals":
+      return typeof value === "boolean";
+    case "prefix":
+    case "separator":
+      return isText;
+    case "key":
+    case "after":
+    case "before":
+      if (method === "watch" && name === "after") {
+        return isText && (value === FIRST_CURSOR || parseCursor(value) !== undefined);
+      }
+      return isText || (!prefix && Number.isSafeInteger(value));
+    default:
+      return typeof value === "function";
+  }
+}
+
+function adviceFor(method: Method, name: string): string {
+  if (!KNOWN.has(name)) {
+    const word = name.toLowerCase();
+    const meant = Object.hasOwn(MEANT, word) ? MEANT[word] : nearestOf(word, [...KNOWN]);
+    return meant === undefined ? `known: ${[...KNOWN].join(", ")}` : `did you mean ${meant}?`;
+  }
+  const methods = (Object.keys(OPTIONS_OF) as Method[]).filter((each) => takes(each, name));
+  return ADVICE[`${method} ${name.replace("ttl_ms", "ttl")}`] ?? `it is an option of ${methods.join(", ")}`;
+}
+
+function takes(method: Method, name: string): boolean {
+  return (OPTIONS_OF[method] as readonly string[]).includes(name);
+}
+
+function warnOnce(method: Method, name: string, advice: string): void {
+  const subject = `${method}: ${name}`;
+  if (warned.has(subject)) return;
+  warned.add(subject);
+  warn(`${subject} has no effect; ${advice}`);
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

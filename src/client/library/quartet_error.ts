@@ -1,4 +1,5 @@
 /** The error of failed calls in the client library. @module */
+import { isErrorOf } from "../../base/error_class.ts";
 import type { Result } from "../../base/failure.ts";
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
@@ -23,6 +24,11 @@ export class QuartetError extends Error {
     this.definite = isDefinite(failure);
     this.failure = failure;
     this.held = held;
+  }
+
+  /** `instanceof` also holds for the errors of another copy of this package. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isErrorOf(this, QuartetError, value, { name: "QuartetError", field: "failure" });
   }
 }
 

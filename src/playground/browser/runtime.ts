@@ -1,4 +1,5 @@
-/** What the simulator needs of `node:buffer`, `node:timers`, `node:zlib` and the event loop, for a browser. @module */
+/** What the simulator needs of the modules of Node, for a browser. @module */
+export const { TextDecoder, TextEncoder, performance } = globalThis;
 const encoder = new TextEncoder();
 
 export const Buffer = {
@@ -12,8 +13,8 @@ export const Buffer = {
   },
 };
 
-/** The client library imports these for its real clock, which a simulated application does not use. */
-export const { setTimeout, clearTimeout } = globalThis;
+/** The client library imports this for its real clock, which a simulated application does not use. */
+export const randomUUID = (): string => crypto.randomUUID();
 
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, rest) => {
   for (let bit = 0; bit < 8; bit++) rest = rest >>> 1 ^ (rest & 1) * 0xedb88320;
@@ -31,4 +32,11 @@ export function crc32(input: Uint8Array | string, seed: number): number {
 const { port1, port2 } = new MessageChannel();
 const due: (() => void)[] = [];
 port1.onmessage = () => due.shift()!();
-Object.assign(globalThis, { setImmediate: (run: () => void) => port2.postMessage(due.push(run)) });
+
+/** Stands for both `node:timers` and `node:process`. */
+export default {
+  ...{ setTimeout, clearTimeout, setInterval, clearInterval },
+  setImmediate: (run: () => void): void => port2.postMessage(due.push(run)),
+  nextTick: queueMicrotask,
+  emitWarning: reportError,
+};

@@ -1,5 +1,4 @@
 /** Connects the player to the page. The rest of the playground knows no browser, and also runs on Deno. */
-import "./runtime.ts";
 import { draw, listenForPicks } from "../../view/pictures/draw.js";
 import { Player } from "../player.ts";
 import { screen } from "../screen.ts";

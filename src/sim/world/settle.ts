@@ -1,4 +1,5 @@
 /** Lets promises settle between two simulated events, without waiting in real time. @module */
+import { setImmediate } from "../../base/real_time.ts";
 
 /**
  * Number of turns of the event loop that are requested together. Why: promises settle between any two turns,

@@ -3,6 +3,7 @@
  * of the socket, and knows neither peers nor clients.
  * @module
  */
+import { TextEncoder } from "node:util";
 import { BYTES_PER_UNIT_MAX } from "../../base/bytes.ts";
 import { LineSplitter } from "../codec/ndjson.ts";
 import { type Input, type LineFaults, type Obstacle, Obstruction } from "./obstruction.ts";

@@ -1,4 +1,5 @@
 /** Opens a TCP connection, for replicas and clients. @module */
+import { clearTimeout, setTimeout } from "../../base/real_time.ts";
 import { isIpAddress } from "../../base/address.ts";
 import type { Place } from "../../config/cluster.ts";
 

@@ -5,6 +5,7 @@
  * in it counts only if its fingerprint is known here.
  * @module
  */
+import { Date } from "../../base/real_time.ts";
 import { advised, prefixed } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Credentials, isLoopback } from "../../config/cluster.ts";

@@ -5,10 +5,10 @@
  * must never be paused, because it then reads without limit. So flow control stays with the owner of the real socket.
  * @module
  */
+import { clearTimeout, Date, nextTick, setTimeout } from "../../base/real_time.ts";
 import { attempt } from "../../base/attempt.ts";
 import { advised, ProblemError } from "../../base/problem.ts";
 import { generateKeyPairSync } from "node:crypto";
-import { nextTick } from "node:process";
 import { Duplex } from "node:stream";
 import { checkServerIdentity, connect, createSecureContext, type SecureContext, TLSSocket } from "node:tls";
 import { REPLICA_NAME } from "./authority.ts";

@@ -1,0 +1,77 @@
+/** The entry `quartet-kv/express-rate-limit` of the package: a store for express-rate-limit. @module */
+import { expiringIncrement } from "../client/counter.ts";
+import type { KvClient, OperationResult } from "../client/library/exports.ts";
+import { clampTtl, requireOptions } from "./options.ts";
+
+/** Where hits are counted. */
+export interface RateLimitStoreOptions {
+  /** A client for a strong keyspace with text keys. */
+  readonly client: KvClient;
+  /** The beginning of each key; "rate/" by default. Each limiter needs its own. */
+  readonly prefix?: string;
+}
+
+/** The hits of one client in its present window, and the end of that window. */
+export interface Hits {
+  totalHits: number;
+  resetTime: Date | undefined;
+}
+
+/** A store for the option `store` of express-rate-limit. Each hit takes one round trip, and is counted once. */
+export class RateLimitStore {
+  readonly prefix: string;
+  readonly #client: KvClient;
+  #windowMs = 60_000;
+
+  constructor(options: RateLimitStoreOptions) {
+    const { client, prefix = "rate/" } = requireOptions("RateLimitStore", options);
+    this.#client = client;
+    this.prefix = prefix;
+  }
+
+  init(options: { readonly windowMs: number }): void {
+    this.#windowMs = clampTtl(options.windowMs);
+  }
+
+  async get(key: string): Promise<Hits | undefined> {
+    const entry = await this.#client.entry(this.prefix + key);
+    return entry && hitsIn(entry);
+  }
+
+  async increment(key: string): Promise<Hits> {
+    const counted = expiringIncrement(this.prefix + key, 1, this.#windowMs);
+    const { results } = await this.#client.transaction({
+      ...counted,
+      else: [...counted.else, { op: "get", key: this.prefix + key }],
+    });
+    return hitsIn(results.at(-1)!);
+  }
+
+  async decrement(key: string): Promise<void> {
+    // The hit may have been counted in an earlier window.
+    if (await this.#addIfPresent(key, -1) < 0) await this.#addIfPresent(key, 1);
+  }
+
+  async resetKey(key: string): Promise<void> {
+    await this.#client.delete(this.prefix + key);
+  }
+
+  async resetAll(): Promise<void> {
+    await this.#client.deletePrefix(this.prefix);
+  }
+
+  /** A plain increment would create a counter that never expires. */
+  async #addIfPresent(name: string, by: number): Promise<number> {
+    const key = this.prefix + name;
+    const { results } = await this.#client.transaction({
+      if: [{ key, exists: true }],
+      then: [{ op: "increment", key, by }],
+    });
+    return Number(results[0]?.value ?? 0);
+  }
+}
+
+function hitsIn({ value, version }: OperationResult): Hits {
+  const endMs = version?.expires_ms;
+  return { totalHits: Number(value), resetTime: endMs === undefined ? undefined : new Date(endMs) };
+}

@@ -1,0 +1,37 @@
+/** What the adapters share. They use only the public methods of a client, which may come from another copy of the package. @module */
+import type { KvClient } from "../client/library/exports.ts";
+import { unknownField } from "../protocol/fields.ts";
+import { TTL_MS_MAX } from "../protocol/limits.ts";
+
+interface AdapterOptions {
+  readonly client: KvClient;
+  readonly prefix?: string;
+  readonly ttl_ms?: number;
+}
+
+/** Returns the options of an adapter, which may have `others` beside `client` and `prefix`. Throws `TypeError`. */
+export function requireOptions<Options extends AdapterOptions>(
+  adapter: string,
+  options: Options,
+  others: readonly string[] = [],
+): Options {
+  if (typeof options?.client?.transaction !== "function") {
+    throw new TypeError(`${adapter} needs { client }, which is the result of await connect(…)`);
+  }
+  const unknown = unknownField(options, ["client", "prefix", ...others], "the options");
+  if (unknown !== undefined) throw new TypeError(`${adapter}: ${unknown.message}`);
+  const { prefix, ttl_ms } = options;
+  // An adapter clears its store by deleting all keys with its prefix.
+  if (prefix !== undefined && (typeof prefix !== "string" || prefix === "")) {
+    throw new TypeError(`${adapter}: prefix must be a text that is not empty`);
+  }
+  if (ttl_ms !== undefined && !(typeof ttl_ms === "number" && ttl_ms > 0)) {
+    throw new TypeError(`${adapter}: ttl_ms must be a number above 0`);
+  }
+  return options;
+}
+
+/** The nearest time to live that a replica accepts. */
+export function clampTtl(ms: number): number {
+  return Math.max(1, Math.min(TTL_MS_MAX, Math.ceil(ms)));
+}

@@ -1,0 +1,152 @@
+/** Options without an effect, second arguments, and clients that connect later. @module */
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import process from "node:process";
+import { connect } from "../../../src/client/library/connect.ts";
+import { KvClient } from "../../../src/client/library/kv_client.ts";
+import { type Method, OPTIONS_OF } from "../../../src/client/library/options.ts";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import type { Request } from "../../../src/protocol/request.ts";
+import { SimSockets } from "../../../src/sim/world/sim_sockets.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
+
+const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
+
+async function warningsOf(body: () => unknown): Promise<string[]> {
+  const { emitWarning } = process;
+  const warnings: string[] = [];
+  process.emitWarning = (text) => void warnings.push(String(text));
+  try {
+    await body();
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+  return warnings;
+}
+
+/** A call of each method with these options. */
+function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "connect">, () => unknown> {
+  return {
+    keyspace: () => kv.keyspace("ledger", options),
+    session: () => Reflect.apply(kv.session, kv, ["", options]),
+    get: () => kv.get("none", options),
+    entry: () => kv.entry("none", options),
+    read: () => kv.read("none", options),
+    getJson: () => kv.getJson("none", options),
+    getBytes: () => kv.getBytes("none", options),
+    put: () => kv.put("k", "v", options),
+    putJson: () => kv.putJson("k", 1, options),
+    putBytes: () => kv.putBytes("k", new Uint8Array(1), options),
+    batch: () => kv.batch([{ op: "delete", key: "k" }, { op: "increment", key: "n", by: 1 }], options),
+    delete: () => kv.delete("k", options),
+    resolve: () => kv.keyspace("carts").resolve("k", () => null, options),
+    cas: () => kv.cas("k", undefined, "v", options),
+    increment: () => kv.increment("n", 1, options),
+    transaction: () => kv.transaction({ then: [{ op: "get", key: "k" }] }, options),
+    expire: () => kv.expire("k", "1h", options),
+    deletePrefix: () => kv.deletePrefix("k", options),
+    lock: async () => await (await kv.lock("l", options)).release(),
+    tryLock: async () => await (await kv.tryLock("l", options))!.release(),
+    keepAlive: async () => await (await kv.keepAlive("a", "v", options)).release(),
+    register: async () => await (await kv.register("a", "v", options)).release(),
+    keys: () => Array.fromAsync(kv.keys(options)),
+    scan: () => Array.fromAsync(kv.scan(options)),
+    count: () => kv.count(options),
+    watch: () => kv.watch(options).return(),
+  };
+}
+
+Deno.test("Each method warns once, under its own name, of an option that only others take", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  const methods = Object.getOwnPropertyNames(KvClient.prototype);
+  assertEquals(methods.filter((name) => !(name in OPTIONS_OF)), ["sessionToken", "close"]);
+  for (const [method, call] of Object.entries(callsWith(kv, { discover: false }))) {
+    const expected = `${method}: discover has no effect; it is an option of connect`;
+    assertEquals([await warningsOf(call), await warningsOf(call)], [[expected], []]);
+  }
+  const warnings = await warningsOf(async () => {
+    for (const call of Object.values(callsWith(kv, { ttl: "1h" }))) await call();
+  });
+  assertEquals(
+    warnings.map((text) => text.split(":")[0]).join(" "),
+    "keyspace session delete transaction expire deletePrefix keys scan count watch",
+  );
+});
+
+Deno.test("A listing or a watch uses its second argument, and never throws because of it", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  for (const key of ["u/1", "u/2", "v"]) await kv.put(key, "x");
+  assertEquals(await Array.fromAsync(kv.keys("u/", { limit: 1 })), ["u/1"]);
+  assertEquals((await Array.fromAsync(kv.scan({ prefix: "u/" }, { after: "u/1" }))).length, 1);
+  assertEquals(await kv.count("u/", { before: "u/2" }), 1);
+  assert((await kv.watch("u/", { signal: AbortSignal.abort() }).next()).done);
+  const wrong = [
+    3,
+    "ONE",
+    [],
+    { limt: 1 },
+    { limit: -1, key: "v", prefix: "v", keyspace: "carts", after: 7 },
+    {
+      ...{
+        level: "SOME",
+        timeout_ms: 0,
+        signal: 1,
+        separator: "",
+        before: "\ud800",
+        renewals: 1,
+        onReset: 1,
+      },
+    },
+  ] as object[];
+  const warnings = await warningsOf(async () => {
+    for (const second of wrong) {
+      assertEquals(await Array.fromAsync(kv.keys("u/", second)), ["u/1", "u/2"]);
+      assertEquals((await Array.fromAsync(kv.scan("u/", second))).length, 2);
+      assertEquals(await kv.count("u/", second), 2);
+      const changes = kv.watch({ prefix: "u/", after: "0" }, second);
+      assertEquals((await changes.next()).value?.key, "u/1");
+      await changes.return();
+    }
+  });
+  assertStringIncludes(warnings.join("\n"), "keys: limt has no effect; did you mean limit?");
+  assertEquals(warnings.filter((text) => text.startsWith("count")).length, 14);
+});
+
+Deno.test("A lazy client is made while the cluster is down, fails within its limit, and connects later", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2", "r3"] });
+  const kv = await cluster.connect({ lazy: true, timeout_ms: 1000 });
+  const beginMs = cluster.nowMs;
+  assert((await assertRejects(() => kv.put("k", "early"), QuartetError)).definite);
+  assert(cluster.nowMs - beginMs <= 1050);
+  cluster.heal();
+  await kv.put("k", "late", { timeout_ms: 10_000 });
+  assertEquals(await kv.get("k"), "late");
+});
+
+Deno.test("H35 the first write of a lazy client has a deadline, even if no heartbeat was answered yet", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1 });
+  cluster.fault({ kind: "kill", replicas: ["r1"] });
+  const kv = await cluster.connect({ lazy: true });
+  // The first heartbeat fails, and the next one follows after two seconds.
+  await cluster.advance(100);
+  cluster.heal();
+  await cluster.advance(500);
+  const { attempt: send } = SimSockets.prototype;
+  const writes: Request[] = [];
+  SimSockets.prototype.attempt = function (attempt, done): void {
+    if (attempt.request.op === "put") writes.push(attempt.request);
+    send.call(this, attempt, done);
+  };
+  await kv.put(7, "v").finally(() => SimSockets.prototype.attempt = send);
+  assertEquals(writes.map((write) => "deadline_stamp" in write && typeof write.deadline_stamp), ["number"]);
+});
+
+Deno.test("A call of a lazy client names a missing secret", async () => {
+  await using replica = new ScriptedReplica(() => RECEIPT);
+  replica.needsSecret = true;
+  await using kv = await connect({ addresses: [replica.address, replica.address].join(), lazy: true });
+  assertEquals((await assertRejects(() => kv.get("k"), QuartetError)).code, "unauthorized");
+});

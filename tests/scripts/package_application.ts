@@ -1,0 +1,201 @@
+/**
+ * The steps of `package_test.ts` that use the package beside others: Express, Keyv, TypeScript, jest and vitest. No other
+ * test fetches those.
+ * @module
+ */
+import { assertEquals } from "@std/assert";
+import { join } from "@std/path";
+import { cpSync } from "node:fs";
+import { manualPage } from "../../src/manual/manual.ts";
+import { eventually } from "../../src/testing/eventually.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
+import { run } from "./package_folder.ts";
+
+/** The official test suite of Keyv is for version 5. */
+const PACKAGES = [
+  ...["express@5.3.0", "express-session@1.19.0", "express-rate-limit@8.7.6"],
+  ...["keyv@5.6.0", "keyv6@npm:keyv@6.2.0", "@keyv/test-suite@2.1.2", "vitest@4.0.8"],
+  ...["jest@30.5.2", "jest-environment-jsdom@30.5.2", "typescript@7.1.2", "@types/express-session@1.19.0"],
+];
+
+const TYPED = `
+import { rateLimit } from "express-rate-limit";
+import session from "express-session";
+import Keyv from "keyv";
+import { Keyv as Keyv6 } from "keyv6";
+import { type Change, connect, type Entry, type KeysOptions } from "quartet-kv";
+import { RateLimitStore } from "quartet-kv/express-rate-limit";
+import { createSessionStore } from "quartet-kv/express-session";
+import { KeyvStore } from "quartet-kv/keyv";
+import { SimCluster } from "quartet-kv/testing";
+
+const client = await connect({ addresses: "a:1,b:2", lazy: true });
+for await (const key of client.keys("user/", { limit: 1 })) key.slice(5);
+for await (const { key } of client.scan({ prefix: "user/" })) key.slice(5);
+for await (const { key } of client.watch("user/", { signal: AbortSignal.timeout(1) })) key.slice(5);
+// @ts-expect-error Without a prefix, a key may be a number.
+for await (const key of client.keys()) key.slice(5);
+// @ts-expect-error A misspelt option is still found.
+client.keys({ prefix: "user/", limt: 1 });
+export const listings = (either: string | KeysOptions) => [client.keys(either), client.count(either)];
+export const counts: Promise<number>[] = ["a", "b"].map(client.count.bind(client));
+export const entries: AsyncIterable<Entry> = client.scan("a");
+export const changes: AsyncIterable<Change> = client.watch("a");
+session({ store: createSessionStore(session, { client }), secret: "s" });
+rateLimit({ store: new RateLimitStore({ client }) });
+new Keyv({ store: new KeyvStore({ client }) });
+new Keyv6({ store: new KeyvStore({ client }) });
+await SimCluster.start({ seed: 1 });
+`;
+
+/** The fake timers are on before the package loads. `copy` is a second installation. */
+const JEST = `
+/** @jest-environment jsdom */
+jest.useFakeTimers({ now: 0 });
+const { connect, QuartetError } = require("quartet-kv");
+const { RealCluster, SimCluster } = require("quartet-kv/testing");
+
+test("a simulated cluster runs, and its errors are those of any copy of the package", async () => {
+  const cluster = await SimCluster.start({ replicas: 1 });
+  const kv = await cluster.connect();
+  await kv.put(7, "é");
+  expect(await kv.get(7)).toBe("é");
+  const other = require("./node_modules/copy").QuartetError;
+  expect(other).not.toBe(QuartetError);
+  await expect(kv.get("no byte")).rejects.toBeInstanceOf(other);
+  expect(new Error("no") instanceof other).toBe(false);
+  await cluster.stop();
+});
+
+test("a client reaches a real cluster, and its time limits pass", async () => {
+  const cluster = await RealCluster.start({ replicas: 1 });
+  const kv = await connect({ addresses: cluster.addresses, timeout_ms: 30000 });
+  await kv.put(7, "é");
+  expect(await kv.get(7)).toBe("é");
+  await cluster.stop();
+  kv.close();
+  const lazy = await connect({ addresses: "localhost:" + cluster.addresses[0].split(":")[1], lazy: true });
+  await expect(lazy.get(7, { timeout_ms: 300 })).rejects.toBeInstanceOf(QuartetError);
+  lazy.close();
+  expect(jest.getTimerCount()).toBe(0);
+});
+`;
+
+const VITEST = `
+import suite, { keyvIteratorTests } from "@keyv/test-suite";
+import session from "express-session";
+import Keyv from "keyv";
+import { Keyv as Keyv6 } from "keyv6";
+import { promisify } from "node:util";
+import * as vitest from "vitest";
+const { afterAll, describe, expect, it, vi } = vitest;
+
+vi.useFakeTimers();
+const { connect } = await import("quartet-kv");
+const { SimCluster } = await import("quartet-kv/testing");
+const { RateLimitStore } = await import("quartet-kv/express-rate-limit");
+const { createSessionStore } = await import("quartet-kv/express-session");
+const { KeyvStore } = await import("quartet-kv/keyv");
+const simulated = await SimCluster.start({ replicas: 1, keyspace: { ledger: { keys: "text", mode: "strong" } } });
+vi.useRealTimers();
+const real = await connect({ addresses: ADDRESSES, timeout_ms: 30000 });
+afterAll(() => (real.close(), simulated.stop()));
+
+describe.each(["ledger", "items"])("Keyv in %s", (name) => {
+  const store = () => new KeyvStore({ client: real.keyspace(name) });
+  suite(vitest, Keyv, store);
+  keyvIteratorTests(vitest, Keyv, store);
+
+  it("Keyv 6 keeps namespaces apart, and knows what it has deleted", async () => {
+    const [a, b] = ["a", "b"].map((namespace) => new Keyv6({ store: store(), namespace }));
+    await Promise.all([a.set("k", 1, 60000), a.set("l", 2), b.set("k", 3)]);
+    expect(await a.deleteMany(["l", "m"])).toEqual([true, false]);
+    await a.clear();
+    expect([await a.get("k"), await b.get("k")]).toEqual([undefined, 3]);
+  });
+});
+
+it("a window of the limiter keeps its end, and a late decrement leaves nothing", async () => {
+  const client = await simulated.connect();
+  const store = new RateLimitStore({ client });
+  store.init({ windowMs: 5000 });
+  const { resetTime } = await store.increment("ann");
+  await simulated.advance(1000);
+  expect(await store.increment("ann")).toEqual({ totalHits: 2, resetTime: new Date(+resetTime) });
+  for (let i = 0; i < 3; i++) await store.decrement("ann");
+  expect(await store.get("ann")).toEqual({ totalHits: 0, resetTime });
+  await simulated.advance(5000);
+  await store.decrement("ann");
+  expect(await client.count("rate/")).toBe(0);
+});
+
+it("a session lives on when it is touched, unless it was destroyed", async () => {
+  const store = createSessionStore(session, { client: await simulated.connect(), ttl_ms: 5000 });
+  const call = (name, ...args) => promisify(store[name])(...args);
+  for (const id of ["idle", "used", "ended"]) await call("set", id, { cookie: {}, user: id });
+  await call("destroy", "ended");
+  await simulated.advance(3000);
+  for (const id of ["used", "ended"]) await call("touch", id, { cookie: {} });
+  await simulated.advance(3000);
+  expect(await call("all")).toEqual([{ cookie: {}, user: "used", id: "used" }]);
+  expect(await call("get", "idle")).toBe(null);
+});
+`;
+
+/** `folder` has the package as its only dependency. */
+export async function useInApplication(t: Deno.TestContext, folder: string): Promise<void> {
+  const save = (name: string, text: string): void => Deno.writeTextFileSync(join(folder, name), text);
+  const flags = ["--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"];
+  await run(folder, "npm", "install", ...flags, ...PACKAGES);
+  cpSync(join(folder, "made"), join(folder, "node_modules/copy"), { recursive: true });
+  await using cluster = await RealCluster.start({
+    replicas: 3,
+    keyspace: { ledger: { keys: "text", mode: "strong" }, items: { keys: "text" } },
+  });
+
+  await t.step("a program with the adapters passes tsc --strict", async () => {
+    save("typed.mts", TYPED);
+    await run(folder, "npx", "tsc", "--strict", "--noEmit", "--module", "nodenext", "typed.mts");
+  });
+  await t.step("the package works under jest, with jsdom and fake timers", async () => {
+    save("page.test.js", JEST);
+    await run(folder, "npx", "jest", "--transform={}", "--testTimeout=120000", "page.test.js");
+  });
+  await t.step("the adapters pass their tests, and Keyv's own, under vitest", async () => {
+    save("stores.test.mjs", VITEST.replace("ADDRESSES", JSON.stringify(cluster.addresses)));
+    // Some tests of Keyv's suite expect a write and a read within a second.
+    await run(folder, "npx", "vitest", "run", "--testTimeout=60000", "--retry=3", "stores.test.mjs");
+  });
+  await t.step("the manual's service loses no session or count in a rolling restart", async () => {
+    save("shop.mjs", /^\/\/ shop\.mjs[^]*?(?=^```$)/m.exec(manualPage("applications")!)![0]);
+    await visitDuringRestarts(folder, cluster);
+  });
+}
+
+async function visitDuringRestarts(folder: string, cluster: RealCluster): Promise<void> {
+  const listener = Deno.listen({ port: 0 });
+  const url = `http://127.0.0.1:${listener.addr.port}/`;
+  const env = { REPLICAS: cluster.addresses.join(), PORT: String(listener.addr.port) };
+  listener.close();
+  await using _service = new Deno.Command("node", { args: ["shop.mjs"], cwd: folder, env }).spawn();
+  const first = await eventually(() => fetch(url), { withinMs: 60_000, what: "the service answers" });
+  const headers = { cookie: first.headers.getSetCookie()[0]!.split(";")[0]! };
+  let count = (await first.json()).visits;
+  const visit = async (): Promise<void> => {
+    const { visits, hits } = await (await fetch(url, { headers })).json();
+    assertEquals([visits, hits], [++count, count]);
+  };
+  for (const id of cluster.ids) {
+    let isOver = false;
+    const restart = killAndRestart(cluster, id).finally(() => isOver = true);
+    while (!isOver) await Promise.all([visit(), new Promise((resolve) => setTimeout(resolve, 50))]);
+    await restart;
+  }
+  await visit();
+}
+
+async function killAndRestart(cluster: RealCluster, id: string): Promise<void> {
+  await cluster.kill(id);
+  await cluster.restart(id);
+  await cluster.assertConverged({ withinMs: 60_000 });
+}
