@@ -177,6 +177,16 @@ Deno.test("A member takes a snapshot from a restarted leader that had begun many
   assertEquals(storedCount, 2);
 });
 
+Deno.test("A member that has given up its copy asks for a snapshot at once, even if it has just had one", () => {
+  let wantedCount = 0;
+  const receiver = new SnapshotReceiver({ nowMs: () => 0, send: () => void wantedCount++, store: () => {} });
+  receiver.want("r1.a");
+  receiver.want("r1.a");
+  receiver.drop();
+  receiver.want("r1.a");
+  assertEquals(wantedCount, 2);
+});
+
 Deno.test("A version is later than the one that it replaces, after a forced recovery and an election", () => {
   const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
   const put = (id: string): number => {

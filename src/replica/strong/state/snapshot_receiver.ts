@@ -68,9 +68,10 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Forgets the current snapshot, because its stored parts were dropped. */
+  /** Forgets the current snapshot, because its stored parts were dropped. The next one may be requested at once. */
   drop(): void {
     this.#current = undefined;
+    this.#partMs = -Infinity;
   }
 
   #isCurrent(from: MemberName, id: number): boolean {
