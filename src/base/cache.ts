@@ -6,7 +6,7 @@
  * list.
  */
 export class Cache<K, V> {
-  readonly #bytesMax: number;
+  #bytesMax: number;
   readonly #sizeOf: (key: K, value: V) => number;
   #young = new Map<K, V>();
   #old = new Map<K, V>();
@@ -52,6 +52,17 @@ export class Cache<K, V> {
     }
     this.#young.set(key, value);
     this.#youngBytes += bytes;
+  }
+
+  /** Changes the limit. The old generation goes first: it may have outdated values, which the young one hides. */
+  resize(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
+    if (this.bytes <= bytesMax) return;
+    this.#old = new Map();
+    this.#oldBytes = 0;
+    if (this.#youngBytes <= bytesMax) return;
+    this.#young = new Map();
+    this.#youngBytes = 0;
   }
 
   /** Removes a value. */

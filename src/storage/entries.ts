@@ -20,21 +20,19 @@ import type {
   StoreView,
   StoreWrite,
 } from "../ports.ts";
+import { Caches } from "./caches.ts";
 import { type Cursor, MergeCursor, readPage } from "./cursor.ts";
 import { DELETED } from "./deleted.ts";
 import { Gaps } from "./gaps.ts";
 import { Levels, type LevelsChange } from "./levels/levels.ts";
 import { type NextStep, type WriteOptions, writeTables } from "./levels/write_tables.ts";
-import { ENTRY_MEMORY_BYTES, Memtable, type Slot } from "./memtable.ts";
+import { Memtable, type Slot } from "./memtable.ts";
 import { Snapshot } from "./snapshot.ts";
-import type { Block } from "./table/block.ts";
-import { Cache } from "../base/cache.ts";
 import { type ReadCounters, Table } from "./table/table.ts";
 
 /** Shares of the memory budget. The frozen memtable may take as much as the current one. */
 const MEMTABLE_SHARE = 1 / 6;
-const VALUES_SHARE = 1 / 4;
-const BLOCKS_SHARE = 1 / 4;
+const CACHES_SHARE = 1 / 2;
 const GAPS_SHARE = 1 / 64;
 
 /** The value of `isNew` for a key that may have older entries. */
@@ -59,9 +57,8 @@ export class Entries implements StoreView {
   readonly #put: PutDerived = (key, value) => this.put(key, value);
   /** The size at which the memtable should be written to a table. */
   readonly memtableBytesMax: number;
-  readonly blocks: Cache<number, Block>;
-  /** Values that were read from tables, or written to them. */
-  readonly #values: Cache<ByteString, Uint8Array>;
+  readonly caches: Caches;
+  readonly #values: Caches["values"];
   readonly counters: ReadCounters = { blocks: 0, falsePositives: 0 };
   #memtable = new Memtable();
   #frozen: Memtable | undefined;
@@ -73,14 +70,8 @@ export class Entries implements StoreView {
     this.#merge = merge;
     this.memtableBytesMax = MEMTABLE_SHARE * memoryBytes;
     this.#gaps = new Gaps(GAPS_SHARE * memoryBytes);
-    this.blocks = new Cache(
-      BLOCKS_SHARE * memoryBytes,
-      (_place, { bytes }) => bytes.length + ENTRY_MEMORY_BYTES,
-    );
-    this.#values = new Cache(
-      VALUES_SHARE * memoryBytes,
-      (key, value) => key.length + value.length + ENTRY_MEMORY_BYTES,
-    );
+    this.caches = new Caches(CACHES_SHARE * memoryBytes);
+    this.#values = this.caches.values;
   }
 
   /** Loads derived data, and updates it with each later write. `isWhole` means that no entries were lost. */
@@ -116,7 +107,7 @@ export class Entries implements StoreView {
 
   /** Memory of the current and the frozen memtable, the caches, and the old values that snapshots keep. */
   get memoryBytes(): number {
-    let bytes = this.#memtable.bytes + (this.#frozen?.bytes ?? 0) + this.blocks.bytes + this.#values.bytes;
+    let bytes = this.#memtable.bytes + (this.#frozen?.bytes ?? 0) + this.caches.bytes;
     for (const snapshot of this.#snapshots) bytes += snapshot.bytes;
     return bytes;
   }
@@ -286,7 +277,7 @@ export class Entries implements StoreView {
   async open(disk: Disk, numbers: readonly number[]): Promise<Table[]> {
     const tables: Table[] = [];
     try {
-      for (const number of numbers) tables.push(await Table.open(disk, number, this.blocks));
+      for (const number of numbers) tables.push(await Table.open(disk, number, this.caches));
       return tables;
     } catch (error) {
       for (const table of tables) table.close();

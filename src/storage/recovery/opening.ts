@@ -129,7 +129,7 @@ async function openTables(
         disk,
         bitsPerKey,
         damaged,
-        open: (number) => Table.open(disk, number, entries.blocks),
+        open: (number) => Table.open(disk, number, entries.caches),
         nextNumber: () => spill.nextTable++,
       });
       entries.levels = new Levels(mended.levels);

@@ -19,7 +19,11 @@ import { BLOCK_BYTES, decodePlace, tableName } from "./table_writer.ts";
 const CACHED_BLOCKS_MAX = 6;
 
 /** A cache of the blocks of all tables, keyed by table number and offset. */
-export type BlockCache = Pick<Cache<number, Block>, "get" | "set">;
+export interface BlockCache extends Pick<Cache<number, Block>, "get" | "set"> {
+  /** Whether a table may keep this index or filter in memory until `unpin`. */
+  pin?(block: Block): boolean;
+  unpin?(block: Block): void;
+}
 
 /** Greater than any offset in a cache key. */
 const OFFSET_END = 2 ** 36;
@@ -66,6 +70,9 @@ export class Table {
   hiddenBytes = 0;
   readonly #file: DiskFile;
   readonly #cache: BlockCache;
+  /** Set while they are pinned. */
+  #filter: Block | undefined;
+  #index: Block | undefined;
   #isClosed = false;
 
   private constructor(number: number, file: DiskFile, bytes: number, footer: Footer, cache: BlockCache) {
@@ -114,7 +121,7 @@ export class Table {
 
   /** Whether the table may contain the key with this hash. There are no false negatives. */
   mayContain(hash: KeyHash): boolean {
-    return mayContain(this.#cached(this.footer.filter), hash);
+    return mayContain(this.#filter ?? this.#load("filter"), hash);
   }
 
   /**
@@ -123,7 +130,7 @@ export class Table {
    */
   get(key: ByteString, hash: KeyHash, counters: ReadCounters): Uint8Array | undefined {
     if (!this.mayContain(hash)) return undefined;
-    const place = this.#cached(this.footer.index).valueFrom(key);
+    const place = this.#indexBlock().valueFrom(key);
     if (place === undefined) return undefined;
     counters.blocks++;
     const value = this.#find(key, decodePlace(place));
@@ -152,7 +159,7 @@ export class Table {
   /** Whether the table has a value or a marker for a key. Throws `CorruptionError`. */
   has(key: ByteString, hash: KeyHash): boolean {
     if (!this.mayContain(hash)) return false;
-    const place = this.#cached(this.footer.index).from(key);
+    const place = this.#indexBlock().from(key);
     if (place.key === undefined) return false;
     // A large value is the last entry of its block, so the index answers without reading the value.
     return place.key === key || this.#cached(decodePlace(place.value)).find(key) !== undefined;
@@ -168,7 +175,7 @@ export class Table {
     let left = isOnce ? 0 : CACHED_BLOCKS_MAX;
     const readAhead = this.#sequentialReader();
     const read = (place: Place): Block => left-- > 0 ? this.#cached(place) : readAhead(place);
-    return new TableCursor(this.#cached(this.footer.index), read, begin);
+    return new TableCursor(this.#indexBlock(), read, begin);
   }
 
   /**
@@ -201,6 +208,24 @@ export class Table {
   close(): void {
     if (!this.#isClosed) this.#file.close();
     this.#isClosed = true;
+    for (const block of [this.#filter, this.#index]) if (block !== undefined) this.#cache.unpin?.(block);
+    this.#filter = this.#index = undefined;
+  }
+
+  #indexBlock(): Block {
+    return this.#index ?? this.#load("index");
+  }
+
+  /** Pins the filter or the index if there is room, and otherwise caches it. */
+  #load(part: "filter" | "index"): Block {
+    const place = this.footer[part];
+    const cached = this.#fromCache(place);
+    const block = cached ?? this.#read(place);
+    if (!this.#isClosed && this.#cache.pin?.(block)) {
+      if (part === "filter") this.#filter = block;
+      else this.#index = block;
+    } else if (cached === undefined) this.#cache.set(this.#cacheKey(place), block);
+    return block;
   }
 
   #cacheKey({ offset }: Place): number {

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type ByteString, encodeText } from "../../../src/base/bytes.ts";
 import { Random } from "../../../src/base/random.ts";
 import { SimDisk } from "../../../src/sim/world/sim_disk.ts";
+import { Caches } from "../../../src/storage/caches.ts";
 import { CorruptionError } from "../../../src/storage/corruption.ts";
 import { DELETED } from "../../../src/storage/deleted.ts";
 import type { Block } from "../../../src/storage/table/block.ts";
@@ -141,3 +142,25 @@ for (const bitsPerKey of [5, 10, 15]) {
     assertEquals(counters.blocks, counters.falsePositives);
   });
 }
+
+Deno.test("Indexes and filters stay in memory at the cost of the other caches, until their table is closed", async () => {
+  const keys = Array.from({ length: 4000 }, (_, i) => `key ${1000 + i}` as ByteString);
+  const disk = newDisk();
+  (await tableOf(disk, new Map(keys.map((key) => [key, new Uint8Array(100)])))).close();
+  const probe = await Table.open(disk, 7, newCache());
+  const bytesMax = 1.5 * (probe.footer.index.length + probe.footer.filter.length);
+  const caches = new Caches(bytesMax);
+  const table = await Table.open(disk, 7, caches);
+  const getSome = (): void => {
+    for (const key of keys.filter((_, at) => at % 50 === 0)) {
+      caches.values.set(key, table.get(key, hashOf(key), { blocks: 0, falsePositives: 0 })!);
+      assert(caches.bytes <= bytesMax);
+    }
+  };
+  getSome();
+  // A further read of either would fail.
+  for (const place of [table.footer.index, table.footer.filter]) Object.assign(place, { offset: 1 });
+  getSome();
+  table.close();
+  assertEquals(caches.bytes, caches.values.bytes);
+});
