@@ -435,6 +435,11 @@ import { decodeRecord } from "../../versions/record.ts";`,
       put: "neededCount: this.#required - 1,",
     }],
   },
+  /** A peer takes any leaf of its own for a proof that it has the coordinator's record. */
+  any_leaf_matches: {
+    test: "tests/replica/eventual/joined_reads_test.ts",
+    changes: [{ file: "replica/eventual/read_digest.ts", find: "high[cell]!, low[cell]!", put: "0, cell" }],
+  },
   /** A coordinator gives a write a stamp after its deadline. */
   deadline_ignored: {
     changes: [{ file: WRITES, find: "return deadlineStamp !== undefined &&", put: "return false &&" }],

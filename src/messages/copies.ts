@@ -100,6 +100,8 @@ export interface ReadManyMessage {
   readonly keys: readonly WireKey[];
   /** For each key, the digest of the sender's record; see `replica/eventual/read_digest.ts`. */
   readonly digests: readonly number[];
+  /** For each key, the digest of its Merkle leaf at the sender; 0 if the sender has no record. Older replicas ignore it. */
+  readonly leaves?: readonly number[];
 }
 
 /** The answer to a `read_many`. */
@@ -197,6 +199,8 @@ export const SCAN = record({
   "digest?": count(),
   /** With `digest`: the last key of the sender's page, if it has more. No later key is needed. */
   "last?": key,
+  /** The sender has no room for a page that is larger than this; see `replica/eventual/scan_admission.ts`. */
+  "bytes_max?": count(),
 });
 
 /** One page of the sender's keys, including deleted keys. A page with `more` has at least one key. */
@@ -211,4 +215,6 @@ export const SCANNED = record({
   "recovering?": marker,
   /** Like `floor` in `AnswerMessage`, for the keys that the page covers but does not list. */
   "floor?": stamp,
+  /** The page exceeds `bytes_max`, and was left out. */
+  "too_large?": marker,
 });

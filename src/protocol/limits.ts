@@ -10,6 +10,9 @@ export const REPLICA_PROTOCOL_VERSION = 9;
 /** The first version of the peer protocol whose replicas obey `after_stamp` and `deadline_stamp`: release 0.5.0. */
 export const WRITE_STAMPS_VERSION = 9;
 
+/** The first version of the peer protocol whose replicas obey `bytes_max` in a scan. */
+export const SCAN_BYTES_VERSION = 9;
+
 /** The first version of the peer protocol with `read_many`. */
 export const READ_MANY_VERSION = 8;
 
@@ -204,8 +207,8 @@ export const SCAN_PAGE_BYTES_MAX = 128 * 1024;
 export const SCAN_KEYS_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Maximum number of scans of eventual keyspaces that a replica coordinates at a time. The limit is lower if
- * values may be very large. Further scans are queued.
+ * A replica coordinates scans of eventual keyspaces while it has room for their pages: for this many with the largest
+ * value, or fewer if values may be very large. Further scans are queued.
  */
 export const SCANS_MAX = 8;
 

@@ -19,6 +19,7 @@ import { PutBatch } from "./eventual/put_batch.ts";
 import type { Reads } from "./eventual/reads.ts";
 import { shownFirst } from "./eventual/siblings.ts";
 import type { Writes } from "./eventual/writes.ts";
+import type { Leaves } from "./merkle/leaves.ts";
 import { UNTOLD } from "./sessions/tokens.ts";
 
 /** The keyspace and the level of a batch that this replica may coordinate as a unit. */
@@ -31,6 +32,7 @@ interface BatchesOptions {
   readonly core: Core;
   readonly writes: Writes;
   readonly reads: Reads;
+  readonly leaves: Leaves;
   readonly alone: (id: RequestId, request: KeyRequest) => void;
 }
 
@@ -95,7 +97,7 @@ export class Batches {
   }
 
   getMany(id: RequestId, request: GetManyRequest, unit: Unit | undefined): void {
-    const { core, core: { queue, counters }, reads, alone } = this.#options;
+    const { core, core: { queue, counters }, reads, leaves, alone } = this.#options;
     const { keys } = request;
     const batch = new GetBatch(keys.length, request.versions, (reply) => queue.reply(id, reply));
     const measure = unit && queue.meter.measure("get", unit.level, queue.now.monotonicMs, unit.keyspace.name);
@@ -108,7 +110,7 @@ export class Batches {
       queue.meter.endOne(measure!, answer, queue.now.monotonicMs);
       batch.onAnswer(at, answer);
     };
-    const joined = unit && new JoinedReads({ core, reads, onAgreed, onAnswer, ...unit });
+    const joined = unit && new JoinedReads({ core, reads, leaves, onAgreed, onAnswer, ...unit });
     let count = 0;
     for (let at = 0; at < keys.length; at++) {
       if (batch.isFull) {

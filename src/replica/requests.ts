@@ -45,6 +45,7 @@ import type { Forwards } from "./eventual/forwards.ts";
 import type { Reads } from "./eventual/reads.ts";
 import type { Scans } from "./eventual/scans.ts";
 import type { Writes } from "./eventual/writes.ts";
+import type { Leaves } from "./merkle/leaves.ts";
 import type { Repairs } from "./repair/repairs.ts";
 import { BLIND, type Causal, parseTokens, UNTOLD } from "./sessions/tokens.ts";
 import { valueChars } from "./strong/asked.ts";
@@ -90,6 +91,7 @@ export interface RequestsOptions {
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
   readonly writes: Writes;
   readonly reads: Reads;
+  readonly leaves: Leaves;
   readonly forwards: Forwards;
   readonly groups: Groups;
   readonly strong: StrongRequests;

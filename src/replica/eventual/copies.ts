@@ -36,7 +36,7 @@ import type { Positions } from "../feed/positions.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import type { Coverage } from "../sessions/coverage.ts";
-import { readDigest, readManyBytesMax } from "./read_digest.ts";
+import { leafDigest, readDigest, readManyBytesMax } from "./read_digest.ts";
 
 /** An upper bound for the overhead of a write in the write-ahead log. */
 const WRITE_SLACK_BYTES = 16;
@@ -244,12 +244,16 @@ export class Copies {
   /** Sends a peer those local copies that differ from its own. */
   onReadMany(from: ReplicaId, message: ReadManyMessage, allowance: LineAllowance): void {
     const { queue, store, config, collecting, isLeftOut, isRecovering } = this.#core;
-    const { round, keyspace, keys, digests } = message;
+    const { round, keyspace, keys, digests, leaves } = message;
     const copies: (boolean | Copy)[] = [];
     let bytesLeft = readManyBytesMax(config.settings);
     for (let i = 0; i < keys.length; i++) {
       const target = this.#find(from, { round, keyspace, key: keys[i]! });
       if (!target) return;
+      if (leaves?.[i] === leafDigest(this.#leaves.of(keyspace), target.key) && !isLeftOut()) {
+        copies[i] = true;
+        continue;
+      }
       // Large records are not sent here, but reading them takes time too.
       if (allowance.bytes <= 0) {
         copies[i] = false;

@@ -1,6 +1,6 @@
 /**
  * The gets of one `get_many` that need other replicas. Each peer receives one `read_many` with its keys and the digests
- * of the local records, and sends only the records that differ. For a key that the coordinator does not hold, every
+ * of the local records and of their Merkle leaves, and sends only the records that differ. For a key that the coordinator does not hold, every
  * record differs.
  *
  * While the copies of a key agree, there is nothing to merge or repair, and its get only counts answers. At the first
@@ -23,8 +23,9 @@ import { decodeRecord } from "../../versions/record.ts";
 import type { Held } from "../../versions/resolve.ts";
 import type { Core } from "../core/core.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
+import type { Leaves } from "../merkle/leaves.ts";
 import { UNTOLD } from "../sessions/tokens.ts";
-import { readDigest, readManyBytesMax } from "./read_digest.ts";
+import { leafDigest, readDigest, readManyBytesMax } from "./read_digest.ts";
 import { isSame } from "./read_round.ts";
 import type { Reads } from "./reads.ts";
 
@@ -32,6 +33,7 @@ import type { Reads } from "./reads.ts";
 interface JoinedReadsOptions {
   readonly core: Core;
   readonly reads: Reads;
+  readonly leaves: Leaves;
   readonly keyspace: Keyspace;
   readonly level: Level;
   readonly onAgreed: (at: number, versions: Held) => void;
@@ -47,6 +49,7 @@ interface Get {
   /** Undefined if this replica does not hold the key. */
   readonly local: Copy | undefined;
   readonly digest: number;
+  readonly leaf: number;
   /** What each of `peers` has said before the adoption. */
   readonly outcomes: (Copy | NoAnswer | undefined)[];
   agreed: Held | undefined;
@@ -79,7 +82,7 @@ export class JoinedReads {
   /** Returns false if the get must be a request of its own. */
   add(at: number, key: ByteString): boolean {
     if (this.#gets.get(key)?.indexes.push(at)) return true;
-    const { core: { selfId, store, config }, keyspace } = this.#options;
+    const { core: { selfId, store, config }, keyspace, leaves } = this.#options;
     const replicas = keyspace.replicasOf(key);
     let peers = this.#peers.get(replicas);
     if (peers === undefined) this.#peers.set(replicas, peers = this.#pickPeers(replicas));
@@ -97,6 +100,7 @@ export class JoinedReads {
       peers,
       local,
       digest: readDigest(record),
+      leaf: record === undefined ? 0 : leafDigest(leaves.of(keyspace.name), key),
       outcomes: new Array(peers.length),
       agreed: local?.versions,
       neededCount: this.#required - Number(isHolder),
@@ -117,7 +121,8 @@ export class JoinedReads {
     for (const [id, gets] of byPeer) {
       const keys = gets.map(({ wireKey }) => wireKey);
       const digests = gets.map(({ digest }) => digest);
-      questions.ask([id], { type: "read_many", keyspace: keyspace.name, keys, digests }, {
+      const leaves = gets.map(({ leaf }) => leaf);
+      questions.ask([id], { type: "read_many", keyspace: keyspace.name, keys, digests, leaves }, {
         deadlineMs: this.#deadlineMs,
         isAnswer: ({ copies }) => copies.length === gets.length,
         onAnswer: (from, answer) => this.#onAnswer(gets, from, answer),

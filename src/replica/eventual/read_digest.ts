@@ -2,7 +2,7 @@
 import type { ByteString } from "../../base/bytes.ts";
 import type { Settings } from "../../config/cluster.ts";
 import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
-import { digestOf } from "../merkle/leaves.ts";
+import { digestOf, type KeyspaceLeaves } from "../merkle/leaves.ts";
 
 /** Enough for the digests, indexes, floors and punctuation of one message. */
 const SLACK_BYTES = 16 * 1024;
@@ -14,6 +14,19 @@ const NO_KEY = "" as ByteString;
 export function readDigest(record: Uint8Array | undefined): number {
   if (record === undefined) return 0;
   const { high, low } = digestOf(NO_KEY, record);
+  return shortened(high, low);
+}
+
+/**
+ * The digest of the Merkle leaf of a key. Two replicas with equal leaves have the same records in that cell, so a peer
+ * need not read its copy. This says nothing about a key without a record, whose answer needs the peer's floor. Wire format.
+ */
+export function leafDigest({ space, high, low }: KeyspaceLeaves, key: ByteString): number {
+  const cell = space.cellOf(key);
+  return shortened(high[cell]!, low[cell]!);
+}
+
+function shortened(high: number, low: number): number {
   return (high >>> 11) * 2 ** 32 + low || 1;
 }
 

@@ -12,9 +12,8 @@ import type { Failure } from "../../protocol/failure.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import {
   PAGE_COUNT_MAX,
-  READ_BYTES_IN_FLIGHT_MAX,
+  SCAN_BYTES_VERSION,
   SCAN_COUNT_MAX,
-  SCANS_MAX,
   SCANS_WAITING_MAX,
 } from "../../protocol/limits.ts";
 import type { Request, RequestId } from "../../protocol/request.ts";
@@ -35,6 +34,7 @@ import {
 } from "../core/pages.ts";
 import type { Asker } from "../core/questions.ts";
 import type { ScanMessage, ScannedMessage } from "../../messages/copies.ts";
+import { bytesOfPage, ScanAdmission } from "./scan_admission.ts";
 import { SharedRecords, withShared } from "./scan_digest.ts";
 import { ScanRound } from "./scan_round.ts";
 
@@ -55,10 +55,15 @@ interface Scan {
    * A replica in this list that stores keys of the range must answer, unless this replica can answer alone.
    */
   readonly needed: readonly ReplicaId[];
+  /** Whether the page of a peer has exceeded the room that was reserved for it. */
+  readonly isLarge?: true;
 }
 
 interface Running {
   readonly scan: Scan;
+  readonly beginMs: number;
+  /** The room for each page of a peer; undefined if no peer is asked. */
+  reservedBytes?: number;
   readonly round: ScanRound;
   /** The number of the request to the peers. */
   question?: number;
@@ -72,17 +77,9 @@ export class Scans {
   readonly #core: CollectingCore;
   readonly #clock: Clock;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
-  /**
-   * The maximum number of running scans. The limit is low. Why: each scan may hold a page from every replica,
-   * and a page may contain a large value.
-   */
-  readonly #runningMax: number;
-  /** The running scans. Invariant: at most `#runningMax`. */
+  readonly #admission: ScanAdmission;
   readonly #running = new Set<Running>();
-  /**
-   * The scans that wait to start. Invariant: in order of arrival; empty unless `#runningMax` scans are
-   * running.
-   */
+  /** The scans that wait for room, in order of arrival. */
   readonly #waiting: Scan[] = [];
   #isBeginning = false;
 
@@ -94,8 +91,7 @@ export class Scans {
     this.#core = options.core;
     this.#clock = options.clock;
     this.#keyspaces = options.keyspaces;
-    const { valueBytesMax } = options.core.config.settings;
-    this.#runningMax = Math.max(1, Math.min(SCANS_MAX, Math.floor(READ_BYTES_IN_FLIGHT_MAX / valueBytesMax)));
+    this.#admission = new ScanAdmission(options.core.config.settings.valueBytesMax);
   }
 
   /**
@@ -109,12 +105,14 @@ export class Scans {
     request: Extract<Request, { op: "scan" }>,
     needed: readonly ReplicaId[] = [],
   ): void {
-    const { queue, selfId, config } = this.#core;
+    const { queue, config } = this.#core;
     const range = parseScanRange(keyspace, request);
     if (!range.ok) return queue.refuse(id, range.failure);
-    if (this.#waiting.length >= SCANS_WAITING_MAX) {
-      const what = `${this.#running.size + this.#waiting.length} scans`;
-      return queue.refuse(id, failures.overloaded(selfId, what, this.#runningMax + SCANS_WAITING_MAX));
+    const count = this.#waiting.length;
+    if (
+      count >= SCANS_WAITING_MAX || this.#admission.isTooLate(config.settings.requestTimeoutMs, count + 1)
+    ) {
+      return this.#turnAway(id);
     }
     this.#waiting.push({
       id,
@@ -146,6 +144,9 @@ export class Scans {
       { ...range.value, last: last?.value },
       message.digest,
     );
+    if (message.bytes_max !== undefined && bytesOfPage(entries) > message.bytes_max) {
+      return queue.send([from], { type: "scanned", round, entries: [], more: true, too_large: true });
+    }
     const isRecovering = this.#core.isRecovering();
     queue.send([from], {
       type: "scanned",
@@ -179,6 +180,11 @@ export class Scans {
 
   #onScanned(running: Running, from: ReplicaId, message: ScannedMessage): void {
     const { scan, round } = running;
+    if (message.too_large && !scan.isLarge) {
+      mark("scans: repeated with room for a large page");
+      this.#end(running);
+      return this.#again({ ...scan, isLarge: true });
+    }
     const sent = parsePage(scan.keyspace, scan.range, message);
     const shared = message.more ? undefined : running.shared.get(from);
     const page = message.same ? sent && shared && withShared(sent, shared) : sent;
@@ -194,17 +200,19 @@ export class Scans {
     this.#advance(running);
   }
 
-  /** Refuses the scans that have waited too long to start. */
+  /** Refuses the scans that have waited so long that they could not finish. */
   tick(): void {
     const nowMs = this.#core.queue.now.monotonicMs;
-    while (this.#waiting.length > 0 && this.#waiting[0]!.deadlineMs <= nowMs) {
+    while (this.#waiting.length > 0 && this.#admission.isTooLate(this.#waiting[0]!.deadlineMs - nowMs, 0)) {
       mark("scans: timed out before it started");
-      const { id } = this.#waiting.shift()!;
-      this.#core.queue.refuse(
-        id,
-        failures.overloaded(this.#core.selfId, `${this.#runningMax} scans`, this.#runningMax),
-      );
+      this.#turnAway(this.#waiting.shift()!.id);
     }
+  }
+
+  #turnAway(id: RequestId): void {
+    const { queue, selfId } = this.#core;
+    const count = this.#running.size + this.#waiting.length;
+    queue.refuse(id, failures.overloaded(selfId, `${count} scans`, count));
   }
 
   #beginNext(): void {
@@ -212,7 +220,7 @@ export class Scans {
     // again, so the stack would grow with the number of waiting scans.
     if (this.#isBeginning) return;
     this.#isBeginning = true;
-    while (this.#running.size < this.#runningMax && this.#waiting.length > 0) {
+    while (this.#admission.hasRoom && this.#waiting.length > 0) {
       this.#begin(this.#waiting.shift()!);
     }
     this.#isBeginning = false;
@@ -241,6 +249,7 @@ export class Scans {
     const needed = isLocalEnough ? [] : scan.needed.filter((id) => holders.has(id));
     const running: Running = {
       scan,
+      beginMs: queue.now.monotonicMs,
       round: new ScanRound({
         asked,
         replicas,
@@ -285,10 +294,14 @@ export class Scans {
       wide: isWide || undefined,
       keys_only: range.isKeysOnly || undefined,
     } as const;
-    if (!asked.includes(selfId)) return void (running.question = questions.ask(asked, question, asker));
+    const { countMax, bytesMax } = pageBounds(range, config.settings.valueBytesMax);
+    if (!asked.includes(selfId)) {
+      const bytes_max = this.#reserve(running, asked, bytesMax);
+      running.question = questions.ask(asked, { ...question, bytes_max }, asker);
+      return;
+    }
     // On a ring the peers add further keys, and the merged page must have room for them.
     const share = isWide && asked.length > keyspace.copies ? 0.9 * keyspace.copies / asked.length : 1;
-    const { countMax, bytesMax } = pageBounds(range, config.settings.valueBytesMax);
     const bounds = { countMax: Math.ceil(share * countMax), bytesMax: Math.ceil(share * bytesMax) };
     const found = readRecords(store, keyspace, range, bounds);
     const own = decodePage(found, range, bounds);
@@ -297,11 +310,21 @@ export class Scans {
     const records = new SharedRecords(keyspace, found.entries.slice(0, own.entries.length));
     const last = own.more ? keyspace.wireKey(own.entries.at(-1)!.key) : undefined;
     const peers = asked.filter((id) => id !== selfId);
+    const bytes_max = this.#reserve(running, peers, 2 * bytesOfPage(own.entries));
     const round = running.question = questions.expect("scan", peers, asker);
     for (const peer of peers) {
       running.shared.set(peer, own.entries.filter((_, index) => records.isShared(index, peer)));
-      queue.send([peer], { ...question, round, last, digest: records.digestFor(peer) });
+      queue.send([peer], { ...question, round, last, bytes_max, digest: records.digestFor(peer) });
     }
+  }
+
+  /** Reserves room for the pages of the peers, and returns the limit that they must keep to, if there is one. */
+  #reserve(running: Running, peers: readonly ReplicaId[], expectedBytes: number): number | undefined {
+    const isLimited = !running.scan.isLarge &&
+      peers.every((id) => this.#core.peers.speaks(id, SCAN_BYTES_VERSION));
+    const { bytes, limit } = this.#admission.reserve(isLimited ? expectedBytes : Infinity);
+    running.reservedBytes = bytes;
+    return limit;
   }
 
   #onPage({ round }: Running, from: ReplicaId, page: HeldPage): void {
@@ -334,7 +357,8 @@ export class Scans {
 
   #answer(running: Running): void {
     this.#end(running);
-    const { scan, round } = running;
+    const { scan, round, beginMs, reservedBytes } = running;
+    if (reservedBytes !== undefined) this.#admission.onAnswered(this.#core.queue.now.monotonicMs - beginMs);
     if (this.#current(scan).keyspace.placementHash !== scan.keyspace.placementHash) return this.#again(scan);
     const { queue, selfId, config } = this.#core;
     const { id, keyspace, level, required, range } = scan;
@@ -371,6 +395,7 @@ export class Scans {
 
   #end(running: Running): void {
     this.#running.delete(running);
+    if (running.reservedBytes !== undefined) this.#admission.release(running.reservedBytes);
     if (running.question !== undefined) this.#core.questions.close(running.question);
   }
 

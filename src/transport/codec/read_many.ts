@@ -7,11 +7,13 @@ import { isStamp } from "../../versions/stamp.ts";
 
 export function parseReadMany(
   round: number,
-  { keyspace, keys, digests }: Fields,
+  { keyspace, keys, digests, leaves }: Fields,
 ): ReadManyMessage | undefined {
   if (!isName(keyspace) || !isBatch(keys) || !keys.every(isWireKey)) return undefined;
-  if (!isBatch(digests) || digests.length !== keys.length || !digests.every(isCount)) return undefined;
-  return { type: "read_many", round, keyspace, keys, digests };
+  const isDigests = (input: unknown): input is readonly number[] =>
+    isBatch(input) && input.length === keys.length && input.every(isCount);
+  if (!isDigests(digests) || (leaves !== undefined && !isDigests(leaves))) return undefined;
+  return { type: "read_many", round, keyspace, keys, digests, ...leaves && { leaves } };
 }
 
 export function parseAnswerMany(round: number, input: Fields): AnswerManyMessage | undefined {

@@ -94,3 +94,24 @@ Deno.test("Differing copies that do not fit into one line still arrive", () => {
   });
   assertEquals(cluster.stage("r1").counter("read_repairs"), keys.length);
 });
+
+Deno.test("A peer answers by its Merkle leaf only if that is equal, and never for a key that the coordinator lacks", () => {
+  const cluster = new StagedCluster({ memberCount: 2 });
+  const [r1, r2] = [cluster.stage("r1"), cluster.stage("r2")];
+  const put = (value: string): void => {
+    r1.request({ op: "put", key: 1, value, level: "ALL" });
+    cluster.carry();
+  };
+  put("old");
+  r1.request({ op: "get_many", keys: [1, 2], level: "ALL" });
+  const { message } = r1.takeSent("read_many")[0]!;
+  assertEquals(message.leaves![1], 0);
+  // With a wrong digest of the record, only the leaf can match.
+  const copyAtPeer = (): unknown => {
+    r2.deliver("r1", { ...message, digests: [5, 0] });
+    return r2.takeSent("answer_many")[0]!.message.copies[0];
+  };
+  assertEquals(JSON.stringify(copyAtPeer()), "true");
+  put("new");
+  assertStringIncludes(JSON.stringify(copyAtPeer()), '"value":"new"');
+});

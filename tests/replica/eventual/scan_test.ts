@@ -3,9 +3,17 @@
  * @module
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { lineBytesMin, SCANS_MAX, SCANS_WAITING_MAX } from "../../../src/protocol/limits.ts";
+import type { ScanMessage } from "../../../src/messages/copies.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
+import {
+  lineBytesMin,
+  SCAN_BYTES_VERSION,
+  SCANS_MAX,
+  SCANS_WAITING_MAX,
+} from "../../../src/protocol/limits.ts";
 import type { Page } from "../../../src/protocol/reply.ts";
 import type { Request, WireKey } from "../../../src/protocol/request.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { encodeMessage, fitsLine } from "../../../src/transport/codec/message.ts";
 import { encodeReply } from "../../../src/transport/codec/reply.ts";
 import { ReplicaStage, type StageOptions } from "../../harness/replica_stage.ts";
@@ -268,39 +276,82 @@ Deno.test("The largest page of the longest keys fits into a line, even with the 
   assert(encodeReply(1, stage.reply(id)!).length <= stage.config.settings.lineBytesMax);
 });
 
-Deno.test("Only a few scans run at a time; others wait, and beyond a limit they are refused", () => {
+/** Starts scans until one must wait, and returns those that were sent. */
+function fill(stage: ReplicaStage): ScanMessage[] {
+  const sent: ScanMessage[] = [];
+  for (let count = -1; count < sent.length;) {
+    count = sent.length;
+    stage.request({ op: "scan", level: "ALL" });
+    sent.push(...stage.takeSent("scan").map(({ message }) => message));
+  }
+  return sent;
+}
+
+Deno.test("Scans run while there is room for their pages; others wait, and beyond a limit they are refused", () => {
   const stage = ReplicaStage.whole({ memberCount: 2 });
-  const count = SCANS_MAX + SCANS_WAITING_MAX;
-  const ids = Array.from({ length: count }, () => stage.request({ op: "scan", level: "ALL" }));
-  const sent = stage.takeSent("scan");
-  assertEquals(sent.length, SCANS_MAX);
-  const refused = stage.failure(stage.request({ op: "scan", level: "ALL" }));
+  const sent = fill(stage);
+  assertEquals(sent.reduce((sum, { bytes_max }) => sum + bytes_max!, 0), SCANS_MAX * 1024 * 1024);
+  const ids = Array.from({ length: SCANS_WAITING_MAX }, () => stage.request({ op: "scan", level: "ALL" }));
+  const refused = stage.failure(ids.pop()!);
+  const count = sent.length + SCANS_WAITING_MAX;
   assertEquals(refused.code, "overloaded");
   assertMatch(refused.message, new RegExp(`has ${count} scans in flight; the limit is ${count}`));
-  stage.deliver("r2", { type: "scanned", round: sent[0]!.message.round, entries: [], more: false });
-  assertEquals([stage.outcome(ids[0]!), stage.takeSent("scan").length], ["page", 1]);
+  stage.deliver("r2", { type: "scanned", round: sent[0]!.round, entries: [], more: false });
+  assertEquals(stage.takeSent("scan").length, 1);
   stage.tick(stage.config.settings.requestTimeoutMs);
-  for (const id of ids.slice(1)) assertMatch(stage.outcome(id), /^(timeout|overloaded) definite/);
+  for (const id of ids) assertMatch(stage.outcome(id), /^(timeout|overloaded) definite/);
 });
 
 Deno.test("Many scans of local copies that have waited for others all end", () => {
   const stage = ReplicaStage.whole({ memberCount: 2 });
-  for (let i = 0; i < SCANS_MAX; i++) stage.request({ op: "scan", level: "ALL" });
-  const ids = Array.from({ length: SCANS_WAITING_MAX }, () => stage.request({ op: "scan", level: "ONE" }));
-  const { round } = stage.takeSent("scan")[0]!.message;
-  stage.deliver("r2", { type: "scanned", round, entries: [], more: false });
+  const sent = fill(stage);
+  const ids = Array.from(
+    { length: SCANS_WAITING_MAX - 1 },
+    () => stage.request({ op: "scan", level: "ONE" }),
+  );
+  for (const { round } of sent.slice(0, 2)) {
+    stage.deliver("r2", { type: "scanned", round, entries: [], more: false });
+  }
   assertEquals(new Set(ids.map((id) => stage.outcome(id))), new Set(["page"]));
 });
 
-Deno.test("With a large value_bytes_max fewer scans run at a time", () => {
+Deno.test("A peer that knows no limit on a page gets room for the largest value", () => {
   const count = (value_bytes_max: number): number => {
     const line_bytes_max = lineBytesMin(value_bytes_max);
     const settings = { value_bytes_max, line_bytes_max, segment_bytes: 32 * 1024 * 1024 };
     const stage = ReplicaStage.whole({ memberCount: 2, settings });
-    for (let index = 0; index < 20; index++) stage.request({ op: "scan", level: "ALL" });
-    return stage.takeSent("scan").length;
+    stage.linkUp("r2", SCAN_BYTES_VERSION - 1);
+    return fill(stage).length;
   };
   assertEquals([1, 8, 16].map((mebibytes) => count(mebibytes * 1024 * 1024)), [SCANS_MAX, 3, 1]);
+});
+
+Deno.test("A scan that could not finish after its wait is refused at once", () => {
+  const stage = ReplicaStage.whole({ memberCount: 2 });
+  stage.linkUp("r2", SCAN_BYTES_VERSION - 1);
+  const [first] = fill(stage);
+  stage.tick(500);
+  stage.deliver("r2", { type: "scanned", round: first!.round, entries: [], more: false });
+  const ids = Array.from({ length: 3 * SCANS_MAX }, () => stage.request({ op: "scan", level: "ALL" }));
+  assertEquals(ids.filter((id) => stage.reply(id) === undefined).length, 2 * SCANS_MAX - 1);
+});
+
+Deno.test("A page that exceeds its room is left out, and the scan starts again with enough", async () => {
+  const sent: Message[] = [];
+  await using cluster = await SimCluster.start({
+    replicas: 2,
+    keyspace: { main: { hinted_handoff: false, anti_entropy: false } },
+    meter: { onSent: (message) => sent.push(message), onCommitted: () => {} },
+  });
+  const value = "v".repeat(50_000);
+  cluster.partition(["r1"]);
+  await cluster.advance(2000);
+  await cluster.put(7, value, { through: "r2", level: "ONE" });
+  cluster.heal();
+  await cluster.advance(3000);
+  const result = await cluster.request({ op: "scan", level: "ALL" }, { through: "r1" });
+  assert(result.ok && result.value.kind === "page" && result.value.page.entries[0]?.value === value);
+  assertEquals(sent.flatMap((message) => message.type === "scanned" ? [message.entries.length] : []), [0, 1]);
 });
 
 Deno.test("A scan is refused with the reason: an invalid keyspace, level or key, or a replica that is starting", () => {
