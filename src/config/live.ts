@@ -19,11 +19,12 @@ const START_SETTINGS = [
 
 /** Whether the replica `id` must start again to change from one configuration to the other. */
 export function needsRestart(before: ClusterConfig, after: ClusterConfig, id: string): boolean {
-  const startOf = ({ settings, members, faults }: ClusterConfig): string =>
+  const startOf = ({ settings, members, content }: ClusterConfig): string =>
     JSON.stringify([
       START_SETTINGS.map((name) => settings[name]),
       members.find((each) => each.id === id),
-      faults,
+      // `QUARTET_FAULTS` is not in the content, and follows the members without a restart.
+      content.faults === true,
     ]);
   return startOf(before) !== startOf(after);
 }

@@ -134,7 +134,8 @@ export class Host {
     this.#gate = new Gate(options.config);
     this.#memory = new MemoryGauge(options.config.settings.memoryBytesMax);
     this.#members = new MemberClient(options.config);
-    this.#faults = options.config.faults ? this.#newFaults() : undefined;
+    // `QUARTET_FAULTS` takes effect again when the last member beyond loopback has left.
+    this.#faults = options.config.faults || options.start?.file.faults ? this.#newFaults() : undefined;
     this.#replica = this.#newReplica();
     this.#runner = this.#newRunner();
     this.#transport = this.#newTransport();
@@ -142,7 +143,7 @@ export class Host {
     this.ready = Promise.all([this.#recovered.promise, dialled]).then(() => {
       this.#startWaitEndMs = 0;
     });
-    for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
+    for (const fault of options.faults ?? []) this.#allowedFaults?.set(fault, fault.left_ms);
     this.#stops.push(
       () => this.#ticker.stop(),
       certificates.watch(this.#chores.repeat, () => this.#onCertificate()),
@@ -221,6 +222,10 @@ export class Host {
     return this.#http?.port;
   }
 
+  get #allowedFaults(): Faults | undefined {
+    return this.config.faults ? this.#faults : undefined;
+  }
+
   #newFaults(): Faults {
     const { config, id } = this.#options;
     return new Faults({
@@ -275,7 +280,7 @@ export class Host {
         },
         security: this.#security(),
         storage: storageStatus(engine.size, engine.counters),
-        ...(this.#faults && { faults: this.#faults.list() }),
+        ...(this.#allowedFaults && { faults: this.#allowedFaults.list() }),
       }),
     });
   }
@@ -481,6 +486,7 @@ export class Host {
     if (news !== "configured") return this.#options.onNews?.(news);
     this.#certificates.refresh().then(() => this.#onCertificate());
     this.#gate.configure();
+    if (!this.config.faults) this.#heal();
     if (this.config.settings.tls === "required") {
       for (const plain of this.#http?.plain ?? []) {
         plain.drain();
@@ -499,13 +505,17 @@ export class Host {
 
   /** Answers a fault request. Returns undefined if faults are disabled, and the replica then refuses it. */
   #answerFault(request: FaultRequest): Result<Reply, Failure> | undefined {
-    if (this.#faults === undefined) return undefined;
+    if (request.action === "heal") this.#heal();
+    const answer = this.#allowedFaults?.answer(request);
     const { log } = this.#options;
-    const hadFaults = this.#faults.list().length > 0;
-    const answer = this.#faults.answer(request);
-    if (answer.ok && request.action === "set") log.write("warn", "fault set", faultFields(request));
-    if (request.action === "heal" && hadFaults) log.write("info", "faults healed");
+    if (answer?.ok && request.action === "set") log.write("warn", "fault set", faultFields(request));
     return answer;
+  }
+
+  #heal(): void {
+    if (!this.#faults?.list().length) return;
+    this.#faults.heal();
+    this.#options.log.write("info", "faults healed");
   }
 
   #onFaults(): void {

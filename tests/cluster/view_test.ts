@@ -1,8 +1,12 @@
 /** Tests of real replicas that are configured by environment variables (VIEW, IPPORT, K, PORT). @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { eventually } from "../../src/testing/eventually.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { unless } from "../harness/abilities.ts";
+import { LoneMachine } from "../harness/lone_machine.ts";
+import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { pickPort } from "../harness/ports.ts";
-import { runQuartet } from "../harness/processes.ts";
+import { binaryUnderTest, runQuartet } from "../harness/processes.ts";
 import {
   ask,
   type Env,
@@ -177,4 +181,30 @@ Deno.test("QUARTET_FAULTS holds for its own member after a join, and does not sp
   const refused = await delay(second);
   assertEquals(refused.code, 2, refused.stderr);
   assertStringIncludes(refused.stderr, "restart it with QUARTET_FAULTS=true");
+});
+
+Deno.test({
+  ...unless(
+    await whyNoNamespaces(),
+    "A member beyond loopback joins without a restart, and ends the faults of a member without a secret",
+  ),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const here = machine.directory;
+    await machine.run(here, "ip", "address", "add", "192.0.2.1/32", "dev", "lo");
+    const replica = quartetCommand(binaryUnderTest(), ["replica"]).flat();
+    const start = (...env: string[]): Promise<unknown> =>
+      machine.startCommand(here, ["env", ...env, ...replica, "--log", `${env[0]}.log`], "ready");
+    await Promise.all([start("PORT=3000", "QUARTET_FAULTS=true"), start("IPPORT=192.0.2.1:3001")]);
+    const client = (...words: string[]): ReturnType<typeof runQuartet> =>
+      machine.quartet(here, "client", "--connect", "127.0.0.1:13000", ...words);
+    const delay = ["fault", "delay", idOfAddress("127.0.0.1:3000"), "1ms", "--for", "10m"];
+    assertEquals((await client(...delay)).code, 0);
+    const peer = '{"peer_url":"http://192.0.2.1:3001"}';
+    const joined = await machine.run(here, "curl", "-sS", "127.0.0.1:3000/peers", "--json", peer);
+    assertStringIncludes(joined.stdout + joined.stderr, "is a member now");
+    assertStringIncludes((await client(...delay)).stderr, "they also need QUARTET_SECRET");
+    const log = (): string => Deno.readTextFileSync(`${here}/PORT=3000.log`);
+    await eventually(() => log().includes("faults healed"), { withinMs: WITHIN_MS, what: "the delay ends" });
+  },
 });
