@@ -39,7 +39,15 @@ Deno.test({
       /^using .*\/second\/quartet-local\/cluster\.toml\), .*:7421; .* here\n$/,
     );
     assertEquals((await machine.quartet(first, "client", "get", "7")).code, 4);
-    assertMatch(await putFrom(away), /^using .*\/first\/quartet-local.*you run 2 local clusters.*--config/);
+    const link = join(away, "link");
+    Deno.symlinkSync(below, link);
+    assertMatch(await putFrom(link), /^using .*\/second\//);
+    // Scripts that rely on the default ports get nothing on stderr with --json.
+    assertEquals(await putFrom(away), "");
+    assertMatch(
+      (await machine.quartet(away, "client", "get", "7")).stderr,
+      /^using .*\/first\/quartet-local.*you run 2\s+local\s+clusters/s,
+    );
     assertStringIncludes(
       (await machine.quartet(below, "replica", "--local", "stop")).stderr,
       "there is no cluster here",
@@ -58,7 +66,32 @@ Deno.test({
     await local(machine, second, "kill", "r1");
     assertEquals((await machine.quartet(below, "client", "put", "7", "x")).code, 5);
     await local(machine, second, "stop");
-    assertMatch(await putFrom(below), /^using .*\/first\//);
+    assertEquals(await putFrom(below), "");
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT, "A forgotten local cluster does not take the writes of a service on the default ports"),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const [etc, forgotten, away] = [machine.folder("etc"), machine.folder("old"), machine.folder("away")];
+    const file = 'cluster = "production"\n[[replica]]\nid = "p1"\naddress = "127.0.0.1:7411"\n' +
+      "[keyspace.main]\nreplication = 1\n";
+    Deno.writeTextFileSync(join(etc, "cluster.toml"), file);
+    const service = await machine.start(etc, ["replica", "--id", "p1", "--log", "p1.log"], "ready");
+    await local(machine, forgotten, "1", "-d");
+    const putFrom = async (directory: string): Promise<string> => {
+      const { stdout, stderr } = await machine.quartet(directory, "client", "put", "7", "x");
+      return stdout + stderr;
+    };
+    assertMatch(await putFrom(away), /acked p1 /);
+    assertMatch(await putFrom(machine.folder("old/below")), /acked r1 /);
+
+    await service.end("SIGTERM");
+    const { supervisor } = readClusterFile(join(forgotten, "quartet-local/data"))!;
+    Deno.kill(supervisor.pid, "SIGKILL");
+    await eventually(() => !isRunning(supervisor), { withinMs: 10_000, what: "the supervisor has ended" });
+    assertMatch(await putFrom(away), /acked r1 /);
   },
 });
 

@@ -16,7 +16,7 @@ import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
 import type { OwnCluster } from "./own_cluster.ts";
 import { presentCluster } from "./present.ts";
-import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
+import { findRunningCluster, remoteMember, type RunningCluster, SEARCHED } from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
 import { findRecord, ownAccount } from "../../config/file/local_record.ts";
 import { isSameMark, type LocalMark, markText, type Sender } from "../../config/local.ts";
@@ -58,6 +58,7 @@ interface Search {
 /**
  * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file,
  * a running local cluster of this account, and a cluster on the default ports. It says which of the last two it took.
+ * A service on the default ports comes before a local cluster outside the parent directories, which may be forgotten.
  * Throws `UsageError`.
  */
 export async function accessOf(
@@ -90,13 +91,15 @@ export async function accessOf(
   if (flags.has("config") || await exists(path)) return await fileAccess(path, { flags, timeoutMs, output });
   // Most commands have a file, and need not load the code that looks at processes.
   const own = await (await import("./own_cluster.ts")).findOwnCluster();
-  if (own !== undefined) return await ownAccess(own, { flags, timeoutMs, output });
+  if (own?.isInParent || own?.hasDefaultPort) return await ownAccess(own, { flags, timeoutMs, output });
   const credentials = await credentialsIn(flags, undefined);
-  return { credentials, ...await runningAccess(credentials, { coordinator, timeoutMs, output }) };
+  const running = await findRunningCluster(credentials);
+  if (own !== undefined && !running?.isService) return await ownAccess(own, { flags, timeoutMs, output });
+  return { credentials, ...runningAccess(running, credentials, { coordinator, timeoutMs, output }) };
 }
 
-/** Acts as if `--config` named the file, so that remedies name it too. Even with `--json`, it says which cluster it took. */
-async function ownAccess({ file, choiceCount }: OwnCluster, search: Search): Promise<Access> {
+/** Acts as if `--config` named the file, so that remedies name it too. Not even `--json` hides a choice of other ports. */
+async function ownAccess({ file, choiceCount, hasDefaultPort }: OwnCluster, search: Search): Promise<Access> {
   const { cluster, members, local } = await configOf(file);
   const at = placeText(members[0]!);
   const flags = new Map(search.flags).set("config", file);
@@ -104,7 +107,9 @@ async function ownAccess({ file, choiceCount }: OwnCluster, search: Search): Pro
   const choice = choiceCount > 1
     ? `; you run ${choiceCount} local clusters, and --config FILE chooses one`
     : "";
-  writeNote(`using ${markText(local?.mark)}, found on ${at}; there is no ${DEFAULT_FILE} here${choice}`);
+  const note = `using ${markText(local?.mark)}, found on ${at}; there is no ${DEFAULT_FILE} here${choice}`;
+  if (hasDefaultPort) search.output.note(note);
+  else writeNote(note);
   return access;
 }
 
@@ -182,16 +187,16 @@ async function membersNow(options: CallerOptions): Promise<readonly ReplicaAddre
   return present.ok ? present.value.members : options.replicas;
 }
 
-/** Finds a running cluster without a cluster file, or throws `UsageError`. */
-async function runningAccess(
+/** Uses the cluster on the default ports, or throws `UsageError`. */
+function runningAccess(
+  running: RunningCluster | undefined,
   credentials: Credentials,
   { coordinator, timeoutMs, output }: {
     readonly output: Output;
     readonly coordinator: string | undefined;
     readonly timeoutMs: number | undefined;
   },
-): Promise<Omit<Access, "credentials">> {
-  const running = await findRunningCluster(credentials);
+): Omit<Access, "credentials"> {
   if (running === undefined) {
     throw new UsageError(
       `there is no ${DEFAULT_FILE} here, and no replica answers on ${SEARCHED}; start a cluster with ` +

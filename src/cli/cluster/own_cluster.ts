@@ -25,6 +25,8 @@ export interface OwnCluster {
   readonly file: string;
   /** The number of clusters that were equally good choices, including this one. */
   readonly choiceCount: number;
+  readonly isInParent: boolean;
+  readonly hasDefaultPort: boolean;
 }
 
 /**
@@ -51,6 +53,8 @@ export async function findOwnCluster(): Promise<OwnCluster | undefined> {
   return {
     file: best.file,
     choiceCount: clusters.filter(({ distance }) => distance === best.distance).length,
+    isInParent: best.distance < parents.length,
+    hasDefaultPort: best.rank === 0,
   };
 }
 
