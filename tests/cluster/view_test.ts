@@ -135,7 +135,10 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
   ];
   for (const [env, flags, expected] of cases) {
     const child = members.start(env, ...flags);
+    // A replica that starts after all must fail the test, and not hang it.
+    const timer = setTimeout(() => child.kill("SIGTERM"), 3 * WITHIN_MS);
     const [{ code }, stderr] = await Promise.all([child.status, new Response(child.stderr).text()]);
+    clearTimeout(timer);
     assertEquals(code, 64, stderr);
     assertMatch(stderr, expected);
   }
