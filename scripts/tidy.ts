@@ -124,7 +124,7 @@ const IMPORTS: ImportTable = {
     "http",
     "client",
   ],
-  backup: ["base", "protocol", "config", "client/library", "client/pages.ts"],
+  backup: ["base", "protocol", "config", "client/library", "client/pages.ts", "client/existing_keys.ts"],
   "backup/files": [
     "backup",
     "transport/codec",

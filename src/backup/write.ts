@@ -3,6 +3,7 @@
  * repeated after any failure. All functions throw `QuartetError`.
  * @module
  */
+import { existingKeys } from "../client/existing_keys.ts";
 import { TIMEOUT_MS_MAX } from "../client/library/call.ts";
 import type { KvClient } from "../client/library/kv_client.ts";
 import { QuartetError } from "../client/library/quartet_error.ts";
@@ -11,7 +12,7 @@ import { largeWriteMs, TTL_MS_MAX } from "../protocol/limits.ts";
 import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
-import { type Cluster, persist } from "./cluster.ts";
+import { type Cluster, persist, sendPatiently } from "./cluster.ts";
 import { type Entries, type Entry, keyText, type Pair, paired, type Value } from "./entry.ts";
 import { fullLevel, type Part, scanned } from "./read.ts";
 
@@ -75,7 +76,7 @@ export async function writePart(
   { entries, counts }: { readonly entries: Entries; readonly counts: Written },
 ): Promise<void> {
   const writer = new KeyWriter(cluster, part);
-  const found = part.replaces ? scanned(cluster, { ...scanOf(part), keys_only: true }) : noEntries();
+  const found = part.replaces ? storedKeys(cluster, part) : noEntries();
   const running: { readonly keys: number; readonly chars: number; readonly ended: Promise<unknown> }[] = [];
   const isFull = (): boolean =>
     running.reduce((sum, { keys }) => sum + keys, 0) > KEYS_MAX ||
@@ -113,6 +114,13 @@ async function* portions(batches: Entries<Pair>): AsyncGenerator<{ pairs: Pair[]
       portion = { pairs: [], chars: 0 };
     }
     if (portion.pairs.length > 0) yield portion;
+  }
+}
+
+/** The keys of a part, as entries without values. Ends even while other clients add keys. */
+async function* storedKeys(cluster: Cluster, part: Part): AsyncGenerator<Entry[]> {
+  for await (const keys of existingKeys((scan) => sendPatiently(cluster, scan), scanOf(part))) {
+    yield keys.map((key) => ({ key, values: [] }));
   }
 }
 

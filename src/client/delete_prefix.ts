@@ -7,6 +7,7 @@ import { type Level, requiredCount } from "../protocol/level.ts";
 import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
+import { AHEAD_BYTES_MAX, existingKeys } from "./existing_keys.ts";
 import { orThrow, QuartetError } from "./library/quartet_error.ts";
 import { type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
 
@@ -28,7 +29,10 @@ export interface Deletion {
 
 const CONCURRENCY = 256;
 
-/** Stops at the first failure. Without a level, takes that of the keyspace, but at least a majority. */
+/**
+ * Deletes every key that exists at the start, and perhaps some that are written meanwhile. Stops at the first failure.
+ * Without a level, takes that of the keyspace, but at least a majority.
+ */
 export async function deletePrefix(
   deleter: Deleter,
   range: Pick<Range, "keyspace" | "prefix" | "level">,
@@ -64,13 +68,13 @@ export function deletedCount({ deleted, failure }: Deletion): Result<number, Fai
 }
 
 async function* portions(deleter: Deleter, range: Range): AsyncGenerator<{ keys: WireKey[]; level: Level }> {
-  let page = await firstPage(deleter.send, range);
-  const { level } = page;
-  for (;;) {
-    const keys = page.entries.map(({ key }) => key);
-    while (keys.length > 0) yield { keys: keys.splice(0, deleter.concurrency?.() ?? CONCURRENCY), level };
-    if (!page.more) return;
-    page = orThrow(await rangePage(deleter.send, { ...range, level, after: page.last }));
+  const first = await firstPage(deleter.send, range);
+  const { level } = first;
+  const concurrency = (): number => deleter.concurrency?.() ?? CONCURRENCY;
+  // Deletions that share their requests also share the memory for keys.
+  const aheadBytes = (): number => AHEAD_BYTES_MAX * concurrency() / CONCURRENCY;
+  for await (const keys of existingKeys(deleter.send, { ...range, level }, { first, aheadBytes })) {
+    while (keys.length > 0) yield { keys: keys.splice(0, concurrency()), level };
   }
 }
 

@@ -149,7 +149,7 @@ function isFolder(key: WireKey | undefined, range: Range): boolean {
 }
 
 /** Fills a key to its greatest length with the greatest characters of four, three, two and one bytes. */
-function greatestKeyIn(folder: string): string {
+export function greatestKeyIn(folder: string): string {
   const bytes = Math.max(0, TEXT_KEY_BYTES_MAX - utf8Length(folder));
   return folder + "\u{10ffff}".repeat(bytes >> 2) + ["", "\x7f", "\u07ff", "\uffff"][bytes % 4];
 }

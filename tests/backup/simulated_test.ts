@@ -224,3 +224,22 @@ Deno.test("A large value may take longer to store than request_timeout_ms", asyn
   await cluster.advance(3000);
   assertEquals((await copyOf(job, { keyspace: LEDGER! })).index, before.index! + 1);
 });
+
+Deno.test("A write that replaces a keyspace ends while another client appends keys", async () => {
+  await using cluster = await start();
+  const job = await jobCluster(cluster, IDS);
+  const kv = job.client.keyspace("main", { level: "ALL" });
+  let count = 0;
+  const append = (): Promise<unknown> => kv.put(`log/${String(count++).padStart(4, "0")}`, "x");
+  for (let left = 3; left > 0; left--) await append();
+  const outrun: Cluster = {
+    ...job,
+    async send(request): ReturnType<Cluster["send"]> {
+      assert(count < 1000, "the write chases the other client");
+      await Promise.all([append(), append()]);
+      return await job.send(request.op === "scan" ? { ...request, limit: 1 } : request);
+    },
+  };
+  await write(outrun, { keyspace: MAIN!, replaces: true }, [entry("a", "1")]);
+  assertEquals(await Array.fromAsync(kv.keys({ before: "log/0003" })), ["a"]);
+});

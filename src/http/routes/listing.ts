@@ -87,11 +87,12 @@ function deleteRoute({ ask }: Backend): Route {
       if (problem !== undefined) return problem;
       const range = readRange(request, keyspace, [DELETED_PREFIX, LEVEL]);
       if (!range.ok) return range.failure;
+      const send = whileConnected(ask, request);
       const deleter: Deleter = {
-        send: whileConnected(ask, request),
+        send,
         concurrency: () => Math.ceil(DELETES_MAX / runningCount),
         async delete(key, options): Promise<Receipt> {
-          const reply = orThrow(await deleteShown(ask, { op: "delete", keyspace, key, ...options }));
+          const reply = orThrow(await deleteShown(send, { op: "delete", keyspace, key, ...options }));
           return (reply as Extract<Reply, { kind: "written" }>).receipt;
         },
       };
@@ -102,7 +103,7 @@ function deleteRoute({ ask }: Backend): Route {
   };
 }
 
-/** Refuses further pages once the client has left, or the server stops. */
+/** Refuses further requests once the client has left, or the server stops. */
 function whileConnected(ask: Backend["ask"], { gone }: HttpRequest): Backend["ask"] {
   return (request) => {
     if (!gone?.aborted) return ask(request);

@@ -1,0 +1,130 @@
+/**
+ * Lists the keys of a range for a caller that deletes them, and ends even while a writer adds keys.
+ *
+ * The listing has every key that exists from its start until it is listed, and may have newer ones. Stamps cannot
+ * tell the two apart: clocks differ, and an old key may be overwritten. Eventual keyspaces have no snapshots either.
+ * So the listing protects itself in two ways, with plain scans:
+ *
+ * - It reads far ahead of its caller. Scans are much faster than deletes, so few keys are added meanwhile.
+ * - A long listing looks up the greatest key, and stops there. That leaves behind a writer of rising keys, however
+ *   fast it is. Such a writer may also be in the middle, at `log/a/7` while `log/z` exists. So a listing that still
+ *   goes on does the same for the narrower prefix that it is in, here `log/a`, and then skips the rest of that prefix.
+ * @module
+ */
+import type { WireKey } from "../protocol/request.ts";
+import { orThrow } from "./library/quartet_error.ts";
+import { greatestKeyIn, type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
+
+type KeyRange = Pick<Range, "keyspace" | "prefix" | "level">;
+
+/** Reads a page of keys. Throws `QuartetError`. */
+type ReadPage = (part: Pick<Range, "prefix" | "after" | "before" | "limit">) => Promise<RangePage>;
+
+/** The keys with `prefix` that are greater than `last` were written after the listing began. */
+interface Bound {
+  readonly prefix: string;
+  readonly last: string;
+}
+
+/** The memory for keys that are read ahead: about 300,000 keys of 20 characters. */
+export const AHEAD_BYTES_MAX = 16 * 1024 * 1024;
+
+/** The memory that a key takes besides its characters. */
+const KEY_OVERHEAD_BYTES = 32;
+
+/** A bound costs dozens of short scans. So short listings go without one, and long ones add them rarely. */
+const PAGES_BEFORE_BOUND = 16;
+const PAGES_PER_BOUND = 256;
+
+const ASCII_MAX = 0x7f;
+
+/** Yields the keys in order, a page at a time. `first` is the first page, if it has been read. Throws `QuartetError`. */
+export async function* existingKeys(
+  send: SendScan,
+  range: KeyRange,
+  { first, aheadBytes = () => AHEAD_BYTES_MAX }: { first?: RangePage; aheadBytes?: () => number } = {},
+): AsyncGenerator<WireKey[]> {
+  const read: ReadPage = async (part) =>
+    orThrow(await rangePage(send, { ...range, ...part, keys_only: true }));
+  const ahead: WireKey[][] = [];
+  let bytes = 0;
+  for await (const { entries } of boundedPages(read, range.prefix ?? "", first ?? await read({}))) {
+    if (entries.length > 0) ahead.push(entries.map(({ key }) => key));
+    for (const { key } of entries) bytes += String(key).length + KEY_OVERHEAD_BYTES;
+    if (bytes < aheadBytes()) continue;
+    yield* ahead.splice(0);
+    bytes = 0;
+  }
+  yield* ahead;
+}
+
+async function* boundedPages(read: ReadPage, prefix: string, first: RangePage): AsyncGenerator<RangePage> {
+  // The prefix of each bound is longer than that of the one before it.
+  const bounds: Bound[] = [];
+  let page = first;
+  for (let count = 1;; count++) {
+    yield page;
+    let after = page.last;
+    if (!page.more) {
+      if (bounds.length <= 1) return;
+      after = greatestKeyIn(bounds.pop()!.prefix);
+    } else if (count % PAGES_PER_BOUND === PAGES_BEFORE_BOUND && typeof after === "string") {
+      const next = bounds.length === 0 ? prefix : branchOf(after, bounds.at(-1)!.last);
+      if (next !== undefined) bounds.push({ prefix: next, last: await lastKey(read, next) });
+    }
+    page = await read({ after, before: bounds.length === 0 ? undefined : `${bounds.at(-1)!.last}\0` });
+  }
+}
+
+/** The shortest prefix of `key` that `other` does not have. */
+function branchOf(key: string, other: string): string | undefined {
+  let prefix = "";
+  for (const character of key) {
+    prefix += character;
+    if (!other.startsWith(prefix)) return prefix;
+  }
+  return undefined;
+}
+
+/**
+ * Finds the greatest key with a prefix, although scans only go forwards. Each round extends `stem`, so the search ends
+ * whatever is written meanwhile. No key that existed at the start is greater than all keys that begin with `stem`.
+ */
+async function lastKey(read: ReadPage, prefix: string): Promise<string> {
+  let stem = prefix;
+  const hasKeysBeyond = async (suffix: string): Promise<boolean> => {
+    const page = await read({ prefix: stem || undefined, after: greatestKeyIn(stem + suffix), limit: 1 });
+    return page.more || page.entries.length > 0;
+  };
+  for (;;) {
+    const page = await read({ prefix: stem || undefined });
+    if (!page.more) return String(page.entries.at(-1)?.key ?? stem);
+    // The greatest key shares some characters with a known one, and then has a greater character.
+    const known = [...String(page.last).slice(stem.length)];
+    const shared = await bisect(known.length, (at) => hasKeysBeyond(known.slice(0, at + 1).join("")));
+    stem += known.slice(0, shared).join("");
+    const greatest = greatestKeyIn(stem).codePointAt(stem.length);
+    if (greatest === undefined) return stem;
+    const end = await hasKeysBeyond(characterOf(ASCII_MAX)) ? greatest : ASCII_MAX;
+    const next = await bisect(end, async (code) => !await hasKeysBeyond(characterOf(code)));
+    stem += characterOf(next);
+  }
+}
+
+/** Keys have no surrogates, so the character before them stands in for these. */
+function characterOf(code: number): string {
+  const character = String.fromCodePoint(code);
+  return character.isWellFormed() ? character : "\ud7ff";
+}
+
+/** The first number from 0 that passes the test, or `end` if none below it does. */
+async function bisect(end: number, passes: (at: number) => Promise<boolean>): Promise<number> {
+  let low = 0;
+  let high = end;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (await passes(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
