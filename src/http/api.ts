@@ -19,7 +19,7 @@ import { memberRoutes, VIEW_PATH } from "./routes/members.ts";
 import { listingRoutes } from "./routes/listing.ts";
 import { playgroundRoutes } from "./routes/playground.ts";
 import type { Backend, Route } from "./routes/route.ts";
-import { type Match, Router } from "./routes/router.ts";
+import { type Match, Router, type SplitPath } from "./routes/router.ts";
 import { statusRoutes } from "./routes/status.ts";
 import { watchRoutes } from "./routes/watch.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
@@ -44,6 +44,8 @@ const METHODS: ReadonlySet<string> = new Set([
   "TRACE",
   "PATCH",
 ]);
+
+const PATH_CHARS_SHOWN = 100;
 
 /** Answers HTTP requests to one replica. */
 export class HttpApi {
@@ -86,7 +88,10 @@ export class HttpApi {
       return await match.route.answer({ ...request, method }, match.parameters);
     }
     const allowed = new Set(matches.map(({ route }) => route.method));
-    return errorInFormatOf(request, allowed.size === 0 ? this.#noPath(request) : noMethod(request, allowed));
+    const split = this.#router.splitAtSlashes(method, request.path);
+    const advice = split && slashAdvice(split);
+    const error = allowed.size === 0 ? noPath(request, advice) : noMethod(request, allowed, advice);
+    return errorInFormatOf(request, error);
   }
 
   /** Checks the path and the headers of a request. Returns the error, or undefined if the checks pass. */
@@ -147,14 +152,6 @@ export class HttpApi {
     if (!this.#router.find(path).some(({ parameters }) => "key" in parameters)) return request;
     return { ...request, path, query: pairs.filter((pair) => pair !== key).join("&") };
   }
-
-  #noPath({ path }: HttpRequest): HttpResponse {
-    const escaped = this.#router.escapeKey(path);
-    const hint = escaped === undefined
-      ? "/docs lists all paths"
-      : `a slash within a key is written %2F: ${escaped.slice(0, 80)}`;
-    return malformed(`there is no path ${JSON.stringify(path.slice(0, 80))}; ${hint}`, 404);
-  }
 }
 
 function routesOf(backend: Backend): Route[] {
@@ -184,12 +181,36 @@ function takesNoFields({ path, isOpen, described: { parameters = [], requestBody
   return !isExempt && parameters.length === 0 && requestBody === undefined;
 }
 
-function noMethod({ method }: HttpRequest, known: ReadonlySet<string>): HttpResponse {
+/**
+ * Says how to send a key with slashes, which a proxy may have decoded. Such a path is never served: nginx also merges
+ * `//` and resolves `..`, so it may name another key.
+ */
+function slashAdvice({ before, parameter, text, after }: SplitPath): string {
+  const escaped = text.replaceAll("/", "%2F");
+  const isShort = escaped.length <= PATH_CHARS_SHOWN;
+  const shown = isShort ? escaped : parameter.toUpperCase();
+  const advice =
+    `a slash within a ${parameter} is written %2F: ${before.slice(0, PATH_CHARS_SHOWN)}${shown}${after}. ` +
+    "If you wrote that, a proxy has decoded it: in nginx, let proxy_pass end with the host or port, without a slash";
+  // `?key=` stands only for the last segment of a path.
+  if (after !== "") return advice;
+  const inQuery = shown.replaceAll(/[&+]/g, encodeURIComponent);
+  return `${advice}, or send the key in the query: ${
+    before.slice(0, -1).slice(0, PATH_CHARS_SHOWN)
+  }?key=${inQuery}`;
+}
+
+function noPath({ path }: HttpRequest, advice = "/docs lists all paths"): HttpResponse {
+  return malformed(`there is no path ${JSON.stringify(path.slice(0, PATH_CHARS_SHOWN))}; ${advice}`, 404);
+}
+
+function noMethod({ method }: HttpRequest, known: ReadonlySet<string>, advice?: string): HttpResponse {
   const allowed = [...(known.has("GET") ? ["HEAD"] : []), ...known].join(", ");
   if (!METHODS.has(method)) {
     return malformed(`${method.slice(0, 40)} is not a standard HTTP method; allowed here: ${allowed}`, 501);
   }
-  const response = malformed(`${method} is not allowed at this path; allowed: ${allowed}`, 405);
+  const problem = `${method} is not allowed at this path; allowed: ${allowed}`;
+  const response = malformed(advice === undefined ? problem : `${problem}; ${advice}`, 405);
   return { ...response, headers: { Allow: allowed } };
 }
 

@@ -74,7 +74,7 @@ async function createOnce(ask: Ask): Promise<void> {
 async function refuseOthers(ask: Ask): Promise<void> {
   const cases: readonly (readonly [string, string, Record<string, string>, RegExp])[] = [
     ["PUT", `${LEDGER}/a`, { "If-Match": "*" }, /^If-Match is \*; allowed: one ETag/],
-    ["PUT", `${LEDGER}/a`, { "If-Match": 'W/"1"' }, /allowed: one ETag/],
+    ["PUT", `${LEDGER}/a`, { "If-Match": 'W/"1-r1.9f3a07c2"' }, /allowed: one ETag/],
     ["PUT", `${LEDGER}/a`, { "If-None-Match": '"1"' }, /allowed: \* for a key that does not exist/],
     ["PUT", `${LEDGER}/a`, { "If-Match": '"1"', "If-None-Match": "*" }, /cannot be combined/],
     ["GET", `${LEDGER}/a`, { "If-Match": '"1"' }, /is allowed only with PUT and DELETE/],

@@ -424,3 +424,27 @@ Deno.test("POST /peers names a missing or wrong peer_url", async () => {
   assertEquals(await messageOf({ peer_url: "r2" }), `"peer_url" is "r2"; ${allowed}`);
   assertEquals(await messageOf({ peer_url: { host: "r2" } }), `"peer_url" is {"host": "r2"}; ${allowed}`);
 });
+
+Deno.test("A path whose slashes a proxy has decoded is refused, with advice that works", async () => {
+  const http = new StagedApi();
+  const items = "/v1/keyspaces/items";
+  const cases = [
+    ["PUT", `${items}/keys/a/b+c&d`, `${items}/keys/a%2Fb+c&d`, "a/b+c&d"],
+    ["GET", `${items}/keys/a/`, `${items}/keys/a%2F`, "a/"],
+    ["DELETE", `${items}/keys/a/increment`, `${items}/keys/a%2Fincrement`, "a/increment"],
+    ["GET", "/items/a/b", "/items/a%2Fb", "a/b"],
+    ["GET", "/kv-store/a/b", "/kv-store/a%2Fb", "a/b"],
+    ["POST", `${items}/keys/a/b/increment`, `${items}/keys/a%2Fb/increment`],
+    ["POST", `${items}/keys/a/b/expire`, `${items}/keys/a%2Fb/expire`],
+    ["POST", `${items}/locks/a/b/renew`, `${items}/locks/a%2Fb/renew`],
+  ] as const;
+  for (const [method, path, escaped, key] of cases) {
+    http.requests.length = 0;
+    const { json } = await http.ask(method, path);
+    const message: string = json.msg ?? json.error.message;
+    assertEquals([/written %2F: (\S+)\. .* proxy/.exec(message)?.[1], http.requests], [escaped, []]);
+    const inQuery = /\S+\?key=\S+$/.exec(message)?.[0];
+    if (inQuery !== undefined) await http.ask("GET", inQuery);
+    assertEquals(http.requests.map((request) => "key" in request && request.key), key ? [key] : [], path);
+  }
+});

@@ -392,31 +392,19 @@ Deno.test("Labels are escaped, and a family is written only once", () => {
   assertThrows(() => text.family("a_total", "counter", ""), TypeError);
 });
 
-Deno.test("A request with every default of its schema is accepted, as generated clients send it", async () => {
-  const http = new StagedApi({ others: { ledger: { mode: "strong", keys: "text" } } });
-  http.stage.tick(1000);
-  const { schemas }: Document = (await http.ask("GET", "/openapi.json")).json.components;
-  const filled = (schema: Document, given: Document): Document => {
-    if (Array.isArray(given)) return given.map((item) => filled(schema.items, item));
-    if (typeof given !== "object") return given;
-    const { properties } = schema.oneOf?.find((each: Document) => fits(given, each, {})) ?? schema;
-    return Object.fromEntries(
-      Object.entries<Document>(properties).map((
-        [name, field],
-      ) => [name, name in given ? filled(field, given[name]) : field.default]),
-    );
-  };
-  const operations = [{ op: "put", key: "a", value: "1" }, { op: "get", key: "a" }, {
-    op: "delete",
-    key: "b",
-  }];
-  const cases = [
-    ["POST", "keyspaces/ledger/txn", "Transaction", { then: [...operations, { op: "increment", key: "n" }] }],
-    ["POST", "batch?keyspace=ledger", "Batch", operations],
-    ["PUT", "keyspaces/ledger/keys/a", "Put", { value: "1" }],
-  ] as const;
-  for (const [method, path, name, given] of cases) {
-    const { status, body } = await http.answer(method, `/v1/${path}`, { body: filled(schemas[name], given) });
-    assert(status === 200 && !body.includes('"error"'), body);
-  }
+Deno.test("No property has a default, which openapi-typescript would make a required field", async () => {
+  const { body } = await new StagedApi().answer("GET", "/openapi.json");
+  const withDefault: string[] = [];
+  const api: Document = JSON.parse(body, (name, value) => {
+    if (name === "properties") {
+      withDefault.push(...Object.keys(value).filter((each) => "default" in value[each]));
+    }
+    return value;
+  });
+  assertEquals(withDefault, []);
+  const { Transaction, Batch, Put } = api.components.schemas;
+  assertEquals([Transaction.required, Batch.items.required, Put.required], [undefined, ["op", "key"], [
+    "value",
+  ]]);
+  assertEquals(Put.properties.trace.description, "default: false");
 });

@@ -176,7 +176,7 @@ export const WRITE_CONDITIONS = [
     "write only if the key has the version of this `ETag`; only in strong keyspaces",
     {
       type: "string",
-      pattern: '^"[0-9]{1,16}"$',
+      pattern: '^(W/)?"[0-9]{1,16}"$',
     },
   ),
   headerParameter("If-None-Match", "write only if the key does not exist; only in strong keyspaces", {
@@ -200,10 +200,18 @@ export function object(fields: Readonly<Record<string, JsonObject>>, more: JsonO
   const required = names.filter((name) => !name.endsWith("?"));
   return {
     type: "object",
-    properties: Object.fromEntries(names.map((name) => [name.replace("?", ""), fields[name]])),
+    properties: Object.fromEntries(
+      names.map((name) => [name.replace("?", ""), withoutDefault(fields[name]!)]),
+    ),
     required: required.length === 0 ? undefined : required,
     ...more,
   };
+}
+
+/** Moves a default into the description, because openapi-typescript makes a property with a default required. */
+function withoutDefault({ default: value, ...schema }: JsonObject): JsonObject {
+  if (value === undefined) return schema;
+  return { ...schema, description: [schema.description, `default: ${value}`].filter(Boolean).join("; ") };
 }
 
 /** The schema of a JSON request body that allows only the given fields. */

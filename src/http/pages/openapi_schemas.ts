@@ -95,8 +95,7 @@ const EXPIRY = {
 
 const opOf = (...names: readonly string[]): JsonObject => ({ type: "string", enum: names });
 
-// Each kind of operation has its own schema. Generated clients send every default of a schema, and a put must
-// not get the `by` of an increment.
+// Each kind of operation has its own schema, so that a put cannot have the `by` of an increment.
 const OPERATIONS = {
   type: "array",
   items: {

@@ -56,9 +56,11 @@ export function readCondition(
     return fail(malformed(`If-None-Match is ${shownOf(none)}; allowed: * for a key that does not exist`));
   }
   if (match === undefined) return ok({});
-  const version = Number(/^"(\d{1,16})"$/.exec(match)?.[1] ?? NaN);
+  // A proxy that compresses a response weakens its ETag: nginx turns "5" into W/"5". The tags of eventual keys never
+  // fit here, because they also have an origin.
+  const version = Number(/^(?:W\/)?"(\d{1,16})"$/.exec(match)?.[1] ?? NaN);
   if (Number.isSafeInteger(version)) return ok({ expect: { version } });
-  return fail(malformed(`If-Match is ${shownOf(match)}; allowed: one ETag of an earlier response`));
+  return fail(malformed(`If-Match is ${shownOf(match)}; allowed: one ETag of a key in a strong keyspace`));
 }
 
 /**

@@ -9,6 +9,14 @@ export interface Match {
   readonly parameters: Readonly<Record<string, string>>;
 }
 
+/** A path whose key, or name of a lock, has slashes that are not escaped. */
+export interface SplitPath {
+  readonly before: string;
+  readonly parameter: "key" | "name";
+  readonly text: string;
+  readonly after: string;
+}
+
 /** Matches paths against the templates of routes, such as `/items/{key}`. */
 export class Router {
   readonly #entries: readonly { readonly route: Route; readonly pattern: RegExp }[];
@@ -33,26 +41,27 @@ export class Router {
     });
   }
 
-  /**
-   * Escapes the slashes in the key part of a path. Returns undefined if the path has no key or ends with a
-   * slash.
-   */
-  escapeKey(path: string): string | undefined {
-    if (path.endsWith("/")) return undefined;
+  /** Splits a path that would match a route of this method if the slashes in its key or name were escaped. */
+  splitAtSlashes(method: string, path: string): SplitPath | undefined {
     for (const { route } of this.#entries) {
-      const key = patternOf(route.path, ".+").exec(path)?.groups?.key;
-      if (key !== undefined) return path.slice(0, -key.length) + key.replaceAll("/", "%2F");
+      if (route.method !== method) continue;
+      const groups = patternOf(route.path, ".+").exec(path)?.groups ?? {};
+      const parameter = "key" in groups ? "key" : "name";
+      const text = groups[parameter];
+      if (!text?.includes("/")) continue;
+      const after = route.path.split(`{${parameter}}`)[1]!;
+      return { before: path.slice(0, -(text + after).length), parameter, text, after };
     }
     return undefined;
   }
 }
 
 /**
- * The regular expression for a template. Each parameter matches one non-empty segment. The argument `key`
- * overrides the pattern for `{key}`.
+ * The regular expression for a template. Each parameter matches one non-empty segment. The argument `text`
+ * overrides the pattern for `{key}` and `{name}`.
  */
-function patternOf(template: string, key = "[^/]+"): RegExp {
+function patternOf(template: string, text = "[^/]+"): RegExp {
   const source = template.replaceAll(".", "\\.")
-    .replaceAll(/\{(\w+)\}/g, (_, name) => `(?<${name}>${name === "key" ? key : "[^/]+"})`);
+    .replaceAll(/\{(\w+)\}/g, (_, name) => `(?<${name}>${["key", "name"].includes(name) ? text : "[^/]+"})`);
   return new RegExp(`^${source}$`, "s");
 }
