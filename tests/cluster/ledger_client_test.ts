@@ -83,3 +83,31 @@ clusterTest(
     );
   },
 );
+
+clusterTest(
+  "watch --limit ends after that many changes, with a cursor that skips none",
+  OPTIONS,
+  async (cluster) => {
+    const ledger = (...words: string[]): ReturnType<typeof cluster.client> =>
+      cluster.client("--keyspace", "ledger", ...words);
+    for (const key of ["a", "b"]) assertEquals((await ledger("put", key, "1")).code, 0);
+    const cut = await ledger("watch", "--after", "0", "--limit", "1");
+    assertMatch(cut.stdout, /^.*\tput\ta\t1\n$/);
+    assertMatch(cut.stderr, /more changes follow; --after 0 prints them/);
+    const json = await ledger("watch", "--after", "0", "--limit", "1", "--json");
+    const objects = json.stdout.trim().split("\n").map((line) => JSON.parse(line));
+    assertEquals(objects.map(({ key, next }) => [key, next]), [[undefined, undefined], ["a", undefined]]);
+    const whole = await ledger("watch", "--after", "0", "--limit", "2");
+    const waiting = ledger(
+      "watch",
+      "--after",
+      /continue with --after (\S+)/.exec(whole.stderr)![1]!,
+      "--limit",
+      "1",
+    );
+    await ledger("delete", "b");
+    const { code, stdout } = await waiting;
+    assertMatch(stdout, /^.*\tdelete\tb\n$/);
+    assertEquals([cut.code, json.code, whole.code, code], [0, 0, 0, 0]);
+  },
+);

@@ -1,8 +1,9 @@
 /** `watch`: prints the changes of keys in real time. @module */
 import { type WatchBatch, watchKeys } from "../../../client/watch.ts";
+import { FIRST_CURSOR } from "../../../protocol/cursor.ts";
 import type { Change } from "../../../protocol/reply.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { UsageError } from "../../text/arguments.ts";
+import { parseLimit, UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { pauseFor, StopSignal } from "../../text/stop_signal.ts";
@@ -20,8 +21,8 @@ export const WATCH: Verb = defineVerb({
   summary: "prints each change of the keys that start with PREFIX",
   details:
     `Prints a line for each change from now on: time, put or delete, key, and the value or "(expired)". Without PREFIX it watches all keys.
-Stops at Ctrl-C, or after the time given with --for, and prints the cursor from which --after continues. When a replica
-fails, the watch continues on another one.
+Stops at Ctrl-C, --for or --limit, whichever comes first, with exit code 0, and prints the cursor from which --after
+continues. When a replica fails, the watch continues on another one.
 
 In a strong keyspace the watch prints every change once, in order. In other keyspaces it prints the latest value of each
 key that has changed; when it continues on another replica, it may print a value again. If changes were missed, because
@@ -31,18 +32,20 @@ EXAMPLES
   quartet client watch user: --keyspace items
   quartet client watch --key 7 --for 10s
   quartet client watch --after 0  # first the current values
+  quartet client watch --key 7 --after 0 --limit 1  # wait until it exists
   quartet client watch --json | jq -r 'select(.key).key'`,
   operands: { prefix: OPTIONAL_WORD },
   flags: {
     key: { value: "KEY", help: "only this key" },
     after: { value: "CURSOR", help: "continue after this cursor; 0 begins with the current values" },
     for: durationFlag("stop after this time, such as 10s; default: run until Ctrl-C"),
+    limit: { value: "COUNT", help: "stop after this many changes", parse: parseLimit },
   },
-  prepare({ prefix }, { key, after, for: forMs }): Action {
+  prepare({ prefix }, { key, after, for: forMs, limit = Infinity }): Action {
     if (prefix !== undefined && key !== undefined) {
       throw new UsageError(`watch takes PREFIX or --key, but "${prefix}" and --key ${key} were given`);
     }
-    return (call) => watch(call, { prefix, key, after }, forMs);
+    return (call) => watch(call, { prefix, key, after }, { forMs, limit });
   },
 });
 
@@ -53,7 +56,11 @@ interface Given {
   readonly after: string | undefined;
 }
 
-async function watch(call: Call, given: Given, forMs: number | undefined): Promise<number> {
+async function watch(
+  call: Call,
+  given: Given,
+  { forMs, limit }: { readonly forMs: number | undefined; readonly limit: number },
+): Promise<number> {
   const { caller, output, keyspace, isStdinTaken } = call;
   // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and Ctrl-C
   // ends a script at once.
@@ -69,12 +76,25 @@ async function watch(call: Call, given: Given, forMs: number | undefined): Promi
     onFailure: ({ message }) => output.note(`${output.paintErr.yellow("trying again")}: ${message}`),
   }, { ...given, keyspace, signal: end.signal });
   let last: WatchBatch | undefined;
+  let left = limit;
   try {
     for (;;) {
       const { done, value } = await batches.next();
       if (!done) {
-        show(output, value, { before: last, hasCursor: !["0", undefined].includes(given.after) });
+        show(output, value, {
+          before: last,
+          hasCursor: !["0", undefined].includes(given.after),
+          limit: left,
+        });
+        if (value.changes.length > left) {
+          // There is no cursor within a batch, and the one after it would skip the changes that were not printed.
+          const earlier = last?.next ?? given.after ?? FIRST_CURSOR;
+          output.note(`more changes follow; --after ${earlier} prints them, and repeats some of those above`);
+          return 0;
+        }
         last = value;
+        left -= value.changes.length;
+        if (left === 0) end.abort();
       } else if (value === undefined) {
         if (last !== undefined) output.note(`continue with --after ${last.next}`);
         return 0;
@@ -91,15 +111,19 @@ async function watch(call: Call, given: Given, forMs: number | undefined): Promi
   }
 }
 
-/** Prints a batch. `hasCursor` is true if the user gave a cursor and so expects only changes. */
+/** Prints up to `limit` changes of a batch. `hasCursor` is true if the user gave a cursor and so expects only changes. */
 function show(
   output: Output,
   batch: WatchBatch,
-  { before, hasCursor }: { readonly before: WatchBatch | undefined; readonly hasCursor: boolean },
+  { before, hasCursor, limit }: {
+    readonly before: WatchBatch | undefined;
+    readonly hasCursor: boolean;
+    readonly limit: number;
+  },
 ): void {
   const { changes, next, isReset, isStale } = batch;
   if (output.isJson) {
-    for (const object of watchObjects(batch)) output.json(object);
+    for (const object of watchObjects(batch).slice(0, limit + Number(isReset))) output.json(object);
     return;
   }
   if (before === undefined) output.note(`${output.paintErr.green("watching")} from ${next}; Ctrl-C stops`);
@@ -113,7 +137,7 @@ function show(
         : "changes arrive in time again",
     );
   }
-  for (const change of changes) output.line(lineOf(change, output));
+  for (const change of changes.slice(0, limit)) output.line(lineOf(change, output));
 }
 
 /**
