@@ -387,3 +387,41 @@ Deno.test("Rows outside the prefix are not checked", async () => {
   await assertRejects(() => imported("value,key\n1,5,a/1\n", { prefix: "a/" }), InputError, "3 cells");
   await assertRejects(() => imported("key,value\na/1,one\ntwo\n", { prefix: "a/" }), InputError, "1 cells");
 });
+
+Deno.test("The row names of pandas and R are refused with their cause, and with advice that works", async () => {
+  const byCode = { keyColumn: "code", isRowValue: true } as const;
+  for (const head of [",code,value\n", '"","code","value"\n']) {
+    const file = `${head}0,AL,x\n`;
+    await assertRejects(() => imported(file, byCode), InputError, "column 1 has no name");
+    await assertRejects(() => imported(file, { keyColumn: "code" }), InputError, "with --value-column value");
+    assertEquals(await imported(file, { keyColumn: "code", valueColumn: "value" }), [["AL", "x"]]);
+    await assertRejects(() => imported(file, { isRowValue: true }), InputError, "--header --key-column 1");
+    assertEquals(await imported(file, { isRowValue: true, hasHeader: true, keyColumn: "1" }), [
+      ["0", '{"code":"AL","value":"x"}'],
+    ]);
+  }
+  const table = '"code" "value"\n"1" "AL" "x"\n';
+  for (const options of [byCode, { keyColumn: "code" }, { ...byCode, prefix: "A" }]) {
+    await assertRejects(() => imported(table, { ...options, delimiter: " " }), InputError, "row names of R");
+  }
+  assertEquals((await imported(`row ${table}`, { ...byCode, delimiter: " " }))[0]![0], "AL");
+  await assertRejects(() => imported("key,value\na,1\nb,1,2\n"), InputError, "2 columns; put cells");
+});
+
+Deno.test("The warning about base64 depends on the values, not on the names of their columns", async () => {
+  for (const [value, count] of [[btoa("db:5432"), 1], ["blue", 0]] as const) {
+    const files: [string, Partial<ImportOptions>][] = [
+      [JSON.stringify([{ Key: "k", Value: value }]), { keyColumn: "Key", valueColumn: "Value" }],
+      [JSON.stringify([{ id: "k", value }]), { keyColumn: "id" }],
+      [JSON.stringify([{ key: "k", value }]), { valueColumn: "value" }],
+      [JSON.stringify([{ key: "k", value: btoa("other"), data: value }]), { valueColumn: "data" }],
+      [JSON.stringify({ k: value }), {}],
+      [`id,data\nk,${value}\n`, { keyColumn: "id", valueColumn: "data" }],
+    ];
+    for (const [file, options] of files) {
+      const warnings: string[] = [];
+      assertEquals(await imported(file, { ...options, warn: (text) => warnings.push(text) }), [["k", value]]);
+      assertEquals(warnings.length, count, file);
+    }
+  }
+});

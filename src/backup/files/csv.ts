@@ -7,6 +7,7 @@
  */
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import type { Entry } from "../entry.ts";
+import { Base64Check } from "./listings.ts";
 import { HEAD_CHARS, isOutside, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, type InputError, lineError, peek, tooLong } from "./text.ts";
 
@@ -57,6 +58,7 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
     options = { ...options, spaces: "trim" };
   }
   let table: Table | undefined;
+  const base64 = new Base64Check();
   for await (const records of recordsOf(whole, { ...options, delimiter, quotes }, declared !== undefined)) {
     const rows: Row[] = [];
     for (const record of records) {
@@ -64,8 +66,10 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
       table ??= new Table(record, options, () => titleAdvice(lines, record.line, options));
       if (!isHeader) rows.push(table.rowOf(record));
     }
+    for (const { values: [first] } of rows) base64.add(first?.value ?? "");
     yield rows;
   }
+  base64.end(options);
 }
 
 function hasText(line: string): boolean {
@@ -235,12 +239,15 @@ class Table {
   /** Undefined if the value is the whole row. */
   readonly #value: number | undefined;
   readonly #isEscaped: readonly boolean[];
+  /** Whether each row so far has one cell more than the header, as in R's `write.table` with row names. */
+  #mayHaveRowNames: boolean;
 
   constructor(first: CsvRecord, options: RowOptions, titleAdvice: () => string | undefined) {
     const { hasNoHeader, keyColumn, valueColumn, isRowValue } = options;
     const cells = hasNoHeader ? first.cells.map((_, at) => String(at + 1)) : first.cells;
     this.#options = options;
     this.#header = first;
+    this.#mayHaveRowNames = !hasNoHeader;
     this.#names = cells.slice(0, cells.findLastIndex((cell) => cell.trim() !== "") + 1).map((cell) =>
       cell.trim().replace(MARK, "")
     );
@@ -277,9 +284,11 @@ class Table {
 
   rowOf({ cells, line }: CsvRecord): Row {
     const names = this.#names;
-    const { valueColumn, hasNoHeader, padsRows } = this.#options;
+    const { hasNoHeader, padsRows } = this.#options;
+    this.#mayHaveRowNames &&= cells.length === this.#header.cells.length + 1;
     // In a long row, any cell may be meant as the key. A short one may be the rest of the row before.
-    const keys = cells.length === names.length || this.#key === 0 ? [cells[this.#key]!] : cells;
+    const isPlaced = cells.length === names.length || (this.#key === 0 && !this.#mayHaveRowNames);
+    const keys = isPlaced ? [cells[this.#key]!] : cells;
     const forms = (cell: string): string[] => [cell, cell.trim(), unescaped(cell)];
     if (
       this.#options.prefix && (cells.length >= names.length || padsRows) &&
@@ -287,20 +296,8 @@ class Table {
     ) {
       return { key: keys[0]!, values: [], line };
     }
-    const isLost = (cell: string, at: number): boolean =>
-      (at >= names.length || names[at] === "" && valueColumn === undefined && at !== this.#key) &&
-      cell.trim() !== "";
-    if (cells.length < names.length && !padsRows || cells.some(isLost)) {
-      const problem = cells.length < names.length && !padsRows
-        ? "add --pad-rows if its last cells are empty, or remove it if it is a comment or a total"
-        : "put cells that contain the separator in quotes, and give each column a name";
-      throw lineError(
-        line,
-        `this row has ${cells.length} cells, and line ${this.#header.line} names ${
-          names.filter(Boolean).length
-        } columns; ${problem}`,
-      );
-    }
+    const problem = this.#shapeProblem(cells);
+    if (problem !== undefined) throw lineError(line, problem);
     if (!hasNoHeader && names.every((_, at) => (cells[at] ?? "").trim() === this.#header.cells[at]!.trim())) {
       throw lineError(line, "the header is repeated here; remove this line");
     }
@@ -310,6 +307,41 @@ class Table {
       Object.fromEntries(names.flatMap((name, at) => name === "" ? [] : [[name, cellAt(at)]])),
     );
     return { key: cellAt(this.#key), values: [{ value }], line };
+  }
+
+  /** Why cells of a row are missing, or would be lost. */
+  #shapeProblem(cells: readonly string[]): string | undefined {
+    const names = this.#names;
+    const { valueColumn, padsRows } = this.#options;
+    const mismatch = (advice: string): string =>
+      `this row has ${cells.length} cells, and line ${this.#header.line} names ${names.length} columns; ${advice}`;
+    if (cells.length < names.length && !padsRows) {
+      return mismatch(
+        "add --pad-rows if its last cells are empty, or remove it if it is a comment or a total",
+      );
+    }
+    if (cells.some((cell, at) => at >= names.length && cell.trim() !== "")) {
+      const advice = "put cells that contain the separator in quotes, and give each column a name";
+      if (!this.#mayHaveRowNames) return mismatch(advice);
+      return mismatch(
+        "if the first column has the row names of R, add a name for it at the start of that line, " +
+          `or write the file with row.names = FALSE; otherwise ${advice}`,
+      );
+    }
+    if (valueColumn !== undefined) return undefined;
+    const lost = cells.findIndex((cell, at) => names[at] === "" && at !== this.#key && cell.trim() !== "");
+    return lost < 0 ? undefined : this.#unnamedProblem(lost);
+  }
+
+  /** pandas and R write their row names into a first column without a name. These may be data, so they are not dropped. */
+  #unnamedProblem(at: number): string {
+    const ways = [
+      ...this.#value === undefined
+        ? [`give it a name in line ${this.#header.line}`]
+        : [`leave it out with --value-column ${this.#names[this.#value]}`],
+      ...at === 0 ? ["write the file without it (pandas: index=False; R: row.names = FALSE)"] : [],
+    ];
+    return `column ${at + 1} has no name, so its cells would be lost; ${ways.join(", or ")}`;
   }
 
   /** The index of a column that is given by its number, or else by its name. */
@@ -323,6 +355,9 @@ class Table {
     }
     const ways = [
       `choose one with ${flag} NAME`,
+      ...flag === "--key-column" && names[0] === ""
+        ? ["take column 1, which has no name, with --header --key-column 1"]
+        : [],
       ...flag === "--value-column" ? ["take the whole row with --row-as-json"] : [],
       ...names.length === 1
         ? ["name the separator with --delimiter", "pass over a title with --skip-lines"]

@@ -3,7 +3,7 @@ import { parseJsonInput } from "../../base/json_input.ts";
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import { type Fields, isFields } from "../../protocol/fields.ts";
 import { parseValues } from "../entry.ts";
-import { isListing, Listings } from "./listings.ts";
+import { Base64Check, isListing, Listings } from "./listings.ts";
 import { firstObject, type Item, Nesting, objectsOf } from "./objects.ts";
 import { HEAD_CHARS, isOutside, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, lineError, linesOf, peek, tooLong } from "./text.ts";
@@ -56,7 +56,9 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
         );
       }
       const [[key, value]] = Object.entries(parsed(`{${text}}`, line) as Fields) as [[string, unknown]];
-      return { key, values: isOutside(key, options) ? [] : [{ value: valueText(value, line) }], line };
+      if (isOutside(key, options)) return { key, values: [], line };
+      records.base64.add(value);
+      return { key, values: [{ value: valueText(value, line) }], line };
     });
   }
   items.end();
@@ -65,13 +67,14 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
 
 /** Turns objects into rows. */
 class Records {
+  readonly base64 = new Base64Check();
   readonly #options: RowOptions;
   readonly #listings: Listings;
   #keyspace: unknown;
 
   constructor(options: RowOptions) {
     this.#options = options;
-    this.#listings = new Listings(options);
+    this.#listings = new Listings(options, this.base64);
   }
 
   rowsOf(object: unknown, line: number): Row[] {
@@ -80,6 +83,7 @@ class Records {
 
   end(): void {
     this.#listings.end();
+    this.base64.end(this.#options);
   }
 
   #rowOf(fields: unknown, line: number): Row {

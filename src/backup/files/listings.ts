@@ -20,16 +20,36 @@ export function isListing(head: string, { keyColumn = "key" }: RowOptions): bool
   );
 }
 
+/** Warns if all values of a file look like text in base64, whatever its format and the names of its columns. */
+export class Base64Check {
+  /** Undefined until there is a value. */
+  #seemsEncoded: boolean | undefined;
+
+  add(value: unknown): void {
+    if (value === "" || this.#seemsEncoded === false) return;
+    this.#seemsEncoded = /^(?:\P{C}|\s)+$/u.test(textOfBase64(value)?.slice(0, 200).toWellFormed() ?? "");
+  }
+
+  end({ warn }: RowOptions): void {
+    if (!this.#seemsEncoded) return;
+    warn?.(
+      "all values look like base64, and are stored so; to have them decoded, import JSON entries as Consul exports " +
+        'them, with "key", "value" and "flags": 0, and without --key-column or --value-column',
+    );
+  }
+}
+
 /** Turns the objects of listings into entries as `export` writes them. Throws `InputError`. */
 export class Listings {
   readonly #options: RowOptions;
   #hasMore = false;
   /** Undefined until there is an entry of etcd. */
   #hasEtcdValue: boolean | undefined;
-  /** Whether all other values so far look like text in base64. Undefined until there is one. */
-  #seemsEncoded: boolean | undefined;
+  readonly #base64: Base64Check;
 
-  constructor(options: RowOptions) {
+  /** `base64` gets the values that belong to no listing. */
+  constructor(options: RowOptions, base64: Base64Check) {
+    this.#base64 = base64;
     this.#options = options;
   }
 
@@ -54,11 +74,6 @@ export class Listings {
         "no key of this listing has a value; list them without --keys-only, or add --value-column value if all are empty",
       );
     }
-    if (this.#seemsEncoded) {
-      this.#options.warn?.(
-        'all values look like base64, and are stored so; if this is a file for Consul, add "flags": 0 to each entry to have them decoded',
-      );
-    }
     if (!this.#hasMore) return;
     const problem = "the listing is incomplete: it says that more keys follow";
     if (this.#options.replaces) throw new InputError(`${problem}; list all of them, or leave out --replace`);
@@ -66,6 +81,16 @@ export class Listings {
   }
 
   #entryOf(fields: Fields, line: number): Fields {
+    const { keyColumn = "key", valueColumn = "value", isRowValue } = this.#options;
+    const entry = this.#converted(fields, line);
+    const key = fields[keyColumn];
+    const isSkipped = typeof key === "string" && isOutside(key, this.#options);
+    if (entry === fields && !isRowValue && !isSkipped) this.#base64.add(fields[valueColumn]);
+    return entry;
+  }
+
+  /** Returns `fields` itself if it is no entry of a listing. */
+  #converted(fields: Fields, line: number): Fields {
     const { keyColumn = "key", valueColumn, isRowValue, warn } = this.#options;
     if (keyColumn !== "key") return fields;
     if ("create_revision" in fields && "mod_revision" in fields) return this.#ofEtcd(fields, line);
@@ -79,11 +104,6 @@ export class Listings {
       return { ...rest, value: this.#valueOf(String(fields.key), fields.value, line) };
     }
     if (!isFields(fields.version) || !("stamp" in fields.version && "origin" in fields.version)) {
-      if (fields.value !== "" && valueColumn === undefined && this.#seemsEncoded !== false) {
-        this.#seemsEncoded = /^(?:\P{C}|\s)+$/u.test(
-          textOfBase64(fields.value)?.slice(0, 200).toWellFormed() ?? "",
-        );
-      }
       return fields;
     }
     const { version: _, value, siblings, ...rest } = fields;
@@ -143,7 +163,7 @@ export class Listings {
   #valueOf(key: string, value: unknown, line: number): unknown {
     const text = textOfBase64(value);
     if (this.#options.valueColumn !== undefined) {
-      if (text) {
+      if (text && this.#options.valueColumn === "value") {
         this.#options.warn?.(
           "the values seem to be base64, and are stored so; without --value-column they are decoded",
         );
