@@ -1,7 +1,8 @@
 /** The entry `quartet-kv/express-session` of the package: a store for express-session. @module */
-import type { KvClient } from "../client/library/exports.ts";
+import type { Entry, KvClient } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
 import { clampTtl, requireOptions } from "./options.ts";
+import { overwrite, writeIfPresent } from "./writes.ts";
 
 /** Where sessions are kept. */
 export interface SessionStoreOptions {
@@ -14,14 +15,25 @@ export interface SessionStoreOptions {
 }
 
 interface Session {
-  readonly cookie?: { readonly expires?: Date | string | null };
+  readonly cookie?: { expires?: Date | string | null };
+}
+
+/** The method of express-session's `Store` that turns the result of `get` into the session of a request. */
+interface SessionMaker {
+  createSession(request: unknown, data: Session): Session;
 }
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** Returns a store for the option `store` of express-session. `session` is that module. A session expires with its cookie. */
+/** Even without a touch, a key expires a little later than its cookie, because the write takes time. */
+const WRITE_MS = 250;
+
+/**
+ * Returns a store for the option `store` of express-session. `session` is that module. A session expires with its cookie.
+ * If it expires or is destroyed during a request, that request does not bring it back.
+ */
 export function createSessionStore<Store extends object>(
   session: { readonly Store: abstract new () => Store },
   options: SessionStoreOptions,
@@ -35,31 +47,56 @@ export function createSessionStore<Store extends object>(
   const leftMs = ({ cookie }: Session): number =>
     cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : ttl_ms;
 
+  /** The id under which each session was read. */
+  const loaded = new WeakMap<Session, string | undefined>();
+  const store = new (session.Store as new () => Store & SessionMaker)();
+  const { createSession: create } = store;
+
+  async function load(id: string): Promise<Session | null> {
+    const entry = await client.entry(prefix + id);
+    if (entry === undefined) return null;
+    const data = sessionIn(entry);
+    loaded.set(data, id);
+    return data;
+  }
+
+  function createSession(request: unknown, data: Session): Session {
+    const created = create.call(store, request, data);
+    loaded.set(created, loaded.get(data));
+    return created;
+  }
+
   async function save(id: string, data: Session): Promise<void> {
     const ms = leftMs(data);
-    if (ms > 0) await client.put(prefix + id, JSON.stringify(data), { ttl_ms: clampTtl(ms) });
-    else await client.delete(prefix + id);
+    const put = { op: "put", key: prefix + id, value: JSON.stringify(data), ttl_ms: clampTtl(ms) } as const;
+    if (ms <= 0) await client.delete(put.key);
+    else if (loaded.get(data) === id) await writeIfPresent(client, put);
+    else await overwrite(client, put.key, put.value, put.ttl_ms);
   }
 
   /** Unlike a put, `expire` does not undo what other requests have saved, or bring back a destroyed session. */
   async function touch(id: string, data: Session): Promise<void> {
-    await client.expire(prefix + id, clampTtl(leftMs(data))).catch((error) => {
-      // Other requests keep saving the session, which renews it too.
+    const key = prefix + id;
+    const ms = clampTtl(leftMs(data));
+    await client.expire(key, ms).catch(async (error) => {
       if (error.code !== "conflict") throw error;
+      // Without siblings, other requests keep saving the session, which renews it too.
+      if ((await client.read(key)).siblings === undefined) return;
+      await client.resolve(key, ([newest]) => newest ?? null, { ttl_ms: ms });
     });
   }
 
   async function all(): Promise<Session[]> {
     const sessions = [];
-    for await (const { key, value } of client.scan(prefix)) {
-      sessions.push({ ...JSON.parse(value), id: key.slice(prefix.length) });
+    for await (const entry of client.scan(prefix)) {
+      sessions.push({ ...sessionIn(entry), id: entry.key.slice(prefix.length) });
     }
     return sessions;
   }
 
-  return Object.assign(new (session.Store as new () => Store)(), {
-    get: (id: string, done: Callback<unknown>) =>
-      call(client.getJson(prefix + id).then((data) => data ?? null), done),
+  return Object.assign(store, {
+    createSession,
+    get: (id: string, done: Callback<unknown>) => call(load(id), done),
     set: (id: string, data: Session, done?: Callback) => call(save(id, data), done),
     touch: (id: string, data: Session, done?: Callback) => call(touch(id, data), done),
     destroy: (id: string, done?: Callback) => call(client.delete(prefix + id).then(() => {}), done),
@@ -67,6 +104,16 @@ export function createSessionStore<Store extends object>(
     length: (done: Callback<number>) => call(client.count(prefix), done),
     clear: (done?: Callback) => call(client.deletePrefix(prefix).then(() => {}), done),
   });
+}
+
+/** A touch renews the key but not the stored cookie. With that cookie's old date, the next save would end the session. */
+function sessionIn({ value, version: { expires_ms = 0 } }: Entry): Session {
+  const data: Session = JSON.parse(value);
+  const { cookie } = data;
+  if (cookie?.expires && new Date(cookie.expires).getTime() < expires_ms - WRITE_MS) {
+    cookie.expires = new Date(expires_ms).toISOString();
+  }
+  return data;
 }
 
 /** Without a callback, a failure becomes a warning: a rejected promise would end the process. */

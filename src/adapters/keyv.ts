@@ -1,6 +1,10 @@
 /** The entry `quartet-kv/keyv` of the package: a storage adapter for Keyv 5 and 6. @module */
-import type { KvClient, QuartetError } from "../client/library/exports.ts";
+import type { KvClient } from "../client/library/exports.ts";
+import { warn } from "../client/warning.ts";
 import { clampTtl, requireOptions } from "./options.ts";
+import { overwrite, writeIfPresent } from "./writes.ts";
+
+const SHARED = "two instances of Keyv with different namespaces share a store; give each its own KeyvStore";
 
 /** Where Keyv's values are kept. */
 export interface KeyvStoreOptions {
@@ -12,13 +16,14 @@ export interface KeyvStoreOptions {
 
 /** A store for Keyv. Each instance of Keyv needs its own store; they can share a client. */
 export class KeyvStore {
-  /** Set by Keyv. */
-  namespace: string | undefined;
   /** Keyv 5 iterates only over stores that claim a dialect which it knows. */
   readonly opts: Record<string, unknown> = { dialect: "etcd" };
   readonly #client: KvClient;
   readonly #prefix: string;
-  #isEventual = false;
+  #namespace: string | undefined;
+  /** Each instance of Keyv 5 adds a listener, and then sets its namespace. */
+  #hasNewListener = false;
+  #isShared = false;
 
   constructor(options: KeyvStoreOptions) {
     const { client, prefix = "keyv/" } = requireOptions("KeyvStore", options);
@@ -26,8 +31,23 @@ export class KeyvStore {
     this.#prefix = prefix;
   }
 
-  /** Does nothing: a failure rejects the promise of its call, and Keyv reports that. */
+  /** Set by Keyv. */
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    if (this.#hasNewListener && this.#namespace !== undefined && namespace !== this.#namespace) {
+      this.#isShared = true;
+      warn(SHARED);
+    }
+    this.#hasNewListener = false;
+    this.#namespace = namespace;
+  }
+
+  /** Emits nothing: a failure rejects the promise of its call, and Keyv reports that. */
   on(): this {
+    this.#hasNewListener = true;
     return this;
   }
 
@@ -40,28 +60,16 @@ export class KeyvStore {
   }
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
-    await this.#client.put(this.#folder + key, value, ttlMs ? { ttl_ms: clampTtl(ttlMs) } : undefined);
+    await overwrite(this.#client, this.#folder + key, value, ttlMs ? clampTtl(ttlMs) : undefined);
   }
 
   /** Resolves to whether the key existed. */
-  async delete(name: string): Promise<boolean> {
-    const key = this.#folder + name;
-    if (!this.#isEventual) {
-      try {
-        const deletion = { if: [{ key, exists: true }], then: [{ op: "delete", key }] } as const;
-        return (await this.#client.transaction(deletion)).succeeded;
-      } catch (error) {
-        if ((error as QuartetError).code !== "malformed_request") throw error;
-      }
-    }
-    const existed = await this.#client.get(key) !== undefined;
-    // The key is valid, so the transaction was refused because of the keyspace.
-    this.#isEventual = true;
-    await this.#client.delete(key);
-    return existed;
+  async delete(key: string): Promise<boolean> {
+    return await writeIfPresent(this.#client, { op: "delete", key: this.#folder + key });
   }
 
   async clear(): Promise<void> {
+    if (this.#isShared) throw new Error(`nothing was cleared, because ${SHARED}`);
     await this.#client.deletePrefix(this.#folder);
   }
 

@@ -139,6 +139,10 @@ it("a session lives on when it is touched, unless it was destroyed", async () =>
   await simulated.advance(3000);
   expect(await call("all")).toEqual([{ cookie: {}, user: "used", id: "used" }]);
   expect(await call("get", "idle")).toBe(null);
+  const inRequest = await promisify(store.load).call(store, "used");
+  await call("destroy", "used");
+  await promisify(inRequest.save).call(inRequest);
+  expect(await call("get", "used")).toBe(null);
 });
 `;
 

@@ -34,6 +34,7 @@ export interface ConnectOptions {
   /**
    * With `true`, `connect` does not wait for the cluster, which may be down. The client connects when it can. Until then
    * each call waits for up to its time limit, and fails with the cause, such as `unavailable` or `unauthorized`.
+   * A lock and a watch keep trying. The watch misses changes until it has reached a replica, unless `after` is "0".
    */
   readonly lazy?: boolean;
   /**

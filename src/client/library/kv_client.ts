@@ -31,7 +31,7 @@ import type { Answer, CallOptions, Found, Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
-import { checkOptions, mergeOptions, type Method } from "./options.ts";
+import { beginListing, checkOptions, mergeOptions, type Method } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
 import { isTemporary } from "./retry_policy.ts";
@@ -403,7 +403,9 @@ export class KvClient implements AsyncDisposable {
     options: Omit<KeysOptions, "limit"> = {},
   ): Promise<number> {
     const given = this.#selection("count", prefix, options, ["limit", "key"]);
-    return orThrow(await countRange(this.#scanner(given), this.#rangeOf(given)));
+    const count = (used: KeysOptions): ReturnType<typeof countRange> =>
+      countRange(this.#scanner(used), this.#rangeOf(used));
+    return orThrow((await beginListing("count", prefix, given, count)).answer);
   }
 
   /**
@@ -754,26 +756,26 @@ export class KvClient implements AsyncDisposable {
       refuse("folders have no values; use keys with a separator");
     }
     const given = this.#selection(method, first, second);
-    const range = { ...this.#rangeOf(given), keys_only };
     let { limit: left = Infinity } = given;
     if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
       throw new QuartetError(wrongField("limit", left, "a number of keys"));
     }
     const { clock } = this.#calls;
-    const send = (after: WireKey | undefined): ReturnType<typeof rangePage> =>
-      rangePage(this.#scanner(given), { ...range, after, limit: pageLimit(left) });
-    let ahead: { readonly answer: ReturnType<typeof send>; readonly sinceMs: number } | undefined;
-    for (let { after } = given; left > 0;) {
-      // After a long pause of the program the early page is stale, and its time limit may have passed.
-      const isFresh = ahead !== undefined && clock.nowMs() - ahead.sinceMs < AHEAD_MS &&
-        !given.signal?.aborted;
-      const { entries, more, last } = orThrow(await (isFresh ? ahead!.answer : send(after)));
+    if (left === 0) return;
+    const send = (used: KeysOptions, after = used.after): ReturnType<typeof rangePage> =>
+      rangePage(this.#scanner(used), { ...this.#rangeOf(used), keys_only, after, limit: pageLimit(left) });
+    const { used, answer } = await beginListing(method, first, given, send);
+    for (let page = orThrow(answer);;) {
+      const { entries, more, last } = page;
       const count = Math.min(entries.length, left);
       left -= count;
-      if (more && left > 0) ahead = { answer: send(last), sinceMs: clock.nowMs() };
+      const ahead = more && left > 0 ? send(used, last) : undefined;
+      const sinceMs = clock.nowMs();
       for (let at = 0; at < count; at++) yield entries[at]!;
-      if (!more) return;
-      after = last;
+      if (ahead === undefined) return;
+      // After a long pause of the program the early page is stale, and its time limit may have passed.
+      const isFresh = clock.nowMs() - sinceMs < AHEAD_MS && !used.signal?.aborted;
+      page = orThrow(await (isFresh ? ahead : send(used, last)));
     }
   }
 }

@@ -1,6 +1,8 @@
 /** Checks the options of calls, which programs without type checks may get wrong. @module */
+import type { Result } from "../../base/failure.ts";
 import { nearestOf } from "../../base/nearest.ts";
 import { FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
+import type { Failure } from "../../protocol/failure.ts";
 import { show } from "../../protocol/fields.ts";
 import { parseLevel } from "../../protocol/level.ts";
 import { warn } from "../warning.ts";
@@ -95,6 +97,7 @@ export function checkOptions(method: Method, options: unknown): string | undefin
   if (!isObject(options)) {
     return `the options are ${show(options)}, but must be an object, such as { ttl_ms: 60000 }`;
   }
+  warnOfBareValue(method, options);
   for (const name of ["renewals", "discover", "lazy"]) {
     if (options[name] !== undefined && typeof options[name] !== "boolean") {
       return `${name} is ${show(options[name])}; allowed: true, false`;
@@ -126,6 +129,7 @@ export function mergeOptions<Options extends object>(
     warnOnce(method, "the second argument", "the options must be an object");
     return first;
   }
+  warnOfBareValue(method, second);
   const merged = { ...first } as Record<string, unknown>;
   for (const [name, value] of Object.entries(second)) {
     if (value === undefined || value === merged[name]) continue;
@@ -134,6 +138,48 @@ export function mergeOptions<Options extends object>(
     else warnOnce(method, name, advice);
   }
   return merged as Options;
+}
+
+/** The options of a listing that suit only some keyspaces, in the order in which they are given up. */
+const REFUSABLE = [["level"], ["level", "after", "before"], [
+  "level",
+  "after",
+  "before",
+  "separator",
+  "prefix",
+]];
+
+/**
+ * Begins a listing with the result of `mergeOptions`. If the keyspace refuses what the second argument has added, this
+ * begins again without it, and warns. Resolves to the options that were used, and to the answer.
+ */
+export async function beginListing<Options extends object, Value>(
+  method: Method,
+  first: string | Options,
+  merged: Options,
+  begin: (options: Options) => Promise<Result<Value, Failure>>,
+): Promise<{ readonly used: Options; readonly answer: Result<Value, Failure> }> {
+  const answer = await begin(merged);
+  if (answer.ok || answer.failure.code !== "malformed_request") return { used: merged, answer };
+  const own = typeof first === "string" ? { prefix: first } : first;
+  for (const names of REFUSABLE) {
+    const added = names.filter((name) => Reflect.get(merged, name) !== Reflect.get(own, name));
+    if (added.length === 0) continue;
+    const used = { ...merged, ...Object.fromEntries(added.map((name) => [name, undefined])) };
+    const again = await begin(used);
+    if (!again.ok && again.failure.code === "malformed_request") continue;
+    warnOnce(method, `${added.join(", ")} in this keyspace`, answer.failure.message);
+    return { used, answer: again };
+  }
+  return { used: merged, answer };
+}
+
+/** A signal, a date or a promise in the place of the options would look like an object without any. */
+function warnOfBareValue(method: Method, options: object): void {
+  const type = Object.prototype.toString.call(options).slice("[object ".length, -1);
+  if (["AbortSignal", "AbortController", "Date", "Map", "Promise"].includes(type)) {
+    warnOnce(method, `the ${type}`, "the options must be a plain object, such as { signal }");
+  }
 }
 
 function whyUnusable(

@@ -114,6 +114,30 @@ Deno.test("A listing or a watch uses its second argument, and never throws becau
   assertEquals(warnings.filter((text) => text.startsWith("count")).length, 14);
 });
 
+Deno.test("A listing leaves out what its keyspace refuses in the second argument", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  for (const key of ["u/1", "u/2"]) await kv.put(key, "x");
+  const warnings = await warningsOf(async () => {
+    assertEquals(await Array.fromAsync(kv.keys("u/", { level: "QUORUM", after: "u/1" })), ["u/2"]);
+    assertEquals(await kv.count("u/", { level: "QUORUM" }), 2);
+    assertEquals((await Array.fromAsync(kv.scan("", { after: 7, limit: 1 }))).length, 1);
+    await assertRejects(() => kv.keys({ level: "QUORUM" }, { after: "u/1" }).next(), QuartetError);
+  });
+  assertEquals(warnings.length, 3);
+  assertStringIncludes(warnings[0]!, "allowed: LINEARIZABLE, ONE");
+});
+
+Deno.test("A signal or a date in the place of the options causes a warning", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  const warnings = await warningsOf(async () => {
+    await kv.watch("u/", AbortSignal.abort() as object).return();
+    await kv.put("k", "v", new Date() as object);
+  });
+  assertEquals(warnings.map((text) => text.split(" has")[0]), ["watch: the AbortSignal", "put: the Date"]);
+});
+
 Deno.test("A lazy client is made while the cluster is down, fails within its limit, and connects later", async () => {
   await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
   cluster.fault({ kind: "kill", replicas: ["r1", "r2", "r3"] });

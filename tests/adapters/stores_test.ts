@@ -1,0 +1,83 @@
+/** The stores in each kind of keyspace. `scripts/package_application.ts` runs them with the real packages. @module */
+import { assertEquals, assertRejects } from "@std/assert";
+import { promisify } from "node:util";
+import { createSessionStore } from "../../src/adapters/express_session.ts";
+import { KeyvStore } from "../../src/adapters/keyv.ts";
+import type { KvClient } from "../../src/client/library/kv_client.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
+
+const KEYSPACE = {
+  ledger: { keys: "text", mode: "strong" },
+  items: { keys: "text" },
+  carts: { keys: "text", siblings: true },
+};
+
+/** Like that of express-session, it gives each request a copy of the stored session. */
+class Store {
+  createSession(_request: unknown, data: object): object {
+    return { ...data };
+  }
+}
+
+function sessionsIn(client: KvClient): (method: string, ...args: unknown[]) => Promise<object> {
+  const store = createSessionStore({ Store }, { client });
+  return async (method, ...args) =>
+    method === "load"
+      ? store.createSession({}, await promisify(Reflect.get(store, "get"))(...args))
+      : await promisify(Reflect.get(store, method))(...args);
+}
+
+Deno.test("A request that saves its session after a logout does not bring it back", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  for (const keyspace of Object.keys(KEYSPACE)) {
+    const call = sessionsIn(await cluster.connect({ keyspace }));
+    await call("set", "s", { user: "ann" });
+    const session = await call("load", "s");
+    await call("set", "s", Object.assign(session, { cart: 1 }));
+    assertEquals(await call("get", "s"), { user: "ann", cart: 1 });
+    await call("destroy", "s");
+    await call("set", "s", session);
+    await call("set", "copy", session);
+    assertEquals(await call("all"), [{ ...session, id: "copy" }], keyspace);
+  }
+});
+
+Deno.test("A session that touches have kept alive has a cookie that is alive too, or a save would end it", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  const call = sessionsIn(client);
+  await client.putJson("session/s", { cookie: { expires: new Date(0) } }, { ttl: "1h" });
+  const { version } = (await client.entry("session/s"))!;
+  assertEquals(await call("get", "s"), { cookie: { expires: new Date(version.expires_ms!).toISOString() } });
+});
+
+Deno.test("The stores leave no siblings, which would fill a key and stop its renewal", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "carts" });
+  const call = sessionsIn(client);
+  for (const value of ["1", "2"]) {
+    await new KeyvStore({ client }).set("k", value, 5000);
+    await call("set", "saved", { value });
+    await client.putJson("session/raced", { value }, { ttl: "2s" });
+  }
+  await call("touch", "raced", {});
+  await cluster.advance(3000);
+  const entries = await Array.fromAsync(client.scan());
+  assertEquals(entries.map(({ value, siblings, version }) => [value, siblings, "expires_ms" in version]), [
+    ["2", undefined, true],
+    ['{"value":"2"}', undefined, true],
+    ['{"value":"2"}', undefined, true],
+  ]);
+});
+
+Deno.test("A store that two instances of Keyv 5 share does not clear the keys of both", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const store = new KeyvStore({ client: await cluster.connect({ keyspace: "ledger" }) });
+  store.on().namespace = "keyv";
+  store.namespace = "renamed";
+  await store.clear();
+  store.on().namespace = "second";
+  await store.set("second:k", "v");
+  await assertRejects(() => store.clear(), Error, "its own KeyvStore");
+  assertEquals(await store.get("second:k"), "v");
+});
