@@ -67,6 +67,8 @@ export class Dispatcher {
   /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
   #orderedMs = -Infinity;
   #needsStatus: boolean;
+  /** The batches that wait for a connection. Each has a race of its own, but takes any route that is found meanwhile. */
+  readonly #connecting = new Set<readonly Call[]>();
 
   constructor(caller: Caller, options: DispatcherOptions) {
     const { clock } = caller;
@@ -116,6 +118,7 @@ export class Dispatcher {
     const first = calls[0]!;
     const { route } = this.coordinator;
     if (route === undefined) return this.#connect(nowMs, calls);
+    if (this.#connecting.size > 0) this.#resumeConnecting();
     if (!first.isWrite) return this.#read(nowMs, calls, requestOf(calls, op, source.keyspace), route, source);
     const due = first.numbered
       ? undefined
@@ -130,23 +133,33 @@ export class Dispatcher {
     const first = calls[0]!;
     const timeoutMs = first.attemptMs(nowMs, first);
     for (const call of calls) call.moveTo("preparing");
+    this.#connecting.add(calls);
     const onFailed = ({ result, replica }: Outcome): void => {
+      if (!this.#connecting.delete(calls)) return;
       if (this.coordinator.route === undefined) this.#caller.turnAway(replica);
       if (!result.ok) this.#onUnsent(calls, result.failure);
     };
     const onOpen = (replica: string, delayMs: number): void => {
+      if (!this.#connecting.has(calls)) return;
       if (this.coordinator.route === undefined) this.coordinator.switchTo(replica);
       if (this.coordinator.route === undefined) {
         const message = `${replica} has closed the connection at once`;
         return onFailed({ result: fail({ code: "connection_lost", message }), replica });
       }
       for (const call of calls) call.extend(call.endMs, delayMs);
+      this.#connecting.delete(calls);
       resumeAll(calls, "preparing");
     };
     this.#caller.connect(first.request, timeoutMs, first.stretchedMs(nowMs) / timeoutMs, {
       onOpen,
       onFailed,
     });
+  }
+
+  #resumeConnecting(): void {
+    const batches = [...this.#connecting];
+    this.#connecting.clear();
+    for (const calls of batches) resumeAll(calls, "preparing");
   }
 
   #register(

@@ -197,7 +197,7 @@ export class Executions {
         const nowMs = this.#caller.clock.nowMs();
         const isRefused = !outcome.result.ok && isDefinite(outcome.result.failure);
         for (const call of writers) if (isRefused && call.openHedgeCount > 0) call.openHedgeCount--;
-        const hasWon = this.#inFlight.has(entry) && isGood(outcome);
+        const hasWon = this.#inFlight.has(entry) && isGood(hedged, outcome);
         onRaced?.(nowMs, hasWon);
         if (hasWon && hedged !== STATUS) this.#end(nowMs, entry, outcome, hedged);
       },
@@ -243,8 +243,10 @@ function isFirstOfItsKeys(execution: Execution): boolean {
 }
 
 /** Whether the answer to a hedged request is as good as any that the coordinator may give. */
-function isGood({ result }: Outcome): boolean {
+function isGood({ op }: Request, { result }: Outcome): boolean {
   if (!result.ok) {
+    // An eventual keyspace answers a registration in this way.
+    if (op === "register") return result.failure.code === "malformed_request";
     return ["not_found", "conflict"].includes(result.failure.code) && !result.failure.maybe_stale;
   }
   const reply = result.value;

@@ -411,7 +411,8 @@ export class KvClient implements AsyncDisposable {
   /**
    * Deletes the keys that start with `prefix`, which must not be empty, and resolves to their number. They are
    * deleted one by one, with their siblings, by default at `QUORUM` or above. `timeout_ms` is for each step. After
-   * an error that is not `definite` the work may be half done; call it again.
+   * an error that is not `definite` the work may be half done; call it again. The call ends even while others keep
+   * writing, and may or may not delete their keys.
    */
   async deletePrefix(prefix: string, options: ReadOptions = NO_OPTIONS): Promise<number> {
     const refused = ["prefix", "after", "before", "separator", "limit", "key", "context"];

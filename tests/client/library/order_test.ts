@@ -268,3 +268,24 @@ story(
     assert(refusedMs <= 5050, `${refusedMs} ms`);
   },
 );
+
+story(
+  "The first write to an eventual keyspace does not wait for a frozen replica to refuse its registration",
+  async (cluster, kv, used) => {
+    cluster.fault({ kind: "pause", replicas: [used], forMs: 10_000 });
+    assert(await tookMs(cluster, kv.keyspace("carts").put("k", "v")) < 500);
+  },
+);
+
+Deno.test("A call that waits for a connection takes the one that a later call has found", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: { main: { keys: "text" } } });
+  for (const frozen of ALL) {
+    cluster.fault({ kind: "pause", replicas: [frozen], forMs: 1000 });
+    const kv = await cluster.connect({ level: "ONE", lazy: true });
+    const firstMs = tookMs(cluster, kv.get("k"));
+    for (let count = 0; count < 2; count++) await tookMs(cluster, kv.get("other", { timeout_ms: 20 }));
+    assert(await firstMs < 150, `${await firstMs} ms`);
+    kv.close();
+    await cluster.advance(1000);
+  }
+});
