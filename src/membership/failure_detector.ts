@@ -199,8 +199,8 @@ export class FailureDetector {
   }
 
   /** The gossip for a heartbeat; undefined in a small cluster. */
-  lives(nowMs: number, wallMs: number): Lives | undefined {
-    return this.#gossip?.tell(nowMs, wallMs);
+  lives(nowMs: number, wallMs: number, { isBrief = false } = {}): Lives | undefined {
+    return this.#gossip?.tell(nowMs, wallMs, { isBrief });
   }
 
   /**

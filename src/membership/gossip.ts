@@ -73,11 +73,12 @@ export class Gossip {
 
   /**
    * The gossip for a heartbeat. The local count is at least `wallMs`, rounded down. Why: after a restart the
-   * count must be greater than before.
+   * count must be greater than before. With `isBrief`, it has only the local member.
    */
-  tell(nowMs: number, wallMs: number): Lives {
+  tell(nowMs: number, wallMs: number, { isBrief = false } = {}): Lives {
     this.#counts[this.#self] = Math.max(this.#counts[this.#self]! + 1, Math.floor(wallMs));
     this.#madeMs[this.#self] = nowMs;
+    if (isBrief) return { ids: [this.#ids[this.#self]!], counts: [this.#counts[this.#self]!], ages: [0] };
     // A member whose count is unknown has the count 0, which receivers ignore.
     const ages = this.#madeMs.map((madeMs) => madeMs === -Infinity ? 0 : Math.round(nowMs - madeMs));
     return { ids: this.#ids, counts: [...this.#counts], ages };

@@ -27,6 +27,9 @@ import { Voter } from "./voter.ts";
 /** The interval between reports while a move or a wish is open, and between two attempts to tell a peer. */
 const REPORT_MS = 250;
 
+/** The number of peers to which an unchanged report goes in one interval. */
+const REPEATS_MAX = 4;
+
 /** The parts of the replica that the configuration uses. */
 export interface ConfigurationOptions
   extends AdoptionOptions, LearnerOptions, Omit<InitiatorOptions, "refusal"> {
@@ -47,6 +50,7 @@ export class Configuration {
   readonly #initiator: Initiator;
   #reported = "";
   #reportedMs = -Infinity;
+  #lastRecipient: ReplicaId | undefined;
 
   constructor(options: ConfigurationOptions) {
     this.#options = options;
@@ -340,7 +344,18 @@ export class Configuration {
     this.#reportedMs = monotonicMs;
     if (isRemoved) {
       queue.send(membersOf(removedBy.value), { type: "vote", round: 1, chosen: removedBy });
-    } else for (const id of peers.ids()) if (peers.isAlive(id)) peers.ping(id);
+    } else for (const id of this.#recipients({ isNews })) peers.ping(id);
+  }
+
+  /** News goes to all live peers. The repetitions, which only make up for lost messages, go to a few in turn. */
+  #recipients({ isNews }: { readonly isNews: boolean }): readonly ReplicaId[] {
+    const { peers, selfId } = this.#core;
+    const alive = peers.aliveOf(peers.ids());
+    if (isNews || alive.length <= REPEATS_MAX) return alive;
+    const next = Math.max(0, alive.findIndex((id) => id > (this.#lastRecipient ?? selfId)));
+    const some = [...alive.slice(next), ...alive].slice(0, REPEATS_MAX);
+    this.#lastRecipient = some.at(-1);
+    return some;
   }
 
   get #status(): ConfigStatus {

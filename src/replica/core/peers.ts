@@ -247,10 +247,13 @@ export class Peers {
     return this.#detector.heardMsAgo(id, this.#queue.now.monotonicMs) ?? Infinity;
   }
 
-  /** Sends the peer a heartbeat now. A live peer usually answers it at once. */
+  /**
+   * Sends the peer a heartbeat now. A live peer usually answers it at once. Neither has gossip about the other members,
+   * which would be most of its size in a large cluster.
+   */
   ping(id: ReplicaId): void {
     const peer = this.#peers.get(id);
-    if (peer !== undefined) this.#sendHeartbeat(peer);
+    if (peer !== undefined) this.#sendHeartbeat(peer, {}, { isBrief: true });
   }
 
   /** Tells the live peers that this replica is about to stop. */
@@ -337,7 +340,8 @@ export class Peers {
     if (heartbeat.type !== "heartbeat") return;
     const reached = heartbeat.unreached?.filter((other) => this.isAlive(other));
     this.#detector.onTold(id, this.#queue.now.monotonicMs);
-    this.#queue.send([id], this.#heartbeat("heartbeat_ack", peer, reached && { reached }));
+    const isBrief = heartbeat.lives?.ids.length === 1;
+    this.#queue.send([id], this.#heartbeat("heartbeat_ack", peer, reached && { reached }, { isBrief }));
   }
 
   /**
@@ -576,17 +580,22 @@ export class Peers {
     });
   }
 
-  #sendHeartbeat(peer: Peer, reach: ReachFields = {}): void {
+  #sendHeartbeat(peer: Peer, reach: ReachFields = {}, { isBrief = false } = {}): void {
     if (!this.#isRecovered || !this.has(peer.member.id)) return;
     this.#detector.onSent(peer.member.id, this.#queue.now.monotonicMs);
     peer.wasToldRecovering = this.#isRecovering();
-    this.#queue.send([peer.member.id], this.#heartbeat("heartbeat", peer, reach));
+    this.#queue.send([peer.member.id], this.#heartbeat("heartbeat", peer, reach, { isBrief }));
   }
 
-  #heartbeat(type: Heartbeat["type"], peer: Peer, reach: ReachFields = {}): Heartbeat {
+  #heartbeat(
+    type: Heartbeat["type"],
+    peer: Peer,
+    reach: ReachFields = {},
+    { isBrief = false } = {},
+  ): Heartbeat {
     peer.wasToldRecovering ||= this.#isRecovering();
     const collection = this.#account();
-    const lives = this.#detector.lives(this.#queue.now.monotonicMs, this.#queue.now.wallMs);
+    const lives = this.#detector.lives(this.#queue.now.monotonicMs, this.#queue.now.wallMs, { isBrief });
     return {
       type,
       epoch: this.#epoch,
