@@ -28,7 +28,13 @@ const RUNS_MAX = 600;
  * settings.
  */
 const GOOD = {
-  network: { sites: [], lossPerMille: 0, duplicatePerMille: 0, stragglerPerMille: 0 },
+  network: {
+    sites: [],
+    lossPerMille: 0,
+    duplicatePerMille: 0,
+    stragglerPerMille: 0,
+    bytesPerSecond: undefined,
+  },
   disk: { shortWritesPerMille: 0 },
 } as const;
 

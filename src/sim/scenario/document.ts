@@ -128,8 +128,17 @@ const NETWORK: Shape<NetworkProfile> = {
     lossPerMille: PER_MILLE,
     duplicatePerMille: PER_MILLE,
     stragglerPerMille: PER_MILLE,
+    bytesPerSecond: SOME,
   },
-  defaults: { sites: [], nearMs: 2, farMs: 60, lossPerMille: 0, duplicatePerMille: 0, stragglerPerMille: 0 },
+  defaults: {
+    sites: [],
+    nearMs: 2,
+    farMs: 60,
+    lossPerMille: 0,
+    duplicatePerMille: 0,
+    stragglerPerMille: 0,
+    bytesPerSecond: undefined,
+  },
 };
 
 const DISK: Shape<DiskProfile> = {

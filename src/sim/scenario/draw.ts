@@ -113,6 +113,9 @@ const LIBRARY_PER_MILLE = 480;
 /** The library joins only text keys, and promises most where every replica holds each key and coordinates itself. */
 const SUITS_LIBRARY_PER_MILLE = 650;
 
+/** Share of seeds whose links have a limited bandwidth, if no option but `moves` is given. */
+const BANDWIDTH_PER_MILLE = 150;
+
 /** Share of keyspaces with siblings. */
 const SIBLINGS_PER_MILLE = 250;
 
@@ -167,10 +170,18 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
     withoutFile,
     library,
   };
-  const plain = drawWithoutExpiry(seed, options);
+  const unlimited = drawWithoutExpiry(seed, options);
+  const plain = isOpen ? withBandwidth(unlimited) : unlimited;
   if (hasFounder) return withFounder(plain);
   const scenario = library ? withPrograms(moves || given.faults ? plain : withSickness(plain)) : plain;
   return hasExpiry ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
+}
+
+function withBandwidth(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "bandwidth");
+  if (!random.chance(BANDWIDTH_PER_MILLE)) return scenario;
+  const bytesPerSecond = random.pick([250_000, 1_000_000, 10_000_000]);
+  return { ...scenario, network: { ...scenario.network, bytesPerSecond } };
 }
 
 function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {

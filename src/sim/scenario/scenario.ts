@@ -102,6 +102,8 @@ export interface NetworkProfile {
   readonly duplicatePerMille: number;
   /** Chance that a message arrives up to a second late, so that messages sent later may overtake it. */
   readonly stragglerPerMille: number;
+  /** The bandwidth of each direction between two replicas; unlimited if absent. */
+  readonly bytesPerSecond?: number;
 }
 
 /** The behaviour of the disks when no fault is active. */

@@ -1,4 +1,5 @@
 /** The simulated network. Connections may be cut, and messages may be delayed, lost or duplicated. @module */
+import { utf8ByteString } from "../../base/bytes.ts";
 import type { Random } from "../../base/random.ts";
 import { isSameContent } from "../../config/agreed.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
@@ -45,6 +46,8 @@ interface Link {
   cutCount: number;
   /** Additional delay of messages. */
   slowMs: number;
+  /** The time at which the last queued line will have left, if the bandwidth is limited. */
+  busyUntilMs: number;
 }
 
 const DELAY_MS_MIN = 0.05;
@@ -142,7 +145,8 @@ export class SimNetwork {
 
   /** Whether messages are lost or delayed only during faults. */
   get isReliable(): boolean {
-    return this.#profile.lossPerMille === 0 && this.#profile.stragglerPerMille === 0;
+    const { lossPerMille, stragglerPerMille, bytesPerSecond } = this.#profile;
+    return lossPerMille === 0 && stragglerPerMille === 0 && bytesPerSecond === undefined;
   }
 
   /** The maximum normal delay between any two processes. */
@@ -194,10 +198,11 @@ export class SimNetwork {
     if (copies === 0) return;
     const line = joinMessages(encoded, this.#lineBytesMax);
     const lives = { source: this.#endpoints.get(from)!.life, target: this.#endpoints.get(to)!.life };
+    const queuedMs = this.#enqueue(way, line);
     for (let i = 0; i < copies; i++) {
       const isLate = !this.#isCalm && random.chance(profile.stragglerPerMille);
       const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax;
-      const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.slowMs;
+      const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.slowMs + queuedMs;
       const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
       const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {
@@ -218,6 +223,15 @@ export class SimNetwork {
       if (link.to !== id || !link.isUp || this.#isCut(link)) continue;
       this.#world.queue.after(1 + link.random.below(4), () => this.#drop(link));
     }
+  }
+
+  /** Queues a line behind the earlier ones. Returns the time until its last byte has left. */
+  #enqueue(way: Link, line: string): number {
+    const { bytesPerSecond } = this.#profile;
+    if (bytesPerSecond === undefined) return 0;
+    const { nowMs } = this.#world.queue;
+    way.busyUntilMs = Math.max(way.busyUntilMs, nowMs) + 1000 * utf8ByteString(line).length / bytesPerSecond;
+    return way.busyUntilMs - nowMs;
   }
 
   #arrives(way: Link, lives: { readonly source: number; readonly target: number }): boolean {
@@ -243,6 +257,7 @@ export class SimNetwork {
       resetCount: 0,
       cutCount: 0,
       slowMs: 0,
+      busyUntilMs: 0,
     };
     const own = this.#links.get(from);
     if (own) own.set(to, link);

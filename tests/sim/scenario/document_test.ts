@@ -28,7 +28,10 @@ Deno.test("The scenario of a seed runs like the seed", async () => {
 });
 
 Deno.test("Removing a fault or a step does not change how the others are drawn", () => {
-  const all = drawScenario(11);
+  const drawn = drawScenario(11);
+  // Only a seed without options may have a bandwidth.
+  const { bytesPerSecond: _, ...network } = drawn.network;
+  const all = { ...drawn, network };
   const fewer = drawScenario(11, { faults: [] });
   assertEquals({ ...fewer, faults: [], steps: [] }, { ...all, faults: [], steps: [] });
 });

@@ -187,3 +187,20 @@ Deno.test("Messages between sites take longer, and a slow connection adds to tha
   slow.pass(100);
   assertEquals(slow.b.rounds.toSorted(), [1, 2]);
 });
+
+Deno.test("With a bandwidth, a small message waits behind a large one, but not behind the other direction", () => {
+  const { a, b, send, pass, network, queue } = pair({ bytesPerSecond: 100_000, nearMs: 0 });
+  const beganMs = queue.nowMs;
+  const versions = [{ stamp: 5, origin: "r1.a", value: "é".repeat(25_000) }];
+  network.send("a", "b", [encodeMessage({ type: "answer", round: 1, versions })], { needsLink: false });
+  send(2);
+  network.send("b", "a", [encodeMessage({ type: "answer", round: 3, versions: [] })], { needsLink: false });
+  pass(495);
+  assertEquals([a.rounds, b.rounds], [[3], []]);
+  pass(beganMs + 505 - queue.nowMs);
+  assertEquals(b.rounds, [1, 2]);
+  pass(1000);
+  send(4);
+  pass(2);
+  assertEquals(b.rounds, [1, 2, 4]);
+});
