@@ -20,7 +20,10 @@ export type SnapshotValue = readonly [
   expires?: number,
 ];
 
-/** One part of a snapshot. The next part is sent once this part is acknowledged. */
+/**
+ * One part of a snapshot. The first part travels alone. So does every part for a receiver before
+ * `EARLY_PARTS_VERSION`, which takes a part only when the previous one is on disk.
+ */
 export interface SnapshotPart {
   readonly kind: "snapshot";
   readonly term: number;
@@ -69,8 +72,8 @@ export type Bases = TypeOf<typeof BASES>;
 export const BASES = upTo(RESTORE_BASES_MAX, record({ generation: count(), term: count(), index: count() }));
 
 /**
- * Acknowledges a part of a snapshot. The part is on disk, unless `storing` or `needless` is set. `needless`
- * means that the sender does not need the snapshot.
+ * Acknowledges a part of a snapshot. The part and all earlier ones are on disk, unless `storing` or
+ * `needless` is set. `needless` means that the sender does not need the snapshot.
  */
 export type SnapshotTaken = TypeOf<typeof SNAPSHOT_TAKEN>;
 const SNAPSHOT_TAKEN = record({
@@ -81,8 +84,8 @@ const SNAPSHOT_TAKEN = record({
   "index?": count(),
   "needless?": marker,
   /**
-   * The part is not on disk yet, but the member answers anyway. Why: the leader gives up on a member that
-   * does not answer.
+   * The part has arrived, but is not on disk yet. The leader measures the link with these answers, and gives
+   * up on a member that does not answer.
    */
   "storing?": marker,
 });

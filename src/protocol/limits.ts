@@ -318,9 +318,13 @@ export const ENTRIES_KEPT_MAX = 10_000;
 
 /**
  * Factor by which the limits on kept log entries rise while a member receives a snapshot, and for some time
- * afterwards, so that the member can catch up without needing another snapshot.
+ * afterwards, so that the member can catch up without needing another snapshot. The factor is lower if
+ * the leader is short of memory or disk space.
  */
-export const KEPT_FOR_LEARNERS_TIMES = 16;
+export const KEPT_FOR_LEARNERS_TIMES = 64;
+
+/** The first version of the peer protocol whose replicas keep parts of a snapshot that arrive early. */
+export const EARLY_PARTS_VERSION = 9;
 
 /** Maximum number of values in one snapshot message. */
 export const SNAPSHOT_COUNT_MAX = 512;

@@ -105,6 +105,11 @@ export class MemoryGuard {
     return (this.#use?.usedBytes ?? 0) + this.#takenBytes;
   }
 
+  /** The memory that is left until puts are refused. */
+  get putBytes(): number {
+    return Math.max(0, SHARES.put * this.limitBytes - this.usedBytes);
+  }
+
   /** The last reported limit; `Infinity` if there is none. */
   get limitBytes(): number {
     return this.#use?.limitBytes ?? Infinity;

@@ -13,6 +13,7 @@ import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import { History, type HistoryMemory } from "../watch/history.ts";
+import { SendWindow } from "../core/send_window.ts";
 import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
@@ -36,6 +37,7 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
 export class Groups {
   readonly #groups = new Map<string, Group>();
   /** The recent changes of each keyspace, for watches. */
+  readonly #windows = new Map<ReplicaId, SendWindow>();
   readonly #histories = new Map<string, History>();
   readonly #options: GroupsOptions;
   readonly #core: Core;
@@ -88,6 +90,7 @@ export class Groups {
       isRestored,
       directory,
       mayKeep,
+      windowTo: (peer) => this.#windowTo(peer),
       log,
       history,
       seed: entropy.uint32(),
@@ -97,6 +100,11 @@ export class Groups {
     this.#histories.set(name, history);
     this.#groups.set(name, group);
     return group;
+  }
+
+  #windowTo(peer: ReplicaId): SendWindow {
+    if (!this.#windows.has(peer)) this.#windows.set(peer, new SendWindow());
+    return this.#windows.get(peer)!;
   }
 
   get(keyspace: string): Group | undefined {

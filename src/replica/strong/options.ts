@@ -12,6 +12,7 @@ import { ENTRIES_BYTES_MAX, ENTRIES_MAX } from "../../protocol/limits.ts";
 import { originOf } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
+import type { SendWindow } from "../core/send_window.ts";
 import type { Command } from "../../messages/command.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { History } from "../watch/history.ts";
@@ -37,6 +38,8 @@ export interface GroupOptions {
   readonly directory: Pick<Directory, "isInformed" | "lineage">;
   /** Whether a peer that is no replica of the keyspace may still have a copy. */
   readonly mayKeep: (peer: ReplicaId, keyspace: string) => boolean;
+  /** The window that the snapshots of all groups share on the link to a peer. */
+  readonly windowTo: (peer: ReplicaId) => SendWindow;
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;

@@ -2,6 +2,7 @@
 import { Random } from "../../../src/base/random.ts";
 import { NOTHING_APPLIED, type SnapshotPart } from "../../../src/messages/group.ts";
 import { GroupWaits, type Waiting } from "../../../src/replica/strong/proposals.ts";
+import { SendWindow } from "../../../src/replica/core/send_window.ts";
 import { SnapshotReceiver } from "../../../src/replica/strong/state/snapshot_receiver.ts";
 import { SnapshotSender } from "../../../src/replica/strong/state/snapshots.ts";
 import type { Request } from "../../../src/protocol/request.ts";
@@ -156,11 +157,18 @@ Deno.test("A member takes a snapshot from a restarted leader that had begun many
     storedCount++;
     done();
   };
-  const receiver = new SnapshotReceiver({ nowMs: () => 0, send: () => {}, store });
+  const receiver = new SnapshotReceiver({
+    hasRoom: () => true,
+    nowMs: () => 0,
+    send: () => {},
+    store,
+  });
   /** Begins snapshots in one term. The last one reaches the member. */
   const lead = (term: number, count: number): void => {
     let last: SnapshotPart | undefined;
     const sender = new SnapshotSender({
+      windowTo: () => new SendWindow(),
+      takesEarlyParts: () => true,
       bytesMax: 1000,
       send: (_to, part) => void (last = part),
       onEnd: () => {},
@@ -179,7 +187,12 @@ Deno.test("A member takes a snapshot from a restarted leader that had begun many
 
 Deno.test("A member that has given up its copy asks for a snapshot at once, even if it has just had one", () => {
   let wantedCount = 0;
-  const receiver = new SnapshotReceiver({ nowMs: () => 0, send: () => void wantedCount++, store: () => {} });
+  const receiver = new SnapshotReceiver({
+    hasRoom: () => true,
+    nowMs: () => 0,
+    send: () => void wantedCount++,
+    store: () => {},
+  });
   receiver.want("r1.a");
   receiver.want("r1.a");
   receiver.drop();

@@ -363,11 +363,21 @@ export class AppliedState {
   /** The last log entry that may be dropped. Later entries are kept for lagging members. */
   #keptFrom(): number {
     const kept = this.#kept;
-    const times = this.#isCatchingUp() ? KEPT_FOR_LEARNERS_TIMES : 1;
+    const times = this.#isCatchingUp() ? this.#affordableTimes() : 1;
     const [bytesMax, countMax] = [times * this.#keptBytesMax, times * ENTRIES_KEPT_MAX];
     while (
       kept.length > 1 && (this.#keptBytes > bytesMax || this.#record.index - kept[0]!.index > countMax)
     ) this.#keptBytes -= kept.shift()!.bytes;
     return this.#keptBytes > bytesMax ? kept.at(-1)!.index : kept[0]!.index;
+  }
+
+  /**
+   * The factor by which the kept log may grow for a member that catches up. The log takes at most half as much as is
+   * still free for puts, in memory and on disk. It thus shrinks before a put would be refused.
+   */
+  #affordableTimes(): number {
+    const { memory, disk } = this.#queue;
+    const times = Math.min(memory.putBytes, disk.putBytes) / 2 / this.#keptBytesMax;
+    return Math.max(1, Math.min(KEPT_FOR_LEARNERS_TIMES, times));
   }
 }

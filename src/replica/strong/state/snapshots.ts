@@ -3,14 +3,16 @@ import { mark } from "../../../base/mark.ts";
 import type { MemberName } from "../../../consensus/messages.ts";
 import { SNAPSHOT_COUNT_MAX } from "../../../protocol/limits.ts";
 import type { AppliedRecord, SnapshotPart, SnapshotTaken } from "../../../messages/group.ts";
+import { BURST_PAGES_MAX, type SendWindow, Transfer } from "../../core/send_window.ts";
 import type { FrozenState } from "./state_machine.ts";
+import { partBytes } from "./snapshot_receiver.ts";
 import { resultChars } from "./transaction.ts";
 
 /** An unacknowledged part is resent after this time, at most `TRIES_MAX` times without an answer. */
 const RESEND_MS = 500;
 const TRIES_MAX = 20;
 
-/** After a snapshot, the log is kept for a member until it has not gained on the leader for this long. */
+/** The log is kept for a member until its snapshot has stood still, or it has not gained on the leader, for this long. */
 const CATCH_UP_MS = 10_000;
 
 /**
@@ -30,34 +32,42 @@ interface Outgoing {
   readonly applied: AppliedRecord;
   readonly keptFrom: number;
   clientCount: number;
-  part: SnapshotPart;
-  sentMs: number;
+  readonly term: number;
+  /** The parts that the member has not stored yet. */
+  readonly transfer: Transfer<SnapshotPart>;
+  /** The numbers of parts that were read, and that the member has stored. */
+  readCount: number;
+  storedCount: number;
+  isRead: boolean;
+  /** The time at which the member last made progress. */
+  advancedMs: number;
   tryCount: number;
+}
+
+interface SenderOptions {
+  /** The maximum size of the values in one part. A larger value gets its own part. */
+  readonly bytesMax: number;
+  readonly windowTo: (to: MemberName) => SendWindow;
+  /** Whether the member keeps a part that arrives before the previous one is stored. */
+  readonly takesEarlyParts: (to: MemberName) => boolean;
+  readonly send: (to: MemberName, part: SnapshotPart) => void;
+  /**
+   * Called when a transfer ends. The member has stored the state up to `index`, or did not need the
+   * snapshot. If `index` is undefined, the member did not answer.
+   */
+  readonly onEnd: (to: MemberName, index: number | undefined, end: { readonly isStored: boolean }) => void;
 }
 
 /** The snapshots that a leader is sending, at most one per member. */
 export class SnapshotSender {
-  readonly #send: (to: MemberName, part: SnapshotPart) => void;
-  readonly #onEnd: (to: MemberName, index: number | undefined, end: { readonly isStored: boolean }) => void;
-  readonly #bytesMax: number;
+  readonly #options: SenderOptions;
   readonly #outgoing = new Map<MemberName, Outgoing>();
   #lastId = 0;
   /** The members that catch up after a snapshot: the fewest entries that each has lacked, and when. */
   readonly #gaining = new Map<MemberName, { readonly lag: number; readonly atMs: number }>();
 
-  constructor(options: {
-    /** The maximum size of the values in one part. A larger value gets its own part. */
-    readonly bytesMax: number;
-    readonly send: (to: MemberName, part: SnapshotPart) => void;
-    /**
-     * Called when a transfer ends. The member has stored the state up to `index`, or did not need the
-     * snapshot. If `index` is undefined, the member did not answer.
-     */
-    readonly onEnd: (to: MemberName, index: number | undefined, end: { readonly isStored: boolean }) => void;
-  }) {
-    this.#bytesMax = options.bytesMax;
-    this.#send = options.send;
-    this.#onEnd = options.onEnd;
+  constructor(options: SenderOptions) {
+    this.#options = options;
   }
 
   /** The members that are receiving a snapshot. */
@@ -65,10 +75,13 @@ export class SnapshotSender {
     return [...this.#outgoing.keys()];
   }
 
-  /** Whether a member is receiving a snapshot, or may be catching up after one. */
-  get isCatchingUp(): boolean {
+  /** Whether the snapshot of a member advances, or a member may be catching up after one. */
+  isCatchingUp(nowMs: number): boolean {
     return this.#gaining.size > 0 ||
-      [...this.#outgoing.values()].some(({ tryCount }) => tryCount < 3);
+      [...this.#outgoing.values()].some(({ advancedMs, storedCount, tryCount }) =>
+        // Before it stores the first part, a member deletes its old state, which may take long.
+        storedCount === 0 ? tryCount < 3 : nowMs - advancedMs < CATCH_UP_MS
+      );
   }
 
   /** Starts sending the current state to a member. */
@@ -88,12 +101,16 @@ export class SnapshotSender {
       applied,
       keptFrom: log.begin.index,
       clientCount: 0,
-      part: undefined!,
-      sentMs: nowMs,
+      term,
+      transfer: new Transfer(this.#options.windowTo(to)),
+      readCount: 0,
+      storedCount: 0,
+      isRead: false,
+      advancedMs: nowMs,
       tryCount: 0,
     };
     this.#outgoing.set(to, outgoing);
-    this.#sendNext(outgoing, term, -1, nowMs);
+    this.#sendParts(outgoing, nowMs);
   }
 
   /** Handles the acknowledgement of a part. */
@@ -104,10 +121,18 @@ export class SnapshotSender {
     if (index !== undefined || needless) {
       this.drop(from);
       this.#gaining.set(from, { lag: Infinity, atMs: nowMs });
-      return this.#onEnd(from, outgoing.applied.index, { isStored: index !== undefined });
+      return this.#options.onEnd(from, outgoing.applied.index, { isStored: index !== undefined });
     }
-    if (storing || part !== outgoing.part.part || outgoing.part.last) return;
-    this.#sendNext(outgoing, outgoing.part.term, part, nowMs);
+    const { transfer } = outgoing;
+    for (const sent of transfer.pages) {
+      if (sent.part === part && storing && part > 0) transfer.onArrived(sent, nowMs);
+      // The last part is repeated until an answer has an index.
+      if (sent.part > part || storing || sent.last) continue;
+      transfer.remove(sent);
+      outgoing.storedCount++;
+      outgoing.advancedMs = nowMs;
+    }
+    this.#sendParts(outgoing, nowMs);
   }
 
   /** Notes which members still gain on the leader. `lagOf` returns the number of entries that one lacks. */
@@ -119,19 +144,22 @@ export class SnapshotSender {
     }
   }
 
-  /** Sends unacknowledged parts again. */
+  /** Sends unacknowledged parts again, and further parts if there is room. */
   tick(nowMs: number): void {
     for (const outgoing of this.#outgoing.values()) {
-      if (nowMs - outgoing.sentMs < RESEND_MS) continue;
-      if (++outgoing.tryCount > TRIES_MAX) {
+      const overdue = outgoing.transfer.takeOverdue(nowMs, RESEND_MS);
+      const isOldestOverdue = overdue[0]?.part === outgoing.storedCount;
+      if (isOldestOverdue && ++outgoing.tryCount > TRIES_MAX) {
         mark("snapshots: a member did not answer in time");
         this.drop(outgoing.to);
-        this.#onEnd(outgoing.to, undefined, { isStored: false });
+        this.#options.onEnd(outgoing.to, undefined, { isStored: false });
         continue;
       }
-      mark("snapshots: a part sent again");
-      outgoing.sentMs = nowMs;
-      this.#send(outgoing.to, outgoing.part);
+      for (const part of overdue) {
+        mark("snapshots: a part sent again");
+        this.#options.send(outgoing.to, part);
+      }
+      this.#sendParts(outgoing, nowMs);
     }
   }
 
@@ -143,6 +171,7 @@ export class SnapshotSender {
   /** Cancels the transfer to a member. */
   drop(to: MemberName): void {
     this.#outgoing.get(to)?.state.values.end();
+    this.#outgoing.get(to)?.transfer.clear();
     this.#outgoing.delete(to);
   }
 
@@ -150,40 +179,55 @@ export class SnapshotSender {
    * The client records and outcomes for the next part, limited in total size. Why: the results of
    * transactions may be as large as values.
    */
-  #clientsFrom(records: FrozenState["clients"], begin: number): FrozenState["clients"] {
+  #clientsFrom(records: FrozenState["clients"], begin: number, bytesMax: number): FrozenState["clients"] {
     let end = begin;
     let chars = 0;
     while (end < records.length && end - begin < CLIENTS_MAX) {
       const record = records[end]!;
       chars += "outcome" in record ? resultChars(record.outcome) : 0;
-      if (chars > this.#bytesMax && end > begin) break;
+      if (chars > bytesMax && end > begin) break;
       end++;
     }
     return records.slice(begin, end);
   }
 
-  #sendNext(outgoing: Outgoing, term: number, previous: number, nowMs: number): void {
+  #sendParts(outgoing: Outgoing, nowMs: number): void {
+    const { to, transfer } = outgoing;
+    const { bytesMax, takesEarlyParts, send } = this.#options;
+    const isWindowed = takesEarlyParts(to);
+    // The answer to the first part may be that the member needs no snapshot.
+    const mayOverlap = isWindowed && outgoing.storedCount > 0;
+    for (let i = 0; i < BURST_PAGES_MAX && !outgoing.isRead; i++) {
+      if (!(mayOverlap ? transfer.hasRoom : transfer.count === 0)) return;
+      const part = this.#readPart(
+        outgoing,
+        Math.min(bytesMax, isWindowed ? transfer.window.pageBytes : Infinity),
+      );
+      transfer.add(part, partBytes(part), nowMs);
+      send(to, part);
+    }
+  }
+
+  #readPart(outgoing: Outgoing, bytesMax: number): SnapshotPart {
     const { values: view, clients: records } = outgoing.state;
-    const values = view.isRead ? [] : view.read({ countMax: SNAPSHOT_COUNT_MAX, bytesMax: this.#bytesMax });
+    const values = view.isRead ? [] : view.read({ countMax: SNAPSHOT_COUNT_MAX, bytesMax });
     const { clientCount } = outgoing;
     // A part with large values has no client records. Why: values and records together may exceed the
     // protocol's line length limit.
-    const isFull = values.reduce((sum, [, value]) => sum + value.length, 0) > this.#bytesMax / 2;
-    const clients = view.isRead && !isFull ? this.#clientsFrom(records, clientCount) : [];
+    const isFull = values.reduce((sum, [, value]) => sum + value.length, 0) > bytesMax / 2;
+    const clients = view.isRead && !isFull ? this.#clientsFrom(records, clientCount, bytesMax) : [];
     outgoing.clientCount += clients.length;
-    const isLast = view.isRead && outgoing.clientCount === records.length;
-    outgoing.part = {
+    outgoing.isRead = view.isRead && outgoing.clientCount === records.length;
+    return {
       kind: "snapshot",
-      term,
+      term: outgoing.term,
       id: outgoing.id,
-      part: previous + 1,
+      part: outgoing.readCount++,
       values,
       clients,
       applied: outgoing.applied,
       kept_from: outgoing.keptFrom,
-      last: isLast || undefined,
+      last: outgoing.isRead || undefined,
     };
-    outgoing.sentMs = nowMs;
-    this.#send(outgoing.to, outgoing.part);
   }
 }

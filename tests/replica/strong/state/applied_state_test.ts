@@ -5,6 +5,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { type ByteString, decodeText, encodeText } from "../../../../src/base/bytes.ts";
+import { Warnings } from "../../../../src/base/warnings.ts";
 import { RaftLog } from "../../../../src/consensus/raft_log.ts";
 import { EffectQueue } from "../../../../src/replica/core/effect_queue.ts";
 import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
@@ -29,6 +30,8 @@ class Member {
   /** Writes that the disk stores before the power fails. */
   writesLeft = Infinity;
   wrongHashes = 0;
+  isCatchingUp = false;
+  keptFrom = 0;
   #queue!: EffectQueue;
   #nowMs = 0;
 
@@ -64,8 +67,8 @@ class Member {
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),
       batchBytesMax: BATCH_BYTES,
       keptBytesMax: BATCH_BYTES,
-      isCatchingUp: () => false,
-      onStored: () => {},
+      isCatchingUp: () => this.isCatchingUp,
+      onStored: (keptFrom) => this.keptFrom = keptFrom,
       onStamp: () => {},
       onWrongHash: () => this.wrongHashes++,
     });
@@ -90,6 +93,12 @@ class Member {
     this.#queue.now = { monotonicMs: this.#nowMs, wallMs: this.#nowMs };
     this.applied.tick();
     this.run();
+  }
+
+  /** Reports that puts will be refused after this many further bytes. */
+  leaveMemory(bytes: number): void {
+    const use = { kind: "memory", limitBytes: 1e9, usedBytes: 0.7e9 - bytes } as const;
+    this.#queue.memory.tick(this.#nowMs, () => use, { selfId: "r1", warnings: new Warnings() });
   }
 
   /** Stores a part. Returns whether it is on disk. */
@@ -286,4 +295,28 @@ Deno.test("Entries are applied once, even if the answer to one of them makes mor
   };
   member.applied.apply(log, log.lastIndex, onApplied);
   assertEquals(applied, [OLD_INDEX + 1, OLD_INDEX + 2, OLD_INDEX + 3, OLD_INDEX + 4]);
+});
+
+Deno.test("The log is kept longer for a member that catches up, within a limit, and not if memory is short", () => {
+  const member = new Member();
+  const log = new RaftLog<Command>({ ...NOTHING_APPLIED, index: OLD_INDEX, term: 1 });
+  // Each entry counts as almost `BATCH_BYTES`.
+  const keptAfter = (count: number): number => {
+    for (let i = 0; i < count; i++) {
+      const command = { op: "write", key: "k", value: "x".repeat(1280), stamp: log.lastIndex + 1 } as const;
+      log.append({ term: 1, command });
+      member.applied.apply(log, log.lastIndex, () => {});
+      member.applied.storeNow();
+      member.run();
+    }
+    return log.lastIndex - member.keptFrom;
+  };
+  assertEquals(keptAfter(5), 0);
+  member.isCatchingUp = true;
+  assertEquals([keptAfter(40), keptAfter(40)], [40, 63]);
+  member.leaveMemory(22 * BATCH_BYTES);
+  const kept = keptAfter(1);
+  assert(kept > 5 && kept <= 11, `${kept} entries`);
+  member.leaveMemory(0);
+  assertEquals(keptAfter(1), 0);
 });

@@ -11,6 +11,7 @@ import {
   type SnapshotTaken,
   type SnapshotValue,
 } from "../../../../src/messages/group.ts";
+import { SendWindow } from "../../../../src/replica/core/send_window.ts";
 import { SnapshotReceiver } from "../../../../src/replica/strong/state/snapshot_receiver.ts";
 import { SnapshotSender } from "../../../../src/replica/strong/state/snapshots.ts";
 import { StrongState } from "../../../harness/strong_state.ts";
@@ -34,6 +35,9 @@ class Stage {
   /** While true, parts wait for `sync`. */
   isHeld = false;
   #unsynced: (() => void)[] = [];
+  readonly window = new SendWindow();
+  takesEarlyParts = true;
+  hasRoom = true;
   wantedCount = 0;
   /** The end of each snapshot, as the leader sees it. */
   readonly ends: (number | undefined)[] = [];
@@ -51,6 +55,8 @@ class Stage {
     this.#term++;
     this.sender = new SnapshotSender({
       bytesMax: 40,
+      windowTo: () => this.window,
+      takesEarlyParts: () => this.takesEarlyParts,
       send: (_, part) => void this.parts.push(structuredClone(part)),
       onEnd: (_, index) => void this.ends.push(index),
     });
@@ -66,6 +72,7 @@ class Stage {
         if (body.kind === "snapshot_taken") this.answers.push(body);
         else this.wantedCount++;
       },
+      hasRoom: () => this.hasRoom,
       store: (part, done) => {
         const sync = (): void => {
           if (part.part === 0) values = [];
@@ -126,6 +133,7 @@ function valuesOf({ values }: Snapshot): [unknown, string][] {
 function checkLine(seed: number): void {
   const random = new Random(seed);
   const stage = new Stage();
+  stage.takesEarlyParts = seed % 5 > 0;
   const write = (): void => stage.write(`k${random.below(30)}`, `v${random.uint32()}`);
   for (let i = 0; i < 60; i++) write();
   stage.state.apply({ op: "register", client: "c" });
@@ -137,8 +145,8 @@ function checkLine(seed: number): void {
     if (!stage.isHeld) stage.sync();
     for (const part of stage.parts.splice(0)) {
       if (random.chance(300)) continue;
-      if (random.chance(200)) stage.parts.push(part);
-      stage.deliver(part);
+      if (random.chance(400)) stage.parts.push(part);
+      if (random.chance(800)) stage.deliver(part);
     }
     for (const answer of stage.answers.splice(0)) {
       if (random.chance(300)) continue;
@@ -157,7 +165,7 @@ function checkLine(seed: number): void {
   assertEquals(whole.clients.map(({ client }) => client), ["c"]);
 }
 
-Deno.test("A snapshot is the state at one moment, even if its parts are lost or repeated", () => {
+Deno.test("A snapshot is the state at one moment, even if its parts are lost, repeated or reordered", () => {
   for (let seed = 1; seed <= 50; seed++) checkLine(seed);
 });
 
@@ -166,7 +174,7 @@ Deno.test("The snapshot of a restarted leader is not mixed with an earlier one",
   for (let i = 0; i < 20; i++) stage.write(`k${i}`, "old");
   stage.begin();
   for (let i = 0; i < 2; i++) {
-    for (const part of stage.parts.splice(0)) stage.deliver(part);
+    stage.deliver(stage.parts.shift()!);
     for (const answer of stage.answers.splice(0)) stage.sender.onTaken(MEMBER, answer, 0);
   }
   stage.parts.length = 0;
@@ -251,4 +259,63 @@ Deno.test("Large results of transactions are sent in separate parts", () => {
     for (const answer of stage.answers.splice(0)) stage.sender.onTaken(MEMBER, answer, 0);
   }
   assertEquals(counts, [0, 0, 1, 1, 1, 1, 1, 1]);
+});
+
+/** A snapshot of 20 values whose first part is stored and acknowledged. */
+function afterFirstPart({ takesEarlyParts }: { readonly takesEarlyParts: boolean }): Stage {
+  const stage = new Stage();
+  stage.takesEarlyParts = takesEarlyParts;
+  for (let i = 0; i < 20; i++) stage.write(`k${i}`, "x".repeat(30));
+  stage.begin();
+  assertEquals(stage.parts.length, 1);
+  stage.deliver(stage.parts.shift()!);
+  stage.sender.onTaken(MEMBER, stage.answers.shift()!, 0);
+  return stage;
+}
+
+Deno.test("A member of an older release gets a part only when the previous one is on disk", () => {
+  const stage = afterFirstPart({ takesEarlyParts: false });
+  stage.isHeld = true;
+  stage.carry();
+  for (let i = 0; i < 10; i++) stage.tick();
+  assertEquals([...new Set(stage.parts.map(({ part }) => part))], [1]);
+});
+
+Deno.test("Parts after a gap are kept, but count as stored only when the gap is closed", () => {
+  const stage = afterFirstPart({ takesEarlyParts: true });
+  const lost = stage.parts.shift()!;
+  for (const part of stage.parts.splice(0).reverse()) stage.deliver(part);
+  assertEquals(stage.answers.map(({ part, storing }) => [part, storing]), [[4, true], [3, true], [2, true]]);
+  stage.carry();
+  assertEquals([stage.whole, stage.ends, stage.wantedCount], [[], [], 0]);
+  while (stage.parts.length === 0) stage.tick();
+  assertEquals(stage.parts, [lost]);
+  stage.carry();
+  assertEquals([stage.whole.map(({ values }) => values.length), stage.ends], [[20], [20]]);
+  assert(stage.window.fits(stage.window.bytes), "the window is empty again");
+});
+
+Deno.test("Parts that wait for the disk are not mixed into the next snapshot", () => {
+  const stage = afterFirstPart({ takesEarlyParts: true });
+  for (const part of stage.parts.splice(0).slice(1)) stage.deliver(part);
+  for (let i = 0; i < 20; i++) stage.write(`k${i}`, "y".repeat(30));
+  const expected = [...stage.begin()].sort();
+  stage.carry();
+  assertEquals(stage.whole.map(valuesOf), [expected]);
+  assert(stage.window.fits(stage.window.bytes), "the window is empty again");
+});
+
+Deno.test("Waiting parts are not stored without room, and the log is kept only while a snapshot advances", () => {
+  const stage = afterFirstPart({ takesEarlyParts: true });
+  stage.isHeld = true;
+  stage.carry();
+  stage.isHeld = stage.hasRoom = false;
+  stage.sync();
+  assertEquals(stage.answers.map(({ part }) => part), [1]);
+  assertEquals([stage.sender.isCatchingUp(9000), stage.sender.isCatchingUp(10_000)], [true, false]);
+  stage.hasRoom = true;
+  stage.carry();
+  for (let i = 0; i < 10; i++) stage.tick();
+  stage.carry();
+  assertEquals(stage.whole.map(({ values }) => values.length), [20]);
 });
