@@ -215,7 +215,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     seed: 6,
     changes: [{
       file: "replica/feed/catch_up.ts",
-      find: "delivery.isWaiting = false;\n    for (const { index, code }",
+      find: "delivery.transfer.remove(sent);\n    for (const { index, code }",
       put: "for (const { index, code }",
     }],
     draw: { faults: ["partition"] },

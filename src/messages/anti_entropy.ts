@@ -92,6 +92,8 @@ const LIST = record({
   digests: upTo(REPAIR_KEYS_MAX, DIGEST),
   /** If set, the answer contains no versions and only lists the differing keys in `wants`. */
   "dry_run?": marker,
+  /** The size that the entries of the answer should not exceed. Releases before 0.5.0 ignore it. */
+  "bytes_max?": count(),
   ...FLOOR,
 });
 

@@ -17,6 +17,7 @@ import type { Core } from "../core/core.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import { noteDroppedHints } from "../core/piles.ts";
 import type { NoAnswer } from "../core/questions.ts";
+import { Transfer } from "../core/send_window.ts";
 import type { NamedEntry, WrittenMessage } from "../../messages/copies.ts";
 import type { FeedLog, LogRecord } from "./feed_log.ts";
 
@@ -46,7 +47,8 @@ interface Delivery {
   /** The number of keys that may be sent now. */
   allowance: number;
   allowanceMs: number;
-  isWaiting: boolean;
+  /** The batches in flight. */
+  readonly transfer: Transfer<readonly Missed[]>;
   pauseUntilMs: number;
   /** The time until which the backlog waits for a pass; undefined until it begins to wait. */
   comparedByMs: number | undefined;
@@ -89,7 +91,7 @@ export class CatchUp {
   /** Resets the delivery to a reader that died. */
   onDied(id: ReplicaId): void {
     const delivery = this.#deliveryTo(id);
-    delivery.isWaiting = false;
+    delivery.transfer.clear();
     delivery.pauseUntilMs = -Infinity;
     delivery.comparedByMs = undefined;
   }
@@ -128,17 +130,19 @@ export class CatchUp {
     if (this.#awaitsComparison(id)) return mark("catch up: backlog waits for anti-entropy");
     const delivery = this.#deliveryTo(id);
     const { questions, config, epoch, queue: { now } } = this.#core;
-    if (delivery.isWaiting || now.monotonicMs < delivery.pauseUntilMs || !this.#hasAllowance(delivery)) {
+    const { transfer } = delivery;
+    if (!transfer.hasRoom || now.monotonicMs < delivery.pauseUntilMs || !this.#hasAllowance(delivery)) {
       return;
     }
     const sizeBefore = this.#log.backlogOf(id).size;
-    const { entries, sent } = this.#batchFor(id, delivery);
+    const { entries, sent, bytes } = this.#batchFor(id, delivery);
     if (entries.length === 0) {
-      if (this.#log.backlogOf(id).size === sizeBefore) this.#pause(delivery);
+      if (this.#log.backlogOf(id).size === sizeBefore && transfer.count === 0) this.#pause(delivery);
       return;
     }
     delivery.allowance -= entries.length;
-    delivery.isWaiting = true;
+    // A small batch counts as a page too, which limits the number of keys in flight.
+    transfer.add(sent, Math.max(bytes, BATCH_BYTES_MAX), now.monotonicMs);
     questions.ask([id], { type: "write", cause: "hint", entries, epoch }, {
       deadlineMs: now.monotonicMs + config.settings.requestTimeoutMs,
       onAnswer: (_from, answer) => this.#onDelivered(id, delivery, sent, answer),
@@ -147,7 +151,10 @@ export class CatchUp {
   }
 
   /** The next batch for a reader. Removes the keys that are too old or need no delivery. */
-  #batchFor(id: ReplicaId, delivery: Delivery): { readonly entries: NamedEntry[]; readonly sent: Missed[] } {
+  #batchFor(
+    id: ReplicaId,
+    delivery: Delivery,
+  ): { readonly entries: NamedEntry[]; readonly sent: Missed[]; readonly bytes: number } {
     const { config: { settings }, peers, queue: { now } } = this.#core;
     // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
     const bytesMax = Math.min(BATCH_BYTES_MAX, settings.valueBytesMax + PAGE_SLACK_BYTES);
@@ -157,8 +164,10 @@ export class CatchUp {
     const sent: Missed[] = [];
     let bytes = 0;
     let lookups = 0;
+    const inFlight = new Set(delivery.transfer.pages.flatMap((batch) => batch.map(([name]) => name)));
     for (const missed of this.#log.backlogOf(id)) {
       const [name, record] = missed;
+      if (inFlight.has(name)) continue;
       if (entries.length + 1 > delivery.allowance || ++lookups > LOOKUPS_MAX) break;
       // The age starts no earlier than the stamp. Why: the local clock may have been wrong when the write was
       // missed.
@@ -175,7 +184,7 @@ export class CatchUp {
         sent.push(missed);
       }
     }
-    return { entries, sent };
+    return { entries, sent, bytes };
   }
 
   /** The versions to send for an entry of a backlog, or the reason why there are none. */
@@ -216,7 +225,8 @@ export class CatchUp {
     sent: readonly Missed[],
     { refused = [] }: WrittenMessage,
   ): void {
-    delivery.isWaiting = false;
+    delivery.transfer.onArrived(sent, this.#core.queue.now.monotonicMs);
+    delivery.transfer.remove(sent);
     for (const { index, code } of refused) this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
     const delivered = sent.filter((_, index) => !refused.some((entry) => entry.index === index));
     if (delivered.length > 0) mark("catch up: keys delivered");
@@ -225,9 +235,11 @@ export class CatchUp {
   }
 
   #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], why: NoAnswer): void {
-    delivery.isWaiting = false;
+    delivery.transfer.remove(sent);
     if (why.kind === "refused") return this.#onRefused(id, delivery, sent, why.code);
     mark("catch up: batch not answered");
+    const { config: { settings }, queue: { now } } = this.#core;
+    delivery.transfer.window.onLost(now.monotonicMs - settings.requestTimeoutMs, now.monotonicMs);
     this.#pause(delivery);
   }
 
@@ -267,7 +279,7 @@ export class CatchUp {
         allowance: 0,
         // The allowance starts one second in the past. Why: the rate limit must not delay the first batch.
         allowanceMs: monotonicMs - 1000,
-        isWaiting: false,
+        transfer: new Transfer(),
         pauseUntilMs: -Infinity,
         comparedByMs: undefined,
         hasOldWrites: false,

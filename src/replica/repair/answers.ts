@@ -77,6 +77,7 @@ export class RepairAnswers {
     let bytes = 0;
     // A leaving replica may have no room for the merge from which its own siblings would be sent back.
     const givesAll = isWithout({ content: this.#repair.core.config.content }, this.#repair.core.selfId);
+    const bytesMax = Math.min(this.#repair.pageBytesMax, message.bytes_max ?? Infinity);
     let listBytes = 0;
     let count = 0;
     let last: ByteString | undefined;
@@ -90,7 +91,7 @@ export class RepairAnswers {
         const isGiven = (lack === "theirs" || givesAll && record !== undefined) && message.dry_run !== true;
         const size = isGiven ? key.length + record!.length : 0;
         const listSize = isGiven ? 0 : listBytesOf(keyspace, key);
-        const isFull = bytes + size > this.#repair.pageBytesMax ||
+        const isFull = bytes + size > bytesMax ||
           listBytes + listSize > REPAIR_LIST_BYTES_MAX;
         isCut = isFull && entries.length + wants.length > 0;
         if (isCut) break;

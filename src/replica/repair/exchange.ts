@@ -113,6 +113,7 @@ export class RepairCore {
   readEntries(
     keyspace: Keyspace,
     keys: readonly ByteString[],
+    bytesMax = this.pageBytesMax,
   ): { readonly entries: readonly Entry[]; readonly count: number } {
     const entries: Entry[] = [];
     let bytes = 0;
@@ -121,7 +122,7 @@ export class RepairCore {
       const key = keys[count]!;
       const record = this.read(keyspace, key);
       bytes += key.length + (record?.length ?? 0);
-      if (count > 0 && bytes > this.pageBytesMax) break;
+      if (count > 0 && bytes > bytesMax) break;
       if (record !== undefined) entries.push(this.entryOf(keyspace, key, record));
     }
     return { entries, count };

@@ -73,6 +73,65 @@ export interface KeyPage {
   readonly until: ByteString | undefined;
 }
 
+/** The part of a page after a key. */
+export function pageAfter(keyspace: Keyspace, page: KeyPage, place: Place): KeyPage {
+  return {
+    ...page,
+    // The spans are shortened too. Why: the peer need not search the cells before the key again.
+    spans: spansWithin(page.spans, place.cell, Infinity),
+    keys: page.keys.slice(countWhile(keyspace, page.keys, (other) => comparePlaces(other, place) <= 0)),
+    after: place.key,
+  };
+}
+
+/** The number of shared cells in a page, up to that of the key `last`. */
+export function cellCountOf({ keyspace, tree }: KeySource, page: KeyPage, last = page.until): number {
+  const end = last === undefined ? Infinity : keyspace.cellOf(last) + 1;
+  return spansWithin(page.spans, 0, end).reduce((count, span) => count + tree.cellsOf(span).length, 0);
+}
+
+/**
+ * Splits a page after `cellCount` shared cells; returns only the page if it has no more than that. Each key belongs
+ * to exactly one of the results, because they divide the spans and have the same bounds. Requires: `cellCount` > 0.
+ */
+export function splitPage(
+  { keyspace, tree }: KeySource,
+  page: KeyPage,
+  cellCount: number,
+): [KeyPage, KeyPage?] {
+  const lastCell = page.until === undefined ? Infinity : keyspace.cellOf(page.until);
+  let leftCount = cellCount;
+  for (const span of page.spans) {
+    const cells = tree.cellsOf(span);
+    const cut = cells[leftCount];
+    leftCount -= cells.length;
+    if (cut === undefined) continue;
+    if (cut > lastCell) break;
+    const keyCount = countWhile(keyspace, page.keys, ({ cell }) => cell < cut);
+    return [
+      { ...page, spans: spansWithin(page.spans, 0, cut), keys: page.keys.slice(0, keyCount) },
+      { ...page, spans: spansWithin(page.spans, cut, Infinity), keys: page.keys.slice(keyCount) },
+    ];
+  }
+  return [page];
+}
+
+/** The parts of the spans in the cells [first, end). */
+function spansWithin(spans: readonly Span[], first: number, end: number): Span[] {
+  return spans.filter((span) => span.end > first && span.begin < end)
+    .map((span) => ({ begin: Math.max(span.begin, first), end: Math.min(span.end, end) }));
+}
+
+/** The number of keys before the first one whose position fails the test. */
+function countWhile(
+  keyspace: Keyspace,
+  keys: readonly ByteString[],
+  test: (place: Place) => boolean,
+): number {
+  const index = keys.findIndex((key) => !test(placeOf(keyspace, key)));
+  return index < 0 ? keys.length : index;
+}
+
 /**
  * Pages through the local keys of some spans. A key that is added during the iteration appears if its page
  * has not been read yet.

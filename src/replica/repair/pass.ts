@@ -3,8 +3,11 @@
  *
  * For each keyspace, the pass walks down the Merkle tree to the ranges that differ and lists their keys.
  * Except in a dry run, the pass also fetches the versions that this replica lacks and sends the versions that
- * the peer lacks. The pass sends one request at a time and retries unanswered requests. An interrupted pass
- * loses nothing: the next pass finds the remaining differences.
+ * the peer lacks. An interrupted pass loses nothing: the next pass finds the remaining differences.
+ *
+ * The walk sends one request at a time. Lists and versions fill a window (`core/send_window.ts`). The peer keeps no
+ * state between requests, so they may be repeated, and answered in any order. A keyspace is finished only when every
+ * request has its answer, and all versions from the answers are on disk.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -30,21 +33,29 @@ import * as failures from "../core/failures.ts";
 import { digestOf } from "../merkle/leaves.ts";
 import { type DifferingSpan, hashText, MerkleWalk } from "../merkle/tree.ts";
 import type { NoAnswer } from "../core/questions.ts";
+import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
 import { bytesOf, type RepairCore } from "./exchange.ts";
-import { comparePlaces, type KeyPage, KeyPages, placeOf } from "./page.ts";
+import { Lists } from "./lists.ts";
+import { comparePlaces, type KeyPage, KeyPages, type Place, placeOf } from "./page.ts";
 import type { PassEnd } from "./schedule.ts";
 
 /** The maximum number of times that a request is sent before the pass fails. */
 const ATTEMPTS_MAX = 5;
 
 /**
- * No request is sent while this many pages are waiting for the local disk. Why: with a limit of one, disk
+ * No request is sent while this many pages of the largest size are waiting for the local disk. Why: with a limit of one, disk
  * writes and requests to the peer could not overlap.
  */
 const STORING_MAX = 2;
 
 type Question = CompareMessage | ListMessage | GiveMessage;
 type Answer = ComparedMessage | ListedMessage | GivenMessage;
+
+/** A request that has no answer yet. */
+interface OpenRequest {
+  readonly question: Question;
+  readonly sentMs: number;
+}
 
 /** The result of a pass. */
 export interface PassResult {
@@ -87,6 +98,8 @@ export interface PassOptions extends BegunPass {
   /** Whether keys may be transferred now; checked again at each tick. */
   readonly mayMove: () => boolean;
   readonly onMoved: (count: number) => void;
+  /** Called with the time that a list or a page of versions took. */
+  readonly onAnswered: (tookMs: number) => void;
 }
 
 /** The progress of a pass in one keyspace. */
@@ -94,11 +107,9 @@ interface Stage {
   readonly keyspace: Keyspace;
   readonly walk: MerkleWalk;
   /** Local keys to compare with the keys of the peer; undefined during the walk. */
-  listed: KeyPages | undefined;
+  listed: Lists | undefined;
   /** Local keys in ranges where the peer has no keys; undefined during the walk. */
   lacked: KeyPages | undefined;
-  /** The page of `listed` that the peer has not fully answered. */
-  page: KeyPage | undefined;
   /** Keys to send to the peer. */
   readonly toSend: ByteString[];
 }
@@ -116,14 +127,9 @@ export class RepairPass {
   /** The epoch of the peer's data directory; undefined until the peer has answered. */
   #epoch: string | undefined;
   #stage: Stage | undefined;
-  #question: Question | undefined;
-  /** The id of the current request. */
-  #round = 0;
-  #askedMs = 0;
-  /** Whether the pass is waiting for the rate limit. */
-  #isHeldBack = false;
-  /** The number of pages whose records are being stored. */
-  #storingCount = 0;
+  readonly #transfer = new Transfer<OpenRequest>();
+  /** The size of the answers whose records are being stored. */
+  #storingBytes = 0;
   #hasSplit = false;
   #hasEnded = false;
   /** False once a difference could not be repaired. */
@@ -148,7 +154,7 @@ export class RepairPass {
     // Usually the first comparison ends the pass, and there is no progress to show.
     if (this.#stage === undefined || !this.#hasSplit) return undefined;
     const { keyspace, listed, lacked, toSend } = this.#stage;
-    const left = (listed?.leftCount ?? 0) + (lacked?.leftCount ?? 0) + toSend.length;
+    const left = this.#transfer.count + (listed?.leftCount ?? 0) + (lacked?.leftCount ?? 0) + toSend.length;
     return { keyspace: keyspace.name, moved: this.#sent + this.#received, left };
   }
 
@@ -162,28 +168,22 @@ export class RepairPass {
     this.#advance();
   }
 
-  /** Retries an unanswered request, or resumes the pass if the rate limit allows. */
+  /** Retries unanswered requests, and resumes the pass if the rate limit allows. */
   tick(): void {
-    if (this.#isHeldBack) return this.#advance();
-    if (this.#question === undefined || this.#nowMs - this.#askedMs < ANSWER_TIMEOUT_MS) return;
-    mark("repairs: question repeated");
-    this.#send(this.#question);
+    for (const { question } of this.#transfer.takeOverdue(this.#nowMs, ANSWER_TIMEOUT_MS)) {
+      mark("repairs: question repeated");
+      this.#bytes += this.#repair.send(this.peer, question);
+    }
+    this.#advance();
   }
 
-  #onAnswer(message: Answer): void {
-    this.#question = undefined;
-    this.#bytes += bytesOf(message);
-    if (!this.#isSameDirectory(message)) return this.end("failed", `${this.peer} has a new data directory`);
-    if (message.type === "compared") {
-      this.#keyspaces = this.#keyspaces.filter(({ name }) => !message.equal?.includes(name));
-      this.#stage!.walk.onCompared(message);
-      this.#advance();
-    } else if (message.type === "listed") this.#onListed(message);
-    else this.#onGiven(message);
+  #onCompared(stage: Stage, message: ComparedMessage): void {
+    this.#keyspaces = this.#keyspaces.filter(({ name }) => !message.equal?.includes(name));
+    stage.walk.onCompared(message);
+    this.#advance();
   }
 
   #onFailure(question: Question, why: NoAnswer): void {
-    this.#question = undefined;
     if (why.kind === "refused") return this.#onRefused(question, why);
     if (why.kind === "died") return this.end("failed", `${this.peer} is down`);
     mark("repairs: pass failed without answers");
@@ -195,8 +195,8 @@ export class RepairPass {
     if (this.#hasEnded) return;
     const { isDryRun, isWhole } = this.#options;
     this.#hasEnded = true;
-    this.#question = undefined;
-    this.#repair.core.questions.close(this.#round);
+    for (const { question } of this.#transfer.pages) this.#repair.core.questions.close(question.round);
+    this.#transfer.clear();
     const { floors } = this.#repair.core;
     const agreed = end === "agreed" && !isDryRun && isWhole;
     const closes = agreed && this.#closing.until > 0 && this.#epoch !== undefined &&
@@ -243,40 +243,68 @@ export class RepairPass {
   }
 
   #advance(): void {
-    if (this.#hasEnded || this.#storingCount >= STORING_MAX || this.#question !== undefined) return;
-    if (this.#differing > (this.#options.differingMax ?? Infinity)) return this.end("agreed");
-    const stage = this.#stage ??= this.#nextStage();
-    if (stage === undefined) return this.end(this.#isRepaired && !this.#isPeerFull ? "agreed" : "unmended");
-    const split = stage.walk.question();
-    if (split !== undefined) {
-      if (split.parts > 1) this.#hasSplit = true;
-      const hashes = this.#repair.treeWith(this.peer, stage.keyspace).hashesOf(split);
-      return this.#ask({
-        type: "compare",
-        round: 0,
-        ...named(stage.keyspace),
-        ...split,
-        hashes,
-        ...this.#roots(),
-      });
+    const countMax = this.#transfer.count + BURST_PAGES_MAX;
+    while (!this.#hasEnded && this.#transfer.count < countMax && this.#step());
+  }
+
+  /** Takes the next step of the pass. Returns false if the pass must wait, or has ended. */
+  #step(): boolean {
+    if (this.#storingBytes >= STORING_MAX * this.#repair.pageBytesMax || !this.#transfer.hasRoom) {
+      return false;
     }
-    if (stage.listed === undefined) this.#sortFound(stage, stage.walk.found());
-    // The rate limit is checked only after the walk. Why: the limit applies to keys, not to the comparison of
-    // hashes.
-    this.#isHeldBack = !this.#isOver(stage) && !this.#options.mayMove();
-    if (this.#isHeldBack) return;
-    if (stage.toSend.length > 0) return this.#give(stage);
-    stage.page ??= stage.listed!.next();
-    if (stage.page !== undefined) return this.#list(stage, stage.page);
-    const lacked = stage.lacked!.next();
-    if (lacked !== undefined) {
-      this.#noteDiffering(stage.keyspace, lacked.keys.map((key) => stage.keyspace.wireKey(key)));
-      if (!this.#options.isDryRun) stage.toSend.push(...lacked.keys);
-      // The pass waits for the records that are being stored. Why: these records may show that the peer lacks
-      // versions.
-    } else if (this.#storingCount > 0) return;
-    else this.#stage = undefined;
-    this.#advance();
+    const isCutShort = this.#differing > (this.#options.differingMax ?? Infinity);
+    const stage = isCutShort ? undefined : this.#stage ??= this.#nextStage();
+    if (stage === undefined) {
+      this.end(isCutShort || (this.#isRepaired && !this.#isPeerFull) ? "agreed" : "unmended");
+      return false;
+    }
+    return stage.listed === undefined
+      ? this.#walk(stage)
+      : this.#exchange(stage, stage.listed, stage.lacked!);
+  }
+
+  #walk(stage: Stage): boolean {
+    if (this.#transfer.count > 0) return false;
+    const split = stage.walk.question();
+    if (split === undefined) {
+      this.#sortFound(stage, stage.walk.found());
+      return true;
+    }
+    if (split.parts > 1) this.#hasSplit = true;
+    const hashes = this.#repair.treeWith(this.peer, stage.keyspace).hashesOf(split);
+    this.#ask<ComparedMessage>(
+      { type: "compare", round: 0, ...named(stage.keyspace), ...split, hashes, ...this.#roots() },
+      0,
+      (answer) => this.#onCompared(stage, answer),
+    );
+    return false;
+  }
+
+  #exchange(stage: Stage, listed: Lists, lacked: KeyPages): boolean {
+    const { keyspace, toSend } = stage;
+    if (toSend.length + listed.leftCount + lacked.leftCount === 0) {
+      // An answer may leave out a part of its range, and stored records may show that the peer lacks versions.
+      if (this.#transfer.count > 0 || this.#storingBytes > 0) return false;
+      this.#stage = undefined;
+      return true;
+    }
+    // The rate limit applies to keys, not to the comparison of hashes.
+    if (!this.#options.mayMove()) return false;
+    if (toSend.length > 0) this.#give(stage);
+    else if (listed.leftCount > 0) {
+      // The values may be so large that one answer fills the window.
+      if (listed.expected === undefined && this.#transfer.count > 0) return false;
+      this.#list(stage, listed);
+    } else {
+      const { keys } = lacked.next()!;
+      this.#noteDiffering(keyspace, keys.map((key) => keyspace.wireKey(key)));
+      if (!this.#options.isDryRun) toSend.push(...keys);
+    }
+    return true;
+  }
+
+  get #pageBytes(): number {
+    return Math.min(this.#repair.pageBytesMax, this.#transfer.window.pageBytes);
   }
 
   /** The first request also compares the next keyspaces, so a pass over equal copies takes one round trip. */
@@ -289,16 +317,12 @@ export class RepairPass {
     return { roots };
   }
 
-  #isOver({ toSend, page, listed, lacked }: Stage): boolean {
-    return toSend.length === 0 && page === undefined && listed!.leftCount === 0 && lacked!.leftCount === 0;
-  }
-
   #nextStage(): Stage | undefined {
     const keyspace = this.#keyspaces.shift();
     if (keyspace === undefined) return undefined;
     const { bucketCount } = this.#options;
     const walk = new MerkleWalk(this.#repair.treeWith(this.peer, keyspace), bucketCount);
-    return { keyspace, walk, listed: undefined, lacked: undefined, page: undefined, toSend: [] };
+    return { keyspace, walk, listed: undefined, lacked: undefined, toSend: [] };
   }
 
   #sortFound(stage: Stage, found: readonly DifferingSpan[]): void {
@@ -307,12 +331,14 @@ export class RepairPass {
     const tree = this.#repair.treeWith(this.peer, keyspace);
     const { core: { store }, leaves } = this.#repair;
     const source = { keyspace, store, tree, leaves: leaves.of(keyspace.name) };
-    stage.listed = new KeyPages(source, found.filter(({ isLacking }) => !isLacking));
+    stage.listed = new Lists(source, found.filter(({ isLacking }) => !isLacking));
     stage.lacked = new KeyPages(source, found.filter(({ isLacking }) => isLacking));
   }
 
-  #list(stage: Stage, page: KeyPage): void {
+  #list(stage: Stage, lists: Lists): void {
     const { keyspace } = stage;
+    const pageBytes = this.#pageBytes;
+    const page = lists.take(pageBytes);
     this.#hasSplit = true;
     const digests: (readonly [WireKey, number, string])[] = [];
     for (const key of page.keys) {
@@ -321,7 +347,7 @@ export class RepairPass {
       const { high, low } = digestOf(key, record);
       digests.push([keyspace.wireKey(key), firstDot(record).stamp, hashText(high, low)]);
     }
-    this.#ask({
+    const question: ListMessage = {
       type: "list",
       round: 0,
       ...named(keyspace),
@@ -331,14 +357,22 @@ export class RepairPass {
       digests,
       floor: this.#repair.floorOf(keyspace),
       dry_run: this.#options.isDryRun || undefined,
+      bytes_max: pageBytes,
+    };
+    const expected = lists.expected ?? { bytes: 0, keys: 0 };
+    // The rate limit counts the keys in advance, or a whole window of lists would pass it at once.
+    this.#options.onMoved(expected.keys);
+    this.#ask<ListedMessage>(question, Math.max(pageBytes, expected.bytes), (answer) => {
+      const keys = answer.entries.length;
+      this.#options.onMoved(keys - expected.keys);
+      lists.onAnswer(page, { bytes: bytesOf(answer), keys, last: this.#lastOf(keyspace, page, answer) });
+      this.#onListed(stage, answer);
     });
   }
 
-  #onListed(message: ListedMessage): void {
-    const { entries, wants, last } = message;
-    const stage = this.#stage!;
+  #onListed(stage: Stage, message: ListedMessage): void {
+    const { entries, wants } = message;
     const { keyspace } = stage;
-    stage.page = last === undefined ? undefined : this.#restOf(stage.page!, keyspace, last);
     this.#noteDiffering(keyspace, [...entries.map(({ key }) => key), ...wants]);
     if (!this.#options.isDryRun) {
       for (const wireKey of wants) {
@@ -350,10 +384,10 @@ export class RepairPass {
   }
 
   /**
-   * The part of a page after the key `last`. If the peer's answer made no progress, this pass skips the rest
-   * of the page.
+   * Where an incomplete answer ends. If the peer's answer made no progress, this pass skips the rest of the page.
    */
-  #restOf(page: KeyPage, keyspace: Keyspace, last: WireKey): KeyPage | undefined {
+  #lastOf(keyspace: Keyspace, page: KeyPage, { last }: ListedMessage): Place | undefined {
+    if (last === undefined) return undefined;
     const key = keyspace.parseKey(last);
     const place = key.ok ? placeOf(keyspace, key.value) : undefined;
     const before = page.after === undefined ? undefined : placeOf(keyspace, page.after);
@@ -362,28 +396,20 @@ export class RepairPass {
       this.#isRepaired = false;
       return undefined;
     }
-    const isLeft = (other: ByteString): boolean => comparePlaces(placeOf(keyspace, other), place) > 0;
-    return {
-      ...page,
-      // The spans are shortened too. Why: the peer need not search the cells before the key again.
-      spans: page.spans.filter(({ end }) => end > place.cell)
-        .map(({ begin, end }) => ({ begin: Math.max(begin, place.cell), end })),
-      keys: page.keys.filter(isLeft),
-      after: place.key,
-    };
+    return place;
   }
 
   /** Stores versions from the peer, and continues the pass without waiting for the disk. */
   #take(stage: Stage, message: ListedMessage | GivenMessage): void {
     const { core } = this.#repair;
-    this.#storingCount++;
-    this.#options.onMoved(message.entries.length);
+    const bytes = bytesOf(message);
+    this.#storingBytes += bytes;
     this.#repair.store(
       stage.keyspace,
       this.peer,
       message,
       ({ isWhole, richer, refusedCount, changedCount }) => {
-        this.#storingCount--;
+        this.#storingBytes -= bytes;
         this.#received += changedCount;
         core.counters.add("anti_entropy_keys_received", changedCount);
         if (!isWhole) return this.end("failed", failures.noRoom(core.selfId, core.queue).message);
@@ -399,23 +425,37 @@ export class RepairPass {
   #give(stage: Stage): void {
     if (this.#isPeerFull) {
       stage.toSend.length = 0;
-      return this.#advance();
+      return;
     }
     const { keyspace } = stage;
     this.#hasSplit = true;
-    const { entries, count } = this.#repair.readEntries(keyspace, stage.toSend.slice(0, REPAIR_KEYS_MAX));
+    const keys = stage.toSend.slice(0, REPAIR_KEYS_MAX);
+    const { entries, count } = this.#repair.readEntries(keyspace, keys, this.#pageBytes);
     stage.toSend.splice(0, count);
     this.#sent += entries.length;
     this.#options.onMoved(entries.length);
     this.#repair.core.counters.add("anti_entropy_keys_sent", entries.length);
-    if (entries.length === 0) return this.#advance();
+    if (entries.length === 0) return;
     const floor = this.#repair.floorOf(keyspace);
-    this.#ask({ type: "give", round: 0, ...named(keyspace), entries, epoch: this.#epoch, floor });
+    const question: GiveMessage = {
+      type: "give",
+      round: 0,
+      ...named(keyspace),
+      entries,
+      epoch: this.#epoch,
+      floor,
+    };
+    this.#ask<GivenMessage>(
+      question,
+      Math.max(this.#pageBytes, bytesOf(question)),
+      (answer) => this.#onGiven(stage, answer),
+    );
   }
 
-  #onGiven(message: GivenMessage): void {
+  #onGiven(stage: Stage, message: GivenMessage): void {
     if (message.more === true) this.#isRepaired = false;
-    this.#take(this.#stage!, message);
+    this.#options.onMoved(message.entries.length);
+    this.#take(stage, message);
   }
 
   #onRefused(question: Question, { code, message }: Extract<NoAnswer, { kind: "refused" }>): void {
@@ -435,20 +475,33 @@ export class RepairPass {
     for (const key of keys) this.#options.onDiffers(keyspace, key);
   }
 
-  #ask(question: Question): void {
-    if (this.#hasEnded) return;
-    this.#question = question;
-    this.#round = this.#repair.core.questions.expect<Question["type"]>(question.type, [this.peer], {
+  /** Sends a request, which takes `bytes` of the window until it is answered. */
+  #ask<A extends Answer>(unnumbered: Question, bytes: number, onAnswer: (answer: A) => void): void {
+    const round = this.#repair.core.questions.expect<Question["type"]>(unnumbered.type, [this.peer], {
       deadlineMs: this.#nowMs + ATTEMPTS_MAX * ANSWER_TIMEOUT_MS,
-      onAnswer: (_from, answer) => this.#onAnswer(answer),
-      onFailure: (_from, why) => this.#onFailure(question, why),
+      onAnswer: (_from, answer) => {
+        this.#onAnswered(request, answer);
+        if (this.#isSameDirectory(answer)) onAnswer(answer as A);
+        else this.end("failed", `${this.peer} has a new data directory`);
+      },
+      onFailure: (_from, why) => {
+        this.#transfer.remove(request);
+        this.#onFailure(request.question, why);
+      },
     });
-    this.#send(question);
+    const request = { question: { ...unnumbered, round }, sentMs: this.#nowMs };
+    this.#transfer.add(request, bytes, this.#nowMs);
+    this.#bytes += this.#repair.send(this.peer, request.question);
   }
 
-  #send(question: Question): void {
-    this.#askedMs = this.#nowMs;
-    this.#bytes += this.#repair.send(this.peer, { ...question, round: this.#round });
+  #onAnswered(request: OpenRequest, answer: Answer): void {
+    this.#bytes += bytesOf(answer);
+    // A comparison carries no page, so its round trip is no measure for those of pages.
+    if (answer.type !== "compared") {
+      this.#transfer.onArrived(request, this.#nowMs);
+      this.#options.onAnswered(this.#nowMs - request.sentMs);
+    }
+    this.#transfer.remove(request);
   }
 }
 

@@ -336,9 +336,10 @@ export class Repairs {
       bucketCount: this.#core.config.settings.merkleBuckets,
       mayMove: () => pace?.mayMove(this.#nowMs) ?? (isFilling || this.#schedule.mayMove(this.#nowMs)),
       onMoved: (count) => {
-        pace?.onMoved(this.#nowMs);
         if (!isFilling) this.#schedule.onMoved(count);
       },
+      onAnswered: (tookMs) =>
+        pace?.onAnswered(this.#nowMs, { tookMs, tripMs: this.#core.peers.tripMs(options.peer) }),
       onEnded: (result) => {
         const isEnough = result.end === "agreed" || result.isFetched && this.#givesAll(options.peer);
         if (isComplete(options) && isEnough) owed.delete(options.peer);

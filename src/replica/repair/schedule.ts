@@ -57,24 +57,24 @@ export interface ScheduleSettings {
   readonly antiEntropyKeysPerSecond: number;
 }
 
-/**
- * Lets a pass transfer keys for about half of the time. After each page, the pass pauses for as long as the
- * page took, up to a limit.
- */
+/** Lets a pass keep its peer busy for about half of the time, by a limited pause after each page. */
 export class HalfPace {
-  #beganMs = 0;
   #restEndMs = 0;
+  /** The shortest round trip of the heartbeats, since later ones may have waited behind pages. */
+  #tripMs = Infinity;
 
   /** Whether the next page may be transferred now. */
   mayMove(nowMs: number): boolean {
-    if (nowMs < this.#restEndMs) return false;
-    this.#beganMs = nowMs;
-    return true;
+    return nowMs >= this.#restEndMs;
   }
 
-  /** Notes that a page was transferred. */
-  onMoved(nowMs: number): void {
-    this.#restEndMs = nowMs + Math.min(REST_MS_MAX, nowMs - this.#beganMs);
+  /** Notes the answer to a request. `tripMs` is the round trip to the peer, or `Infinity` if it is not known. */
+  onAnswered(nowMs: number, { tookMs, tripMs }: { readonly tookMs: number; readonly tripMs: number }): void {
+    this.#tripMs = Math.min(this.#tripMs, tripMs);
+    const wireMs = this.#tripMs === Infinity ? 0 : this.#tripMs;
+    const workMs = tookMs - wireMs;
+    // The peer has already rested while the page was on the wire.
+    this.#restEndMs = Math.max(this.#restEndMs, nowMs + Math.min(REST_MS_MAX, workMs - wireMs));
   }
 }
 
@@ -185,7 +185,7 @@ export class AntiEntropy {
     return false;
   }
 
-  /** Notes that `count` keys were transferred. */
+  /** Notes that `count` keys were transferred. A negative count corrects an earlier estimate. */
   onMoved(count: number): void {
     this.#allowance -= count;
   }

@@ -234,7 +234,7 @@ Deno.test("A hint that exceeds its age limit is dropped and counted, not deliver
   assertEquals([stage.counter("hints_dropped"), r4Status(stage).hints], [1, 1]);
 });
 
-Deno.test("Hints are delivered in order, one batch at a time, and not faster than the limit", () => {
+Deno.test("Hints are delivered in order, and not faster than the limit", () => {
   const keys = Array.from({ length: 200 }, (_, key) => key);
   const stage = withHintsForR4(keys, { hints_per_second: 100 });
   stage.meet("r4");
@@ -249,13 +249,30 @@ Deno.test("Hints are delivered in order, one batch at a time, and not faster tha
   assertEquals(deliver(0), 100, "as many as one second allows");
   assertEquals(deliver(0), 0);
   assertEquals(deliver(50), 5);
-  stage.tick(500);
-  const { round } = hintsSent(stage)[0]!;
-  assertEquals(hintsSent(stage), [], "the next batch waits for the acknowledgement");
-  stage.ack("r4", round);
   for (let i = 0; i < 40; i++) deliver(50);
   assertEquals(r4Status(stage).hints, 0);
   assertEquals(delivered, delivered.toSorted((a, b) => Number(a) - Number(b)));
+});
+
+Deno.test("A window of batches is in flight, each with other keys, and an answer removes only its own hints", () => {
+  const stage = withHintsForR4(Array.from({ length: 200 }, (_, key) => key), { hints_per_second: 100 });
+  stage.meet("r4");
+  for (let i = 0; i < 10; i++) stage.tick(50);
+  const sent = hintsSent(stage);
+  const rounds = [...new Set(sent.map(({ round }) => round))];
+  assertEquals([rounds.length, new Set(sent.map(({ key }) => key)).size], [3, sent.length]);
+  stage.ack("r4", rounds[2]!);
+  const acked = sent.filter(({ round }) => round === rounds[2]).map(({ key }) => key);
+  assertEquals(r4Status(stage).hints, 200 - acked.length);
+  // The first two batches time out, and their keys are sent again.
+  const delivered = [...acked];
+  for (let i = 0; i < 200; i++) {
+    stage.tick(50);
+    const batch = hintsSent(stage);
+    delivered.push(...batch.map(({ key }) => key));
+    if (batch.length > 0) stage.ack("r4", batch[0]!.round);
+  }
+  assertEquals([delivered.length, new Set(delivered).size, r4Status(stage).hints], [200, 200, 0]);
 });
 
 Deno.test("A hint that its reader can never store is dropped and counted, and the others are delivered", () => {

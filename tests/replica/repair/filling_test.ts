@@ -189,9 +189,10 @@ Deno.test("H7: if a peer dies while it fills a wiped replica, the others continu
   const { isCarried } = cluster;
   let dead: string | undefined;
   cluster.isCarried = (carried) => {
+    if (carried.from === dead || carried.to === dead) return false;
     isCarried(carried);
     if (Object.values(brought.from).some((count) => count > 2500)) dead ??= carried.from;
-    return carried.from !== dead && carried.to !== dead;
+    return carried.from !== dead;
   };
   for (let i = 0; i < 20 && dead === undefined; i++) cluster.tick(50);
   cluster.crash(dead!);

@@ -361,22 +361,21 @@ Deno.test("Stamps received by anti-entropy advance the clock, so the next write 
   assertEquals(cluster.values(7), ["r1=later", "r2=later"]);
 });
 
-Deno.test("While a page is being stored, the next one is requested, but no more than that", () => {
+Deno.test("While pages are being stored, further ones are requested, but only up to a limit", () => {
   const cluster = new StagedCluster({ memberCount: 2, main: TEXT });
   cluster.tick(100);
   const keys = names(0, 1000);
-  for (const key of keys) cluster.stage("r2").plant(key, [version(1, "x".repeat(1000))]);
+  for (const key of keys) cluster.stage("r2").plant(key, [version(1, "x".repeat(2000))]);
   const wire = new Wire(cluster);
   const { disk } = cluster.stage("r1");
   disk.isHeld = true;
   cluster.tick(2500);
-  assertEquals(wire.sent.filter((sent) => sent === "r1>r2 list").length, 2);
+  assert(wire.bytes > 300_000 && wire.bytes < 1_000_000, `${wire.bytes} bytes`);
   disk.isHeld = false;
   disk.sync();
   cluster.tick(1000);
   assertEquals(keys.filter((key) => cluster.stage("r1").values(key).length === 0), []);
-  // 1 MB, in pages of 192 KiB.
-  assertEquals(wire.sent.filter((sent) => sent === "r1>r2 list").length, 6);
+  assert(wire.bytes < 2_300_000, `${wire.bytes} bytes for 2 MB`);
 });
 
 Deno.test("A wiped replica is filled, and writes during that time become equal too", () => {

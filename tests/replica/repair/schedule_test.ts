@@ -82,7 +82,7 @@ Deno.test("A pass at half pace rests after each page for as long as the page too
   const restAfter = (beganMs: number, tookMs: number): number => {
     assert(half.mayMove(beganMs));
     const movedMs = beganMs + tookMs;
-    half.onMoved(movedMs);
+    half.onAnswered(movedMs, { tookMs, tripMs: Infinity });
     let ms = movedMs;
     while (!half.mayMove(ms)) ms++;
     return ms - movedMs;
@@ -93,6 +93,15 @@ Deno.test("A pass at half pace rests after each page for as long as the page too
     400,
     1000,
   ]);
+});
+
+Deno.test("A pass at half pace counts the time on the wire as rest", () => {
+  const half = new HalfPace();
+  half.onAnswered(1000, { tookMs: 170, tripMs: 150 });
+  assert(half.mayMove(1000));
+  // The peer has worked for 250 ms. The longer round trip is that of a heartbeat behind a page.
+  half.onAnswered(2000, { tookMs: 400, tripMs: 390 });
+  assertEquals([half.mayMove(2099), half.mayMove(2100)], [false, true]);
 });
 
 Deno.test("The time of the last agreement is the start of the pass, whichever side started it", () => {

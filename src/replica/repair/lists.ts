@@ -1,0 +1,79 @@
+/**
+ * Cuts the ranges that a pass must compare into `list` requests that can be in flight together.
+ *
+ * The peer ends its answer when a page is full, and only then does the pass learn where the next page begins. To ask
+ * ahead, the pass estimates from earlier answers how many cells fill a page, and asks for that many in each request.
+ * A wrong estimate costs only time: the range that an answer leaves out is requested again.
+ * @module
+ */
+import type { Span } from "../merkle/tree.ts";
+import {
+  cellCountOf,
+  type KeyPage,
+  KeyPages,
+  type KeySource,
+  pageAfter,
+  type Place,
+  splitPage,
+} from "./page.ts";
+
+/** A request aims at this share of a page, so that most answers are complete. */
+const FILL_SHARE = 0.8;
+
+/** The size of a large answer counts for later requests too, and fades by this factor with each answer. */
+const FADING = 0.9;
+
+/** The ranges of one keyspace that are still to be requested. */
+export class Lists {
+  readonly #source: KeySource;
+  readonly #unread: KeyPages;
+  /** Ranges that were cut off a request, or left out by an answer. */
+  readonly #rests: KeyPage[] = [];
+  /** Undefined until the first answer. */
+  #bytesPerCell: number | undefined;
+  #answerBytes = 0;
+  #answerKeys = 0;
+
+  constructor(source: KeySource, spans: readonly Span[]) {
+    this.#source = source;
+    this.#unread = new KeyPages(source, spans);
+  }
+
+  /** The number of ranges that are not requested yet. */
+  get leftCount(): number {
+    return this.#unread.leftCount + this.#rests.length;
+  }
+
+  /** The likely size of an answer; undefined before the first one. */
+  get expected(): { readonly bytes: number; readonly keys: number } | undefined {
+    return this.#bytesPerCell === undefined
+      ? undefined
+      : { bytes: this.#answerBytes, keys: this.#answerKeys };
+  }
+
+  /** Takes a range whose answer should fit into `pageBytes`. Requires: a range is left. */
+  take(pageBytes: number): KeyPage {
+    const whole = this.#rests.pop() ?? this.#unread.next()!;
+    if (this.#bytesPerCell === undefined) return whole;
+    const cellCount = Math.max(1, Math.floor(FILL_SHARE * pageBytes / this.#bytesPerCell));
+    const [page, rest] = splitPage(this.#source, whole, cellCount);
+    if (rest !== undefined) this.#rests.push(rest);
+    return page;
+  }
+
+  /** Notes the answer for a range. With `last`, the answer covers the range only up to that key. */
+  onAnswer(
+    page: KeyPage,
+    { bytes, keys, last }: {
+      readonly bytes: number;
+      readonly keys: number;
+      readonly last: Place | undefined;
+    },
+  ): void {
+    const bytesPerCell = bytes / Math.max(1, cellCountOf(this.#source, page, last?.key));
+    this.#bytesPerCell = ((this.#bytesPerCell ?? bytesPerCell) + bytesPerCell) / 2;
+    this.#answerBytes = Math.max(bytes, Math.floor(FADING * this.#answerBytes));
+    this.#answerKeys = keys;
+    if (last !== undefined) this.#rests.push(pageAfter(this.#source.keyspace, page, last));
+  }
+}
