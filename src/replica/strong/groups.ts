@@ -36,8 +36,8 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
 /** The groups, by keyspace. */
 export class Groups {
   readonly #groups = new Map<string, Group>();
-  /** The recent changes of each keyspace, for watches. */
   readonly #windows = new Map<ReplicaId, SendWindow>();
+  /** The recent changes of each keyspace, for watches. */
   readonly #histories = new Map<string, History>();
   readonly #options: GroupsOptions;
   readonly #core: Core;
