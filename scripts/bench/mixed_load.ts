@@ -51,7 +51,7 @@ export class MixedLoad implements AsyncDisposable {
   #callsOf(round: number): Promise<unknown>[] {
     const key = `k${round % KEY_COUNT}`;
     const place = this.#places[round % this.#places.length]!;
-    const calls = [
+    const calls: Promise<unknown>[] = [
       this.#items.put(key, VALUE),
       this.#items.get(`k${7 * round % KEY_COUNT}`),
       this.#items.put(`expiring/${round}`, "v", { ttl: "30s" }),
