@@ -59,7 +59,13 @@ async function pause(cluster: LocalCluster, ...ids: string[]): Promise<() => Pro
   };
 }
 
-clusterTest("A stop answers the HTTP requests that still need the peers", OPTIONS, async (cluster) => {
+/** An election during the pause of the peers could outlast the drain. */
+const ONE_TERM: ClusterOptions = {
+  ...OPTIONS,
+  settings: { ...OPTIONS.settings, election_timeout_ms: 10_000 },
+};
+
+clusterTest("A stop answers the HTTP requests that still need the peers", ONE_TERM, async (cluster) => {
   assertEquals((await ask(cluster, "r1", "PUT /v1/keyspaces/ledger/keys/a", VALUE)).status, 200);
   const { host, httpPort } = cluster.places[0]!;
   using late = await RawHttp.open(httpPort, host);
