@@ -65,7 +65,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   "watch timeout_ms": "end a watch with signal: AbortSignal.timeout(ms)",
 };
 
-const KNOWN: ReadonlySet<string> = new Set(Object.values(OPTIONS_OF).flat());
+const KNOWN: ReadonlySet<string> = new Set([PUT, ...Object.values(OPTIONS_OF)].flat());
 
 /** The methods and options of which this process has warned. */
 const warned = new Set<string>();
