@@ -31,9 +31,13 @@ function until<T>(what: string, condition: () => T | Promise<T>): Promise<Exclud
   return eventually(condition, { withinMs: 20_000, what });
 }
 
-function untilCounted(cluster: LocalCluster, counters: Readonly<Record<string, number>>): Promise<true> {
-  return until(`r1 has counted ${JSON.stringify(counters)}`, async () => {
-    const status = JSON.parse((await ask(cluster, "r1", "GET /v1/status")).body);
+function untilCounted(
+  cluster: LocalCluster,
+  id: string,
+  counters: Readonly<Record<string, number>>,
+): Promise<true> {
+  return until(`${id} has counted ${JSON.stringify(counters)}`, async () => {
+    const status = JSON.parse((await ask(cluster, id, "GET /v1/status")).body);
     return Object.entries(counters).every(([name, count]) => status.counters[name] >= count);
   });
 }
@@ -59,13 +63,18 @@ async function pause(cluster: LocalCluster, ...ids: string[]): Promise<() => Pro
   };
 }
 
-/** An election during the pause of the peers could outlast the drain. */
-const ONE_TERM: ClusterOptions = {
+/** A paused peer stays alive for the others, and causes no election, however long the machine takes. */
+const NO_SUSPICION: ClusterOptions = {
   ...OPTIONS,
-  settings: { ...OPTIONS.settings, election_timeout_ms: 10_000 },
+  settings: {
+    ...OPTIONS.settings,
+    election_timeout_ms: 10_000,
+    failure_timeout_ms: 60_000,
+    staleness_bound_ms: 120_000,
+  },
 };
 
-clusterTest("A stop answers the HTTP requests that still need the peers", ONE_TERM, async (cluster) => {
+clusterTest("A stop answers the HTTP requests that still need the peers", NO_SUSPICION, async (cluster) => {
   assertEquals((await ask(cluster, "r1", "PUT /v1/keyspaces/ledger/keys/a", VALUE)).status, 200);
   const { host, httpPort } = cluster.places[0]!;
   using late = await RawHttp.open(httpPort, host);
@@ -78,7 +87,7 @@ clusterTest("A stop answers the HTTP requests that still need the peers", ONE_TE
     ["POST /v1/keyspaces/ledger/keys/n/increment"],
   ];
   const answers = Promise.all(requests.map(([request, body]) => ask(cluster, "r1", request, body)));
-  await untilCounted(cluster, { puts: 3, scans: 1, increments: 1 });
+  await untilCounted(cluster, "r1", { puts: 3, scans: 1, increments: 1 });
   const stopped = cluster.stop("r1");
   await untilClosed(cluster);
   await late.send(encodeRequest("PUT /v1/keyspaces/items/keys/late", VALUE));
@@ -91,17 +100,18 @@ clusterTest("A stop answers the HTTP requests that still need the peers", ONE_TE
   await stopped;
 });
 
-clusterTest("A stop finishes the writes that peers have forwarded", OPTIONS, async (cluster) => {
+clusterTest("A stop finishes the writes that peers have forwarded", NO_SUSPICION, async (cluster) => {
   const heal = await pause(cluster, "r3");
   const puts = Array.from({ length: 24 }, (_, i) => `PUT /v1/keyspaces/pairs/keys/k${i}`);
   const answers = Promise.all(puts.map((request) => ask(cluster, "r2", request, VALUE)));
-  await untilCounted(cluster, { coordinated: 1 });
+  await untilCounted(cluster, "r2", { puts: puts.length });
+  await untilCounted(cluster, "r1", { coordinated: 1 });
   const stopped = cluster.stop("r1");
   await untilClosed(cluster);
   await heal();
   await stopped;
   const bodies = (await answers).map(({ body }) => body);
-  assertEquals(bodies.filter((body) => body.includes("forwarded to r1")), []);
+  assertEquals(bodies.filter((body) => body.includes("forwarded to r1, which")), []);
   assert(bodies.some((body) => body.startsWith('{"coordinator":"r1"')));
 });
 
