@@ -27,7 +27,9 @@ function beginOf(call: Call, calls: readonly Call[]): number {
     other.program === program && other.keyspace === keyspace && other.operation.key === key &&
     isWriting(other) && other.operation.invokedMs < invokedMs && isAnswered(other)
   ).map(endOf);
-  return Math.max(invokedMs, ...answeredMs.filter((ms) => ms <= Math.min(sentMs, endOf(call))));
+  // The library sends the next write before the program learns that the last one has ended.
+  const releasedMs = Math.min(sentMs, endOf(call)) + AT_ONCE_MS;
+  return Math.max(invokedMs, ...answeredMs.filter((ms) => ms <= releasedMs));
 }
 
 function isAnswered({ operation }: Call): boolean {
