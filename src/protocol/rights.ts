@@ -193,6 +193,7 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
     uptime_ms,
     wall_ms,
     clock_stamp: status.clock_stamp,
+    default_keyspace: status.default_keyspace,
     counters: {},
     identity: status.identity,
     peers: status.peers.map(({ id, address, alive, recovering }) => ({

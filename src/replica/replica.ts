@@ -411,6 +411,7 @@ export class Replica {
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,
       clock_stamp: this.#parts.shared.clock.read(this.#queue.now.wallMs),
+      default_keyspace: config.defaultKeyspace,
       ...this.#options.hostStatus?.(),
       ...(warnings.length > 0 && { warnings }),
       peers: peers.ids().map((peer) => ({

@@ -341,7 +341,8 @@ export class Dispatcher {
     if ("receipt" in reply) this.keyspaces.onRead(answered, reply.receipt);
     else if (reply.kind === "page") this.keyspaces.onRead(answered, reply.page);
     else if (reply.kind === "status") {
-      const { clock_stamp, peers } = reply.status;
+      const { clock_stamp, default_keyspace, peers } = reply.status;
+      this.keyspaces.of(undefined).announcedName = default_keyspace;
       this.#needsStatus = false;
       if (clock_stamp !== undefined) this.#stamps.onClock(clock_stamp, sentMs, nowMs);
       if (peers.some(({ alive }) => !alive)) this.#own.onPeerDown(nowMs);

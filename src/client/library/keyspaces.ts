@@ -17,6 +17,8 @@ const IDLE_MS_MAX = 60_000;
 export class KnownKeyspace {
   /** Undefined for the default keyspace, until a receipt has named it. */
   name: string | undefined;
+  /** For the default keyspace: its name in the latest status, which stands in until then. */
+  announcedName: string | undefined;
   mode: "strong" | "eventual" | undefined;
   copies = 1;
   /** The level of a read that names none. */
@@ -32,7 +34,9 @@ export class KnownKeyspace {
 
   /** False if the two are known to be different keyspaces. */
   mayBe(other: KnownKeyspace): boolean {
-    if (this.name !== undefined && other.name !== undefined) return this.name === other.name;
+    const name = this.name ?? this.announcedName;
+    const otherName = other.name ?? other.announcedName;
+    if (name !== undefined && otherName !== undefined) return name === otherName;
     return this.mode === undefined || other.mode === undefined || this.mode === other.mode;
   }
 

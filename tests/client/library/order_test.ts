@@ -139,6 +139,16 @@ story("A put that is stuck does not hold back its key in another keyspace", asyn
   await stuck;
 });
 
+story("The first put to the default keyspace does not wait for another keyspace", async (cluster) => {
+  const kv = await cluster.connect();
+  const carts = kv.keyspace("carts");
+  await carts.put("k", "v");
+  cluster.fault({ kind: "slow_disk", replicas: ALL, firstMs: 300, lastMs: 300 });
+  const deletes = Promise.all(Array.from({ length: 5 }, () => carts.delete("k")));
+  assert(await tookMs(cluster, kv.put("k", "w")) < 1000);
+  await deletes;
+});
+
 story("The default keyspace has one order of writes under both its names", async (cluster, kv, used) => {
   cluster.fault({ kind: "pause", replicas: [used], forMs: 500 });
   const first = kv.put("k", "first");
