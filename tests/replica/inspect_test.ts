@@ -145,6 +145,7 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
     uptime_ms: 1000,
     wall_ms: STAGE_WALL_MS + 1000,
     clock_stamp: stampOf(STAGE_WALL_MS + 1000),
+    default_keyspace: "main",
     tombstones: [{ keyspace: "main", held: 0, collected: 0, held_back_by: ["r2", "r3"] }],
   });
   assertEquals(peers, [
