@@ -6,6 +6,15 @@ import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 const COMPARED_ONLY: DrawOptions = { readRepair: "off", hintedHandoff: false, antiEntropy: true };
 /** Clients read and write at ONE with sessions, and read repair is off. */
 const SESSIONS: DrawOptions = { levels: [["ONE"], ["ONE"]], readRepair: "off", sessions: true };
+/** Programs join their gets, and only these gets repair the copies that a partition has left stale. */
+const JOINED_GETS: DrawOptions = {
+  faults: ["partition"],
+  levels: [["QUORUM"], ["QUORUM"]],
+  hintedHandoff: false,
+  readRepair: "background",
+  mode: "eventual",
+  library: true,
+};
 const WRITES = "replica/eventual/writes.ts";
 const FRAMES = "replica/eventual/frames.ts";
 const READS = "replica/eventual/reads.ts";
@@ -55,17 +64,7 @@ export const EVENTUAL_BUGS = {
       find: "digestOf(NO_KEY, record)",
       put: "digestOf(NO_KEY, record.subarray(0, 3))",
     }],
-    draw: {
-      faults: ["partition"],
-      levels: [["QUORUM"], ["QUORUM"]],
-      hintedHandoff: false,
-      antiEntropy: false,
-      readRepair: "background",
-      sessions: false,
-      siblings: false,
-      mode: "eventual",
-      library: true,
-    },
+    draw: JOINED_GETS,
   },
   count_hints: {
     seed: 3,
@@ -437,8 +436,10 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   /** A peer takes any leaf of its own for a proof that it has the coordinator's record. */
   any_leaf_matches: {
-    test: "tests/replica/eventual/joined_reads_test.ts",
+    seed: 4,
+    judge: "kept_writes",
     changes: [{ file: "replica/eventual/read_digest.ts", find: "high[cell]!, low[cell]!", put: "0, cell" }],
+    draw: JOINED_GETS,
   },
   /** A coordinator gives a write a stamp after its deadline. */
   deadline_ignored: {
