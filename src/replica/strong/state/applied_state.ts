@@ -228,6 +228,7 @@ export class AppliedState {
       this.#onWrongHash();
     }
     if (!this.#isStoring && nowMs - this.#storedMs >= STORE_MS) this.#storeChanges();
+    if (!this.#isStoring) this.#shortenLog();
   }
 
   /**
@@ -358,6 +359,13 @@ export class AppliedState {
       };
       this.#endWaits(Infinity);
     });
+  }
+
+  /** Drops the entries that were kept for a member that catches up, also if the keyspace gets no further write. */
+  #shortenLog(): void {
+    const isLong = this.#keptBytes > this.#keptBytesMax ||
+      this.#record.index - (this.#kept[0]?.index ?? Infinity) > ENTRIES_KEPT_MAX;
+    if (isLong && this.#kept.length > 1) this.#onStored(this.#keptFrom());
   }
 
   /** The last log entry that may be dropped. Later entries are kept for lagging members. */

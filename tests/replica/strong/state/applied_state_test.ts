@@ -297,18 +297,22 @@ Deno.test("Entries are applied once, even if the answer to one of them makes mor
   assertEquals(applied, [OLD_INDEX + 1, OLD_INDEX + 2, OLD_INDEX + 3, OLD_INDEX + 4]);
 });
 
+/** Applies and stores entries that each count as almost `BATCH_BYTES`. */
+function applyLarge(member: Member, log: RaftLog<Command>, count: number): void {
+  for (let i = 0; i < count; i++) {
+    const command = { op: "write", key: "k", value: "x".repeat(1280), stamp: log.lastIndex + 1 } as const;
+    log.append({ term: 1, command });
+    member.applied.apply(log, log.lastIndex, () => {});
+    member.applied.storeNow();
+    member.run();
+  }
+}
+
 Deno.test("The log is kept longer for a member that catches up, within a limit, and not if memory is short", () => {
   const member = new Member();
   const log = new RaftLog<Command>({ ...NOTHING_APPLIED, index: OLD_INDEX, term: 1 });
-  // Each entry counts as almost `BATCH_BYTES`.
   const keptAfter = (count: number): number => {
-    for (let i = 0; i < count; i++) {
-      const command = { op: "write", key: "k", value: "x".repeat(1280), stamp: log.lastIndex + 1 } as const;
-      log.append({ term: 1, command });
-      member.applied.apply(log, log.lastIndex, () => {});
-      member.applied.storeNow();
-      member.run();
-    }
+    applyLarge(member, log, count);
     return log.lastIndex - member.keptFrom;
   };
   assertEquals(keptAfter(5), 0);
@@ -320,3 +324,20 @@ Deno.test("The log is kept longer for a member that catches up, within a limit, 
   member.leaveMemory(0);
   assertEquals(keptAfter(1), 0);
 });
+
+for (const cause of ["the member has caught up", "memory is short"]) {
+  Deno.test(`The longer log shrinks without a further write once ${cause}`, () => {
+    const member = new Member();
+    const log = new RaftLog<Command>({ ...NOTHING_APPLIED, index: OLD_INDEX, term: 1 });
+    member.isCatchingUp = true;
+    applyLarge(member, log, 40);
+    const keptAfterPause = (): number => {
+      for (let ms = 0; ms < 2000; ms += TICK_MS) member.tick();
+      return log.lastIndex - member.keptFrom;
+    };
+    assertEquals(keptAfterPause(), 40);
+    if (cause === "memory is short") member.leaveMemory(0);
+    else member.isCatchingUp = false;
+    assertEquals(keptAfterPause(), 0);
+  });
+}
