@@ -6,10 +6,16 @@
  */
 import { assert } from "../../base/assert.ts";
 import { READ_BYTES_IN_FLIGHT_MAX, SCAN_COUNT_MAX, SCANS_MAX } from "../../protocol/limits.ts";
-import { type HeldEntry, pageBounds } from "../core/pages.ts";
+import { type HeldEntry, type PageBounds, pageBounds } from "../core/pages.ts";
 
 /** Every scan gets this much beyond what it expects. */
 const SPARE_BYTES = 16 * 1024;
+
+/** The approximate memory of a decoded version, without its texts. */
+const VERSION_BYTES = 100;
+
+/** The room suffices for the pages of this many peers. A scan that asks more of them reserves more. */
+const USUAL_PEERS = 3;
 
 /** A scan starts only with this many times its usual duration left. */
 const TIME_FACTOR = 2;
@@ -37,12 +43,16 @@ export class ScanAdmission {
     return this.#bytes < this.#bytesMax;
   }
 
-  /** Returns the bytes to release, and the limit for the peers, unless any page fits. */
-  reserve(expectedBytes: number): { readonly bytes: number; readonly limit: number | undefined } {
-    const bytes = Math.min(this.#pageBytesMax, expectedBytes + SPARE_BYTES);
+  /** Returns the bytes to release, and the limit for the page of each peer, unless any page fits. */
+  reserve(
+    expectedBytes: number,
+    peerCount: number,
+  ): { readonly bytes: number; readonly limit: number | undefined } {
+    const limit = expectedBytes + SPARE_BYTES;
+    const bytes = Math.min(this.#pageBytesMax, Math.ceil(limit * Math.max(1, peerCount / USUAL_PEERS)));
     this.#bytes += bytes;
     this.#count++;
-    return { bytes, limit: bytes < this.#pageBytesMax ? bytes : undefined };
+    return { bytes, limit: bytes < this.#pageBytesMax ? limit : undefined };
   }
 
   release(bytes: number): void {
@@ -65,12 +75,17 @@ export class ScanAdmission {
   }
 }
 
-/** The size of a page, as both sides count it. Wire format. */
+/** The size of a full page without siblings, as `bytesOfPage` counts it. */
+export function bytesOfFullPage({ countMax, bytesMax }: PageBounds): number {
+  return bytesMax + VERSION_BYTES * countMax;
+}
+
+/** The memory of a page, as both sides count it. Wire format. */
 export function bytesOfPage(entries: readonly HeldEntry[]): number {
   let bytes = 0;
   for (const { key, held } of entries) {
     bytes += key.length;
-    for (const { value = "", origin } of held) bytes += value.length + origin.length;
+    for (const { value = "", origin } of held) bytes += VERSION_BYTES + value.length + origin.length;
   }
   return bytes;
 }

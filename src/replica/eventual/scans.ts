@@ -34,7 +34,7 @@ import {
 } from "../core/pages.ts";
 import type { Asker } from "../core/questions.ts";
 import type { ScanMessage, ScannedMessage } from "../../messages/copies.ts";
-import { bytesOfPage, ScanAdmission } from "./scan_admission.ts";
+import { bytesOfFullPage, bytesOfPage, ScanAdmission } from "./scan_admission.ts";
 import { SharedRecords, withShared } from "./scan_digest.ts";
 import { ScanRound } from "./scan_round.ts";
 
@@ -296,7 +296,7 @@ export class Scans {
     } as const;
     const { countMax, bytesMax } = pageBounds(range, config.settings.valueBytesMax);
     if (!asked.includes(selfId)) {
-      const bytes_max = this.#reserve(running, asked, bytesMax);
+      const bytes_max = this.#reserve(running, asked, bytesOfFullPage({ countMax, bytesMax }));
       running.question = questions.ask(asked, { ...question, bytes_max }, asker);
       return;
     }
@@ -322,7 +322,7 @@ export class Scans {
   #reserve(running: Running, peers: readonly ReplicaId[], expectedBytes: number): number | undefined {
     const isLimited = !running.scan.isLarge &&
       peers.every((id) => this.#core.peers.speaks(id, SCAN_BYTES_VERSION));
-    const { bytes, limit } = this.#admission.reserve(isLimited ? expectedBytes : Infinity);
+    const { bytes, limit } = this.#admission.reserve(isLimited ? expectedBytes : Infinity, peers.length);
     running.reservedBytes = bytes;
     return limit;
   }

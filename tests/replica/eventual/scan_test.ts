@@ -7,6 +7,7 @@ import type { ScanMessage } from "../../../src/messages/copies.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import {
   lineBytesMin,
+  READ_BYTES_IN_FLIGHT_MAX,
   SCAN_BYTES_VERSION,
   SCANS_MAX,
   SCANS_WAITING_MAX,
@@ -300,6 +301,20 @@ Deno.test("Scans run while there is room for their pages; others wait, and beyon
   assertEquals(stage.takeSent("scan").length, 1);
   stage.tick(stage.config.settings.requestTimeoutMs);
   for (const id of ids) assertMatch(stage.outcome(id), /^(timeout|overloaded) definite/);
+});
+
+Deno.test("Fewer scans run at a time if each asks many peers", () => {
+  const stage = ReplicaStage.whole({ memberCount: 16 });
+  const bytes = fill(stage).reduce((sum, { bytes_max }) => sum + bytes_max!, 0);
+  assert(bytes > READ_BYTES_IN_FLIGHT_MAX / 2 && bytes < 1.1 * READ_BYTES_IN_FLIGHT_MAX, `${bytes} bytes`);
+});
+
+Deno.test("The room of a scan covers the memory of many tiny entries", () => {
+  const cluster = new StagedCluster({ memberCount: 2 });
+  for (let key = 0; key < 200; key++) put(cluster, "r1", key, "");
+  const count = fill(cluster.stage("r1")).length;
+  // A decoded entry takes at least 100 bytes, on the coordinator and in the page of the peer.
+  assert(count * 200 * 2 * 100 < SCANS_MAX * 1024 * 1024, `${count} scans`);
 });
 
 Deno.test("Many scans of local copies that have waited for others all end", () => {
