@@ -1,7 +1,6 @@
 /** What clients notice of a change of the configuration, in simulated clusters with the default settings. @module */
 import { assert, assertEquals } from "@std/assert";
 import { type ClusterTable, memberTables } from "../../src/config/agreed.ts";
-import type { Message } from "../../src/messages/envelope.ts";
 import type { ConfigStatus } from "../../src/protocol/agreed.ts";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
@@ -208,28 +207,4 @@ Deno.test("A change succeeds although each vote takes more than a second to reac
   cluster.fault({ kind: "slow_disk", replicas: ["r1", "r2", "r3"], firstMs: 600, lastMs: 600 });
   await cluster.request({ op: "configure", number, content: withKeyspace("new", {})(content) });
   await cluster.until(async () => (await configOf(cluster)).number > number);
-});
-
-Deno.test("While a move waits, a member of a large cluster repeats its report to a few peers, without gossip", async () => {
-  const gossipLengths: number[] = [];
-  const onSent = (message: Message): void => {
-    if (message.type === "heartbeat") gossipLengths.push(message.lives!.ids.length);
-  };
-  await using cluster = await SimCluster.start({
-    replicas: 10,
-    keyspace: { main: KEYSPACES.main },
-    meter: { onSent, onCommitted: () => {} },
-  });
-  const { number, content } = await configOf(cluster);
-  const ids = Array.from({ length: 10 }, (_, at) => `r${at + 1}`);
-  // The move waits for r10, which is down.
-  await cluster.request({ op: "configure", number, content: withMembers(...ids.slice(0, 9))(content) });
-  cluster.fault({ kind: "kill", replicas: ["r10"] });
-  await cluster.advance(1500);
-  assert((await configOf(cluster)).step !== undefined);
-  gossipLengths.length = 0;
-  await cluster.advance(1000);
-  const briefCount = gossipLengths.filter((length) => length === 1).length;
-  assert(briefCount > 0 && briefCount <= 9 * 4 * 4, `${briefCount} reports`);
-  assert(gossipLengths.length - briefCount < briefCount, `${gossipLengths.length} heartbeats`);
 });

@@ -272,3 +272,24 @@ Deno.test("A Raft copy that has missed its purge is deleted without a claim abou
   r1.learn(known(5, table("r1 r2"), { purged: { locks: 3 } })).restarted().after(500);
   assertEquals(kept(), []);
 });
+
+Deno.test("In a large cluster, a new report goes to all peers, and its repetitions to four in turn, without gossip", () => {
+  const peers = Array.from({ length: 11 }, (_, at) => `r${at + 2}`);
+  const ring = { partitioner: "consistent-hash", replication: 3 };
+  const former = table(`r1 ${peers.join(" ")}`, ring);
+  const r1 = founder(former);
+  const recipients = (): string[] =>
+    r1.takeSent("heartbeat").filter(({ message }) => message.lives!.ids.length === 1).map(({ to }) => to);
+  r1.learn(known(1, table(`r1 ${peers.slice(1).join(" ")}`, ring), { former, step: "copy" }));
+  assertEquals(new Set(recipients()), new Set(peers));
+  const turns = [1, 2, 3].map(() => {
+    r1.after(250);
+    return recipients();
+  });
+  assertEquals(turns.map(({ length }) => length), [4, 4, 4]);
+  assertEquals(new Set(turns.flat()), new Set(peers));
+  const answered = [["r2"], ["r2", "r3"]].map((ids) =>
+    r1.heartbeat({ lives: { ids, counts: ids.map(() => 1), ages: ids.map(() => 0) } }).lives!.ids.length
+  );
+  assertEquals(answered, [1, 12]);
+});

@@ -266,6 +266,20 @@ Deno.test("H14: the floors of a cluster that may be another one do not leave a f
   );
 });
 
+Deno.test("H14: a replica that is left out confirms no copy by its Merkle leaf", () => {
+  const r1 = founder().hear("r2 r3");
+  r1.put(7, "a");
+  r1.request({ op: "get_many", keys: [7], level: "ALL" });
+  const { message } = r1.takeSent("read_many")[0]!;
+  const copy = (): unknown => {
+    r1.deliver("r2", message);
+    return r1.takeSent("answer_many")[0]!.message.copies[0];
+  };
+  assert(copy() === true);
+  r1.hear("r2", { collection: { layout: "", promise: 9, floors: { main: 9 } } });
+  assertEquals([r1.state, copy() === true], ["left out", false]);
+});
+
 Deno.test("H32: an old copy without eventual keys fetches a keyspace from the time that it has forgotten", () => {
   const r1 = founder(table("r1 r2 r3", STRONG)).restarted().hear("r2 r3", WENT_BACK, { number: 1 });
   const later = known(1, table("r1 r2 r3", STRONG, { carts: {} }));

@@ -351,6 +351,31 @@ Deno.test("A scan that could not finish after its wait is refused at once", () =
   assertEquals(ids.filter((id) => stage.reply(id) === undefined).length, 2 * SCANS_MAX - 1);
 });
 
+Deno.test("A waiting scan is refused once it could no longer finish", () => {
+  const stage = ReplicaStage.whole({ memberCount: 2 });
+  stage.linkUp("r2", SCAN_BYTES_VERSION - 1);
+  const [first] = fill(stage);
+  stage.tick(900);
+  stage.deliver("r2", { type: "scanned", round: first!.round, entries: [], more: false });
+  const id = stage.request({ op: "scan", level: "ALL" });
+  assertEquals(stage.reply(id), undefined);
+  stage.tick(300);
+  assertEquals(stage.failure(id).code, "overloaded");
+});
+
+Deno.test("One slow scan does not get later scans refused", () => {
+  const stage = ReplicaStage.whole({ memberCount: 2 });
+  stage.linkUp("r2", SCAN_BYTES_VERSION - 1);
+  for (const ms of [1900, 0]) {
+    stage.request({ op: "scan", level: "ALL" });
+    const { round } = stage.takeSent("scan")[0]!.message;
+    stage.tick(ms);
+    stage.deliver("r2", { type: "scanned", round, entries: [], more: false });
+  }
+  const ids = Array.from({ length: 3 * SCANS_MAX }, () => stage.request({ op: "scan", level: "ALL" }));
+  assertEquals(ids.filter((id) => stage.reply(id) !== undefined), []);
+});
+
 Deno.test("A page that exceeds its room is left out, and the scan starts again with enough", async () => {
   const sent: Message[] = [];
   await using cluster = await SimCluster.start({

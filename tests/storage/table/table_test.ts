@@ -164,3 +164,23 @@ Deno.test("Indexes and filters stay in memory at the cost of the other caches, u
   table.close();
   assertEquals(caches.bytes, caches.values.bytes);
 });
+
+Deno.test("Indexes and filters that exceed the memory of the caches are not pinned", async () => {
+  const keys = Array.from({ length: 4000 }, (_, i) => `key ${1000 + i}` as ByteString);
+  const disk = newDisk();
+  const { footer } = await tableOf(disk, new Map(keys.map((key) => [key, new Uint8Array(100)])));
+  const caches = new Caches(footer.filter.length);
+  const table = await Table.open(disk, 7, caches);
+  assertEquals(table.get(keys[5]!, hashOf(keys[5]!), { blocks: 0, falsePositives: 0 })?.length, 100);
+  assert(caches.bytes <= footer.filter.length, `${caches.bytes} bytes`);
+});
+
+Deno.test("A cache that must shrink never shows a value that was replaced", () => {
+  for (let bytesMax = 0; bytesMax <= 8; bytesMax++) {
+    const cache = new Cache<number, string>(8, () => 1);
+    for (let key = 0; key < 6; key++) cache.set(key, "old");
+    cache.set(0, "new");
+    cache.resize(bytesMax);
+    assertEquals([cache.get(0) ?? "new", cache.bytes <= bytesMax], ["new", true]);
+  }
+});
