@@ -30,6 +30,7 @@ const RUNS_MAX = 600;
 const GOOD = {
   network: {
     sites: [],
+    distanceMs: undefined,
     lossPerMille: 0,
     duplicatePerMille: 0,
     stragglerPerMille: 0,

@@ -390,6 +390,8 @@ export class SimRun {
     const findings = judgeBeforeReads(this);
     const operations = [...workload.operations.values()].flat();
     if (readsMs > 0) {
+      // The reads all start at once, and their answers would time out in the queue of a slow link.
+      this.network.liftBandwidth();
       this.readAll();
       programs?.callAgain();
       await world.runUntil(calmEndMs + readsMs);

@@ -172,6 +172,7 @@ export class RepairPass {
   tick(): void {
     for (const { question } of this.#transfer.takeOverdue(this.#nowMs, ANSWER_TIMEOUT_MS)) {
       mark("repairs: question repeated");
+      if (this.#transfer.count > 1) mark("repairs: one of several pages in flight requested again");
       this.#bytes += this.#repair.send(this.peer, question);
     }
     this.#advance();
@@ -185,6 +186,7 @@ export class RepairPass {
 
   #onFailure(question: Question, why: NoAnswer): void {
     if (why.kind === "refused") return this.#onRefused(question, why);
+    if (this.#transfer.count > 0) mark("repairs: pass failed with several pages in flight");
     if (why.kind === "died") return this.end("failed", `${this.peer} is down`);
     mark("repairs: pass failed without answers");
     this.end("failed", `${this.peer} did not answer after ${ATTEMPTS_MAX} attempts`);
@@ -491,6 +493,7 @@ export class RepairPass {
     });
     const request = { question: { ...unnumbered, round }, sentMs: this.#nowMs };
     this.#transfer.add(request, bytes, this.#nowMs);
+    if (this.#transfer.count > 1) mark("repairs: several pages in flight");
     this.#bytes += this.#repair.send(this.peer, request.question);
   }
 

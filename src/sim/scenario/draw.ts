@@ -13,6 +13,7 @@ import { withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
 import { withPrograms } from "./draw_programs.ts";
+import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
 import {
   type ClientProfile,
@@ -54,6 +55,8 @@ export interface DrawOptions {
   readonly sessions?: boolean;
   /** Whether clients are programs that use the library. By default only if no option but `moves` is given. */
   readonly library?: boolean;
+  /** Whether replicas are far apart, and refilled. By default only if no option but `moves` is given. */
+  readonly regions?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
   /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
@@ -116,6 +119,9 @@ const SUITS_LIBRARY_PER_MILLE = 650;
 /** Share of seeds whose links have a limited bandwidth, if no option but `moves` is given. */
 const BANDWIDTH_PER_MILLE = 150;
 
+/** Share of the seeds without the library, a founder or `withoutFile` that have regions. */
+const REGIONS_PER_MILLE = 250;
+
 /** Share of keyspaces with siblings. */
 const SIBLINGS_PER_MILLE = 250;
 
@@ -162,6 +168,9 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
       Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE));
   const mayUseLibrary = isOpen && !withoutFile && !hasFounder && !hasExpiry;
   const library = given.library ?? (mayUseLibrary && Random.of(seed, "library").chance(LIBRARY_PER_MILLE));
+  const mayHaveRegions = isOpen && !library && !hasFounder && !withoutFile;
+  const regions = given.regions ??
+    (mayHaveRegions && Random.of(seed, "has regions").chance(REGIONS_PER_MILLE));
   const options = {
     ...withoutFile && WITHOUT_FILE,
     ...hasFounder && FOUNDER,
@@ -169,9 +178,11 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
     moves,
     withoutFile,
     library,
+    regions,
   };
   const unlimited = drawWithoutExpiry(seed, options);
-  const plain = isOpen ? withBandwidth(unlimited) : unlimited;
+  const near = isOpen ? withBandwidth(unlimited) : unlimited;
+  const plain = regions ? withRegions(near) : near;
   if (hasFounder) return withFounder(plain);
   const scenario = library ? withPrograms(moves || given.faults ? plain : withSickness(plain)) : plain;
   return hasExpiry ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
@@ -322,7 +333,7 @@ function drawCluster(
   tables["main"] = declare("main", 0);
   if (random.chance(300)) tables["items"] = declare("items", 0);
   const isStrongDrawn = logged.chance(options.library ? STRONG_WITH_LIBRARY_PER_MILLE : STRONG_PER_MILLE);
-  if (options.mode === undefined && isStrongDrawn) {
+  if (options.mode === undefined && (isStrongDrawn || options.regions)) {
     // The strong keyspace has few keys. Why: a log orders the writes to all of its keys, and the checker
     // finds most violations on keys that are often requested.
     const count = logged.pick([1, 2, 4, 8]);

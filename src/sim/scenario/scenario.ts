@@ -97,6 +97,8 @@ export interface NetworkProfile {
   readonly nearMs: number;
   /** The maximum normal delay between two sites. */
   readonly farMs: number;
+  /** The time that each message between two sites takes in addition; 0 if absent. */
+  readonly distanceMs?: number;
   /** Chance that a line between replicas is lost, in a handshake too. */
   readonly lossPerMille: number;
   readonly duplicatePerMille: number;

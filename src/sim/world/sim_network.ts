@@ -29,6 +29,8 @@ interface Link {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly random: Random;
+  /** The normal delay lies between these two. */
+  readonly delayMsMin: number;
   readonly delayMsMax: number;
   /** Decides which lines of handshakes are lost. */
   readonly greetings: Random;
@@ -50,6 +52,8 @@ interface Link {
   busyUntilMs: number;
 }
 
+type Delays = Pick<Link, "delayMsMin" | "delayMsMax">;
+
 const DELAY_MS_MIN = 0.05;
 const REDIAL_MS_MAX = 800;
 /** The listener's hello, the dialler's hello, and the welcome. */
@@ -65,6 +69,7 @@ export class SimNetwork {
   /** The links, indexed by `from` and then by `to`. */
   readonly #links = new Map<ReplicaId, Map<ReplicaId, Link>>();
   #isCalm = false;
+  #isBandwidthLifted = false;
   /** The number of handshakes begun, including those that lost a line. */
   handshakeCount = 0;
   /** Called when a line leaves. The function that it returns is called just before the line is delivered, if it is. */
@@ -82,8 +87,8 @@ export class SimNetwork {
   join(id: ReplicaId, endpoint: SimEndpoint): void {
     const index = this.#endpoints.size;
     [...this.#endpoints.keys()].forEach((other, otherIndex) => {
-      this.#dial(id, other, this.#delayMsMax(index, otherIndex));
-      this.#dial(other, id, this.#delayMsMax(index, otherIndex));
+      this.#dial(id, other, this.#delays(index, otherIndex));
+      this.#dial(other, id, this.#delays(index, otherIndex));
     });
     this.#endpoints.set(id, endpoint);
   }
@@ -171,6 +176,11 @@ export class SimNetwork {
     this.#isCalm = true;
   }
 
+  /** Later lines no longer wait for each other. */
+  liftBandwidth(): void {
+    this.#isBandwidthLifted = true;
+  }
+
   /**
    * Sends encoded messages as one line, which may be lost. If `needsLink` is set, the line is dropped unless
    * the sender's connection is open.
@@ -201,8 +211,9 @@ export class SimNetwork {
     const queuedMs = this.#enqueue(way, line);
     for (let i = 0; i < copies; i++) {
       const isLate = !this.#isCalm && random.chance(profile.stragglerPerMille);
-      const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax;
-      const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.slowMs + queuedMs;
+      const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax - way.delayMsMin;
+      const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.delayMsMin + way.slowMs +
+        queuedMs;
       const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
       const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {
@@ -228,7 +239,7 @@ export class SimNetwork {
   /** Queues a line behind the earlier ones. Returns the time until its last byte has left. */
   #enqueue(way: Link, line: string): number {
     const { bytesPerSecond } = this.#profile;
-    if (bytesPerSecond === undefined) return 0;
+    if (bytesPerSecond === undefined || this.#isBandwidthLifted) return 0;
     const { nowMs } = this.#world.queue;
     way.busyUntilMs = Math.max(way.busyUntilMs, nowMs) + 1000 * utf8ByteString(line).length / bytesPerSecond;
     return way.busyUntilMs - nowMs;
@@ -243,12 +254,12 @@ export class SimNetwork {
     return source.life === lives.source || !way.random.chance(500);
   }
 
-  #dial(from: ReplicaId, to: ReplicaId, delayMsMax: number): void {
+  #dial(from: ReplicaId, to: ReplicaId, delays: Delays): void {
     const link: Link = {
       from,
       to,
       random: this.#world.draw(`link ${from}>${to}`),
-      delayMsMax,
+      ...delays,
       greetings: this.#world.draw(`greetings ${from}>${to}`),
       pace: new DialPace(),
       isUp: false,
@@ -298,8 +309,8 @@ export class SimNetwork {
     let arrived = 0;
     while (arrived < HANDSHAKE_LINES && !greetings.chance(this.#profile.lossPerMille)) arrived++;
     if (arrived === HANDSHAKE_LINES) return false;
-    // A hello takes two round trips, and the mean delay is half the maximum.
-    const tripMs = link.delayMsMax + link.slowMs + this.#link(link.to, link.from).slowMs;
+    // A hello takes two round trips, and the mean delay is halfway between the limits.
+    const tripMs = link.delayMsMin + link.delayMsMax + link.slowMs + this.#link(link.to, link.from).slowMs;
     const helloMs = arrived > 0 ? 2 * tripMs : 0;
     if (arrived > 0) pace.onAnswer(helloMs);
     const { redialCapMs } = config.settings;
@@ -334,11 +345,12 @@ export class SimNetwork {
     return this.#links.get(from)!.get(to)!;
   }
 
-  /** The maximum normal delay between two replicas, which depends on their sites. */
-  #delayMsMax(a: number, b: number): number {
-    const { sites, nearMs, farMs } = this.#profile;
+  /** The normal delays between two replicas, which depend on their sites. */
+  #delays(a: number, b: number): Delays {
+    const { sites, nearMs, farMs, distanceMs = 0 } = this.#profile;
     const siteOf = (index: number): string | undefined => sites[Math.min(index, sites.length - 1)];
-    return siteOf(a) === siteOf(b) ? nearMs : farMs;
+    if (siteOf(a) === siteOf(b)) return { delayMsMin: 0, delayMsMax: nearMs };
+    return { delayMsMin: distanceMs, delayMsMax: distanceMs + farMs };
   }
 }
 

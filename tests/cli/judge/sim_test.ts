@@ -23,8 +23,8 @@ Deno.test("A seed gives the same trace as within the test process; --trace print
 
 Deno.test("A range of seeds prints the trace hash of each, and every run prints the same", async () => {
   const expected = [];
-  for (let seed = 8; seed <= 9; seed++) expected.push(`${seed} ${(await simulate(seed)).trace}\n`);
-  const ranged = await runQuartet(["client", "sim", "8..9"]);
+  for (let seed = 7; seed <= 8; seed++) expected.push(`${seed} ${(await simulate(seed)).trace}\n`);
+  const ranged = await runQuartet(["client", "sim", "7..8"]);
   assertEquals([ranged.code, ranged.stderr, ranged.stdout], [0, "", expected.join("")]);
 });
 

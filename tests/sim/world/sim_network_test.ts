@@ -204,3 +204,16 @@ Deno.test("With a bandwidth, a small message waits behind a large one, but not b
   pass(2);
   assertEquals(b.rounds, [1, 2, 4]);
 });
+
+Deno.test("A distance delays every message between sites, and none within a site", () => {
+  const arrived = [["here", "there"], ["here", "here"]].map((sites) => {
+    const { b, send, pass, queue } = pair({ sites, nearMs: 2, farMs: 2, distanceMs: 75 });
+    const beganMs = queue.nowMs;
+    for (let round = 0; round < 20; round++) send(round);
+    return [75, 78].map((ms) => {
+      pass(beganMs + ms - queue.nowMs);
+      return b.rounds.length;
+    });
+  });
+  assertEquals(arrived, [[0, 20], [20, 20]]);
+});

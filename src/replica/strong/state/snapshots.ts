@@ -119,6 +119,7 @@ export class SnapshotSender {
     if (outgoing?.id !== id) return mark("snapshots: an outdated acknowledgement ignored");
     outgoing.tryCount = 0;
     if (index !== undefined || needless) {
+      outgoing.transfer.clear();
       this.drop(from);
       this.#gaining.set(from, { lag: Infinity, atMs: nowMs });
       return this.#options.onEnd(from, outgoing.applied.index, { isStored: index !== undefined });
@@ -157,6 +158,7 @@ export class SnapshotSender {
       }
       for (const part of overdue) {
         mark("snapshots: a part sent again");
+        if (outgoing.transfer.count > 1) mark("snapshots: one of several parts in flight sent again");
         this.#options.send(outgoing.to, part);
       }
       this.#sendParts(outgoing, nowMs);
@@ -170,8 +172,11 @@ export class SnapshotSender {
 
   /** Cancels the transfer to a member. */
   drop(to: MemberName): void {
-    this.#outgoing.get(to)?.state.values.end();
-    this.#outgoing.get(to)?.transfer.clear();
+    const outgoing = this.#outgoing.get(to);
+    if (outgoing === undefined) return;
+    if (outgoing.transfer.count > 1) mark("snapshots: cancelled with several parts in flight");
+    outgoing.state.values.end();
+    outgoing.transfer.clear();
     this.#outgoing.delete(to);
   }
 
@@ -204,6 +209,7 @@ export class SnapshotSender {
         Math.min(bytesMax, isWindowed ? transfer.window.pageBytes : Infinity),
       );
       transfer.add(part, partBytes(part), nowMs);
+      if (transfer.count > 1) mark("snapshots: several parts in flight");
       send(to, part);
     }
   }
