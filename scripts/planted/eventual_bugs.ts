@@ -438,7 +438,11 @@ import { decodeRecord } from "../../versions/record.ts";`,
   any_leaf_matches: {
     seed: 4,
     judge: "kept_writes",
-    changes: [{ file: "replica/eventual/read_digest.ts", find: "high[cell]!, low[cell]!", put: "0, cell" }],
+    changes: [{
+      file: "replica/eventual/read_digest.ts",
+      find: "leaves.high(cell), leaves.low(cell)",
+      put: "0, cell",
+    }],
     draw: JOINED_GETS,
   },
   /** A coordinator gives a write a stamp after its deadline. */

@@ -5,7 +5,7 @@
  */
 import type { ByteString } from "../base/bytes.ts";
 import { keyspacesIn, type Merged } from "../placement/key_kinds.ts";
-import { dataRange, KEYS_KEY, partsOfHintKey } from "../placement/store_keys.ts";
+import { dataRange, KEYS_KEY, keyspaceOfDataKey, partsOfHintKey } from "../placement/store_keys.ts";
 import type { Merge } from "../ports.ts";
 import { mergeRecords, mergeSiblings } from "../versions/merge_records.ts";
 import { mergeHints } from "./feed/old_hint.ts";
@@ -37,22 +37,22 @@ export function mergeOf({ keyspaces }: { readonly keyspaces: ReadonlyMap<string,
 
 function mergeFor(all: readonly Merged[]): Merge {
   const withSiblings = new Set(all.filter(({ siblings }) => siblings).map(({ name }) => name));
-  const strong = all.filter(({ mode }) => mode === "strong").map(({ name }) => dataRange(name).begin);
+  const strong = new Set(all.filter(({ mode }) => mode === "strong").map(({ name }) => name));
   // If no keyspace is strong or keeps siblings, all keyspaces use the same merge.
-  if (withSiblings.size === 0 && strong.length === 0) return mergeStored;
-  const prefixes = [...withSiblings].map((name) => dataRange(name).begin);
+  if (withSiblings.size === 0 && strong.size === 0) return mergeStored;
+  // Consecutive writes usually have the same keyspace, and a prefix is cheaper to compare than a name to extract.
+  let keyspace = "";
+  let prefix = dataRange(keyspace).begin;
   return (key, held, incoming) => {
     switch (key.charCodeAt(0)) {
       case DATA:
+        if (!key.startsWith(prefix)) {
+          keyspace = keyspaceOfDataKey(key);
+          prefix = dataRange(keyspace).begin;
+        }
         // Committed entries arrive in order, so the last one wins. A delete leaves no tombstone.
-        if (strong.some((prefix) => key.startsWith(prefix))) {
-          return incoming.length === 0 ? undefined : incoming;
-        }
-        // Keyspaces are matched by prefix. Why: comparing prefixes is cheaper than extracting the keyspace
-        // name from each key.
-        if (held === undefined || isDrop(incoming) || !prefixes.some((prefix) => key.startsWith(prefix))) {
-          break;
-        }
+        if (strong.has(keyspace)) return incoming.length === 0 ? undefined : incoming;
+        if (held === undefined || isDrop(incoming) || !withSiblings.has(keyspace)) break;
         return mergeSiblings(held, incoming);
       case HINT:
         if (!withSiblings.has(partsOfHintKey(key).keyspace)) break;

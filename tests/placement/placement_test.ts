@@ -45,15 +45,13 @@ Deno.test("Keyspaces with equal placement share its caches, and an empty keyspac
   assert(a!.foreignCellsOf("r1") === b!.foreignCellsOf("r1"));
 
   const leaves = leavesOf(config, { write: () => {} });
-  assert(leaves.of("a").high.buffer === leaves.of("b").low.buffer);
   leaves.onChanged(
     dataKey("a", "k" as ByteString),
     undefined,
     encodeRecord([{ stamp: 1, origin: "r1.e1" }]),
     () => {},
   );
-  assert(leaves.of("a").high.some((half) => half !== 0));
-  assert(leaves.of("b").high.every((half) => half === 0));
+  assertEquals([leaves.of("a").isBlank, leaves.of("b").isBlank], [false, true]);
 });
 
 Deno.test("Moves that differ only in their members share no cached placement", () => {

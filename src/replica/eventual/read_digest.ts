@@ -21,9 +21,9 @@ export function readDigest(record: Uint8Array | undefined): number {
  * The digest of the Merkle leaf of a key. Two replicas with equal leaves have the same records in that cell, so a peer
  * need not read its copy. This says nothing about a key without a record, whose answer needs the peer's floor. Wire format.
  */
-export function leafDigest({ space, high, low }: KeyspaceLeaves, key: ByteString): number {
-  const cell = space.cellOf(key);
-  return shortened(high[cell]!, low[cell]!);
+export function leafDigest(leaves: KeyspaceLeaves, key: ByteString): number {
+  const cell = leaves.space.cellOf(key);
+  return shortened(leaves.high(cell), leaves.low(cell));
 }
 
 function shortened(high: number, low: number): number {

@@ -29,6 +29,7 @@ import {
   isIndexKey,
   keyOfCellKey,
   keyOfTombstoneKey,
+  keyspaceOfDataKey,
   LEAF_RANGE,
   LEAF_STATE_KEY,
   leafKey,
@@ -42,12 +43,13 @@ import type { Derivation, KeyRange, Log, PutDerived, StoreReader, StoreWrite } f
 import type { Stamp } from "../../versions/stamp.ts";
 import { ExpiryIndex } from "../expiry/expiry_index.ts";
 import { oldestTombstone } from "../../versions/tombstones.ts";
+import { GROUP_CELLS, LeafTable } from "./leaf_table.ts";
 
 /** The version of the function `digest`. */
 const HASH_VERSION = 1;
 
 /** The number of leaves in one store entry: a compromise between the number and the size of the entries. */
-const LEAVES_PER_ENTRY = 256;
+const LEAVES_PER_ENTRY = GROUP_CELLS;
 
 /**
  * The length of a record's head, which includes the flags, the stamp and up to 20 characters of the origin of
@@ -124,19 +126,9 @@ function mix(half: number): number {
   return half ^ half >>> 16;
 }
 
-/**
- * The initial leaves, shared by all keyspaces. Why: one array takes up to 256 KiB. Invariant: the array is
- * never modified.
- */
-const BLANK = new Uint32Array(HASH_CELLS);
-
 /** The leaves and indexes of one keyspace. */
-export class KeyspaceLeaves {
+export class KeyspaceLeaves extends LeafTable {
   readonly space: CellSpace;
-  #high: Uint32Array;
-  #low: Uint32Array;
-  /** For each store entry, the number of changes to its leaves. */
-  readonly changes: Uint32Array;
   /** The cached encoding of each store entry, with the entry's change count at the time of encoding. */
   readonly #entries: { readonly changeCount: number; readonly value: Uint8Array | undefined }[] = [];
   /** The number of keys with tombstones. */
@@ -151,59 +143,10 @@ export class KeyspaceLeaves {
   readonly #store: () => StoreReader;
 
   constructor(space: CellSpace, store: () => StoreReader) {
+    super(space.cellCount);
     this.space = space;
-    this.#high = this.#low = BLANK.subarray(0, space.cellCount);
-    this.changes = new Uint32Array(Math.ceil(space.cellCount / LEAVES_PER_ENTRY));
     this.prefix = dataRange(space.name).begin;
     this.#store = store;
-  }
-
-  /**
-   * The upper halves of the leaves, by cell. Invariant: a leaf is the XOR of the digests of the records in
-   * its cell; 0 for an empty cell.
-   */
-  get high(): Uint32Array {
-    return this.#high;
-  }
-
-  /** The lower halves of the leaves, by cell. */
-  get low(): Uint32Array {
-    return this.#low;
-  }
-
-  /** The total number of changes to the leaves. */
-  get changeCount(): number {
-    let count = 0;
-    for (let i = 0; i < this.changes.length; i++) count += this.changes[i]!;
-    return count;
-  }
-
-  /** Whether the leaves are `BLANK`. */
-  get isBlank(): boolean {
-    return this.#high === this.#low;
-  }
-
-  /** Whether a cell has keys. */
-  hasKeys(cell: number): boolean {
-    return this.#high[cell] !== 0 || this.#low[cell] !== 0;
-  }
-
-  /** The cells that have keys, ascending. */
-  filledCells(): number[] {
-    const cells: number[] = [];
-    for (let index = 0; index < this.changes.length; index++) {
-      if (this.changes[index] === 0) continue;
-      const end = Math.min((index + 1) * LEAVES_PER_ENTRY, this.space.cellCount);
-      for (let cell = index * LEAVES_PER_ENTRY; cell < end; cell++) if (this.hasKeys(cell)) cells.push(cell);
-    }
-    return cells;
-  }
-
-  /** Whether any of these cells has keys. */
-  hasKeysIn(cells: Uint32Array): boolean {
-    if (this.isBlank) return false;
-    for (let i = 0; i < cells.length; i++) if (this.hasKeys(cells[i]!)) return true;
-    return false;
   }
 
   /** The store entry with this index; undefined if all of its leaves are 0. Cached until a leaf changes. */
@@ -292,21 +235,9 @@ export class KeyspaceLeaves {
     this.#tombstonesFrom = Math.min(this.#tombstonesFrom, after);
   }
 
-  /** XORs a digest into a leaf. The same operation adds and removes a digest. */
-  toggle(cell: number, upper: number, lower: number): void {
-    if (this.isBlank) {
-      this.#high = new Uint32Array(this.space.cellCount);
-      this.#low = new Uint32Array(this.space.cellCount);
-    }
-    this.#high[cell]! ^= upper;
-    this.#low[cell]! ^= lower;
-    this.changes[Math.floor(cell / LEAVES_PER_ENTRY)]!++;
-  }
-
   /** Resets the leaves to those of an empty keyspace. */
-  clear(): void {
-    this.#high = this.#low = BLANK.subarray(0, this.space.cellCount);
-    for (let i = 0; i < this.changes.length; i++) this.changes[i]!++;
+  override clear(): void {
+    super.clear();
     this.tombstoneCount = 0;
     this.#tombstonesFrom = 0;
   }
@@ -339,6 +270,9 @@ function spacesOf(config: ClusterConfig): CellSpace[] {
 export class Leaves implements Derivation {
   #keyspaces: ReadonlyMap<string, KeyspaceLeaves> = new Map();
   #list: readonly KeyspaceLeaves[] = [];
+  #recent: KeyspaceLeaves | undefined;
+  /** The names of the keyspaces that have tombstones. */
+  readonly withTombstones = new Set<string>();
   readonly #log: Log;
   /** The keys that expire, including those of strong keyspaces. */
   readonly expiries = new ExpiryIndex();
@@ -369,6 +303,9 @@ export class Leaves implements Derivation {
       return leaves.space.cellCount === space.cellCount ? leaves : leaves.inCellsOf(space);
     });
     this.#keyspaces = new Map(this.#list.map((leaves) => [leaves.space.name, leaves]));
+    this.#recent = undefined;
+    this.withTombstones.clear();
+    for (const leaves of this.#list) this.#noteTombstones(leaves);
   }
 
   /** The leaves of one keyspace. Requires: an eventual keyspace of the configuration. */
@@ -396,7 +333,10 @@ export class Leaves implements Derivation {
       if (key !== LEAF_STATE_KEY) this.#load(key, value);
     }
     this.expiries.onOpened(store, { isWhole });
-    for (const leaves of this.#list) leaves.tombstoneCount = state?.tombstones[leaves.space.name] ?? 0;
+    for (const leaves of this.#list) {
+      leaves.tombstoneCount = state?.tombstones[leaves.space.name] ?? 0;
+      this.#noteTombstones(leaves);
+    }
   }
 
   /** See `Derivation`. */
@@ -406,7 +346,12 @@ export class Leaves implements Derivation {
     held: Uint8Array | undefined,
     put: PutDerived,
   ): void {
-    this.#leavesOf(key)?.change(key, old, held, put);
+    const leaves = this.#leavesOf(key);
+    if (leaves !== undefined) {
+      const { tombstoneCount } = leaves;
+      leaves.change(key, old, held, put);
+      if (leaves.tombstoneCount !== tombstoneCount) this.#noteTombstones(leaves);
+    }
     this.expiries.change(key, old, held, put);
   }
 
@@ -429,6 +374,7 @@ export class Leaves implements Derivation {
         puts = [];
         count++;
       }
+      this.#noteTombstones(leaves);
     }
     // No message is logged if the rebuild found no keys, for example because a keyspace is new.
     if (count === 0) return;
@@ -475,14 +421,17 @@ export class Leaves implements Derivation {
       if (isIndexKey(key) && isKnown) held.add(key);
       expected.onChanged(key, undefined, value, put);
     }
-    for (const { space, high, low, tombstoneCount } of this.#list) {
+    for (const leaves of this.#list) {
+      const { space, tombstoneCount } = leaves;
       const other = expected.of(space.name);
-      for (let cell = 0; cell < space.cellCount; cell++) {
-        if (high[cell] !== other.high[cell] || low[cell] !== other.low[cell]) {
+      for (const cell of [...leaves.filledCells(), ...other.filledCells()]) {
+        if (leaves.high(cell) !== other.high(cell) || leaves.low(cell) !== other.low(cell)) {
           return `the leaf of cell ${cell} of ${space.name} does not match its keys`;
         }
       }
-      if (tombstoneCount !== other.tombstoneCount) {
+      if (
+        tombstoneCount !== other.tombstoneCount || tombstoneCount > 0 !== this.withTombstones.has(space.name)
+      ) {
         return `the number of tombstones of ${space.name} is wrong`;
       }
     }
@@ -493,9 +442,15 @@ export class Leaves implements Derivation {
   }
 
   #leavesOf(storeKey: ByteString): KeyspaceLeaves | undefined {
-    const list = this.#list;
-    for (let i = 0; i < list.length; i++) if (storeKey.startsWith(list[i]!.prefix)) return list[i];
-    return undefined;
+    // Consecutive writes usually have the same keyspace, and a prefix is cheaper to compare than a name to extract.
+    if (this.#recent !== undefined && storeKey.startsWith(this.#recent.prefix)) return this.#recent;
+    if (storeKey[0] !== "d") return undefined;
+    return this.#recent = this.#keyspaces.get(keyspaceOfDataKey(storeKey));
+  }
+
+  #noteTombstones({ space: { name }, tombstoneCount }: KeyspaceLeaves): void {
+    if (tombstoneCount > 0) this.withTombstones.add(name);
+    else this.withTombstones.delete(name);
   }
 
   #load(key: ByteString, value: Uint8Array): void {
@@ -507,7 +462,9 @@ export class Leaves implements Derivation {
     if (leaves === undefined || end > leaves.space.cellCount) return;
     const view = new DataView(value.buffer, value.byteOffset, value.byteLength);
     for (let cell = begin; cell < end; cell++) {
-      leaves.toggle(cell, view.getUint32(8 * (cell - begin)), view.getUint32(8 * (cell - begin) + 4));
+      const upper = view.getUint32(8 * (cell - begin));
+      const lower = view.getUint32(8 * (cell - begin) + 4);
+      if (upper !== 0 || lower !== 0) leaves.toggle(cell, upper, lower);
     }
   }
 }
@@ -526,17 +483,17 @@ function parseState(value: Uint8Array): LeafState {
 }
 
 /** Encodes the store entry whose first leaf is `begin`; undefined if all its leaves are 0. */
-function encodeLeaves({ high, low }: KeyspaceLeaves, begin: number): Uint8Array | undefined {
+function encodeLeaves(leaves: KeyspaceLeaves, begin: number): Uint8Array | undefined {
   let isEmpty = true;
   for (let cell = begin; isEmpty && cell < begin + LEAVES_PER_ENTRY; cell++) {
-    isEmpty = high[cell] === 0 && low[cell] === 0;
+    isEmpty = !leaves.hasKeys(cell);
   }
   if (isEmpty) return undefined;
   const value = new Uint8Array(8 * LEAVES_PER_ENTRY);
   const view = new DataView(value.buffer);
   for (let i = 0; i < LEAVES_PER_ENTRY; i++) {
-    view.setUint32(8 * i, high[begin + i]!);
-    view.setUint32(8 * i + 4, low[begin + i]!);
+    view.setUint32(8 * i, leaves.high(begin + i));
+    view.setUint32(8 * i + 4, leaves.low(begin + i));
   }
   return value;
 }

@@ -41,6 +41,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
+import { type LeafTable, lowerBound } from "./leaf_table.ts";
 
 /** The maximum number of parts into which a differing range is split. */
 const FAN_OUT = 16;
@@ -53,17 +54,6 @@ const HASH_CHARS = 11;
 
 /** The URL-safe base64 alphabet. */
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-/** The leaves by cell number, in two halves. */
-export interface LeafHashes {
-  readonly high: Uint32Array;
-  readonly low: Uint32Array;
-  /**
-   * The number of changes to the leaves in each group of cells. Invariant: all groups have the same size, a
-   * power of two, and the leaves of a group without changes are 0.
-   */
-  readonly changes: Uint32Array;
-}
 
 /** A range of cells: [begin, end). */
 export interface Span {
@@ -103,7 +93,7 @@ export interface Comparison {
 export class MerkleTree {
   /** The total number of cells in the keyspace. Invariant: the number is a power of two. */
   readonly cellCount: number;
-  readonly #leaves: LeafHashes;
+  readonly #leaves: LeafTable;
   /** The cells in the tree. Invariant: the cells are in ascending order. */
   readonly #cells: Uint32Array;
   /**
@@ -114,9 +104,10 @@ export class MerkleTree {
   readonly #upper: Uint32Array;
   readonly #lower: Uint32Array;
   readonly #changes: Uint32Array;
+  #root = { changeCount: 0, hash: EMPTY };
 
-  constructor(leaves: LeafHashes, cells: Uint32Array) {
-    this.cellCount = leaves.high.length;
+  constructor(leaves: LeafTable, cells: Uint32Array) {
+    this.cellCount = leaves.cellCount;
     this.#leaves = leaves;
     this.#cells = cells;
     this.#upper = new Uint32Array(leaves.changes.length);
@@ -156,13 +147,13 @@ export class MerkleTree {
   }
 
   #compute(span: Span): { readonly upper: number; readonly lower: number } {
-    const { high, low } = this.#leaves;
+    const leaves = this.#leaves;
     const cells = this.cellsOf(span);
     let upper = 0;
     let lower = 0;
     for (let i = 0; i < cells.length; i++) {
-      upper ^= high[cells[i]!]!;
-      lower ^= low[cells[i]!]!;
+      upper ^= leaves.high(cells[i]!);
+      lower ^= leaves.low(cells[i]!);
     }
     return { upper, lower };
   }
@@ -176,7 +167,11 @@ export class MerkleTree {
   }
 
   get rootHash(): string {
-    return this.hashOf(spanOf(0, this.cellCount));
+    const { changeCount } = this.#leaves;
+    if (this.#root.changeCount !== changeCount) {
+      this.#root = { changeCount, hash: this.hashOf(spanOf(0, this.cellCount)) };
+    }
+    return this.#root.hash;
   }
 
   /**
@@ -308,18 +303,6 @@ function spanOf(index: number, width: number): Span {
 /** The indexes of all parts of a split. */
 function* partsOf({ ranges, parts }: Split): Iterable<number> {
   for (const range of ranges) for (let part = 0; part < parts; part++) yield range * parts + part;
-}
-
-/** The number of cells that are less than `cell`. */
-function lowerBound(cells: Uint32Array, cell: number): number {
-  let begin = 0;
-  let end = cells.length;
-  while (begin < end) {
-    const middle = (begin + end) >>> 1;
-    if (cells[middle]! < cell) begin = middle + 1;
-    else end = middle;
-  }
-  return begin;
 }
 
 function isPowerOfTwo(count: number): boolean {

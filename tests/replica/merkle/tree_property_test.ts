@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { PlantedCopy } from "../../../scripts/planted/planted_copy.ts";
 import { Random } from "../../../src/base/random.ts";
+import { LeafTable } from "../../../src/replica/merkle/leaf_table.ts";
 import { type DifferingSpan, MerkleTree, MerkleWalk } from "../../../src/replica/merkle/tree.ts";
 
 /** Digests of records, by cell: a simple model of a replica. */
@@ -15,18 +16,11 @@ interface Sides {
 }
 
 function treeOf({ cellCount, shared }: Sides, cells: Cells): MerkleTree {
-  const high = new Uint32Array(cellCount);
-  const low = new Uint32Array(cellCount);
+  const leaves = new LeafTable(cellCount);
   for (const [cell, digests] of cells) {
-    for (const [upper, lower] of digests) {
-      high[cell]! ^= upper;
-      low[cell]! ^= lower;
-    }
+    for (const [upper, lower] of digests) leaves.toggle(cell, upper, lower);
   }
-  return new MerkleTree(
-    { high, low, changes: new Uint32Array(cellCount / 256).fill(1) },
-    Uint32Array.from(shared),
-  );
+  return new MerkleTree(leaves, Uint32Array.from(shared));
 }
 
 /** Random sets that have much in common, over cells that are all shared, or only some of them. */
@@ -134,23 +128,21 @@ Deno.test("A Merkle tree shows every change of its leaves", () => {
   for (let seed = 0; seed < 20; seed++) {
     const random = new Random(seed);
     const cells = Uint32Array.from({ length: 1024 }, (_, cell) => cell).filter(() => random.chance(700));
-    const leaves = { high: new Uint32Array(1024), low: new Uint32Array(1024), changes: new Uint32Array(4) };
+    const leaves = new LeafTable(1024);
     const tree = new MerkleTree(leaves, cells);
     for (let i = 0; i < 50; i++) {
-      const cell = random.below(1024);
-      leaves.high[cell]! ^= random.uint32();
-      leaves.low[cell]! ^= random.uint32();
-      leaves.changes[cell >> 8]!++;
+      leaves.toggle(random.below(1024), random.uint32(), random.uint32());
       const split = { width: random.pick([1024, 512, 256, 64]), parts: random.pick([1, 2, 16]), ranges: [0] };
       const expected = new MerkleTree(leaves, cells).hashesOf(split);
       assertEquals(tree.hashesOf(split), expected, `seed ${seed}`);
+      assertEquals(tree.rootHash, tree.hashOf({ begin: 0, end: 1024 }), `seed ${seed}`);
     }
   }
 });
 
 Deno.test("A Merkle tree refuses an invalid split", () => {
   const tree = new MerkleTree(
-    { high: new Uint32Array(256), low: new Uint32Array(256), changes: new Uint32Array(1) },
+    new LeafTable(256),
     Uint32Array.of(1, 2),
   );
   const hash = "AAAAAAAAAAA";

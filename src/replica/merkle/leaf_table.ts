@@ -1,0 +1,124 @@
+/**
+ * The Merkle leaves of one keyspace in memory. An array with a leaf for each cell takes 512 KiB, so a keyspace with few
+ * keys has only the leaves of the cells that it has used.
+ * @module
+ */
+
+/** Changes are counted for groups of this many cells. Disk format: the store has one entry for each group. */
+export const GROUP_CELLS = 256;
+
+/** The table becomes an array of all cells when more than this share of them was used. */
+const SPARSE_SHARE_MAX = 1 / 32;
+
+/** The leaves of a table without changes. Never modified. */
+const BLANK = new Uint32Array(2);
+
+/** A leaf of 64 bits for each cell: the XOR of the digests of its records, so 0 for an empty cell. */
+export class LeafTable {
+  readonly cellCount: number;
+  /** For each group of cells, the number of changes to its leaves. A group without changes is empty. */
+  readonly changes: Uint32Array;
+  /** The total number of changes to the leaves. */
+  changeCount = 0;
+  /** The upper and the lower half of each leaf. */
+  #halves = BLANK;
+  /**
+   * The offset in `#halves` of each used cell; the others share the empty leaf at offset 0. Undefined once `#halves`
+   * has all cells in their order.
+   */
+  #offsets: Map<number, number> | undefined = new Map();
+
+  constructor(cellCount: number) {
+    this.cellCount = cellCount;
+    this.changes = new Uint32Array(Math.ceil(cellCount / GROUP_CELLS));
+  }
+
+  /** Whether no cell was used yet. */
+  get isBlank(): boolean {
+    return this.#halves === BLANK;
+  }
+
+  high(cell: number): number {
+    return this.#halves[this.#offsetOf(cell)]!;
+  }
+
+  low(cell: number): number {
+    return this.#halves[this.#offsetOf(cell) + 1]!;
+  }
+
+  hasKeys(cell: number): boolean {
+    const offset = this.#offsetOf(cell);
+    return this.#halves[offset] !== 0 || this.#halves[offset + 1] !== 0;
+  }
+
+  /** The cells that have keys, ascending. */
+  filledCells(): number[] {
+    if (this.#offsets !== undefined) {
+      return [...this.#offsets.keys()].filter((cell) => this.hasKeys(cell)).sort((a, b) => a - b);
+    }
+    const cells: number[] = [];
+    for (let cell = 0; cell < this.cellCount; cell++) if (this.hasKeys(cell)) cells.push(cell);
+    return cells;
+  }
+
+  /** Whether any of these cells has keys. Requires: the cells are ascending. */
+  hasKeysIn(cells: Uint32Array): boolean {
+    if (this.#offsets !== undefined && this.#offsets.size < cells.length) {
+      for (const cell of this.#offsets.keys()) {
+        if (cells[lowerBound(cells, cell)] === cell && this.hasKeys(cell)) return true;
+      }
+      return false;
+    }
+    for (let i = 0; i < cells.length; i++) if (this.hasKeys(cells[i]!)) return true;
+    return false;
+  }
+
+  /** XORs a digest into a leaf. The same operation adds and removes a digest. */
+  toggle(cell: number, upper: number, lower: number): void {
+    if (this.#offsets?.has(cell) === false) this.#addCell(this.#offsets, cell);
+    const offset = this.#offsetOf(cell);
+    this.#halves[offset]! ^= upper;
+    this.#halves[offset + 1]! ^= lower;
+    this.changes[Math.floor(cell / GROUP_CELLS)]!++;
+    this.changeCount++;
+  }
+
+  /** Makes all cells empty. */
+  clear(): void {
+    this.#halves = BLANK;
+    this.#offsets = new Map();
+    for (let i = 0; i < this.changes.length; i++) if (this.changes[i] !== 0) this.changes[i]!++;
+    this.changeCount++;
+  }
+
+  #offsetOf(cell: number): number {
+    return this.#offsets === undefined ? 2 * cell : this.#offsets.get(cell) ?? 0;
+  }
+
+  #addCell(offsets: Map<number, number>, cell: number): void {
+    const before = this.#halves;
+    if (offsets.size >= this.cellCount * SPARSE_SHARE_MAX) {
+      this.#halves = new Uint32Array(2 * this.cellCount);
+      for (const [used, offset] of offsets) this.#halves.set(before.subarray(offset, offset + 2), 2 * used);
+      this.#offsets = undefined;
+      return;
+    }
+    const offset = 2 * (offsets.size + 1);
+    offsets.set(cell, offset);
+    if (offset < before.length) return;
+    this.#halves = new Uint32Array(2 * before.length);
+    this.#halves.set(before);
+  }
+}
+
+/** The number of cells that are less than `cell`. Requires: the cells are ascending. */
+export function lowerBound(cells: Uint32Array, cell: number): number {
+  let begin = 0;
+  let end = cells.length;
+  while (begin < end) {
+    const middle = (begin + end) >>> 1;
+    if (cells[middle]! < cell) begin = middle + 1;
+    else end = middle;
+  }
+  return begin;
+}
