@@ -1,5 +1,6 @@
 /** The messages of anti-entropy. Wire format: only append. @module */
 import {
+  KEYSPACES_MAX,
   REPAIR_COMPARISONS_MAX,
   REPAIR_KEYS_MAX,
   REPAIR_RANGES_MAX,
@@ -25,8 +26,13 @@ function hashes(max: number): Shape<string> {
   return where(text(), (all) => all.length <= 11 * max && /^(?:[A-Za-z0-9_-]{11})*$/.test(all));
 }
 
-/** The most root hashes that one comparison takes along. */
-export const ROOTS_MAX = 16;
+/** The most root hashes that one comparison takes along, and the limit of peers before `SUMMARIES_VERSION`. */
+export const ROOTS_MAX = 256;
+export const OLD_ROOTS_MAX = 16;
+
+/** The number of keyspaces that one summary covers. */
+export const SUMMARY_KEYSPACES = 32;
+const SUMMARIES_MAX = Math.ceil(KEYSPACES_MAX / SUMMARY_KEYSPACES);
 
 const HASH = where(hashes(1), (hash) => hash !== "");
 const DIGEST = guarded((value): value is readonly [key: WireKey, stamp: number, digest: string] =>
@@ -51,8 +57,13 @@ const COMPARE = record({
   ranges: upTo(REPAIR_RANGES_MAX, count()),
   /** The concatenated hashes of all parts of the ranges, eleven characters each. */
   hashes: hashes(REPAIR_COMPARISONS_MAX),
-  /** In the first request of a pass: the root hashes of its next keyspaces. Releases up to 0.3.0 ignore them. */
+  /** The root hashes of the next keyspaces of the pass. Releases up to 0.3.0 ignore them. */
   "roots?": upTo(ROOTS_MAX, record({ keyspace: name, placed: view, hash: HASH })),
+  /**
+   * In the first request of a pass over many keyspaces, instead of `roots`: hashes of the names, placements and root
+   * hashes of `SUMMARY_KEYSPACES` compared keyspaces each, in the order of the configuration.
+   */
+  "summaries?": upTo(SUMMARIES_MAX, view),
 });
 
 /** The indexes of the parts that differ. `lacking` lists the differing parts that are empty on the sender. */
@@ -63,6 +74,8 @@ const COMPARED = record({
   lacking: upTo(REPAIR_COMPARISONS_MAX, count()),
   /** The keyspaces among `roots` whose copies are equal, so that the pass can skip them. */
   "equal?": upTo(ROOTS_MAX, name),
+  /** The indexes of the `summaries` that are equal. */
+  "equal_summaries?": upTo(SUMMARIES_MAX, count()),
   /** The epoch of the sender's data directory. */
   "epoch?": epoch,
   /** The sender's lowest position (`FloorReport`); absent if the sender has none or is recovering. */

@@ -13,6 +13,12 @@ export const WRITE_STAMPS_VERSION = 9;
 /** The first version of the peer protocol whose replicas obey `bytes_max` in a scan. */
 export const SCAN_BYTES_VERSION = 9;
 
+/** The first version of the peer protocol whose heartbeats list only the floors that have changed. */
+export const FLOOR_CHANGES_VERSION = 9;
+
+/** The first version of the peer protocol with `summaries` in a comparison, and with `ROOTS_MAX` roots. */
+export const SUMMARIES_VERSION = 9;
+
 /** The first version of the peer protocol with `read_many`. */
 export const READ_MANY_VERSION = 8;
 

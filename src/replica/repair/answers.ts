@@ -34,8 +34,8 @@ export class RepairAnswers {
     this.#keyspaces = options.keyspaces;
   }
 
-  /** Compares the hashes of a peer with the local ones. */
-  onCompare(from: ReplicaId, message: CompareMessage): void {
+  /** Compares the hashes of a peer with the local ones. `shared` lists the keyspaces that both replicas store. */
+  onCompare(from: ReplicaId, message: CompareMessage, shared: readonly Keyspace[]): void {
     const keyspace = this.#find(from, message);
     if (keyspace === undefined) return;
     const comparison = this.#repair.treeWith(from, keyspace).compare(message, message.hashes);
@@ -43,11 +43,15 @@ export class RepairAnswers {
       return this.refuse(from, message.round, failures.malformed("the ranges are invalid for this keyspace"));
     }
     const { epoch, floors } = this.#repair.core;
+    const { summaries } = message;
+    const equalSummaries = summaries &&
+      this.#repair.summariesWith(from, shared).flatMap(({ hash }, at) => hash === summaries[at] ? [at] : []);
     this.#repair.send(from, {
       type: "compared",
       round: message.round,
       ...comparison,
       ...(message.roots && { equal: this.#equalAmong(from, message.roots) }),
+      ...(equalSummaries && { equal_summaries: equalSummaries }),
       epoch,
       promise: floors.closing.until || undefined,
     });

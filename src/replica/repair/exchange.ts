@@ -4,10 +4,11 @@
  * @module
  */
 import { type ByteString, equalBytes } from "../../base/bytes.ts";
+import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { AntiEntropyMessage } from "../../messages/anti_entropy.ts";
+import { type AntiEntropyMessage, SUMMARY_KEYSPACES } from "../../messages/anti_entropy.ts";
 import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Log, StoreWrite } from "../../ports.ts";
@@ -39,6 +40,12 @@ export interface Stored {
   readonly refusedCount: number;
   /** The number of keys that changed on this replica. */
   readonly changedCount: number;
+}
+
+/** One hash for several keyspaces. A peer with the same hash has the same keyspaces, placements and records. */
+export interface Summary {
+  readonly covered: readonly Keyspace[];
+  readonly hash: string;
 }
 
 /** The state and functions that all parts of anti-entropy in one replica share. */
@@ -81,6 +88,21 @@ export class RepairCore {
       byPeer.set(peer, tree = new MerkleTree(this.leaves.of(keyspace.name), cells));
     }
     return tree;
+  }
+
+  /** The summaries of those keyspaces that scheduled passes compare, each with the keyspaces that it covers. */
+  summariesWith(peer: ReplicaId, keyspaces: readonly Keyspace[]): Summary[] {
+    const compared = keyspaces.filter(({ isCompared }) => isCompared);
+    const summaries: Summary[] = [];
+    for (let begin = 0; begin < compared.length; begin += SUMMARY_KEYSPACES) {
+      const covered = compared.slice(begin, begin + SUMMARY_KEYSPACES);
+      const hash = new TraceHash();
+      for (const keyspace of covered) {
+        hash.add(`${keyspace.name} ${keyspace.placementHash} ${this.treeWith(peer, keyspace).rootHash}\n`);
+      }
+      summaries.push({ covered, hash: hash.hex() });
+    }
+    return summaries;
   }
 
   /** Sends a message to a peer. Counts and returns its approximate size. */

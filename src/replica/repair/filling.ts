@@ -70,6 +70,8 @@ export class Filling {
   readonly #options: FillingOptions;
   readonly #core: CollectingCore;
   #sources: readonly Source[] = [];
+  /** The sources that were not done at the last tick. */
+  #open: readonly Source[] = [];
   #lacksCountedKeys = false;
   #isTooLargeNoted = false;
   #keysFilled = 0;
@@ -83,7 +85,7 @@ export class Filling {
   /** Fetches these keyspaces from their first key on, instead of what is being fetched. */
   begin(keyspaces: readonly Keyspace[]): void {
     const peers = this.#core.peers.ids();
-    this.#sources = keyspaces.flatMap((keyspace) =>
+    this.#open = this.#sources = keyspaces.flatMap((keyspace) =>
       peers.map((peer) => ({
         keyspace,
         peer,
@@ -151,11 +153,12 @@ export class Filling {
     return this.#core.peers.isAlive(peer) && !this.#core.collecting.isPeerLeftOut(peer);
   }
 
-  /** Whether a pass with a peer may be needed to fill a keyspace. */
-  isPassWanted(peer: ReplicaId, keyspace: Keyspace): boolean {
-    return this.#sources.some((source) =>
-      source.peer === peer && source.keyspace === keyspace && !source.isDone && source.passed === undefined
-    );
+  /** The keyspaces that may need a pass with a peer to be filled. */
+  wantedFrom(peer: ReplicaId): Keyspace[] {
+    return this.#open.filter((source) =>
+      source.peer === peer && !source.isDone && source.passed === undefined
+    )
+      .map(({ keyspace }) => keyspace);
   }
 
   /** Called when a pass with a peer has ended. `received` is the number of local keys that changed. */
@@ -163,7 +166,7 @@ export class Filling {
     if (this.#sources.length === 0) return;
     this.#keysFilled += received;
     if (end !== "agreed" && end !== "unmended") return;
-    for (const source of this.#sources) {
+    for (const source of this.#open) {
       if (source.peer !== peer || !keyspaces.includes(source.keyspace) || source.isDone) continue;
       source.passed = end;
       if (source.awaitsPass) this.#onPassed(source);
@@ -178,7 +181,8 @@ export class Filling {
   /** Requests the pages that are due. */
   tick(): void {
     const nowMs = this.#core.queue.now.monotonicMs;
-    for (const source of this.#sources) {
+    this.#open = this.#open.filter(({ isDone }) => !isDone);
+    for (const source of this.#open) {
       const isWaiting = source.rounds.size > 0 && nowMs - source.askedMs < PAGE_TIMEOUT_MS;
       if (source.isDone || source.awaitsPass || isWaiting) continue;
       if (!this.mayAsk(source.peer)) mark("rebuild: needed peer is dead");
@@ -207,7 +211,7 @@ export class Filling {
       // No keys are left to fetch if the peer stores only its assigned keys and shares none with this
       // replica.
       const isForeign = message.own === true && !keyspace.isSharedBy(this.#core.selfId, peer);
-      source.isDone = !message.more || last === undefined || isForeign;
+      source.isDone ||= !message.more || last === undefined || isForeign;
       source.isWhole = message.whole === true;
       source.isEmpty = message.unknown === true && !source.isWhole;
       source.awaitsPass = !source.isDone && message.own === true && source.passed !== "unmended";

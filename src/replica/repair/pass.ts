@@ -22,11 +22,12 @@ import {
   type GivenMessage,
   type ListedMessage,
   type ListMessage,
+  OLD_ROOTS_MAX,
   ROOTS_MAX,
 } from "../../messages/anti_entropy.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { lacksRoom } from "../../protocol/error_codes.ts";
-import { REPAIR_KEYS_MAX } from "../../protocol/limits.ts";
+import { REPAIR_KEYS_MAX, SUMMARIES_VERSION } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { firstDot } from "../../versions/record.ts";
 import * as failures from "../core/failures.ts";
@@ -34,7 +35,7 @@ import { digestOf } from "../merkle/leaves.ts";
 import { type DifferingSpan, hashText, MerkleWalk } from "../merkle/tree.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
-import { bytesOf, type RepairCore } from "./exchange.ts";
+import { bytesOf, type RepairCore, type Summary } from "./exchange.ts";
 import { Lists } from "./lists.ts";
 import { comparePlaces, type KeyPage, KeyPages, type Place, placeOf } from "./page.ts";
 import type { PassEnd } from "./schedule.ts";
@@ -121,6 +122,9 @@ export class RepairPass {
   readonly #repair: RepairCore;
   /** The keyspaces that the pass has not begun. */
   #keyspaces: Keyspace[];
+  /** The summaries in the first request, and the keyspaces whose root hashes were sent ahead. */
+  #summaries: readonly Summary[] = [];
+  readonly #rootsSent = new Set<Keyspace>();
   readonly #beganMs: number;
   /** The part of the gaps that this pass can close. */
   #closing: Closing;
@@ -179,7 +183,11 @@ export class RepairPass {
   }
 
   #onCompared(stage: Stage, message: ComparedMessage): void {
-    this.#keyspaces = this.#keyspaces.filter(({ name }) => !message.equal?.includes(name));
+    const equal = new Set(message.equal);
+    for (const index of message.equal_summaries ?? []) {
+      for (const { name } of this.#summaries[index]?.covered ?? []) equal.add(name);
+    }
+    this.#keyspaces = this.#keyspaces.filter(({ name }) => !equal.has(name));
     stage.walk.onCompared(message);
     this.#advance();
   }
@@ -273,9 +281,10 @@ export class RepairPass {
       return true;
     }
     if (split.parts > 1) this.#hasSplit = true;
+    const ahead = split.parts === 1 ? this.#lookAhead() : {};
     const hashes = this.#repair.treeWith(this.peer, stage.keyspace).hashesOf(split);
     this.#ask<ComparedMessage>(
-      { type: "compare", round: 0, ...named(stage.keyspace), ...split, hashes, ...this.#roots() },
+      { type: "compare", round: 0, ...named(stage.keyspace), ...split, hashes, ...ahead },
       0,
       (answer) => this.#onCompared(stage, answer),
     );
@@ -309,14 +318,24 @@ export class RepairPass {
     return Math.min(this.#repair.pageBytesMax, this.#transfer.window.pageBytes);
   }
 
-  /** The first request also compares the next keyspaces, so a pass over equal copies takes one round trip. */
-  #roots(): Pick<CompareMessage, "roots"> {
-    if (this.#epoch !== undefined || this.#keyspaces.length === 0) return {};
-    const roots = this.#keyspaces.slice(0, ROOTS_MAX).map((keyspace) => ({
+  /**
+   * The comparison of a root also covers the next keyspaces, so a pass over equal copies takes one round trip. If there are many,
+   * the first request has summaries. The next one has the roots of the keyspaces whose summaries differ.
+   */
+  #lookAhead(): Pick<CompareMessage, "roots" | "summaries"> {
+    const hasSummaries = this.#repair.core.peers.speaks(this.peer, SUMMARIES_VERSION);
+    if (hasSummaries && this.#epoch === undefined && this.#keyspaces.length > OLD_ROOTS_MAX) {
+      this.#summaries = this.#repair.summariesWith(this.peer, this.#options.keyspaces);
+      return { summaries: this.#summaries.map(({ hash }) => hash) };
+    }
+    const next = this.#keyspaces.filter((keyspace) => !this.#rootsSent.has(keyspace))
+      .slice(0, hasSummaries ? ROOTS_MAX : OLD_ROOTS_MAX);
+    for (const keyspace of next) this.#rootsSent.add(keyspace);
+    const roots = next.map((keyspace) => ({
       ...named(keyspace),
       hash: this.#repair.treeWith(this.peer, keyspace).rootHash,
     }));
-    return { roots };
+    return roots.length === 0 ? {} : { roots };
   }
 
   #nextStage(): Stage | undefined {

@@ -193,8 +193,8 @@ export class Repairs {
           beganMs: this.#nowMs - message.took_ms,
         });
       case "compare":
-        if (message.parts === 1 || this.#admits(from, message.round)) this.#answers.onCompare(from, message);
-        return;
+        if (message.parts !== 1 && !this.#admits(from, message.round)) return;
+        return this.#answers.onCompare(from, message, this.#sharedWith(from));
       case "list":
         if (this.#admits(from, message.round)) this.#answers.onList(from, message);
         return;
@@ -220,7 +220,6 @@ export class Repairs {
         failures.overloaded(selfId, `${this.#runs.length} repairs`, REPAIR_REQUESTS_MAX),
       );
     }
-    const keyspaces = keyspace === undefined ? this.#keyspaces : [keyspace];
     this.#runs.push(
       new RepairRun({
         selfId,
@@ -230,7 +229,7 @@ export class Repairs {
         nowMs: this.#nowMs,
         peers: peers.ids().map((peer) => ({
           peer,
-          keyspaces: this.#sharedWith(peer).filter((shared) => keyspaces.includes(shared)),
+          keyspaces: this.#sharedWith(peer).filter((shared) => keyspace === undefined || shared === keyspace),
         })).filter((target) => target.keyspaces.length > 0),
         obstacleTo: (peer) => this.#obstacleTo(peer),
         begin: (options) => this.#begin(options),
@@ -284,9 +283,8 @@ export class Repairs {
 
   /** The keyspaces that scheduled passes compare with a peer. */
   #comparedWith(peer: ReplicaId): Keyspace[] {
-    return this.#sharedWith(peer).filter((keyspace) =>
-      keyspace.isCompared || this.#filling.isPassWanted(peer, keyspace)
-    );
+    const wanted = new Set(this.#filling.wantedFrom(peer));
+    return this.#sharedWith(peer).filter((keyspace) => keyspace.isCompared || wanted.has(keyspace));
   }
 
   /** The reason why no pass with a peer is possible; undefined if a pass is possible. */
@@ -309,7 +307,7 @@ export class Repairs {
 
   /** Whether this replica may need a pass with a peer to fetch missing data. */
   #isFilledBy(peer: ReplicaId): boolean {
-    return this.#sharedWith(peer).some((keyspace) => this.#filling.isPassWanted(peer, keyspace));
+    return this.#filling.wantedFrom(peer).some((keyspace) => keyspace.isSharedBy(this.#core.selfId, peer));
   }
 
   /** A replica that leaves the cluster answers a list with every record that differs, and need not be given any. */
