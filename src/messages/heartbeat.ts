@@ -41,6 +41,24 @@ const FLOORS = where(table(FLOOR), (floors) => KEYSPACES.is(Object.keys(floors))
 const KEYSPACES = upTo(NAMES_MAX, name);
 const FINITE = where(number(), Number.isFinite);
 
+/** The entries of a keyspace in `floors` and `own` of a report; 0 for none, and `true` for `top`. */
+export type FloorRow = readonly [floor: number, own: number | true];
+const FLOOR_ROW = guarded((row): row is FloorRow =>
+  Array.isArray(row) && FLOOR.is(row[0]) && (row[1] === true || FLOOR.is(row[1]))
+);
+
+/** The changes of the sender's table of floors (`replica/feed/floor_tables.ts`). */
+export type FloorChanges = TypeOf<typeof FLOOR_CHANGES>;
+const FLOOR_CHANGES = record({
+  /** The number of the table after these changes. */
+  number: count(),
+  /** The number of the table before them. Absent if `rows` is the whole table. */
+  "since?": count(),
+  /** The greatest own floor. Absent if the report has no own floors. */
+  "top?": stamp,
+  "rows?": where(table(FLOOR_ROW), (rows) => KEYSPACES.is(Object.keys(rows))),
+});
+
 /** One member's report on its floors (`replica/feed/floors.ts`). */
 export type FloorReport = TypeOf<typeof FLOOR_REPORT>;
 const FLOOR_REPORT = record({
@@ -54,6 +72,10 @@ const FLOOR_REPORT = record({
   "floors?": FLOORS,
   /** By keyspace: the sender's floor. Absent while no member waits for higher floors. */
   "own?": FLOORS,
+  /** Replaces `floors` and `own`. Needs `FLOOR_CHANGES_VERSION`. */
+  "changes?": FLOOR_CHANGES,
+  /** The number of the receiver's table that the sender has. */
+  "has?": count(),
   /** The sender's clock when its view began. Only anti-entropy raises a floor over this stamp. */
   "doubt?": FLOOR,
   /** Keyspaces in which the sender still has keys that belong to other replicas. */

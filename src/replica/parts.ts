@@ -33,6 +33,7 @@ import { NewVersions } from "./eventual/new_versions.ts";
 import { ExpirySweep } from "./expiry/expiry_sweep.ts";
 import { CatchUp } from "./feed/catch_up.ts";
 import { FeedLog } from "./feed/feed_log.ts";
+import { FloorTables } from "./feed/floor_tables.ts";
 import { Floors } from "./feed/floors.ts";
 import { KeptFloors } from "./feed/kept_floors.ts";
 import { Positions } from "./feed/positions.ts";
@@ -98,6 +99,7 @@ class Services {
       keyspaces: topology.eventual,
       peerIds: topology.peerIds,
       spaces: topology.spaces,
+      withTombstones: () => topology.withTombstones(),
       layout: (): string => topology.layout,
     };
   }
@@ -126,7 +128,7 @@ export class Parts extends Services {
         ...this.reason(),
         ...(this.configuration && { configuration: this.configuration.report }),
       },
-    account: () => this.floors.report(),
+    account: (peer) => this.floorTables.encode(peer, this.floors.report()),
     awaited: () => [...this.questions.awaited(), ...this.frames.awaited()],
     isUninformed: (peer) => !this.positions.isTold(peer, this.frames.sentUntil),
   });
@@ -157,6 +159,7 @@ export class Parts extends Services {
     oldestMissing: (peer) => this.frames.oldestMissing(peer),
   });
   readonly floors = new Floors({ ...this.#base, positions: this.positions, kept: this.kept });
+  readonly floorTables: FloorTables = new FloorTables({ ...this.#base, peers: this.peers });
   readonly collecting = new Collecting({ ...this.#base, kept: this.kept, floors: this.floors });
 
   readonly #all = { ...this.#base, core: this.#newCore(), positions: this.positions };

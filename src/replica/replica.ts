@@ -181,7 +181,6 @@ export class Replica {
       feedLog,
       lineage,
       configuration,
-      topology,
       groups,
       peers,
       questions,
@@ -195,7 +194,7 @@ export class Replica {
     if (isBusy) return 0;
     const soonMs = peers.agreedWallMs() + REST_MS_MAX;
     const expiresSoon = (name: string): boolean => this.#options.leaves.expiries.mayHave(name, soonMs);
-    if ([...topology.eventual.keys()].some(expiresSoon)) return 0;
+    if (this.#parts.expired.mayHave(soonMs)) return 0;
     let deadlineMs = peers.deadlineMs;
     for (const group of groups.all()) {
       // Only the leader removes the expired values of a strong keyspace.
@@ -254,16 +253,19 @@ export class Replica {
   }
 
   #onMessages(from: ReplicaId, messages: readonly Arrival[]): void {
-    const { shared, peers, copies } = this.#parts;
+    const { shared, peers, copies, floorTables } = this.#parts;
     const allowance = { bytes: READ_BYTES_IN_FLIGHT_MAX };
     for (let i = 0; i < messages.length; i++) {
-      const message = messages[i]!;
-      countMessage(shared.counters, message);
-      if (message.heartbeat !== undefined && this.#accepts(from, message.heartbeat)) {
+      const arrival = messages[i]!;
+      countMessage(shared.counters, arrival);
+      const carried = arrival.heartbeat && floorTables.decode(from, arrival.heartbeat);
+      if (carried !== undefined && this.#accepts(from, carried)) {
         peers.onCarried();
-        this.#onMessage(from, message.heartbeat);
+        this.#onMessage(from, carried);
       }
-      if (!this.#accepts(from, message)) continue;
+      const isHeartbeat = arrival.type === "heartbeat" || arrival.type === "heartbeat_ack";
+      const message = isHeartbeat ? floorTables.decode(from, arrival) : arrival;
+      if (message === undefined || !this.#accepts(from, message)) continue;
       if (message.type === "write") copies.onWrite(from, message);
       else if (message.type === "read") copies.onRead(from, message, allowance);
       else if (message.type === "read_many") copies.onReadMany(from, message, allowance);

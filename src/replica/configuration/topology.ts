@@ -28,6 +28,7 @@ export class Topology {
   isShared = false;
   readonly #options: TopologyOptions;
   #unchecked: Keyspace[] = [];
+  #spacesByName: ReadonlyMap<string, CollectedSpace> = new Map();
 
   constructor(options: TopologyOptions) {
     this.#options = options;
@@ -37,6 +38,11 @@ export class Topology {
   /** A placement does not change, so it is checked once. */
   invariants(): void {
     for (const keyspace of this.#unchecked.splice(0)) keyspace.invariants();
+  }
+
+  /** The keyspaces among `spaces` that have tombstones. */
+  withTombstones(): CollectedSpace[] {
+    return [...this.#options.leaves.withTombstones].flatMap((name) => this.#spacesByName.get(name) ?? []);
   }
 
   configure(): void {
@@ -53,14 +59,11 @@ export class Topology {
       Infinity,
       ...config.members.map((member) => member.id).filter((peer) => peer !== id),
     );
-    const before = this.spaces.splice(
-      0,
-      Infinity,
-      ...collectedSpacesOf(this.eventual.values(), this.#options),
-    );
+    this.spaces.splice(0, Infinity, ...collectedSpacesOf(this.eventual.values(), this.#options));
     for (const space of this.spaces) {
-      space.collectedCount = before.find(({ name }) => name === space.name)?.collectedCount ?? 0;
+      space.collectedCount = this.#spacesByName.get(space.name)?.collectedCount ?? 0;
     }
+    this.#spacesByName = new Map(this.spaces.map((space) => [space.name, space]));
     this.layout = layoutNameOf(config);
     this.isShared = [...this.eventual.values()].some((each) =>
       this.peerIds.some((peer) => each.isSharedBy(id, peer))

@@ -75,7 +75,7 @@ export class Peers {
   readonly #isRecovering: () => boolean;
   readonly #hasClusterChanged: () => boolean;
   readonly #onReplaced: (id: ReplicaId) => void;
-  readonly #account: () => FloorReport | undefined;
+  readonly #account: (id: ReplicaId) => FloorReport | undefined;
   readonly #reportFor: (id: ReplicaId) => OwnFields;
   readonly #awaited: () => Iterable<ReplicaId>;
   readonly #isUninformed: (id: ReplicaId) => boolean;
@@ -114,7 +114,7 @@ export class Peers {
     /** The fields of a heartbeat to a peer that do not come from this class. */
     readonly reportFor: (id: ReplicaId) => OwnFields;
     /** The report of this replica on its floors; undefined if there is none. */
-    readonly account: () => FloorReport | undefined;
+    readonly account: (id: ReplicaId) => FloorReport | undefined;
     /** The peers that have not answered a request yet. */
     readonly awaited: () => Iterable<ReplicaId>;
     /** Whether a heartbeat must still confirm to the peer that the peer has all writes of this replica. */
@@ -594,7 +594,7 @@ export class Peers {
     { isBrief = false } = {},
   ): Heartbeat {
     peer.wasToldRecovering ||= this.#isRecovering();
-    const collection = this.#account();
+    const collection = this.#account(peer.member.id);
     const lives = this.#detector.lives(this.#queue.now.monotonicMs, this.#queue.now.wallMs, { isBrief });
     return {
       type,

@@ -47,6 +47,8 @@ export class ExpiryIndex {
   /** For each keyspace, a position before which there are no entries; absent while unknown. */
   readonly #first = new Map<string, Place>();
   #isInvalid = false;
+  /** Called when a key expires earlier than all others of its keyspace. */
+  onSooner: ((keyspace: string) => void) | undefined;
 
   /** Called before log replay. `isWhole` is true if the store has lost no entries. */
   onOpened(store: StoreReader, { isWhole }: { readonly isWhole: boolean }): void {
@@ -77,7 +79,9 @@ export class ExpiryIndex {
     const place = expiryKey(keyspace, after, key);
     put(place, NOTHING);
     const first = this.#first.get(keyspace);
-    if (first !== undefined && place < first.place) this.#first.set(keyspace, { place, wallMs: after });
+    if (first === undefined || place >= first.place) return;
+    this.#first.set(keyspace, { place, wallMs: after });
+    this.onSooner?.(keyspace);
   }
 
   /** Rebuilds the index if entries may be missing. Called after log replay. */

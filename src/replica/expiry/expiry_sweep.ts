@@ -26,8 +26,8 @@ export class ExpirySweep {
   readonly #core: Core;
   readonly #byName: ReadonlyMap<string, Keyspace>;
   readonly #index: ExpiryIndex;
-  /** The keyspaces, with the most recently searched last. */
-  #keyspaces: Keyspace[];
+  /** The keyspaces that may have expiring keys, with the most recently searched last. */
+  #names = new Set<string>();
   /**
    * The size limit for a batch of several writes. Invariant: the limit never exceeds the maximum record size.
    * Why: a batch of that size always fits into a log segment.
@@ -44,25 +44,41 @@ export class ExpirySweep {
     this.#core = options.core;
     this.#index = options.index;
     this.#byName = options.keyspaces;
-    this.#keyspaces = [...options.keyspaces.values()];
+    this.#index.onSooner = (name) => {
+      if (this.#byName.has(name)) this.#names.add(name);
+    };
+    this.configure();
     this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
 
   configure(): void {
-    this.#keyspaces = [...this.#byName.values()];
+    this.#names = new Set(this.#byName.keys());
+  }
+
+  /** Whether an eventual keyspace may have keys that expire at or before `untilMs`. */
+  mayHave(untilMs = Infinity): boolean {
+    return this.#firstDue(untilMs) !== undefined;
+  }
+
+  #firstDue(untilMs: number): string | undefined {
+    for (const name of this.#names) {
+      if (this.#index.mayHave(name, untilMs)) return name;
+      if (!this.#index.mayHave(name)) this.#names.delete(name);
+    }
+    return undefined;
   }
 
   /** Removes one batch of expired values. */
   tick(): void {
     const { queue, peers, counters } = this.#core;
     if (this.#isRemoving || queue.isDiskFull || queue.isOverloaded) return;
-    if (!this.#keyspaces.some(({ name }) => this.#index.mayHave(name))) return;
+    if (!this.mayHave()) return;
     const nowMs = peers.agreedWallMs();
-    const at = this.#keyspaces.findIndex(({ name }) => this.#index.mayHave(name, nowMs));
-    if (at < 0) return;
-    const [keyspace] = this.#keyspaces.splice(at, 1);
-    this.#keyspaces.push(keyspace!);
-    const { writes, expiredCount } = this.#batch(keyspace!, nowMs);
+    const name = this.#firstDue(nowMs);
+    if (name === undefined) return;
+    this.#names.delete(name);
+    this.#names.add(name);
+    const { writes, expiredCount } = this.#batch(this.#byName.get(name)!, nowMs);
     if (writes.length === 0) return;
     this.#isRemoving = true;
     queue.apply(writes, (result) => {

@@ -41,8 +41,15 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
+import { stampsOf } from "./floor_tables.ts";
 import type { KeptFloors } from "./kept_floors.ts";
 import type { Positions } from "./positions.ts";
+
+/**
+ * After the floors of all keyspaces were computed, they rest this long for each keyspace. So 1000 keyspaces are
+ * visited twice a second, and not after each heartbeat.
+ */
+const REST_MS_PER_KEYSPACE = 0.5;
 
 /** The local part of a keyspace that has floors. */
 export interface FloorSpace {
@@ -52,7 +59,6 @@ export interface FloorSpace {
   readonly isHeld: boolean;
   /** The other replicas that store any of the keys that this replica stores. */
   readonly sharers: readonly ReplicaId[];
-  readonly tombstoneCount: number;
   hasTombstone(stamp: Stamp): boolean;
   hasForeignKeys(): boolean;
 }
@@ -70,6 +76,7 @@ interface FloorsOptions {
   readonly positions: Positions;
   readonly kept: KeptFloors;
   readonly spaces: readonly FloorSpace[];
+  readonly withTombstones: () => readonly FloorSpace[];
   readonly config: ClusterConfig;
   /** Identifies the members and the placement of keys. */
   readonly layout: () => string;
@@ -97,9 +104,20 @@ export class Floors {
   #raisedMs = -Infinity;
   /** Whether a floor may have changed since the last tick. */
   #hasNews = true;
+  #restEndMs = -Infinity;
+  readonly #tables: () => Pick<FloorReport, "floors" | "own">;
+  /** The lowest common floor of the keyspaces of which this replica stores a part. */
+  readonly #lowestCommon: () => Stamp;
 
   constructor(options: FloorsOptions) {
-    this.#options = options;
+    const { kept, spaces } = this.#options = options;
+    this.#tables = kept.cached(() => {
+      const all = spaces.map(({ name }) => [name, kept.of(name)] as const);
+      return { floors: stampsOf(all, ({ most }) => most), own: stampsOf(all, ({ own }) => own) };
+    });
+    this.#lowestCommon = kept.cached(() =>
+      Math.min(...spaces.filter(({ isHeld }) => isHeld).map(({ name }) => kept.of(name).proven))
+    );
   }
 
   /** Begins the first view. Requires: the clock has recovered. */
@@ -125,15 +143,14 @@ export class Floors {
 
   /** The report for heartbeats; undefined if no keyspace collects tombstones, or the directory is too new. */
   report(): FloorReport | undefined {
-    const { kept, spaces } = this.#options;
+    const { kept, spaces, isRecovering } = this.#options;
     if (spaces.length === 0 || !kept.isKnown) return undefined;
-    const most = this.#byKeyspace((name) => kept.of(name).most);
-    const own = this.#isWanted() ? this.#byKeyspace((name) => this.ownOf(name)) : undefined;
+    const { floors, own } = this.#tables();
     return {
       layout: this.#view,
       promise: kept.lowest,
-      ...(most && { floors: most }),
-      ...(own && { own }),
+      ...(floors && { floors }),
+      ...(own && this.#isWanted() && !isRecovering() && { own }),
       ...(this.#viewBegan === 0 ? {} : { doubt: this.#viewBegan }),
       ...(this.#foreign.length === 0 ? {} : { foreign: this.#foreign }),
       ...(this.#wants() ? { wants: true as const } : {}),
@@ -181,7 +198,7 @@ export class Floors {
     const { queue, config, kept, spaces, peerIds, isAlive, isRecovering } = this.#options;
     const nowMs = queue.now.monotonicMs;
     const isDue = nowMs - this.#raisedMs >= config.settings.antiEntropyIntervalMs / 2;
-    if (spaces.length === 0 || !kept.isKnown || !isDue && !this.#hasNews) return;
+    if (spaces.length === 0 || !kept.isKnown || !isDue && !this.#hasNews || nowMs < this.#restEndMs) return;
     // After a move, keys that now belong to other replicas are deleted (`replica/configuration/surplus.ts`).
     if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
     this.#hasNews = false;
@@ -192,6 +209,7 @@ export class Floors {
       this.#findForeign();
       this.#raiseLowest();
     }
+    this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
       // While keys move, their new replicas get no frames, and may need versions of any age.
       const isMoving = space.keyspace.config.also !== undefined;
@@ -255,10 +273,12 @@ export class Floors {
 
   /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
   #wants(): boolean {
-    const { spaces, kept, positions } = this.#options;
-    return spaces.some(({ name, tombstoneCount, isHeld }) =>
-      (tombstoneCount > 0 || isHeld && kept.of(name).proven < positions.gapsUntil) && !this.#hasForeign(name)
-    );
+    const { spaces, withTombstones, kept, positions: { gapsUntil } } = this.#options;
+    if (withTombstones().some(({ name }) => !this.#hasForeign(name))) return true;
+    return this.#lowestCommon() < gapsUntil &&
+      spaces.some(({ name, isHeld }) =>
+        isHeld && kept.of(name).proven < gapsUntil && !this.#hasForeign(name)
+      );
   }
 
   #isWanted(): boolean {
@@ -292,13 +312,6 @@ export class Floors {
     this.#view = hash.hex();
     this.#viewBegan = clock.last;
     this.#compared.clear();
-  }
-
-  /** The stamps of all keyspaces for which `stampFor` is above 0; undefined if there are none. */
-  #byKeyspace(stampFor: (keyspace: string) => Stamp): Readonly<Record<string, Stamp>> | undefined {
-    const entries = this.#options.spaces.map(({ name }) => [name, stampFor(name)] as const)
-      .filter(([, stamp]) => stamp > 0);
-    return entries.length === 0 ? undefined : Object.fromEntries(entries);
   }
 }
 

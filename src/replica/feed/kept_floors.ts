@@ -52,7 +52,8 @@ export class KeptFloors {
   #keptLowest: Stamp = 0;
   /** Whether the directory is new and has not adopted the floors of its peers yet. */
   #isNew = false;
-  #floors: ByKeyspace = new Map();
+  #floors = new Map<string, KeyspaceFloors & StoredFloors>();
+  #changeCount = 0;
   #keptFloors: ByKeyspace = new Map();
   /** Whether there are floors that no pending or finished write stores. */
   #isChanged = false;
@@ -89,11 +90,11 @@ export class KeptFloors {
     const { promise: lowest, keyspaces } = decodeFloors(bytes);
     this.#lowest = this.#keptLowest = lowest;
     this.#clock.observe(lowest);
-    this.#floors = this.#keptFloors = new Map(Object.entries(keyspaces)) as ByKeyspace;
+    this.#reset(new Map(Object.entries(keyspaces)) as ByKeyspace);
     this.configure();
     if (!this.#isRestored) return;
     // Copies from different times have different floors, and each may have keys that the others lack.
-    this.#floors = this.#keptFloors = new Map();
+    this.#reset(new Map());
     this.#store(() => {});
   }
 
@@ -115,8 +116,7 @@ export class KeptFloors {
           return [name, { floor, most: kept.most, holding, proven, own, layout }];
         }),
       );
-    this.#floors = follow(this.#floors);
-    this.#keptFloors = follow(this.#keptFloors);
+    this.#reset(follow(this.#floors), follow(this.#keptFloors));
     this.#generation++;
     // Keys that this replica no longer holds are deleted. If they return later, the old floor must not apply to them.
     if (isMoved) this.#store(() => {});
@@ -125,7 +125,7 @@ export class KeptFloors {
   /** Makes a directory without data wait for the floors of its peers again. Returns the write that stores this. */
   forget(): StoreWrite {
     this.#isNew = true;
-    this.#floors = this.#keptFloors = new Map();
+    this.#reset(new Map());
     this.#generation++;
     return { key: FLOORS_KEY, value: new Uint8Array() };
   }
@@ -153,6 +153,17 @@ export class KeptFloors {
   /** The floors of a keyspace, which may not be on disk yet. */
   of(keyspace: string): KeyspaceFloors {
     return this.#floors.get(keyspace) ?? NONE;
+  }
+
+  /** Caches a value that depends on the floors of all keyspaces, until a floor or the configuration changes. */
+  cached<T>(compute: () => T): () => T {
+    let cache: { readonly changeCount: number; readonly value: T } | undefined;
+    return () => {
+      if (cache?.changeCount !== this.#changeCount) {
+        cache = { changeCount: this.#changeCount, value: compute() };
+      }
+      return cache.value;
+    };
   }
 
   /** The kept floor on disk: tombstones up to it may be removed. */
@@ -269,15 +280,22 @@ export class KeptFloors {
     return cause === "put" ? this.#lowest : this.of(name).most;
   }
 
+  #reset(floors: ByKeyspace, keptFloors = floors): void {
+    this.#floors = new Map(floors);
+    this.#keptFloors = keptFloors;
+    this.#changeCount++;
+  }
+
   #set(keyspace: Keyspace, floors: KeyspaceFloors): void {
     const stored = { ...floors, holding: keyspace.holdingOf(this.#selfId), layout: this.#layout() };
-    this.#floors = new Map(this.#floors).set(keyspace.name, stored);
+    this.#floors.set(keyspace.name, stored);
+    this.#changeCount++;
     this.#isChanged = true;
   }
 
   #store(done: (begun: Begun) => void): void {
     const lowest = this.#lowest;
-    const [floors, generation] = [this.#floors, this.#generation];
+    const [floors, generation] = [new Map(this.#floors), this.#generation];
     this.#isChanged = false;
     const value = encodeFloors({ promise: lowest, keyspaces: Object.fromEntries(floors) });
     this.#queue.apply([{ key: FLOORS_KEY, value }], ({ kind }) => {

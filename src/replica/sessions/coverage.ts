@@ -20,7 +20,8 @@ export class Coverage {
   readonly #origin: Origin;
   readonly #kept: KeptFloors;
   readonly #positions: Positions;
-  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
+  /** The lowest common floor of all keyspaces. */
+  readonly #commonFloor: () => Stamp;
   readonly #lacksKeysOf: (keyspace: Keyspace) => boolean;
   /** Whether the local keys of a keyspace have copies on other replicas. */
   readonly #isShared = new WeakMap<Keyspace, boolean>();
@@ -37,7 +38,9 @@ export class Coverage {
     this.#origin = originOf(core.selfId, core.epoch);
     this.#kept = kept;
     this.#positions = positions;
-    this.#keyspaces = keyspaces;
+    this.#commonFloor = kept.cached(() =>
+      Math.min(...Array.from(keyspaces.keys(), (name) => this.#kept.of(name).proven))
+    );
     this.#lacksKeysOf = lacksKeysOf;
   }
 
@@ -86,7 +89,7 @@ export class Coverage {
       joined = joinVectors(joinVectors(joined, { [name]: stamp }), deps);
       for (const each in seen) joined = joinVectors(joined, { [directoryOrigin(each)]: seen[each]! });
     }
-    const common = Math.min(...Array.from(this.#keyspaces.keys(), (name) => this.#kept.of(name).proven));
+    const common = this.#commonFloor();
     joined = foldOlder(joined);
     if (common === 0) return joined;
     const isNeeded = ([name, until]: [string, Stamp]): boolean =>

@@ -60,6 +60,7 @@ interface CollectingOptions {
   readonly kept: KeptFloors;
   readonly floors: Floors;
   readonly spaces: readonly CollectedSpace[];
+  readonly withTombstones: () => readonly CollectedSpace[];
   readonly warnings: Warnings;
   readonly selfId: ReplicaId;
   readonly epoch: string;
@@ -74,6 +75,12 @@ export class Collecting {
   readonly #heard = new Map<ReplicaId, Heard>();
   /** The greatest kept floor that any peer has reported, by keyspace. */
   readonly #most = new Map<string, Stamp>();
+  /** An upper bound for the floors in `#most`, which usually spares a visit of each keyspace. */
+  #greatest: Stamp = 0;
+  /** The tables of floors from heartbeats that `#most` includes. An unchanged table is the same object. */
+  #merged = new WeakSet<object>();
+  /** Whether `#most` may have floors that the kept floors lack. */
+  #hasNews = true;
   #isAdopting = false;
 
   constructor(options: CollectingOptions) {
@@ -83,14 +90,14 @@ export class Collecting {
   /** Whether a peer has removed tombstones that this directory may never have seen. */
   get hasMissedCollection(): boolean {
     const { kept, spaces } = this.#options;
-    return kept.isKnown &&
+    return kept.isKnown && this.#greatest > kept.lowest &&
       spaces.some(({ name, isHeld }) => isHeld && (this.#most.get(name) ?? 0) > kept.lowest);
   }
 
   /** Whether a peer may have missed a tombstone collection. */
   isPeerLeftOut(peer: ReplicaId): boolean {
     const heard = this.#heard.get(peer);
-    if (heard?.isKnowing === false) return false;
+    if (heard?.isKnowing === false || this.#greatest <= (heard?.lowest ?? 0)) return false;
     return this.#options.spaces.some(({ name, holders }) =>
       holders.includes(peer) && (this.#most.get(name) ?? 0) > (heard?.lowest ?? 0)
     );
@@ -115,9 +122,8 @@ export class Collecting {
   configure(): void {
     const { spaces, kept, peerIds, config } = this.#options;
     for (const name of purgedNames(config)) this.#most.delete(name);
-    for (const { name } of spaces) {
-      this.#most.set(name, Math.max(kept.of(name).most, this.#most.get(name) ?? 0));
-    }
+    for (const { name } of spaces) this.#raiseMost(name, kept.of(name).most);
+    this.#merged = new WeakSet();
     for (const id of this.#heard.keys()) if (!peerIds.includes(id)) this.#heard.delete(id);
   }
 
@@ -139,13 +145,23 @@ export class Collecting {
     });
     // The peer would refuse writes with smaller stamps.
     clock.observe(lowest);
-    for (const [name, floor] of Object.entries(collection?.floors ?? {})) {
-      this.#most.set(name, Math.max(floor, this.#most.get(name) ?? 0));
+    const reported = collection?.floors;
+    if (reported !== undefined && !this.#merged.has(reported)) {
+      this.#merged.add(reported);
+      for (const [name, floor] of Object.entries(reported)) this.#raiseMost(name, floor);
     }
-    if (kept.isKnown) {
+    if (kept.isKnown && this.#hasNews) {
       for (const { keyspace, name } of spaces) kept.hear(keyspace, this.#most.get(name) ?? 0);
+      // A floor above the lowest position is adopted only when that position has risen.
+      this.#hasNews = this.#greatest > kept.lowest;
     }
     if (!kept.isKnown && this.#hasHeardHolders) this.#adopt(() => {});
+  }
+
+  #raiseMost(keyspace: string, floor: Stamp): void {
+    this.#most.set(keyspace, Math.max(floor, this.#most.get(keyspace) ?? 0));
+    this.#greatest = Math.max(floor, this.#greatest);
+    this.#hasNews = true;
   }
 
   /**
@@ -164,7 +180,8 @@ export class Collecting {
 
   /** Removes tombstones, and warns if many of them wait for a member. */
   tick(): void {
-    const { queue, counters, kept, spaces, warnings } = this.#options;
+    const { queue, counters, kept, withTombstones, warnings } = this.#options;
+    const spaces = withTombstones();
     for (const space of spaces) {
       space.sweep(
         queue,
@@ -213,7 +230,7 @@ export class Collecting {
 
   #adopt(done: (begun: Begun) => void): void {
     if (this.#isAdopting) return done("open");
-    this.#isAdopting = true;
+    this.#isAdopting = this.#hasNews = true;
     const lowest = Math.max(0, ...Array.from(this.#heard.values(), (heard) => heard.lowest));
     if (lowest > 0) mark("collecting: new directory adopts the floors of its peers");
     this.#options.kept.adopt(lowest, this.#most, (begun) => {

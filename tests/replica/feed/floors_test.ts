@@ -292,7 +292,9 @@ Deno.test("H14: a directory of an earlier version begins with the floor that it 
 Deno.test("H14: floors wait for a member that does not report its own, such as an earlier version", () => {
   const cluster = settled();
   cluster.isCarried = ({ from, message }) => {
-    if (from === "r3" && "collection" in message) delete (message.collection as { own?: unknown }).own;
+    if (from === "r3" && "collection" in message) {
+      delete (message.collection!.changes as { top?: number }).top;
+    }
     return true;
   };
   remove(cluster, 7);

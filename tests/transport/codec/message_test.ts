@@ -55,6 +55,13 @@ const message: fc.Arbitrary<Message> = fc.oneof(
       foreign: fc.array(keyspace, { maxLength: 2 }),
       wants: fc.constant(true as const),
       own: fc.dictionary(fc.constantFrom("main", "items"), stamp),
+      changes: fc.record({
+        number: fc.nat(),
+        since: fc.nat(),
+        top: stamp,
+        rows: fc.dictionary(keyspace, fc.tuple(stamp, fc.oneof(stamp, fc.constant(true as const)))),
+      }, { requiredKeys: ["number"] }),
+      has: fc.nat(),
       doubt: stamp,
     }, { requiredKeys: ["layout", "promise"] }),
     lives: fc.nat(3).map((age) => ({ ids: ["r2", "r3"], counts: [age, 1], ages: [0, age] })),
