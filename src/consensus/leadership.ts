@@ -18,13 +18,19 @@ const HEARTBEATS_PER_TIMEOUT = 3;
  * The pause between the heartbeats of an idle group, as a fraction of the election timeout. Two pauses fit into one
  * timeout. With the default settings, the failure detector then sends its heartbeats at the same moments.
  */
-const IDLE_PAUSE_SHARE = 0.45;
+export const IDLE_PAUSE_SHARE = 0.45;
 
 /**
  * After a failed leadership transfer, the leader starts no automatic transfer for this many election
  * timeouts, counted from the start of the failed transfer.
  */
 const TRANSFER_PAUSE_TIMEOUTS = 5;
+
+/**
+ * A member that is down counts as dead after this many election timeouts without an answer. Until then it gets its
+ * messages, which find the end of a short partition sooner than the failure detector does.
+ */
+const DEAD_TIMEOUTS = 10;
 
 /**
  * A spare follower gets its entries when it lacks this many, or one heartbeat interval after its last entries. In a
@@ -63,12 +69,21 @@ export interface LeadershipOptions<C> {
   readonly savedIndex: () => number;
   readonly commit: () => number;
   readonly emit: (effect: RaftEffect<C>) => void;
+  readonly isDown: (name: MemberName) => boolean;
 }
 
 /** The part of `Leadership` that code outside `Raft` may use. */
 export type LeaderView<C> = Pick<
   Leadership<C>,
-  "lastedMs" | "mayHandOver" | "progressOf" | "holders" | "onSnapshot"
+  | "lastedMs"
+  | "mayHandOver"
+  | "progressOf"
+  | "holders"
+  | "onSnapshot"
+  | "isIdle"
+  | "skipHeartbeat"
+  | "hurryHeartbeat"
+  | "onHeard"
 >;
 
 /** The leadership of one member during one term. */
@@ -176,31 +191,72 @@ export class Leadership<C> {
       if (!hasNews && nowMs - progress.sentMs >= heartbeatMs) silent.push(name);
     }
     if (nowMs >= this.#choiceMs) this.#chooseSpares();
-    if (!this.#isIdle) this.#ask(silent);
-    else if (nowMs >= this.deadlineMs) this.#ask([...this.#progress.keys()]);
+    if (!this.isIdle) this.#ask(silent);
+    else if (nowMs >= this.deadlineMs) {
+      const isDue = ({ isQuiet, sentMs }: Progress): boolean =>
+        !isQuiet || nowMs >= sentMs + IDLE_PAUSE_SHARE * timeoutMs;
+      this.#ask([...this.#progress].filter(([, progress]) => isDue(progress)).map(([name]) => name));
+    }
     return true;
+  }
+
+  /**
+   * Counts a message of the owner, which only restarts the member's election timer, as a heartbeat. Returns false if
+   * the member needs a real one, because the group is not idle or the member has missed a ReadIndex round.
+   */
+  skipHeartbeat(name: MemberName, nowMs: number): boolean {
+    const progress = this.#progress.get(name);
+    if (progress?.round !== this.#options.reads.latest || !this.#isIdleAt(nowMs)) return false;
+    if (this.#isDead(name, progress, nowMs)) return false;
+    progress.sentMs = nowMs;
+    progress.isQuiet = true;
+    return true;
+  }
+
+  /** Makes a heartbeat to the member due. */
+  hurryHeartbeat(name: MemberName): void {
+    const progress = this.#progress.get(name);
+    if (progress !== undefined) progress.sentMs = -Infinity;
+  }
+
+  /** The member has answered the message that stood for a heartbeat. */
+  onHeard(name: MemberName, nowMs: number): void {
+    const progress = this.#progress.get(name);
+    if (progress !== undefined) progress.heardMs = nowMs;
   }
 
   /** The time of the next heartbeat; 0 while a member lacks entries, or anything else is under way. */
   get deadlineMs(): number {
     let sentMs = Infinity;
-    for (const progress of this.#progress.values()) {
+    for (const [name, progress] of this.#progress) {
+      if (this.#isDead(name, progress)) continue;
       if (progress.match < this.#log.lastIndex) return 0;
       sentMs = Math.min(sentMs, progress.sentMs);
     }
     const isBusy = this.isTransferring || this.#options.reads.isWaiting;
-    const share = this.#isIdle ? IDLE_PAUSE_SHARE : 1 / HEARTBEATS_PER_TIMEOUT;
+    const share = this.isIdle ? IDLE_PAUSE_SHARE : 1 / HEARTBEATS_PER_TIMEOUT;
     return isBusy ? 0 : sentMs + share * this.#options.timeoutMs;
   }
 
-  /** Whether all members answer and have all entries, none was sent for an election timeout, and nothing waits. */
-  get #isIdle(): boolean {
-    const { timeoutMs, nowMs, reads } = this.#options;
-    for (const { match, entriesMs, heardMs } of this.#progress.values()) {
-      if (match < this.#log.lastIndex || nowMs() - entriesMs < timeoutMs) return false;
-      if (nowMs() - heardMs >= timeoutMs) return false;
+  /** Whether all live members answer and have all entries, none was sent for an election timeout, and nothing waits. */
+  get isIdle(): boolean {
+    return this.#isIdleAt(this.#options.nowMs());
+  }
+
+  #isIdleAt(nowMs: number): boolean {
+    const { timeoutMs, reads } = this.#options;
+    for (const [name, progress] of this.#progress) {
+      if (this.#isDead(name, progress, nowMs)) continue;
+      const { match, entriesMs, heardMs } = progress;
+      if (match < this.#log.lastIndex || nowMs - entriesMs < timeoutMs) return false;
+      if (nowMs - heardMs >= timeoutMs) return false;
     }
     return !this.isTransferring && !reads.isWaiting;
+  }
+
+  /** A dead member gets no messages until the failure detector reports its return. */
+  #isDead(name: MemberName, { heardMs }: Progress, nowMs: number = this.#options.nowMs()): boolean {
+    return nowMs - heardMs >= DEAD_TIMEOUTS * this.#options.timeoutMs && this.#options.isDown(name);
   }
 
   read(ticket: ReadTicket): void {
@@ -222,7 +278,7 @@ export class Leadership<C> {
     const groups = new Map<number, MemberName[]>();
     for (const [name, progress] of this.#progress) {
       if (progress.next > this.#log.lastIndex || !progress.isReady) continue;
-      if (this.#mayWait(name, progress)) continue;
+      if (this.#isDead(name, progress) || this.#mayWait(name, progress)) continue;
       if (progress.next <= this.#log.begin.index) {
         progress.needsSnapshot = true;
         this.#options.emit({ kind: "send_snapshot", to: name });
@@ -410,7 +466,9 @@ export class Leadership<C> {
     const groups = new Map<number, MemberName[]>();
     for (const name of names) {
       const progress = this.#progress.get(name)!;
+      if (this.#isDead(name, progress)) continue;
       progress.sentMs = this.#options.nowMs();
+      progress.isQuiet = false;
       const previous = this.#log.termAt(progress.presumedMatch) === undefined ? 0 : progress.presumedMatch;
       const group = groups.get(previous);
       if (group) group.push(name);

@@ -17,6 +17,8 @@ export class Progress {
   sentMs = -Infinity;
   /** The time of the last append with entries. */
   entriesMs = -Infinity;
+  /** Whether the owner of the group has sent the last heartbeat in its own way: see `Leadership.skipHeartbeat`. */
+  isQuiet = false;
   /** Whether the member needs entries that the leader's log has dropped, and so gets a snapshot. */
   needsSnapshot = false;
   /** Appends with entries in flight. Invariant: in ascending order. */

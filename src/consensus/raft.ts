@@ -158,6 +158,11 @@ export class Raft<C> {
     };
   }
 
+  /** Sets the time for `propose`, `read` and `flush` after a period without ticks. */
+  wake(nowMs: number): void {
+    this.#nowMs = nowMs;
+  }
+
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#saves.retry();
@@ -239,6 +244,11 @@ export class Raft<C> {
     if (name !== this.#leader || this.#leading !== undefined) return;
     mark("raft: the connection to the leader broke");
     this.campaignSoon("broken_connection");
+  }
+
+  /** Restarts the election timer as a heartbeat does. Requires: this member follows a leader that still leads. */
+  onLeaderHeard(nowMs: number): void {
+    this.#timer.onLeaderHeard(nowMs);
   }
 
   /** Ends a leadership or a campaign at once. */
@@ -408,6 +418,7 @@ export class Raft<C> {
       savedIndex: () => this.#saves.index,
       commit: () => this.#commit,
       emit: (effect) => this.#effects.push(effect),
+      isDown: this.#options.isDown ?? (() => false),
     });
   }
 

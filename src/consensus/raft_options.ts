@@ -29,6 +29,8 @@ export interface RaftOptions<C> {
   /** A member waits one to two times this long for a leader. `campaignSoon` shortens the wait. */
   readonly electionTimeoutMs: number;
   readonly batch: BatchLimits<C>;
+  /** Whether a failure detector takes a member for dead. A wrong answer only delays that member. */
+  readonly isDown?: (name: MemberName) => boolean;
   readonly witness?: RaftWitness<C>;
 }
 

@@ -2,6 +2,7 @@
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { TypeOf } from "../protocol/shape.ts";
 import { ANTI_ENTROPY } from "./anti_entropy.ts";
+import { BEAT, BEAT_ACK } from "./beat.ts";
 import { HEARTBEAT, type Heartbeat } from "./heartbeat.ts";
 import { VOTE, VOTED } from "./configuration.ts";
 import {
@@ -22,7 +23,19 @@ import {
 import { type GroupMessage, isGroupAnswer } from "./group.ts";
 
 /** The messages whose type and parser follow from a shape. */
-export const DESCRIBED = [HEARTBEAT, REFUSED, FILL, FILLED, SCAN, SCANNED, VOTE, VOTED, ...ANTI_ENTROPY];
+export const DESCRIBED = [
+  HEARTBEAT,
+  BEAT,
+  BEAT_ACK,
+  REFUSED,
+  FILL,
+  FILLED,
+  SCAN,
+  SCANNED,
+  VOTE,
+  VOTED,
+  ...ANTI_ENTROPY,
+];
 
 /** Any message between replicas after the handshake. */
 export type Message =
@@ -56,6 +69,7 @@ export type Arrival = Message & { readonly heartbeat?: Heartbeat };
 export function isAnswer(message: Message): boolean {
   switch (message.type) {
     case "heartbeat_ack":
+    case "beat_ack":
     case "written":
     case "refused":
     case "answer":
@@ -69,6 +83,7 @@ export function isAnswer(message: Message): boolean {
     case "voted":
       return true;
     case "heartbeat":
+    case "beat":
     case "write":
     case "read":
     case "read_many":

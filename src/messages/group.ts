@@ -135,6 +135,8 @@ export interface GroupMessage {
   readonly damaged?: true;
   /** The bytes of puts that the sender's disk still takes, sent with answers to a leader if they are few. */
   readonly room?: number;
+  /** Offered with the heartbeat of an idle leader, and returned by a follower for which beats will do (`beat.ts`). */
+  readonly slot?: number;
 }
 
 /** Whether the message is a response to another message. */

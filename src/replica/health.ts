@@ -3,7 +3,7 @@ import { listed } from "../base/counted.ts";
 import type { Settings } from "../config/cluster.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import { EVENTUAL_LEVELS, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
-import type { Status } from "../protocol/status.ts";
+import type { GroupStatus, Status } from "../protocol/status.ts";
 import { DELAY_KINDS, type Delays, type Slowness } from "./core/slowness.ts";
 
 /** A round trip or a sync is slow from this share of `request_timeout_ms` on. */
@@ -31,7 +31,10 @@ export function healthOf(
   measured: Measured,
 ): Pick<Status, "unserved" | "symptoms"> {
   const counted = new Map<string, readonly number[]>();
-  const unserved = [...keyspaces].flatMap((keyspace) => unservedIn(keyspace, status, counted) ?? []);
+  const groups = new Map(status.groups?.map((group) => [group.keyspace, group]));
+  const unserved = [...keyspaces].flatMap((keyspace) =>
+    unservedIn(keyspace, status, groups.get(keyspace.name), counted) ?? []
+  );
   const symptoms = [...symptomsOf(status, SLOW_SHARE * settings.requestTimeoutMs)];
   const cause = causeOfSlowness(measured, SLOW_SHARE * settings.requestTimeoutMs);
   if (cause !== undefined) {
@@ -60,7 +63,8 @@ function causeOfSlowness({ delays, slowness }: Measured, slowMs: number): string
 
 function unservedIn(
   keyspace: Keyspace,
-  { id, recovering, peers, groups = [] }: Status,
+  { id, recovering, peers }: Status,
+  group: GroupStatus | undefined,
   counted: Map<string, readonly number[]>,
 ): Unserved | undefined {
   const { name, mode, defaultLevel } = keyspace.config;
@@ -77,7 +81,6 @@ function unservedIn(
   const counts = counted.get(placement) ??
     [...new Set(keyspace.replicasAfter(undefined).map((list) => list.filter(isCounted).length))];
   counted.set(placement, counts);
-  const group = groups.find((each) => each.keyspace === name);
   const lacksLeader = group !== undefined && (group.leader === undefined || down.includes(group.leader));
   const fewest = Math.min(...counts);
   const levels = (mode === "strong" ? STRONG_LEVELS : EVENTUAL_LEVELS).filter((level) => {

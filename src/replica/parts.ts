@@ -48,6 +48,7 @@ import { Groups } from "./strong/groups.ts";
 import { StrongRequests } from "./strong/requests.ts";
 import { Collecting } from "./tombstones/collecting.ts";
 import { HistoryMemory } from "./watch/history.ts";
+import { REST_MS_MAX } from "./ticker.ts";
 import { Watches } from "./watch/watches.ts";
 
 export interface Part {
@@ -66,7 +67,7 @@ export interface Part {
 /** What the parts ask of the replica as a whole. */
 interface Whole {
   readonly isReady: () => boolean;
-  readonly status: () => Status;
+  readonly status: (options?: { readonly isBrief: boolean }) => Status;
   readonly take: (config: ClusterConfig, how: Taking) => void;
   readonly onPeer: (id: ReplicaId, state: "up" | "down") => void;
 }
@@ -197,6 +198,8 @@ export class Parts extends Services {
     ...this.#all,
     keyspaces: this.topology.keyspaces,
     historyMemory: this.#historyMemory,
+    restMsMax: REST_MS_MAX,
+    expiries: this.shared.leaves.expiries,
     witness: this.shared.witness,
     acceptLoss: this.shared.acceptLoss ?? [],
     directory: this.directory,

@@ -53,7 +53,7 @@ export class Replica {
     assert(config.members.some((member) => member.id === id), () => `${id} is not a member`);
     this.#parts = new Parts(options, {
       isReady: () => this.#isReady,
-      status: () => this.status(),
+      status: (options) => this.status(options),
       take: (next, how) => this.#take(next, how),
       onPeer: (peer, state) => this.#onPeer(peer, state),
     });
@@ -193,15 +193,8 @@ export class Replica {
       configuration?.isAtRest === false;
     if (isBusy) return 0;
     const soonMs = peers.agreedWallMs() + REST_MS_MAX;
-    const expiresSoon = (name: string): boolean => this.#options.leaves.expiries.mayHave(name, soonMs);
     if (this.#parts.expired.mayHave(soonMs)) return 0;
-    let deadlineMs = peers.deadlineMs;
-    for (const group of groups.all()) {
-      // Only the leader removes the expired values of a strong keyspace.
-      if (group.isServing && expiresSoon(group.keyspace.name)) return 0;
-      deadlineMs = Math.min(deadlineMs, group.deadlineMs);
-    }
-    return deadlineMs - now.monotonicMs;
+    return Math.min(peers.deadlineMs, groups.deadlineMs) - now.monotonicMs;
   }
 
   #onTick(): void {
@@ -334,6 +327,12 @@ export class Replica {
         // must be read first.
         if (this.#isReady) groups.onMessage(from, message);
         return;
+      case "beat":
+        peers.onRaft(from);
+        return groups.beats.onBeat(from, message);
+      case "beat_ack":
+        peers.onRaft(from);
+        return groups.beats.onAck(from, message);
       case "fill":
         return copies.onFill(from, message);
       case "filled":
@@ -373,8 +372,8 @@ export class Replica {
     return this.#parts.groups.get(keyspace)?.election(nowMs);
   }
 
-  /** The answer to a `status` request. */
-  status(): Status {
+  /** The answer to a `status` request. A brief one leaves out the parts that grow with the keyspaces. */
+  status({ isBrief = false } = {}): Status {
     const {
       shared,
       configuration,
@@ -421,9 +420,9 @@ export class Replica {
         ...repairs.status(peer),
         ...positions.status(peer, peers.originOf(peer)),
       })),
-      ...collecting.status(),
-      ...groups.status(),
-      requests: this.#queue.meter.byKeyspace(),
+      ...(!isBrief && collecting.status()),
+      ...groups.status({ isBrief }),
+      requests: isBrief ? [] : this.#queue.meter.byKeyspace(),
       ...this.#queue.meter.failures(this.#queue.now.monotonicMs),
       ...(shared.log.events.length > 0 && { events: [...shared.log.events] }),
       counters: {
@@ -432,6 +431,7 @@ export class Replica {
         ...this.#options.gauges?.(),
       },
     };
+    if (isBrief) return status;
     return {
       ...status,
       ...healthOf(status, topology.keyspaces.values(), config.settings, {
@@ -463,5 +463,7 @@ function isWork(event: Event): boolean {
 /** Messages that bring data cause a write, which counts as work. */
 function isRoutine(message: Message): boolean {
   if (message.type === "group") return message.body.kind === "append" || message.body.kind === "appended";
-  return ["heartbeat", "heartbeat_ack", "compare", "compared", "passed"].includes(message.type);
+  return ["heartbeat", "heartbeat_ack", "beat", "beat_ack", "compare", "compared", "passed"].includes(
+    message.type,
+  );
 }

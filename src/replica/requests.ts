@@ -102,7 +102,7 @@ export interface RequestsOptions {
   readonly configuration: Configuration | undefined;
   /** Whether the state on disk has been read. */
   readonly isReady: () => boolean;
-  readonly status: () => Status;
+  readonly status: (options?: { readonly isBrief: boolean }) => Status;
 }
 
 /** Handles the requests of one replica's clients. */
@@ -170,7 +170,7 @@ export class Requests {
     if (request.op === "status" && request.brief) {
       return this.#core.queue.reply(id, {
         kind: "status",
-        status: visibleStatus(undefined, this.#parts.status()),
+        status: visibleStatus(undefined, this.#parts.status({ isBrief: true })),
       });
     }
     if (request.op === "status") {

@@ -116,6 +116,8 @@ Deno.test("The example messages between replicas are valid, no field is ignored,
   const all = [
     "answer",
     "answer_many",
+    "beat",
+    "beat_ack",
     "compare",
     "compared",
     "fill",

@@ -33,7 +33,7 @@ const GROUPS: readonly CounterGroup[] = [
     help: "Raft messages received from peers, by type.",
     label: "type",
     prefix: "received_group_",
-    values: ["append", "appended", "request_vote", "vote"],
+    values: ["append", "appended", "beat", "beat_ack", "request_vote", "vote"],
   },
   {
     family: "quartet_messages_received_total",

@@ -45,6 +45,8 @@ const RECEIVED: Readonly<Record<Message["type"], string>> = {
   given: "received_given",
   passed: "received_passed",
   group: "received_group",
+  beat: "received_group_beat",
+  beat_ack: "received_group_beat_ack",
 };
 /** Counter names for group messages, by kind. */
 const RECEIVED_GROUP: Readonly<Record<GroupMessage["body"]["kind"], string>> = {

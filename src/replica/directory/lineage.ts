@@ -176,7 +176,8 @@ export class Lineage {
   /** Whether a message other than a heartbeat may be handled now. If not, it counts as lost. */
   accepts(from: ReplicaId, type: Message["type"]): boolean {
     const met = this.#met.get(from);
-    if (met === undefined ? this.#isFirst : met.hasChecked || type !== "group") return true;
+    const isRaft = type === "group" || type === "beat" || type === "beat_ack";
+    if (met === undefined ? this.#isFirst : met.hasChecked || !isRaft) return true;
     mark("lineage: message before the check ignored");
     this.#due.add(from);
     return false;

@@ -165,6 +165,9 @@ export class CopyWatch {
   warn({ role, log: { membership } }: Raft<Command>): void {
     if (role !== "leader") this.#split = undefined;
     const { group, identity: { self, isExcluded } } = this.#options;
+    const isSound = !isExcluded && membership.learners.length === 0 && membership.voters.includes(self);
+    const isCalm = isSound && this.#split === undefined && this.#contradiction === undefined;
+    if (isCalm && this.#warned.size === 0) return;
     const keyspace = group.keyspace.name;
     const isRenewed = (name: MemberName): boolean =>
       (lifeOf(name, directoryOf(group, replicaOf(name)) ?? name) ?? 0) > 0;
@@ -200,9 +203,10 @@ export class CopyWatch {
 
   #say(name: string, members: readonly MemberName[], textFor: (ids: string) => string): void {
     const { core: { warnings }, keyspace } = this.#options.group;
-    this.#warned.add(name);
-    if (members.length === 0) warnings.clear(`${name}:${keyspace.name}`);
-    else warnings.set(`${name}:${keyspace.name}`, textFor(members.map(replicaOf).sort().join(" and ")));
+    if (members.length > 0) {
+      this.#warned.add(name);
+      warnings.set(`${name}:${keyspace.name}`, textFor(members.map(replicaOf).sort().join(" and ")));
+    } else if (this.#warned.delete(name)) warnings.clear(`${name}:${keyspace.name}`);
   }
 
   get #nowMs(): number {

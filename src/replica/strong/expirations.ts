@@ -101,7 +101,7 @@ export class Expirations {
 
   /** Removes some expired values in each group that this replica leads. */
   tick(): void {
-    for (const group of this.#groups.all()) {
+    for (const group of this.#groups.awake()) {
       if (group.isServing && this.#index.mayHave(group.keyspace.name)) this.#sweep(group);
     }
   }

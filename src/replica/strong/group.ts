@@ -27,6 +27,7 @@ import { memberStatus, outsideStatus } from "./status.ts";
 import { Joining } from "./joining.ts";
 import { LeaderDuties } from "./leader_duties.ts";
 import { Member } from "./member.ts";
+import type { Quiet } from "./quiet.ts";
 import { Recovery } from "./recovery.ts";
 import { Restore } from "./restore.ts";
 import type { Problem } from "./states.ts";
@@ -71,6 +72,10 @@ export class Group {
 
   invariants(): void {
     this.#member.invariants();
+  }
+
+  get quiet(): Quiet {
+    return this.#member.quiet;
   }
 
   get state(): StateMachine {
@@ -127,7 +132,12 @@ export class Group {
     // The startup check reads one page per tick, and starts over after a restart, so it must not be slowed down.
     if (applied.isChecking) return 0;
     const isChanging = isReplacing || this.isRestoring || state === "listening";
-    return this.hasState && !isChanging ? raft!.deadlineMs : 0;
+    if (!this.hasState || isChanging) return 0;
+    return raft!.savedIndex < raft!.log.lastIndex ? 0 : raft!.deadlineMs;
+  }
+
+  get hasUnstoredChanges(): boolean {
+    return this.#member.applied.hasUnstoredChanges;
   }
 
   /** Here `vote` is the id of a replica. */
@@ -180,7 +190,12 @@ export class Group {
 
   /** Whether this copy may be deleted in favour of that group. If not, the member is excluded. */
   yieldTo(name: GroupName): boolean {
+    this.#options.wake();
     return this.#restore.yieldTo(name);
+  }
+
+  onWoken(): void {
+    this.#member.raft?.wake(this.#member.nowMs);
   }
 
   tick(): void {
@@ -240,6 +255,8 @@ export class Group {
   }
 
   onDied(id: ReplicaId): void {
+    // The replica may return with an older release, which ignores beats.
+    this.quiet.end(id);
     const leader = this.#member.raft?.leader;
     if (leader === undefined || replicaOf(leader) !== id) return;
     this.#member.act((raft) => raft.onUnreachable(leader, this.#member.nowMs));
@@ -263,6 +280,7 @@ export class Group {
     );
     assert(index !== undefined, "a serving leader refused a proposal");
     proposals.add(index, raft.term, proposal, then);
+    this.#options.wake();
   }
 
   /**

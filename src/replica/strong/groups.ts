@@ -1,5 +1,14 @@
-/** The groups of all strong keyspaces that one replica holds. @module */
+/**
+ * The groups of all strong keyspaces that one replica holds.
+ *
+ * Ticks and turns visit only the groups that are awake. With each beat (`beats.ts`), and at least as often as a resting
+ * replica ticks, a *sweep* wakes the groups whose deadlines are near, and others in turn. After their tick, those that
+ * have nothing to do before the next sweep fall asleep. A message, a request or the disk wakes a group at once.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
+import { IDLE_PAUSE_SHARE } from "../../consensus/leadership.ts";
 import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -12,11 +21,16 @@ import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
+import type { ExpiryIndex } from "../expiry/expiry_index.ts";
 import { History, type HistoryMemory } from "../watch/history.ts";
 import { SendWindow } from "../core/send_window.ts";
+import { Beats } from "./beats.ts";
 import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
+
+/** A sweep ticks at most this many groups that have no deadline, for duties such as the handover of a slow leader. */
+const SWEPT_MAX = 100;
 
 interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | "mayKeep"> {
   readonly core: Core;
@@ -24,6 +38,9 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
   /** All keyspaces of the cluster, including eventual keyspaces. */
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
   readonly historyMemory: HistoryMemory;
+  readonly expiries: ExpiryIndex;
+  /** The longest time between two ticks of the replica. */
+  readonly restMsMax: number;
   readonly entropy: Entropy;
   readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
   /** The keyspaces to recover from this replica alone. */
@@ -36,6 +53,15 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
 /** The groups, by keyspace. */
 export class Groups {
   readonly #groups = new Map<string, Group>();
+  readonly beats: Beats;
+  readonly #awake = new Set<Group>();
+  /** The times of the next beat and the next sweep, and whether this turn has had a sweep. */
+  #beatMs = 0;
+  #sweepMs = 0;
+  #hasSwept = false;
+  #sweepCount = 0;
+  /** The earliest deadline of the groups that sleep. */
+  #sleepMs = Infinity;
   readonly #windows = new Map<ReplicaId, SendWindow>();
   /** The recent changes of each keyspace, for watches. */
   readonly #histories = new Map<string, History>();
@@ -45,24 +71,29 @@ export class Groups {
   constructor(options: GroupsOptions) {
     this.#options = options;
     this.#core = options.core;
+    this.beats = new Beats(options.core, this.#groups);
     for (const keyspace of this.#held()) this.#add(keyspace, options);
   }
 
   /** Follows another configuration. A group that stays keeps its leader and its history. */
   configure(): void {
     const held = this.#held();
+    const names = new Set(held.map(({ name }) => name));
+    this.beats.configure();
     for (const [name, group] of this.#groups) {
-      if (held.some((keyspace) => keyspace.name === name)) continue;
+      if (names.has(name)) continue;
       this.#groups.delete(name);
       this.#histories.get(name)!.release();
       this.#histories.delete(name);
       group.close();
+      this.#awake.delete(group);
     }
     for (const keyspace of held) {
       const group = this.#groups.get(keyspace.name);
       if (group !== undefined) group.keyspace = keyspace;
       else this.#add(keyspace, { acceptLoss: [], isRestored: false }).recover();
     }
+    this.#wakeAll();
   }
 
   /** Former replicas keep their group too, because it needs their votes until they are replaced. */
@@ -83,7 +114,7 @@ export class Groups {
     const { core, clock, entropy, witness, directory, mayKeep, log } = this.#options;
     const { name } = keyspace;
     const history = new History(this.#options.historyMemory);
-    const group = new Group({
+    const group: Group = new Group({
       core,
       clock,
       keyspace,
@@ -91,6 +122,8 @@ export class Groups {
       directory,
       mayKeep,
       windowTo: (peer) => this.#windowTo(peer),
+      slot: this.beats.assignSlot(name),
+      wake: () => this.#wake(group),
       log,
       history,
       seed: entropy.uint32(),
@@ -99,7 +132,18 @@ export class Groups {
     });
     this.#histories.set(name, history);
     this.#groups.set(name, group);
+    this.#awake.add(group);
     return group;
+  }
+
+  #wake(group: Group): void {
+    if (this.#awake.has(group) || this.#groups.get(group.keyspace.name) !== group) return;
+    this.#awake.add(group);
+    group.onWoken();
+  }
+
+  #wakeAll(): void {
+    for (const group of this.#groups.values()) this.#wake(group);
   }
 
   #windowTo(peer: ReplicaId): SendWindow {
@@ -119,6 +163,11 @@ export class Groups {
   /** All groups. */
   all(): Iterable<Group> {
     return this.#groups.values();
+  }
+
+  /** The groups that may have work. One that has a problem, or values that expire soon, never sleeps. */
+  awake(): Iterable<Group> {
+    return this.#awake;
   }
 
   /** The groups of which this replica knows that they work without their former replicas. */
@@ -152,25 +201,80 @@ export class Groups {
 
   /** Why this replica has no vote in some group, and what to do; `status` lists the other such groups. */
   get reason(): string | undefined {
-    for (const { problem } of this.#groups.values()) if (problem !== undefined) return problem.reason;
+    for (const { problem } of this.#awake) if (problem !== undefined) return problem.reason;
     return undefined;
   }
 
   get remedies(): Remedy[] {
-    return [...this.#groups.values()].flatMap(({ problem }) => problem?.remedy ?? []);
+    return [...this.#awake].flatMap(({ problem }) => problem?.remedy ?? []);
   }
 
   invariants(): void {
-    for (const group of this.#groups.values()) group.invariants();
+    for (const group of this.#groups.values()) {
+      group.invariants();
+      assert(this.#awake.has(group) || group.hasState, "a group sleeps although it has no state");
+    }
   }
 
   tick(): void {
-    for (const group of this.#groups.values()) group.tick();
+    if (this.#core.queue.now.monotonicMs >= this.#sweepMs) this.#sweep();
+    for (const group of this.#awake) group.tick();
+  }
+
+  #sweep(): void {
+    const { queue, queue: { now: { monotonicMs: nowMs } }, config: { settings } } = this.#core;
+    if (nowMs >= this.#beatMs) {
+      this.#beatMs = nowMs + IDLE_PAUSE_SHARE * settings.electionTimeoutMs;
+      this.beats.send();
+    }
+    this.#sweepMs = Math.min(this.#beatMs, nowMs + this.#options.restMsMax);
+    this.#sweepCount++;
+    this.#hasSwept = true;
+    this.#sleepMs = Infinity;
+    // A leader with a full disk hands over all its groups at once.
+    const turnCount = queue.lacksSpace ? 1 : Math.ceil(this.#groups.size / SWEPT_MAX);
+    const soonMs = this.#soonMs;
+    let position = this.#sweepCount;
+    for (const group of this.#groups.values()) {
+      const hasTurn = position++ % turnCount === 0;
+      if (hasTurn || !this.#maySleep(group, soonMs)) this.#awake.add(group);
+    }
+  }
+
+  /** Whether a group has nothing to do before the next sweep. If so, notes its deadline. */
+  #maySleep(group: Group, soonMs: number): boolean {
+    const deadlineMs = this.#deadlineOf(group, soonMs);
+    if (deadlineMs < this.#sweepMs || group.hasUnstoredChanges) return false;
+    this.#sleepMs = Math.min(this.#sleepMs, deadlineMs);
+    return true;
+  }
+
+  /** The next time at which `tick` has something to do, unless an event comes before. */
+  get deadlineMs(): number {
+    const soonMs = this.#soonMs;
+    let deadlineMs = this.#sleepMs;
+    for (const group of this.#awake) deadlineMs = Math.min(deadlineMs, this.#deadlineOf(group, soonMs));
+    return deadlineMs;
+  }
+
+  /** Values that expire before this time cannot wait for a rest or for the next sweep. */
+  get #soonMs(): number {
+    return this.#core.peers.agreedWallMs() + this.#options.restMsMax;
+  }
+
+  #deadlineOf(group: Group, soonMs: number): number {
+    // Only the leader removes expired values.
+    const isExpiring = group.isServing && this.#options.expiries.mayHave(group.keyspace.name, soonMs);
+    return isExpiring ? 0 : group.deadlineMs;
   }
 
   /** Sends the messages and stores the entries that were collected in this turn of the event loop. */
   endTurn(): void {
-    for (const group of this.#groups.values()) group.endTurn();
+    for (const group of this.#awake) group.endTurn();
+    if (!this.#hasSwept) return;
+    this.#hasSwept = false;
+    const soonMs = this.#soonMs;
+    for (const group of this.#awake) if (this.#maySleep(group, soonMs)) this.#awake.delete(group);
   }
 
   /** Before this replica stops, tries to transfer the leadership of every group that the replica leads. */
@@ -182,14 +286,24 @@ export class Groups {
     if (isOutdatedCandidate(this.#core.store, message)) {
       return mark("group: a candidate with a log older than the deleted one ignored");
     }
-    this.#groups.get(message.keyspace)?.onMessage(from, message);
+    const group = this.#groups.get(message.keyspace);
+    if (group === undefined) return;
+    this.#wake(group);
+    this.beats.onMessage(from, message);
+    group.onMessage(from, message);
+  }
+
+  /** The leaders have sent the replica nothing while it was dead. */
+  onReturned(): void {
+    this.#wakeAll();
   }
 
   onDied(id: ReplicaId): void {
     for (const group of this.#groups.values()) group.onDied(id);
   }
 
-  status(): Pick<Status, "groups"> {
-    return this.isEmpty ? {} : { groups: Array.from(this.#groups.values(), (group) => group.status()) };
+  status({ isBrief = false } = {}): Pick<Status, "groups"> {
+    if (this.isEmpty) return {};
+    return { groups: isBrief ? [] : Array.from(this.#groups.values(), (group) => group.status()) };
   }
 }

@@ -19,11 +19,12 @@ import { type GroupBody, type GroupMessage, signOfLife, type SnapshotPart } from
 import { CopyWatch } from "./copy_watch.ts";
 import { replicasToAsk } from "./founding.ts";
 import { holdersAmong, replicaOf } from "./members.ts";
-import { MemberSpace } from "./member_space.ts";
+import { MemberSpace, roomToReport } from "./member_space.ts";
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, raftOf } from "./options.ts";
 import { GroupWaits, Proposals } from "./proposals.ts";
+import { Quiet } from "./quiet.ts";
 import { NO_COPY, type Ranked } from "./restored_copies.ts";
 import { StateMachine } from "./state/state_machine.ts";
 import { AppliedState } from "./state/applied_state.ts";
@@ -46,6 +47,7 @@ export class Member {
   readonly copies: CopyWatch;
   readonly space: MemberSpace;
   readonly logger: GroupLogger;
+  readonly quiet: Quiet;
   readonly proposals = new Proposals();
   readonly waits = new GroupWaits();
   readonly #options: GroupOptions;
@@ -55,6 +57,8 @@ export class Member {
   #state: MemberState = "outside";
   #raft: Raft<Command> | undefined;
   #stamps = new LogStamps();
+  /** The message that Raft is handling. */
+  #received: GroupMessage | undefined;
 
   constructor(options: GroupOptions) {
     const { core, core: { config: { settings } }, keyspace, clock, history } = options;
@@ -65,6 +69,7 @@ export class Member {
     this.identity = new MemberIdentity(keyspace.name, directoryOf(options, core.selfId)!, history);
     this.logger = new GroupLogger({ log: options.log, keyspace: keyspace.name, identity: this.identity });
     this.space = new MemberSpace(core);
+    this.quiet = new Quiet(this, options.slot);
     this.store = new GroupStore(core, keyspace, batchBytesMax);
     this.applied = new AppliedState({
       queue: core.queue,
@@ -107,6 +112,7 @@ export class Member {
   enter(state: MemberState): void {
     assert(mayFollow(this.#state, state), `a member went from ${this.#state} to ${state}`);
     this.#state = state;
+    this.#options.wake();
   }
 
   /** Undefined while the replica belongs to no group. */
@@ -229,6 +235,7 @@ export class Member {
       case "appended":
         this.space.onReport(body.term, message);
         if (this.#raft!.role === "leader" && !this.copies.onReport(this.#raft!, message)) return;
+        this.quiet.onAppended(message, body.term);
         break;
       case "snapshot":
         return this.#onSnapshotPart(name, body);
@@ -249,7 +256,9 @@ export class Member {
           return mark("group: entries with too large values ignored");
         }
     }
+    this.#received = message;
     this.act((raft) => raft.receive(this.nowMs, name, body));
+    this.#received = undefined;
   }
 
   /** Starts a leadership transfer to `to`, or to any suitable voter. Returns whether the transfer began. */
@@ -265,14 +274,17 @@ export class Member {
     if (to.length === 0) return;
     if (body.kind === "appended") this.identity.onAnswered();
     const copy = body.kind === "appended" ? this.copies.report() : undefined;
-    const room = body.kind === "appended" ? this.space.report : undefined;
-    this.#core.queue.send(to.map(replicaOf), this.identity.message(to, body, copy, room));
+    const room = body.kind === "appended" ? roomToReport(this.#core.queue.disk) : undefined;
+    const message = this.identity.message(to, body, copy, room);
+    const quiet = this.quiet.fieldsFor(body, this.#received);
+    this.#core.queue.send(to.map(replicaOf), quiet === undefined ? message : { ...message, ...quiet });
   }
 
   /** Calls the Raft member, carries out its effects, and applies committed entries. */
   act(fn: (raft: Raft<Command>) => void): void {
     const raft = this.#raft;
     if (raft === undefined) return;
+    this.#options.wake();
     const wasLeading = raft.role === "leader";
     fn(raft);
     const effects = raft.take();

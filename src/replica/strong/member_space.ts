@@ -22,6 +22,11 @@ const COPIES_ON_DISK = 2;
 /** A member reports its room only below this size, which is far more than the writes in flight. */
 const REPORTED_BYTES_MAX = 256 * 1024 * 1024;
 
+/** The `room` of a follower's answers to its leader. */
+export function roomToReport({ putBytes }: { readonly putBytes: number }): number | undefined {
+  return putBytes < REPORTED_BYTES_MAX ? Math.floor(putBytes) : undefined;
+}
+
 /** The disk space of one group. */
 export class MemberSpace {
   readonly #core: Pick<Core, "queue" | "peers">;
@@ -33,14 +38,8 @@ export class MemberSpace {
     this.#core = core;
   }
 
-  /** The `room` of this member's answers to its leader. */
-  get report(): number | undefined {
-    const { putBytes } = this.#core.queue.disk;
-    return putBytes < REPORTED_BYTES_MAX ? Math.floor(putBytes) : undefined;
-  }
-
   /** Handles an answer to this leader in `term`. */
-  onReport(term: number, { from, room = Infinity }: GroupMessage): void {
+  onReport(term: number, { from, room = Infinity }: Pick<GroupMessage, "from" | "room">): void {
     if (term !== this.#term) this.#reports.clear();
     this.#term = term;
     this.#reports.set(from, room);

@@ -17,7 +17,7 @@ import type { Command } from "../../messages/command.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { History } from "../watch/history.ts";
 import { entryBytes } from "./state/log_record.ts";
-import { memberName } from "./members.ts";
+import { memberName, replicaOf } from "./members.ts";
 import { hasDeletedLog } from "./state/deleted_log.ts";
 
 /** The state of a new member, and the beginning of a new log. */
@@ -40,6 +40,10 @@ export interface GroupOptions {
   readonly mayKeep: (peer: ReplicaId, keyspace: string) => boolean;
   /** The window that the snapshots of all groups share on the link to a peer. */
   readonly windowTo: (peer: ReplicaId) => SendWindow;
+  /** The number by which beats name the group. */
+  readonly slot: number;
+  /** Called when the group may have work for the next ticks, and for the end of this turn. */
+  readonly wake: () => void;
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;
@@ -80,6 +84,7 @@ export function raftOf(
       bytesMax: Math.min(ENTRIES_BYTES_MAX, valueBytesMax),
       sizeOf: entryBytes,
     },
+    isDown: (name) => !core.peers.isAlive(replicaOf(name)),
     witness,
   });
 }

@@ -130,6 +130,10 @@ function causeOf(message: Message): Cause {
     case "group":
       if (message.body.kind === "append" && message.body.entries.length === 0) return "confirm";
       return GROUP_CAUSES[message.body.kind];
+    case "beat":
+      return "confirm";
+    case "beat_ack":
+      return "appended";
     case "heartbeat":
     case "heartbeat_ack":
       return "detector";

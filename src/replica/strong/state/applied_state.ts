@@ -209,6 +209,10 @@ export class AppliedState {
     this.#hashes.delete(index - HASHES_MAX * HASH_EVERY);
   }
 
+  get hasUnstoredChanges(): boolean {
+    return this.#record.index > this.#storedIndex;
+  }
+
   /** Whether the check of the stored values is still running. */
   get isChecking(): boolean {
     return this.#state.isChecking;

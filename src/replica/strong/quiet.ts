@@ -1,0 +1,124 @@
+/** Whether a beat may stand for the heartbeats of one member, as the leader or as a follower: see `beats.ts`. @module */
+import type { MemberName } from "../../consensus/messages.ts";
+import type { Raft } from "../../consensus/raft.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Command } from "../../messages/command.ts";
+import type { CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
+import type { MemberSpace } from "./member_space.ts";
+import { replicaOf } from "./members.ts";
+import type { AppliedState } from "./state/applied_state.ts";
+import type { MemberState } from "./states.ts";
+
+/** The parts of a `Member` that `Quiet` uses. */
+interface Member {
+  readonly raft: Raft<Command> | undefined;
+  readonly state: MemberState;
+  readonly applied: AppliedState;
+  readonly space: MemberSpace;
+  readonly nowMs: number;
+  act(fn: (raft: Raft<Command>) => void): void;
+}
+
+/** The state that a leader and a follower had in common when the group became quiet between them. */
+interface Agreement extends CopyMark {
+  readonly raft: Raft<Command>;
+  readonly term: number;
+  /** The other member. */
+  readonly name: MemberName;
+  /** The leader's slot. */
+  readonly slot: number;
+}
+
+export class Quiet {
+  readonly slot: number;
+  readonly #member: Member;
+  /** A leader has one for each quiet follower, and a follower has one for its leader. */
+  readonly #agreements = new Map<ReplicaId, Agreement>();
+
+  constructor(member: Member, slot: number) {
+    this.#member = member;
+    this.slot = slot;
+  }
+
+  /** The fields with which an idle leader offers its slot, or a follower accepts the one in `answered`. */
+  fieldsFor(
+    body: GroupBody,
+    answered: GroupMessage | undefined,
+  ): Pick<GroupMessage, "slot" | "copy"> | undefined {
+    if (body.kind === "append") return this.#member.raft!.leading?.isIdle ? { slot: this.slot } : undefined;
+    if (body.kind !== "appended" || body.rejected !== undefined || answered?.slot === undefined) return;
+    const copy = this.#settledCopy();
+    if (copy === undefined || answered.from !== this.#member.raft!.leader) return;
+    this.#agree(answered.from, answered.slot, copy);
+    return { slot: answered.slot, copy };
+  }
+
+  /** Handles a follower's answer to an append. */
+  onAppended({ from, slot, copy }: GroupMessage, term: number): void {
+    const raft = this.#member.raft!;
+    if (slot !== this.slot || term !== raft.term || raft.role !== "leader") return;
+    const own = this.#settledCopy();
+    // Copies that differ keep their heartbeats, whose answers carry the hashes to `CopyWatch`.
+    if (own !== undefined && own.index === copy?.index && own.hash === copy.hash) {
+      this.#agree(from, slot, own);
+    }
+  }
+
+  /** The followers for which the next beat stands in. They get no heartbeat until the one after it is due. */
+  beat(): ReplicaId[] {
+    const { raft, nowMs } = this.#member;
+    const ids: ReplicaId[] = [];
+    if (raft?.leading === undefined || this.#agreements.size === 0) return ids;
+    const own = this.#settledCopy();
+    for (const [id, agreement] of this.#agreements) {
+      if (!this.#holds(agreement, own)) this.#agreements.delete(id);
+      else if (raft.leading.skipHeartbeat(agreement.name, nowMs)) ids.push(id);
+    }
+    return ids;
+  }
+
+  /** Takes a beat as a heartbeat of the leader. Returns false if anything has changed since the slot was accepted. */
+  onBeat(from: ReplicaId, slot: number): boolean {
+    const { raft, nowMs } = this.#member;
+    const agreement = this.#agreements.get(from);
+    if (agreement?.slot !== slot || agreement.name !== raft?.leader) return false;
+    if (!this.#holds(agreement, this.#settledCopy())) return false;
+    raft.onLeaderHeard(nowMs);
+    return true;
+  }
+
+  /** A follower has answered a beat. */
+  onAck(from: ReplicaId, room: number | undefined): void {
+    const { raft, space, nowMs } = this.#member;
+    const agreement = this.#agreements.get(from);
+    if (agreement === undefined || raft?.leading === undefined || agreement.term !== raft.term) return;
+    raft.leading.onHeard(agreement.name, nowMs);
+    space.onReport(raft.term, { from: agreement.name, ...(room !== undefined && { room }) });
+  }
+
+  /** Makes this leader send a follower ordinary heartbeats again, the first one at once. */
+  end(id: ReplicaId): void {
+    const agreement = this.#agreements.get(id);
+    if (agreement === undefined || this.#member.raft?.role !== "leader") return;
+    this.#agreements.delete(id);
+    this.#member.act((raft) => raft.leading!.hurryHeartbeat(agreement.name));
+  }
+
+  #agree(name: MemberName, slot: number, copy: CopyMark): void {
+    const raft = this.#member.raft!;
+    this.#agreements.set(replicaOf(name), { ...copy, raft, term: raft.term, name, slot });
+  }
+
+  #holds({ raft, term, index, hash }: Agreement, own: CopyMark | undefined): boolean {
+    return raft === this.#member.raft && term === raft.term && index === own?.index && hash === own.hash;
+  }
+
+  /** The hash of the state; undefined unless this member is sound, and has stored and applied its whole log. */
+  #settledCopy(): CopyMark | undefined {
+    const { raft, state, applied } = this.#member;
+    if (raft === undefined || state !== "joined" || !raft.isComplete) return undefined;
+    const index = raft.log.lastIndex;
+    const hash = applied.index === index && raft.savedIndex === index ? applied.hashAt(index) : undefined;
+    return hash === undefined ? undefined : { index, hash };
+  }
+}
