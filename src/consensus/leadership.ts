@@ -186,7 +186,7 @@ export class Leadership<C> {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
       }
-      if (!this.#spares.includes(name) && progress.isLate(nowMs, LATE_MS_MIN)) this.#choiceMs = nowMs;
+      if (!this.#spares.includes(name) && this.#isLate(name, progress)) this.#choiceMs = nowMs;
       const hasNews = progress.isReady && progress.next <= this.#log.lastIndex;
       if (!hasNews && nowMs - progress.sentMs >= heartbeatMs) silent.push(name);
     }
@@ -373,13 +373,18 @@ export class Leadership<C> {
     const nowMs = this.#options.nowMs();
     const others = voters.filter((voter) => voter !== self);
     const roundTripOf = (name: MemberName): number => this.#progress.get(name)!.roundTripMs;
-    const needed = others.filter((name) => !this.#progress.get(name)!.isLate(nowMs, LATE_MS_MIN))
+    const needed = others.filter((name) => !this.#isLate(name, this.#progress.get(name)!))
       .sort((a, b) => roundTripOf(a) - roundTripOf(b));
     const count = majorityOf(voters.length) - (voters.length - others.length);
     const isEnough = needed.length >= count;
     needed.splice(count);
     this.#spares = isEnough ? others.filter((name) => !needed.includes(name)) : [];
     this.#choiceMs = isEnough ? nowMs + timeoutMs : nowMs;
+  }
+
+  /** Whether a commit should not count on a follower. A dead one gets no entries, so none of them is ever overdue. */
+  #isLate(name: MemberName, progress: Progress): boolean {
+    return progress.isLate(this.#options.nowMs(), LATE_MS_MIN) || this.#isDead(name, progress);
   }
 
   /** Whether new entries for a follower may wait, so that they share a message with later ones. */

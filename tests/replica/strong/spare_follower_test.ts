@@ -43,3 +43,14 @@ Deno.test("While two followers are dead and behind the log, no commit waits for 
     assert(leader.reply(put)?.ok, leader.outcome(put));
   }
 });
+
+Deno.test("No commit waits for a spare follower in place of one that died while the group was idle", () => {
+  const { cluster, leader } = five();
+  for (const id of leader.peers().slice(0, 2)) cluster.crash(id);
+  cluster.tick(7000);
+  for (let i = 0; i < 3; i++) {
+    const put = leader.request({ op: "put", key: 1, value: "small" });
+    cluster.carry();
+    assert(leader.reply(put)?.ok, `put ${i}: ${leader.outcome(put)}`);
+  }
+});
