@@ -45,6 +45,9 @@ interface Sent extends Execution, BatchSource {
   readonly addition: "level" | "session" | "former route" | undefined;
 }
 
+/** What a batch needs before it can be sent: a connection, the replicas' clock, or a registration under these numbers. */
+type Prerequisite = "connection" | "clock" | OnceWindow;
+
 export interface DispatcherOptions {
   readonly attemptMs: number;
   readonly mayHedge: boolean;
@@ -67,8 +70,8 @@ export class Dispatcher {
   /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
   #orderedMs = -Infinity;
   #needsStatus: boolean;
-  /** The batches that wait for a connection. Each has a race of its own, but takes any route that is found meanwhile. */
-  readonly #connecting = new Set<readonly Call[]>();
+  /** Each of these batches has asked for its prerequisite, but also goes on if another batch gets it sooner. */
+  readonly #preparing = new Map<readonly Call[], Prerequisite>();
 
   constructor(caller: Caller, options: DispatcherOptions) {
     const { clock } = caller;
@@ -118,7 +121,7 @@ export class Dispatcher {
     const first = calls[0]!;
     const { route } = this.coordinator;
     if (route === undefined) return this.#connect(nowMs, calls);
-    if (this.#connecting.size > 0) this.#resumeConnecting();
+    if (this.#preparing.size > 0) this.#onMet("connection");
     if (!first.isWrite) return this.#read(nowMs, calls, requestOf(calls, op, source.keyspace), route, source);
     const due = first.numbered
       ? undefined
@@ -132,22 +135,21 @@ export class Dispatcher {
   #connect(nowMs: number, calls: readonly Call[]): void {
     const first = calls[0]!;
     const timeoutMs = first.attemptMs(nowMs, first);
-    for (const call of calls) call.moveTo("preparing");
-    this.#connecting.add(calls);
+    this.#await(calls, "connection");
     const onFailed = ({ result, replica }: Outcome): void => {
-      if (!this.#connecting.delete(calls)) return;
+      if (!this.#preparing.delete(calls)) return;
       if (this.coordinator.route === undefined) this.#caller.turnAway(replica);
       if (!result.ok) this.#onUnsent(calls, result.failure);
     };
     const onOpen = (replica: string, delayMs: number): void => {
-      if (!this.#connecting.has(calls)) return;
+      if (!this.#preparing.has(calls)) return;
       if (this.coordinator.route === undefined) this.coordinator.switchTo(replica);
       if (this.coordinator.route === undefined) {
         const message = `${replica} has closed the connection at once`;
         return onFailed({ result: fail({ code: "connection_lost", message }), replica });
       }
       for (const call of calls) call.extend(call.endMs, delayMs);
-      this.#connecting.delete(calls);
+      this.#preparing.delete(calls);
       resumeAll(calls, "preparing");
     };
     this.#caller.connect(first.request, timeoutMs, first.stretchedMs(nowMs) / timeoutMs, {
@@ -156,10 +158,15 @@ export class Dispatcher {
     });
   }
 
-  #resumeConnecting(): void {
-    const batches = [...this.#connecting];
-    this.#connecting.clear();
-    for (const calls of batches) resumeAll(calls, "preparing");
+  #await(calls: readonly Call[], prerequisite: Prerequisite): void {
+    for (const call of calls) call.moveTo("preparing");
+    this.#preparing.set(calls, prerequisite);
+  }
+
+  #onMet(prerequisite: Prerequisite): void {
+    const batches = [...this.#preparing].filter(([, awaited]) => awaited === prerequisite);
+    for (const [calls] of batches) this.#preparing.delete(calls);
+    for (const [calls] of batches) resumeAll(calls, "preparing");
   }
 
   #register(
@@ -169,15 +176,15 @@ export class Dispatcher {
     route: Route,
     known: KnownKeyspace,
   ): void {
-    const isFirstWrite = known.mode === undefined;
+    for (const call of calls) call.isAlone ||= known.mode === undefined;
+    this.#await(calls, window);
     const { keyspace } = calls[0]!.request as KeyRequest;
     this.#prepare(nowMs, calls, { op: "register", keyspace, client: window.client }, route, (_, result) => {
       known.onRegistration(window, result.ok ? "strong" : "eventual");
-      for (const call of calls) call.isAlone ||= isFirstWrite;
     });
   }
 
-  /** Sends a request that must precede these calls. `malformed_request` counts as an answer. */
+  /** Sends the request for the prerequisite of these calls. `malformed_request` counts as an answer. */
   #prepare(
     nowMs: number,
     calls: readonly Call[],
@@ -198,19 +205,22 @@ export class Dispatcher {
       deadline: undefined,
       outcome: { isKnown: false },
     };
-    for (const call of calls) call.moveTo("preparing");
     this.#executions.start(execution, this.#options, (endedMs, { result }) => {
+      const prerequisite = this.#preparing.get(calls);
+      if (prerequisite === undefined) return;
       if (!result.ok && result.failure.code !== "malformed_request") {
+        this.#preparing.delete(calls);
         if (blamesReplica(result.failure)) this.#leave(route, result.failure);
         return this.#onUnsent(calls, result.failure);
       }
       onAnswer(endedMs, result);
-      resumeAll(calls, "preparing");
+      this.#onMet(prerequisite);
     });
   }
 
   /** The deadline of an eventual write needs the replicas' clock, which a lazy client may not know yet. */
   #askForClock(sentMs: number, calls: readonly Call[], route: Route): void {
+    this.#await(calls, "clock");
     this.#prepare(sentMs, calls, STATUS, route, (nowMs, result) => {
       this.#needsStatus = false;
       if (result.ok) this.#learnFromRead(nowMs, { sentMs }, result.value, STATUS);

@@ -123,6 +123,16 @@ Deno.test("Each of many first writes registers once", async () => {
   assert(replica.registered.length <= 2500, `${replica.registered.length} registrations`);
 });
 
+Deno.test("A write goes on when the registration of a later write has succeeded", async () => {
+  await using replica = new ScriptedReplica(() => RECEIPT, { isStrong: true });
+  replica.ignoredRegistrations = 1;
+  await using kv = await connect({ addresses: replica.address, timeout_ms: 30_000 });
+  const first = kv.put("a", "1");
+  await eventually(() => replica.registered.length > 0, { withinMs: 10_000, what: "the first registration" });
+  await Promise.all([first, kv.put("b", "2")]);
+  assertEquals(replica.received.map(({ key }) => key), ["a", "b"]);
+});
+
 Deno.test("Closing a client closes all its connections", async () => {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   let openCount = 0;

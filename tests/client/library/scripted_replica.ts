@@ -57,6 +57,8 @@ export class ScriptedReplica implements AsyncDisposable {
   version: number | undefined;
   /** Whether the next request ends its connection unread, as after a load balancer has forgotten it. */
   dropsNext = false;
+  /** How many registrations get no answer. */
+  ignoredRegistrations = 0;
   readonly #name: { readonly id: string; readonly cluster: string };
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #answer: (request: Received) => Answer;
@@ -139,7 +141,7 @@ export class ScriptedReplica implements AsyncDisposable {
       return { ok: true, status: { ...STATUS, ...this.#name, identity: this.identity, peers, counters: {} } };
     }
     if (request.op === "register") {
-      this.registered.push(request.client);
+      if (this.registered.push(request.client) <= this.ignoredRegistrations) return "silence";
       return this.#isStrong ? { ok: true, registered: request.client } : errorOf("malformed_request");
     }
     this.received.push(request);
