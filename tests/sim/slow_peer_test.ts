@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Status } from "../../src/protocol/status.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 
-const SEED = 1;
+const SEED = 2;
 const FIVE = ["r1", "r2", "r3", "r4", "r5"];
 const THREE = FIVE.slice(0, 3);
 const STRONG = { main: { mode: "strong", keys: "text" } };
