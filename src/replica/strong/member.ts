@@ -93,7 +93,7 @@ export class Member {
     this.#receiver = new SnapshotReceiver({
       nowMs: () => core.queue.now.monotonicMs,
       send: (to, body) => this.send([to], body),
-      hasRoom: () => !core.queue.disk.refusesCopy(0) && !core.queue.memory.refuses("delete"),
+      hasRoom: (bytes) => !core.queue.disk.refusesCopy(bytes) && !core.queue.memory.refuses("delete"),
       store: (part, done) => this.#install(part, done),
     });
     this.#sender = new SnapshotSender({

@@ -41,7 +41,7 @@ export function partBytes({ values, clients }: SnapshotPart): number {
 export class SnapshotReceiver {
   readonly #nowMs: () => number;
   readonly #send: (to: MemberName, body: SnapshotTaken | SnapshotWanted) => void;
-  readonly #hasRoom: () => boolean;
+  readonly #hasRoom: (bytes: number) => boolean;
   readonly #store: (part: SnapshotPart, done: () => void) => void;
   /** The time when a part last arrived or was stored, or when a snapshot was last requested. */
   #partMs = -Infinity;
@@ -50,8 +50,8 @@ export class SnapshotReceiver {
   constructor(options: {
     readonly nowMs: () => number;
     readonly send: (to: MemberName, body: SnapshotTaken | SnapshotWanted) => void;
-    /** Whether a part that has waited may be stored now. If not, it waits until the leader repeats a part. */
-    readonly hasRoom: () => boolean;
+    /** Whether so many bytes of waiting parts may be stored now. If none may, they wait until the leader repeats a part. */
+    readonly hasRoom: (bytes: number) => boolean;
     /**
      * Stores a part, and calls `done` when the part is on disk. The first part of another snapshot cancels
      * the current snapshot, whose `done` is then ignored.
@@ -110,8 +110,11 @@ export class SnapshotReceiver {
     const parts: SnapshotPart[] = [];
     let bytes = 0;
     while (bytes < JOINED_BYTES_MAX && unstored.has(current.next + parts.length) && !parts.at(-1)?.last) {
-      parts.push(unstored.get(current.next + parts.length)!);
-      bytes += partBytes(parts.at(-1)!);
+      const part = unstored.get(current.next + parts.length)!;
+      // Joined parts could use up the disk reserve, without which the replica cannot start.
+      if (parts.length > 0 && !this.#hasRoom(bytes + partBytes(part))) break;
+      parts.push(part);
+      bytes += partBytes(part);
     }
     if (parts.length === 0) return;
     const { last, applied } = parts.at(-1)!;
@@ -126,7 +129,7 @@ export class SnapshotReceiver {
       current.next += parts.length;
       current.isStoring = false;
       this.#send(from, { kind: "snapshot_taken", id, part: current.next - 1, index: last && applied.index });
-      if (!last && this.#hasRoom()) this.#storeNext(current);
+      if (!last && this.#hasRoom(0)) this.#storeNext(current);
     });
   }
 
