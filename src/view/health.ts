@@ -3,6 +3,7 @@ import { counted, listed } from "../base/counted.ts";
 import { buildText } from "../base/quartet_version.ts";
 import type { Remedy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
+import type { Cause } from "./causes.ts";
 import { disagreements } from "./disagreement.ts";
 import { splitGroups } from "./groups.ts";
 import { bytesText } from "./machines.ts";
@@ -19,6 +20,8 @@ export interface Health {
   readonly summary: string;
   /** What is wrong, why, and what to do. The texts come from other processes, and may contain anything. */
   readonly problems: readonly string[];
+  /** The same problems, grouped by what has failed. */
+  readonly causes: readonly Cause[];
   /** What to do, the least harmful first. Absent if nothing is wrong, or if waiting is all that helps. */
   readonly remedies?: readonly Remedy[];
 }
@@ -34,6 +37,7 @@ export function healthIn(views: readonly StatusView[]): Health {
       ...health.problems,
       "the token lacks the right monitor, so most problems and numbers are hidden",
     ],
+    causes: health.causes,
   };
 }
 
@@ -93,6 +97,7 @@ export function healthOf(
     state,
     summary: `${state}: ${failure ?? `${ready.length} of ${asked.length} replicas are ready`}${more}`,
     problems,
+    causes: problems.map((text) => ({ kind: "other", replicas: [], text, effects: [] })),
     ...(remedies.length > 0 && { remedies }),
   };
 }

@@ -3,6 +3,7 @@ import type { Result } from "../base/failure.ts";
 import { printable } from "../base/printable.ts";
 import type { Place } from "../config/cluster.ts";
 import type { Failure } from "../protocol/failure.ts";
+import type { ActiveFault } from "../protocol/fault.ts";
 import type { Status } from "../protocol/status.ts";
 
 /** The status of one replica, or the failure of the request. */
@@ -11,6 +12,8 @@ export interface StatusView {
   readonly result: Result<Status, Failure>;
   /** Set if the client's token lacks the right `monitor`, so that the status has no warnings and no numbers. */
   readonly isLimited?: true;
+  /** The injected faults of a replica that gave no status. A paused replica still lists them. */
+  readonly faults?: readonly ActiveFault[] | undefined;
 }
 
 /** The statuses of the replicas that answered. */
