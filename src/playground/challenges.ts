@@ -22,7 +22,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
     task: "Read a stale value.",
     hint: "Cut both links of r3, and put a new color through r1. Then click r3, and get at ONE.",
     why:
-      "A get at ONE trusts a single copy, which may have missed a write. When puts and gets both use QUORUM, they always have a replica in common.",
+      "A get at ONE trusts a single copy, which may have missed a write. With QUORUM for both, a get sees each acknowledged put. That is still not linearizable, as the next challenge shows.",
     manual: ["guarantees", "levels"],
     isMet: (run) =>
       succeeded(run, "get").some(({ operation: get }) =>

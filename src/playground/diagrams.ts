@@ -7,6 +7,9 @@ import { MESSAGE_KINDS } from "./traffic.ts";
 
 const [LEFT, RIGHT, LANE] = [40, 388, 28];
 
+/** A lost message is crossed out this far before the line of its recipient, whatever lines it has passed. */
+const CROSS_GAP = 7;
+
 export function requestDiagram({ operation, flights, endedMs }: Asked, run: Run): Markup {
   const { nowMs } = run.sim.world.queue;
   const { invokedMs, coordinator, outcome } = operation;
@@ -17,7 +20,9 @@ export function requestDiagram({ operation, flights, endedMs }: Asked, run: Run)
   const y = (id: string): number => 12 + LANE * lanes.indexOf(id);
   const arrows = flights.map(({ from, to, sentMs, dueMs, kind, isAnswer, hasArrived }) => {
     const isLost = !hasArrived && dueMs <= nowMs;
-    const part = isLost ? 0.6 : Math.min(1, (nowMs - sentMs) / (dueMs - sentMs));
+    const part = isLost
+      ? 1 - CROSS_GAP / Math.abs(y(to) - y(from))
+      : Math.min(1, (nowMs - sentMs) / (dueMs - sentMs));
     const [x2, y2] = [x(sentMs + part * (dueMs - sentMs)), y(from) + part * (y(to) - y(from))];
     return h(
       `g.${kind}`,

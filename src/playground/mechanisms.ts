@@ -23,10 +23,18 @@ function panel(title: string, note: string, ...content: Child[]): Markup {
   return h("section", {}, h("h2", {}, title), ...content, h("p.note", {}, note));
 }
 
+/** The entries that write no key. */
+const ENTRY_NOTES = new Map([
+  ["client", "registers a client, so that a repeated write counts once"],
+  ["leader", "begins the term of a leader"],
+  ["group", "sets the members"],
+]);
+
 function logs(run: Run): Markup {
+  const notes = Array.from(ENTRY_NOTES, ([text, note]) => `“${text}” ${note}`).join("; ");
   return panel(
     "Raft's logs",
-    `Each entry has its term, such as t1; empty ones were applied and dropped. ${RAFT_NOTE}`,
+    `Each entry has its term, such as t1; empty ones were applied and dropped. ${RAFT_NOTE} ${notes}.`,
     raftPicture(KEYSPACE, run.members.map(logOf)),
   );
 }
@@ -41,11 +49,9 @@ function logOf({ id, groups: [group], engine }: SimReplica): DrawnLog {
     decodeLogRecord(value).entries.forEach(({ term, command, leader }, at) => {
       const text = command?.op === "write"
         ? command.value ?? "delete"
-        : command
+        : command?.op === "register"
         ? "client"
-        : leader
-        ? "leader"
-        : "group";
+        : command?.op ?? (leader ? "leader" : "group");
       entries.set(indexOf(key) + at, {
         term,
         text,

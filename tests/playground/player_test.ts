@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { CHALLENGES } from "../../src/playground/challenges.ts";
+import { requestDiagram } from "../../src/playground/diagrams.ts";
 import { Player } from "../../src/playground/player.ts";
 import { screen } from "../../src/playground/screen.ts";
 
@@ -61,6 +62,7 @@ for (
       /3 are live|replica well|verdict good/,
     ],
     ["three wiped disks", "0,wipe,r1 0,wipe,r2 0,wipe,r3", /All disks were wiped/, /simulator objects/],
+    ["the entry of a client", "100,put,r1,LINEARIZABLE,color,red", /“client” registers/, /undefined/],
     ["a pre-vote", "0,isolate,r3", /r3, pre-vote/, /r3,? candidate|entry tint1/],
   ] as const
 ) {
@@ -70,6 +72,19 @@ for (
     assertEquals(falsehood.exec(page)?.[0], undefined);
   });
 }
+
+Deno.test("A lost message is crossed out next to the line of its recipient", async () => {
+  for (const [through, lost] of [["r3", "r1"], ["r2", "r1"], ["r1", "r3"]]) {
+    const { run } = await open(linkOf("stale", 600, `0,isolate,${lost} 0,put,${through},ONE,color,red`));
+    const diagram = JSON.stringify(requestDiagram(run.asked.at(-1)!, run));
+    const yOf = (text: string): number =>
+      Number(new RegExp(`"y":"?([\\d.]+)[^{]*"${text}"`).exec(diagram)![1]);
+    const nearest = ["r1", "r2", "r3"].toSorted((a, b) =>
+      Math.abs(yOf(a) - yOf("×")) - Math.abs(yOf(b) - yOf("×"))
+    );
+    assertEquals(nearest[0], lost);
+  }
+});
 
 Deno.test("The timer of an isolated follower runs out, and then it has only its own pre-vote", async () => {
   const { run } = await open(linkOf("deposed", 200, "0,isolate,r3"));
