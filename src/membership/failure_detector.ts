@@ -35,6 +35,9 @@ const TRIES = 10;
  */
 const SUSPICION_SHARE = 0.7;
 
+/** A shorter pause of this member, as a fraction of the failure timeout, leaves its peers enough time to answer. */
+const LONG_PAUSE_SHARE = 0.4;
+
 /** While other messages bring news of every live peer, gossip pauses. This fraction of the failure timeout is new. */
 const NEWS_SHARE = 0.6;
 
@@ -74,6 +77,8 @@ interface Peer {
   isGossiping: boolean;
   /** The time since which the peer has been silent while an answer is pending; otherwise undefined. */
   owesSinceMs: number | undefined;
+  /** The peer counts as alive until then, because this member was paused and could not hear it. */
+  graceEndMs: number;
 }
 
 interface DetectorOptions {
@@ -115,6 +120,7 @@ export class FailureDetector {
           raftMs: -Infinity,
           isGossiping: false,
           owesSinceMs: undefined,
+          graceEndMs: -Infinity,
         };
       this.#peers.set(id, peer);
       // Without gossip, only direct messages show that a peer is alive, so its silence counts from now.
@@ -146,6 +152,21 @@ export class FailureDetector {
     if (!peer) return;
     peer.heardMs = nowMs;
     peer.owesSinceMs = undefined;
+    peer.graceEndMs = -Infinity;
+  }
+
+  /**
+   * Called when this member has stood still for `ms`. After a long pause, the peers that were alive before it get the
+   * whole failure timeout to show that they still are. Further pauses do not count towards that time.
+   */
+  onPause(ms: number, nowMs: number): void {
+    const { timeoutMs } = this.#settings;
+    if (ms < LONG_PAUSE_SHARE * timeoutMs) return;
+    const beginMs = nowMs - ms;
+    for (const [id, peer] of this.#peers) {
+      if (beginMs < peer.graceEndMs) peer.graceEndMs += ms;
+      else if (this.isAlive(id, beginMs)) peer.graceEndMs = nowMs + timeoutMs;
+    }
   }
 
   /** Merges the gossip in a heartbeat. Replicas of older versions send none. */
@@ -227,7 +248,7 @@ export class FailureDetector {
     let deadlineMs = isPaused ? pausedUntilMs : this.#gossip?.turnMs ?? Infinity;
     for (const [id, peer] of this.#peers) {
       if (!peer.isLinked) continue;
-      const deathMs = this.#newsMs(id, peer) + this.#settings.timeoutMs;
+      const deathMs = Math.max(this.#newsMs(id, peer) + this.#settings.timeoutMs, peer.graceEndMs);
       const dueMs = this.#dueMs(id, peer, nowMs, { isPaused, isUninformed });
       deadlineMs = Math.min(deadlineMs, dueMs, deathMs > nowMs ? deathMs : Infinity);
     }
@@ -238,7 +259,7 @@ export class FailureDetector {
   isAlive(id: string, nowMs: number): boolean {
     const peer = this.#peers.get(id);
     if (peer === undefined || !peer.isLinked || peer.heardMs === undefined) return false;
-    if (nowMs - peer.heardMs < this.#settings.timeoutMs) return true;
+    if (nowMs - peer.heardMs < this.#settings.timeoutMs || nowMs < peer.graceEndMs) return true;
     return peer.isGossiping && silenceOf(peer, nowMs) < this.#settings.timeoutMs &&
       this.#gossip!.ageMs(id, nowMs) < this.#settings.timeoutMs;
   }

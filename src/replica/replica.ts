@@ -110,7 +110,8 @@ export class Replica {
   /** Handles one event and returns its effects. */
   step(now: Now, event: Event): readonly Effect[] {
     this.#queue.now = now;
-    this.#queue.slowness.onEvent(now.monotonicMs);
+    const pauseMs = this.#queue.slowness.onEvent(now.monotonicMs);
+    if (pauseMs > 0) this.#parts.peers.onPause(pauseMs);
     if (isWork(event)) this.#workedMs = now.monotonicMs;
     switch (event.kind) {
       case "tick":

@@ -391,6 +391,11 @@ export class Peers {
   readonly #usualMs = (kind: DelayKind): number =>
     medianOf(this.ids().flatMap((id) => this.reportedMs(id, kind) ?? []));
 
+  /** Called when this process has stood still until now. */
+  onPause(ms: number): void {
+    this.#detector.onPause(ms, this.#queue.now.monotonicMs);
+  }
+
   /** Called when another message has carried a heartbeat. */
   onCarried(): void {
     this.#detector.onCarried(this.#queue.now.monotonicMs);

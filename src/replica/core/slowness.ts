@@ -54,14 +54,19 @@ export class Slowness {
   #written = { endMs: -Infinity, ms: 0 };
   readonly #slowSinceMs = new Map<DelayKind, number>();
 
-  /** A pause is a time without any event although a tick is due. The events of one turn have the same time. */
-  onEvent(nowMs: number): void {
+  /**
+   * Returns the length of the pause that this event ends, or 0. A pause is a time without any event although a tick
+   * is due. The events of one turn have the same time.
+   */
+  onEvent(nowMs: number): number {
     this.#eventCount++;
-    if (nowMs === this.#nowMs) return;
+    if (nowMs === this.#nowMs) return 0;
     const ms = nowMs - Math.max(this.#nowMs + this.#eventCount * EVENT_MS_MAX, this.#tickDueMs);
     this.#eventCount = 0;
-    if (ms >= PAUSE_MS_MIN) this.#pauses.push({ endMs: nowMs, ms });
     this.#nowMs = nowMs;
+    if (ms < PAUSE_MS_MIN) return 0;
+    this.#pauses.push({ endMs: nowMs, ms });
+    return ms;
   }
 
   expectTick(restMs: number): void {
