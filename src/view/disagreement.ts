@@ -1,15 +1,17 @@
 /** Finds broken links, and differences between the configurations of replicas. @module */
 import type { PeerStatus, Status } from "../protocol/status.ts";
+import { cuts, HEAL_ADVICE, type Injected, injectedIn } from "./injected.ts";
+import { type Problem, problemText } from "./problem_text.ts";
 
 /**
  * Returns warnings about differing configuration fields, and about broken links to peers that other replicas
  * can reach.
  */
 export function disagreements(statuses: readonly Status[]): string[] {
-  return [...differingFields(statuses), ...brokenLinks(statuses)];
+  return [...differingFields(statuses), ...brokenLinks(statuses, injectedIn(statuses))].map(problemText);
 }
 
-function differingFields(statuses: readonly Status[]): string[] {
+export function differingFields(statuses: readonly Status[]): Problem[] {
   // Once the cluster has an identity, a replica that differs only lags, and gets the configuration by itself.
   if (statuses.some(({ identity }) => identity !== undefined)) return [];
   const known = statuses.filter(({ digest }) => digest !== undefined);
@@ -22,31 +24,39 @@ function differingFields(statuses: readonly Status[]): string[] {
     }
     if (holders.size < 2) return [];
     const sides = [...holders].map(([value, ids]) => `${value} on ${ids.join(" ")}`).join(", ");
-    return [
-      `${name} is ${sides}: these replicas reject each other; use the same cluster.toml on all, then run quartet client apply`,
-    ];
+    const groups = [...holders.values()].sort((a, b) => a.length - b.length);
+    return [{
+      kind: "files_differ",
+      replicas: groups.slice(0, -1).flat(),
+      text: `${name} is ${sides}: these replicas reject each other`,
+      remedy: "use the same cluster.toml on all, then run quartet client apply",
+    }];
   });
 }
 
-function brokenLinks(statuses: readonly Status[]): string[] {
+export function brokenLinks(statuses: readonly Status[], injected: readonly Injected[]): Problem[] {
   return statuses.flatMap(({ id, peers, warnings = [] }) =>
-    peers.filter((peer) => !peer.alive).flatMap((peer) => {
+    peers.filter((peer) => !peer.alive).flatMap((peer): Problem[] => {
       // The replica's own warning is more detailed.
       if (warnings.some(({ name }) => name === `unreachable:${peer.id}`)) return [];
       const isReached = (other: PeerStatus): boolean => other.id === peer.id && other.alive;
       const witness = statuses.find((other) => other.peers.some(isReached));
       const address = witness?.peers.find(isReached)?.address;
+      const link = { from: id, to: peer.id, peer };
+      const ends = { replicas: [id, peer.id], links: [link] };
       if (witness === undefined || address === peer.address) {
         if (peer.reached_by === undefined) return [];
-        return [
-          `${id} cannot reach ${peer.id}, but ${peer.reached_by.join(" ")} can: ` +
-          `check the network between ${id} and ${peer.id}`,
-        ];
+        const text = `${id} cannot reach ${peer.id}, but ${peer.reached_by.join(" ")} can`;
+        const isInjected = injected.some((fault) => cuts(fault, link));
+        const remedy = isInjected ? HEAL_ADVICE : `check the network between ${id} and ${peer.id}`;
+        return [{ kind: "cut", ...ends, text, remedy }];
       }
-      return [
-        `${id} cannot reach ${peer.id} at ${peer.address}, but ${witness.id} reaches it at ${address}: ` +
-        `correct the address of ${peer.id} in the configuration of ${id}, and restart ${id}`,
-      ];
+      return [{
+        kind: "address",
+        ...ends,
+        text: `${id} cannot reach ${peer.id} at ${peer.address}, but ${witness.id} reaches it at ${address}`,
+        remedy: `correct the address of ${peer.id} in the configuration of ${id}, and restart ${id}`,
+      }];
     })
   );
 }

@@ -88,8 +88,10 @@ clusterTest(
     await eventually(async () => {
       if ((await reachedBy())?.join() !== "r2,r4,r5") return false;
       ({ stdout } = await expectOk(cluster.client("status")));
-      return stdout.includes("\nr1 cannot reach r3, but r2 r4 r5 can: check the network between r1 and r3\n");
-    }, { withinMs: 20_000, what: "status says who reaches r3" });
+      return /; 1 problem\nthe link between r1 and r3 is cut by an injected fault, .* fault heal/.test(
+        stdout,
+      );
+    }, { withinMs: 20_000, what: "status names the cut link" });
     assertMatch(stdout, /\nr1 +- +up \d+s +CUT \d+s/);
     await expectOk(cluster.client("fault", "isolate", "r3", ...FOR_LONG));
     await untilAlive(client, "r2", ["r1", "r4", "r5"]);

@@ -30,7 +30,7 @@ clusterTest(
 
     await cluster.client("fault", "isolate", "r3");
     await until(
-      "r1 and r2 cannot reach r3, although all of them run: a fault is active; quartet client fault heal",
+      "; 1 problem\nr3 is cut off from r1 and r2 by an injected fault",
       5,
     );
     assertMatch(
@@ -44,7 +44,7 @@ clusterTest(
 
     await cluster.client("fault", "heal");
     await cluster.client("fault", "delay", "r2", "150ms");
-    await until("r1: a round trip to r2 takes", 5);
+    await until("r2 has slow links to r1 and r3: a round trip takes", 5);
   },
 );
 

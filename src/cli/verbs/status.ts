@@ -20,10 +20,9 @@ import { presentCluster } from "../cluster/present.ts";
 import { moveLines, type MoveView } from "../view/change_plan.ts";
 import { explainSilence } from "../view/cluster.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
-import { type Health, healthIn } from "../../view/health.ts";
 import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
-import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
-import { type Invocation, startLines, typedRemedy } from "../text/remedy_text.ts";
+import { clusterTables, headedTable, healthLines, joinTables, typedHealth } from "../view/page.ts";
+import { type Invocation, startLines } from "../text/remedy_text.ts";
 
 /** The `status` verb. */
 export const STATUS: Verb = defineVerb({
@@ -43,10 +42,10 @@ export const STATUS: Verb = defineVerb({
   on version     version, clock, memory, data (size, log segments, tables) and free disk space; a clock is compared with the median of the clocks that the replica sees
   on fault       faults injected with the fault verb
 
-The verdict follows the first table: healthy, degraded, or failing if requests at the default level of a keyspace fail. Below it are
-the problems, such as levels that cannot be served, and the progress of any key move. The last lines name cluster files that differ
-from the agreed configuration. With a token that lacks the right monitor, the verdict is unknown instead of healthy, and --check
-then exits with 8.
+The verdict follows the first table: healthy, degraded, or failing if requests at the default level of a keyspace fail. Below it is each
+cause with its remedy, then the effects, such as levels that cannot be served, and the progress of any key move. The last lines
+name cluster files that differ from the agreed configuration. With a token that lacks the right monitor, the verdict is unknown instead
+of healthy, and --check then exits with 8.
 
 For a live view, use top. For scripts, --watch --json prints one object every second.
 
@@ -85,7 +84,7 @@ EXAMPLES
         });
       } else {
         const page = joinTables([
-          pageLines(views, output.paintOut, output.widthOut, move),
+          pageLines(views, output.paintOut, output.widthOut, move, output.invocation),
           fileLines(files, output.widthOut),
           startLines(remedies?.[0]),
         ]);
@@ -154,7 +153,9 @@ function watch(call: Call, times: RefreshTimes): Promise<number> {
     if (output.isJson) {
       output.json(statusObject(views, statusesIn(views).length > 0, move, output.invocation));
     } else {screen.draw(
-        pageLines(views, output.paintOut, screen.size?.columns, move).flatMap((line) => line.split("\n")),
+        pageLines(views, output.paintOut, screen.size?.columns, move, output.invocation).flatMap((line) =>
+          line.split("\n")
+        ),
       );}
   });
 }
@@ -165,13 +166,14 @@ export function pageLines(
   paint: Paint,
   widthMax?: number,
   move?: MoveView,
+  invocation?: Invocation,
 ): string[] {
   const style = { paint, widthMax };
   const statuses = statusesIn(views);
   const { links, agreement, groups, timing, machines, faults } = clusterTables(views, style);
   return joinTables([
     statusLines(views, paint, widthMax),
-    healthLines(views, style),
+    healthLines(typedHealth(views, invocation), style),
     move === undefined ? [] : moveLines(move).map((line) => wrapLine(printable(line), widthMax)),
     links,
     agreement,
@@ -276,19 +278,12 @@ function seesText({ peers }: Status): string {
   return dead === "" ? alive : `${alive}, not ${dead}`;
 }
 
-function typedHealth(views: readonly StatusView[], invocation: Invocation): Health {
-  const health = healthIn(views);
-  const isAnyUp = statusesIn(views).length > 0;
-  const remedies = health.remedies?.map((remedy) => typedRemedy(remedy, invocation, { isAnyUp }));
-  return { ...health, ...(remedies && { remedies }) };
-}
-
 /** The object that `status --json` prints. */
 export function statusObject(
   views: readonly StatusView[],
   isAnyUp: boolean,
   move?: MoveView,
-  invocation: Invocation = { flags: new Map() },
+  invocation?: Invocation,
 ): Record<string, unknown> {
   return {
     ok: isAnyUp,

@@ -1,14 +1,14 @@
 /** `top`: shows an overview of the cluster, by default refreshed every second. @module */
 import { placeText } from "../../config/cluster.ts";
 import { UsageError } from "../text/arguments.ts";
-import type { Paint } from "../text/output.ts";
+import type { Output } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { durationText, momentText } from "../../view/time.ts";
 import { defineVerb, strayWordError } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
 import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
 import { bytesText } from "../../view/machines.ts";
-import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
+import { clusterTables, headedTable, healthLines, joinTables, typedHealth } from "../view/page.ts";
 import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
 import { refresh, REFRESH_FLAGS } from "./refresh.ts";
 
@@ -39,7 +39,7 @@ EXAMPLES
       let before: ReadonlyMap<string, Look> = new Map();
       return await refresh(call, times, (views, screen) => {
         const now = looksOf(views);
-        screen.draw(topLines(views, before, now, { paint: call.output.paintOut, size: screen.size }));
+        screen.draw(topLines(views, before, now, { output: call.output, size: screen.size }));
         before = now;
       });
     };
@@ -56,22 +56,22 @@ function topLines(
   views: readonly StatusView[],
   before: ReadonlyMap<string, Look>,
   now: ReadonlyMap<string, Look>,
-  { paint, size }: {
-    readonly paint: Paint;
+  { output: { paintOut: paint, invocation }, size }: {
+    readonly output: Output;
     readonly size: { readonly rows: number; readonly columns: number } | undefined;
   },
 ): string[] {
   const style = { paint, widthMax: size?.columns };
   const statuses = statusesIn(views);
   const { links, agreement, groups, timing, machines, faults } = clusterTables(views, style);
-  const [summary = "", ...problems] = healthLines(views, style);
+  const [summary = "", ...causes] = healthLines(typedHealth(views, invocation), style);
   const page = joinTables([
     [headline(statuses[0]?.cluster ?? "", summary)],
     headedTable(replicaRows(views, before, now), style, (text, column) => {
       if (column !== 1 || text === "ready") return text;
       return text.startsWith("down") ? paint.red(text) : paint.yellow(text);
     }),
-    problems,
+    causes,
     headedTable(rateRows(ratesByKeyspace(before, now)), style),
     faults,
   ]);

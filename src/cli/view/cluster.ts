@@ -205,7 +205,8 @@ export async function explainSilence(call: Asking, view: StatusView): Promise<St
   const pause = result.value.faults.find(({ kind }) => kind === "pause");
   if (pause === undefined) return view;
   const message = `paused by a fault for another ${spanText(pause.left_ms)} ("fault heal" ends it)`;
-  return { replica: view.replica, result: fail({ ...view.result.failure, message, advice: undefined }) };
+  const failure = { ...view.result.failure, message, advice: undefined };
+  return { replica: view.replica, result: fail(failure), faults: result.value.faults };
 }
 
 /** Timeout for the request that checks whether an unresponsive replica is paused. */

@@ -3,7 +3,9 @@ import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
 import { statusesIn, type StatusView } from "../../view/statuses.ts";
-import { healthIn } from "../../view/health.ts";
+import { type Health, healthIn } from "../../view/health.ts";
+import { problemText } from "../../view/problem_text.ts";
+import { type Invocation, typedRemedy } from "../text/remedy_text.ts";
 import { faultRows } from "../../view/faults.ts";
 import { groupRows, isLeaderlessCell } from "../../view/groups.ts";
 import { CLOCK_COLUMN, machineRows } from "../../view/machines.ts";
@@ -34,14 +36,36 @@ export function headedTable(
   });
 }
 
-/** The verdict, and the problems below it. */
-export function healthLines(views: readonly StatusView[], { paint, widthMax }: PageStyle): string[] {
-  const { state, summary, problems } = healthIn(views);
+/** The health, with commands that reach the cluster in the way in which the user has. */
+export function typedHealth(
+  views: readonly StatusView[],
+  invocation: Invocation = { flags: new Map() },
+): Health {
+  const health = healthIn(views);
+  const isAnyUp = statusesIn(views).length > 0;
+  const remedies = health.remedies?.map((remedy) => typedRemedy(remedy, invocation, { isAnyUp }));
+  const causes = health.causes.map((cause) => {
+    const { text, remedy: command } = cause;
+    if (!command?.startsWith("quartet client ")) return cause;
+    return { ...cause, remedy: typedRemedy({ text, command }, invocation).command };
+  });
+  return { ...health, causes, ...(remedies && { remedies }) };
+}
+
+/** The verdict, each cause with its remedy, and then the effects, which several causes may share. */
+export function healthLines(
+  { state, summary, causes }: Health,
+  { paint, widthMax = Infinity }: PageStyle,
+): string[] {
+  const effects = causes.flatMap((cause) => cause.effects);
+  const wrapped = (text: string, width: number): string[] => wrapLine(printable(text), width).split("\n");
   return [
     paint[({ healthy: "green", unknown: "yellow", degraded: "yellow", failing: "red" } as const)[state]](
       summary,
     ),
-    ...problems.flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n")),
+    ...causes.flatMap((cause) => wrapped(problemText(cause), widthMax)).map((line) => paint.yellow(line)),
+    ...effects.length > 0 ? ["as a result:"] : [],
+    ...effects.flatMap((text) => wrapped(text, widthMax - 2)).map((line) => `  ${line}`),
   ];
 }
 

@@ -66,9 +66,10 @@ Deno.test("status shows which replicas reach each other since when, and the mach
   assertEquals(
     pageLines(views, PLAIN).slice(4).join("\n"),
     `
-degraded: 2 of 3 replicas are ready; 2 problems
+degraded: 2 of 3 replicas are ready; 1 problem
 r3 does not answer: start, resume or restart it; after a lost disk or machine, see quartet help troubleshooting
-r2 cannot reach r3, but r4 can: check the network between r2 and r3
+as a result:
+  the link between r2 and r3 is down
 
 sees  r1     r2     r3
 r1    -      up 3m  DOWN 12s

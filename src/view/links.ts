@@ -1,0 +1,61 @@
+/** Names sets of links between replicas. @module */
+import { listed } from "../base/counted.ts";
+import type { PeerStatus } from "../protocol/status.ts";
+
+export interface Link {
+  readonly from: string;
+  readonly to: string;
+  /** What `from` reports about `to`. */
+  readonly peer?: PeerStatus;
+  /** An end that has just started, and has not been connected to the other one yet. */
+  readonly starting?: string | undefined;
+}
+
+/** The replicas with the most links come first. */
+export function endsOf(links: readonly Link[]): string[] {
+  const peers = new Map<string, Set<string>>();
+  for (const { from, to } of links) {
+    peers.set(from, (peers.get(from) ?? new Set<string>()).add(to));
+    peers.set(to, (peers.get(to) ?? new Set<string>()).add(from));
+  }
+  return sorted([...peers.keys()]).sort((a, b) => peers.get(b)!.size - peers.get(a)!.size);
+}
+
+export function joins({ from, to }: Link, a: string, b: string): boolean {
+  return (from === a && to === b) || (from === b && to === a);
+}
+
+/** The links from each replica of `side` to each of `peers`. */
+interface Boundary {
+  readonly side: readonly string[];
+  readonly peers: readonly string[];
+  readonly links: readonly Link[];
+}
+
+/** Divides links into few boundaries, each of which one failure of the network can explain. Ignores directions. */
+export function boundariesOf(all: readonly Link[]): Boundary[] {
+  if (all.length === 0) return [];
+  const ends = endsOf(all);
+  const peersOf = (id: string): string[] =>
+    sorted([...new Set(all.flatMap(({ from, to }) => from === id ? [to] : to === id ? [from] : []))]);
+  const peers = peersOf(ends[0]!);
+  const side = ends.filter((id) => peersOf(id).join() === peers.join());
+  const touchesSide = ({ from, to }: Link): boolean => side.includes(from) || side.includes(to);
+  const others = boundariesOf(all.filter((link) => !touchesSide(link)));
+  return [{ side, peers, links: all.filter(touchesSide) }, ...others];
+}
+
+/** Such as `the link between r1 and r2 is cut`, or `r3 is cut off from r1 and r2`. */
+export function linksText(links: readonly Link[], state: "cut" | "down" | "slow"): string {
+  return boundariesOf(links).map(({ side, peers }) => {
+    if (side.length + peers.length === 2) return `the link between ${side[0]} and ${peers[0]} is ${state}`;
+    const [are, have] = side.length === 1 ? ["is", "has"] : ["are", "have"];
+    const relation = state === "slow" ? `${have} slow links to` : `${are} cut off from`;
+    return `${listed(side)} ${relation} ${listed(peers)}`;
+  }).join(", and ");
+}
+
+/** Puts r2 before r10. */
+export function sorted(ids: readonly string[]): string[] {
+  return ids.toSorted((a, b) => a.length - b.length || (a < b ? -1 : 1));
+}
