@@ -208,14 +208,33 @@ guardTest("restore: --since does not trust the index of a log that has begun aga
     await run(`restore @/${name} --merge --since @/old`, "ledger: 1 written");
   }
   // After --accept-loss, a later backup without doubt may have older values.
-  for (const written_ms of [yesterdayMs - 1000, undefined]) {
-    await writeBackup(`${at}/back`, { ledger: { index: 5 } }, { a: ["0"] }, { written_ms });
-    await run("restore @/back --merge --since @/old", "ledger: 0 written");
-  }
+  await writeBackup(`${at}/back`, { ledger: { index: 5 } }, { a: ["0"] }, { written_ms: yesterdayMs - 1000 });
+  await run("restore @/back --merge --since @/old", "ledger: 0 written");
   for (const name of ["old", "stale"]) {
     await run(`restore @/${name} --merge --since @/new`, "ledger: 0 written");
   }
 });
+
+guardTest(
+  "restore: --since compares two logs by the times of their keys, and refuses if it has none",
+  async (run, at) => {
+    const nowMs = Date.now();
+    const keys = { a: ["1"], b: ["2"] };
+    await writeBackup(`${at}/last`, { ledger: { index: 20 } }, { a: ["1"] }, { createdMs: nowMs - 5000 });
+    await writeBackup(`${at}/stopped`, { ledger: { index: 20, doubt: "is one copy" } }, { a: ["1"] }, {
+      written_ms: nowMs - 5000,
+    });
+    for (const index of [3, 20]) {
+      await writeBackup(`${at}/left`, { ledger: { index } }, keys, { written_ms: nowMs - 1000 });
+      await run("restore @/left --merge --since @/last", "ledger: 1 written");
+      await run("restore @/left --merge --since @/stopped", "ledger: 1 written");
+      await writeBackup(`${at}/left`, { ledger: { index } }, keys);
+      await run("restore @/left --merge --since @/last", "make it again with --allow-doubt", 2);
+    }
+    await writeBackup(`${at}/same`, { ledger: { index: 3 } }, { a: ["1"] });
+    await run("restore @/same --merge --since @/last", "ledger: 0 written");
+  },
+);
 
 guardTest("restore: a move that waits for a member is no obstacle", async (run) => {
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });

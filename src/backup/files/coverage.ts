@@ -57,12 +57,17 @@ export function lossBetween(old: readonly Saved[], next: readonly Saved[]): stri
   return undefined;
 }
 
+interface OtherBackup {
+  readonly file: Deno.FsFile;
+  readonly contents: Contents;
+}
+
 /**
  * The entries of a keyspace that are newer than what the backup `last` has. `head` and `saved` describe their own file.
  * Throws `InputError` if the files cannot tell.
  */
 export async function* newerThan(
-  last: { readonly file: Deno.FsFile; readonly contents: Contents },
+  last: OtherBackup,
   { head, saved, entries }: { readonly head: Head; readonly saved: Saved; readonly entries: Entries },
 ): Entries {
   const known = last.contents.keyspaces.find(({ name }) => name === saved.name);
@@ -72,13 +77,15 @@ export async function* newerThan(
     for await (const batch of entries) yield batch.filter(writtenSince(beganMs, saved));
     return;
   }
-  // The indexes say at most which snapshot is the later one. Only the values say which keys have changed.
-  const isLater = laterThan({ ...known, beganMs }, { ...saved, beganMs: Date.parse(head.created) });
+  // A backup with a doubt may be the copy of a replica that stopped long before.
+  const untilMs = (known.doubt === undefined ? undefined : await latestWriteMs(last, saved.name)) ?? beganMs;
+  const isLater = laterThan({ ...known, beganMs, untilMs }, { ...saved, beganMs: Date.parse(head.created) });
   await using reader = new BackupReader(last.file, last.contents);
   for await (const pairs of paired(entries, reader.entries(saved.name))) {
     yield pairs.flatMap(([entry, old]) => {
-      if (entry === undefined || !isLater(entry)) return [];
-      return old !== undefined && encodeFields(old) === encodeFields(entry) ? [] : [entry];
+      // A restore gives all keys new times, so only the values say which keys have changed.
+      if (entry === undefined || (old !== undefined && encodeFields(old) === encodeFields(entry))) return [];
+      return isLater(entry, old) ? [entry] : [];
     });
   }
 }
@@ -87,16 +94,34 @@ export async function* newerThan(
 type Snapshot = Saved & { readonly beganMs: number };
 
 /**
- * Whether an entry of `own` is the later one, if `last` differs from it. An index falls with `--accept-loss`, and begins
- * again in a new cluster, so it decides only where the times do not.
+ * Whether an entry of `own` is the later one, if `last` lacks it or has another value, `old`. `last` has the writes up to
+ * `untilMs`. An index falls with `--accept-loss`, and begins again in a new cluster, so it decides only where the times do not.
  */
-function laterThan(last: Snapshot, own: Snapshot): (entry: Entry) => boolean {
-  return ({ written_ms }) => {
-    // The date of a backup proves nothing: after `--accept-loss`, a later one may have older values.
-    if (written_ms !== undefined && written_ms > last.beganMs + CLOSE_MS) return true;
+function laterThan(
+  last: Snapshot & { readonly untilMs: number },
+  own: Snapshot,
+): (entry: Entry, old?: Entry) => boolean {
+  const isLonger = own.index! > last.index!;
+  return ({ written_ms }, old) => {
+    if (written_ms !== undefined && written_ms >= last.untilMs) return written_ms >= (old?.written_ms ?? 0);
     if (last.doubt === undefined && (written_ms ?? own.beganMs) < last.beganMs - CLOSE_MS) return false;
-    return own.index! > last.index!;
+    if (isLonger || written_ms !== undefined || own.beganMs <= last.beganMs) return isLonger;
+    // The date of a backup proves nothing: after `--accept-loss`, a later one may have older values.
+    throw new InputError(
+      `the two backups come from different logs of ${own.name}, and this file does not record when its keys were ` +
+        "written; make it again with --allow-doubt, which records that, or leave out --since to write all its keys",
+    );
   };
+}
+
+/** The time of the latest write to a keyspace; undefined if the backup has no times. */
+async function latestWriteMs(last: OtherBackup, keyspace: string): Promise<number | undefined> {
+  await using reader = new BackupReader(last.file, last.contents);
+  let latestMs = 0;
+  for await (const batch of reader.entries(keyspace)) {
+    for (const { written_ms = 0 } of batch) latestMs = Math.max(latestMs, written_ms);
+  }
+  return latestMs || undefined;
 }
 
 function writtenSince(beganMs: number, { name }: Saved): (entry: Entry) => boolean {
