@@ -205,7 +205,7 @@ clusterTest(
     );
     assertEquals([code, stdout], [2, ""]);
     const refusal =
-      "malformed_request: fault injection is disabled on r1; set faults = true in its cluster.toml, and restart it";
+      "malformed_request: fault injection is disabled on r1; set faults = true in its cluster file, and restart it";
     assertEquals(stderr.split("\n").filter((line) => line.startsWith(refusal)).length, 3, stderr);
     assert(!("faults" in await client.status("r1")));
   },

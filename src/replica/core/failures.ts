@@ -62,16 +62,24 @@ function tooFewLive(
     } answers ` +
       `do not count towards the level yet${reasonsText(uncounted.map(({ reason }) => reason))}`;
   const areAllUp = live.length + uncounted.length >= copies;
+  const whenAllUp = needsOperator(uncounted.map(({ reason }) => reason))
+    ? "follow the advice of status"
+    : "try again later";
   return {
     code: "unavailable",
     ...advised(
       `${need} ${live.length} ${live.length === 1 ? "is" : "are"} live${names}${others}`,
-      (areAllUp ? "try again later" : "start the missing replicas") +
+      (areAllUp ? whenAllUp : "start the missing replicas") +
         (live.length === 0 ? "" : " or ask for a lower level"),
     ),
     required,
     live: live.length,
   };
+}
+
+/** Whether a replica says that only a start with a flag makes it count or vote again. */
+function needsOperator(reasons: readonly (string | undefined)[]): boolean {
+  return reasons.some((reason) => / --(accept-loss|rebuild|restore)\b/.test(reason ?? ""));
 }
 
 /** The most reasons in one message; `status` has them all. */
@@ -158,7 +166,7 @@ export function unknownKeyspace(name: string, known: readonly string[]): Failure
 export function faultsOff(selfId: ReplicaId, { isFromEnvironment }: ClusterConfig): Failure {
   const fix = isFromEnvironment
     ? "restart it with QUARTET_FAULTS=true; unless all members are on loopback, they also need QUARTET_SECRET"
-    : "set faults = true in its cluster.toml, and restart it";
+    : "set faults = true in its cluster file, and restart it";
   return { code: "malformed_request", message: `fault injection is disabled on ${selfId}; ${fix}` };
 }
 
@@ -376,22 +384,54 @@ export function writeTimeout(selfId: ReplicaId, outcome: {
   readonly level: Level;
   readonly required: number;
   readonly acked: readonly ReplicaId[];
+  /** During a move, the sets of replicas among which the level is needed. */
+  readonly quorums: readonly Quorum[] | undefined;
+  /** The replicas that have stored the write, but are recovering. */
+  readonly uncounted: readonly ReplicaId[];
+  /** Whether the deadline has passed while the coordinator's own disk was storing the write. */
+  readonly isDiskLate: boolean;
   readonly refusal: string | undefined;
   readonly timeoutMs: number;
 }): Failure {
-  const { level, required, acked } = outcome;
-  const names = acked.length === 0 ? "" : ` (${acked.join(" ")})`;
-  const why = outcome.refusal === undefined ? `the timeout is ${outcome.timeoutMs} ms` : outcome.refusal;
+  const { required, acked, uncounted, timeoutMs } = outcome;
+  const reasons = [
+    outcome.refusal,
+    uncounted.length > 0 && `recovering replicas do not count (${uncounted.join(" ")})`,
+    outcome.isDiskLate &&
+    `the disk of ${selfId} is too slow: it has not stored the write within ${timeoutMs} ms`,
+  ].filter(Boolean);
+  const why = reasons.length === 0 ? `the timeout is ${timeoutMs} ms` : reasons.join("; ");
   return {
     code: "timeout",
     ...advised(
-      `${level} needs ${counted(required, "acknowledgement")}; ${acked.length} arrived${names}; ${why}`,
+      `${shortfallText(selfId, outcome)}; ${why}`,
       "the write may have happened and may still happen: read the key before trying again",
     ),
     required,
     acked,
     coordinator: selfId,
   };
+}
+
+/** The condition that a failed write has not met. */
+function shortfallText(
+  selfId: ReplicaId,
+  { level, required, acked, quorums }: Parameters<typeof writeTimeout>[1],
+): string {
+  const needs = (count: number): string => `${level} needs ${counted(count, "acknowledgement")}`;
+  if (quorums === undefined && acked.length < required) return `${needs(required)}; ${arrivedText(acked)}`;
+  for (const quorum of quorums ?? []) {
+    const among = acked.filter((id) => quorum.replicas.includes(id));
+    if (among.length >= quorum.required) continue;
+    return `the key is moving, and ${needs(quorum.required)} from ${quorum.replicas.join(" ")}; ${
+      arrivedText(among)
+    }`;
+  }
+  return `the write is stored on ${acked.join(" ")}, but its coordinator ${selfId} must store it too`;
+}
+
+function arrivedText(ids: readonly ReplicaId[]): string {
+  return ids.length === 0 ? "0 arrived" : `${ids.length} arrived (${ids.join(" ")})`;
 }
 
 /**
@@ -402,20 +442,22 @@ export function readTimeout(selfId: ReplicaId, outcome: {
   readonly level: Level;
   readonly required: number;
   readonly answered: readonly ReplicaId[];
-  /** Enough replicas answered, but the read repair did not finish. */
-  readonly isRepairing: boolean;
+  /** Set if enough replicas answered: those that have not stored the read repair. */
+  readonly unrepaired: readonly ReplicaId[] | undefined;
   readonly refusal: string | undefined;
   readonly timeoutMs: number;
 }): Failure {
-  const { level, required, answered } = outcome;
-  const names = answered.length === 0 ? "" : ` (${answered.join(" ")})`;
+  const { level, required, answered, unrepaired, refusal } = outcome;
+  const shortfall = unrepaired !== undefined
+    ? `the copies differ, and with read_repair = "blocking", ${level} waits for their repair; read repair did not succeed` +
+      (unrepaired.length === 0 ? "" : ` on ${unrepaired.join(" ")}`)
+    : answered.length < required
+    ? `${level} needs ${counted(required, "answer")}; ${arrivedText(answered)}`
+    : `the coordinator ${selfId} could not read its own copy`;
   return {
     code: "timeout",
     ...advised(
-      `${level} needs ${counted(required, "answer")}; ${answered.length} arrived${names}` +
-        (outcome.refusal === undefined ? ` within ${outcome.timeoutMs} ms` : "") +
-        (outcome.isRepairing ? ', but read repair did not succeed (read_repair = "blocking")' : "") +
-        (outcome.refusal === undefined ? "" : `; ${outcome.refusal}`),
+      shortfall + (refusal === undefined ? ` within ${outcome.timeoutMs} ms` : `; ${refusal}`),
       required === 1 ? "try again" : "try again, or ask for a lower level",
     ),
     required,
@@ -513,12 +555,15 @@ export function notLeading(selfId: ReplicaId, keyspace: Keyspace, leader: Replic
   };
 }
 
-/** No leader answered in time; no value has changed. `lost`: voters that have lost their data directories. */
+/**
+ * No leader answered in time; no value has changed. `lost`: voters that have lost their data directories; undefined if
+ * this replica has no copy of the keyspace.
+ */
 export function noLeader(
   keyspace: Keyspace,
-  { live, lost, outsider, reasons, timeoutMs }: {
+  { live, lost: known, outsider, reasons, timeoutMs }: {
     readonly live: readonly ReplicaId[];
-    readonly lost: readonly ReplicaId[];
+    readonly lost: readonly ReplicaId[] | undefined;
     /** This replica, if it has not joined the group. It then cannot know which voters are lost. */
     readonly outsider: ReplicaId | undefined;
     /** Why live replicas do not vote. */
@@ -527,20 +572,32 @@ export function noLeader(
   },
 ): Failure {
   const required = Math.floor(keyspace.copies / 2) + 1;
+  const lost = known ?? [];
   const voting = live.filter((id) => !lost.includes(id));
   const names = voting.length === 0 ? "" : ` (${voting.join(" ")})`;
   const isMajorityLost = keyspace.copies - lost.length < required;
-  const why = isMajorityLost
-    ? `; ${lost.join(" ")} restarted without the data directories that had a vote`
-    : outsider !== undefined && voting.length >= required
-    ? `, but ${outsider} has not joined their group, and has no vote`
-    : "";
-  const advice = isMajorityLost
-    ? `restore these directories, or start one replica with --accept-loss ${keyspace.name}, which loses the writes that only ` +
-      "these directories had; a get at ONE may still work"
-    : voting.length < required
-    ? "start the other replicas"
-    : "try again in a moment; status shows the state of its replicas";
+  const explain = (): readonly [why: string, advice: string] => {
+    if (isMajorityLost) {
+      return [
+        `; ${lost.join(" ")} restarted without the data directories that had a vote`,
+        `restore these directories, or start one replica with --accept-loss ${keyspace.name}, which loses the writes that only ` +
+        "these directories had; a get at ONE may still work",
+      ];
+    }
+    if (voting.length < required) return ["", "start the other replicas"];
+    if (needsOperator(reasons)) return [", but not all of them can vote", "follow the advice of status"];
+    const unsure =
+      `status shows the cause; if most replicas have lost their data, only --accept-loss ${keyspace.name} helps`;
+    if (outsider !== undefined) {
+      return [`, but ${outsider} has not joined their group, and has no vote`, unsure];
+    }
+    if (known === undefined) return [", but none of them leads", unsure];
+    return [
+      ", so an election is under way, or their disks or links are too slow",
+      "try again in a moment; status shows the state of its replicas",
+    ];
+  };
+  const [why, advice] = explain();
   return {
     code: "no_leader",
     ...advised(

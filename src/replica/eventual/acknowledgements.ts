@@ -252,6 +252,11 @@ export class Frame {
     return refusedBy.length === 0 ? acked : acked.filter((id) => !refusedBy.includes(id));
   }
 
+  /** The replicas that have stored the frame while they were recovering. */
+  get uncounted(): readonly ReplicaId[] {
+    return this.replicas.filter((id) => this.#stateOf(id) === "acked_uncounted");
+  }
+
   /** The replicas that have not acknowledged a write, in id order. */
   missingFor({ refusedBy }: PendingWrite): readonly ReplicaId[] {
     const missing = this.missing;

@@ -398,8 +398,17 @@ export class Frames {
   #refuse(frame: Frame, write: PendingWrite): void {
     this.#end(frame, write);
     const { selfId, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
-    const { request: { level }, required } = write;
-    const outcome = { level, required, acked: frame.ackedFor(write), refusal: frame.refusal, timeoutMs };
+    const { request: { level }, required, quorums } = write;
+    const outcome = {
+      level,
+      required,
+      quorums,
+      acked: frame.ackedFor(write),
+      uncounted: frame.uncounted,
+      isDiskLate: frame.isWaitingFor(selfId) && frame.deadlineMs <= this.#core.queue.now.monotonicMs,
+      refusal: frame.refusal,
+      timeoutMs,
+    };
     this.#fail(write, failures.writeTimeout(selfId, outcome));
   }
 

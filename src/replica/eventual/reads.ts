@@ -331,7 +331,10 @@ export class Reads {
   #onAnswer(pending: Pending, from: ReplicaId, answer: Copy): void {
     this.#observe(answer.versions);
     const counts = answer.recovering !== true;
-    if (!counts) mark("reads: answer from a recovering replica");
+    if (!counts) {
+      mark("reads: answer from a recovering replica");
+      pending.refusal ??= `${from} is recovering, and does not count`;
+    }
     const { covered, floor = 0 } = answer;
     const { versions } = answer;
     // The answer of a replica that missed a tombstone collection counts as a failure. Why: that replica does
@@ -488,7 +491,7 @@ export class Reads {
   }
 
   #refuse(pending: Pending): void {
-    const { request, required, round } = pending;
+    const { request, required, round, blocking } = pending;
     const { id, keyspace, key, level } = request;
     this.#close(pending);
     const next = keyspace.nextQuorumOf(key, level);
@@ -503,7 +506,7 @@ export class Reads {
         level,
         required,
         answered: round.answered(),
-        isRepairing: pending.blocking !== undefined,
+        unrepaired: blocking && [...blocking.asked].filter((id) => !blocking.repaired.has(id)).sort(),
         refusal: pending.refusal,
         timeoutMs: this.#core.config.settings.requestTimeoutMs,
       }),

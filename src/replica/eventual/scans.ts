@@ -426,11 +426,14 @@ function timedOut(selfId: ReplicaId, outcome: {
   const { replicas, level, required, answered, refusal, timeoutMs } = outcome;
   const some = answered.filter((id) => replicas.includes(id));
   const names = some.length === 0 ? "" : ` (${some.join(" ")})`;
+  const shortfall = replicas.length < required
+    ? `this scan needs the copy of ${replicas.join(" ")}, which did not answer`
+    : `${level} needs ${counted(required, "answer")} for each key; ${some.length} of ${
+      replicas.join(" ")
+    } answered${names}`;
   return {
     code: "timeout",
-    message:
-      `${level} needs ${counted(required, "answer")} for each key; ${some.length} of ${replicas.join(" ")} ` +
-      `answered${names}${refusal === undefined ? ` within ${timeoutMs} ms` : `; ${refusal}`}; ` +
+    message: `${shortfall}${refusal === undefined ? ` within ${timeoutMs} ms` : `; ${refusal}`}; ` +
       (required === 1 ? "try again" : "try again, or ask for a lower level"),
     required,
     acked: answered,

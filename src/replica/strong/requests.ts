@@ -509,7 +509,7 @@ export class StrongRequests {
       : failures.noLeader(keyspace, {
         // The list uses `isAlive`. Why: a replica that is still recovering eventual keyspaces may be a voter.
         live: keyspace.replicasOfCell(0).filter((id) => id === selfId || peers.isAlive(id)),
-        lost: group?.lostVoters ?? [],
+        lost: group?.lostVoters,
         outsider: group?.isUnfounded ? selfId : undefined,
         reasons: keyspace.replicasOfCell(0).map(this.#core.reasonOf),
         timeoutMs,

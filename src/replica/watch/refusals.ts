@@ -37,7 +37,7 @@ export function recovering(selfId: ReplicaId): Failure {
 /** This replica has no usable copy of a strong keyspace, and no other member can answer the watch. */
 export function noState(selfId: ReplicaId, { name }: Keyspace): Failure {
   const message =
-    `${selfId} has no usable copy of "${name}", and no other replica can report its changes now; try again later`;
+    `${selfId} has no usable copy of "${name}", and no other replica can report its changes now; status shows what its group needs`;
   return { code: "unavailable", message };
 }
 

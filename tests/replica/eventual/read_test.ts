@@ -237,7 +237,10 @@ Deno.test("read_repair blocking: the get fails with a definite timeout if the re
   answer(stage, "r2", asked(stage).round, []);
   stage.tick(500);
   assertEquals(stage.outcome(get), "timeout definite acked=r1,r2");
-  assertStringIncludes(stage.failure(get).message, "read repair did not succeed");
+  assertMatch(
+    stage.failure(get).message,
+    /^the copies differ, .* read repair did not succeed on r2 within 500 ms/,
+  );
 });
 
 Deno.test("read_repair blocking: the get fails at once if too few copies can be repaired, and names the reason", () => {

@@ -475,4 +475,5 @@ Deno.test("A refusal without a leader counts live replicas that still copy event
   const { code, live, message } = stage.failure(asked);
   assertEquals([code, live], ["no_leader", 3]);
   assertMatch(message, /3 are live \(r1 r2 r3\), but r1 has not joined their group, and has no vote; /);
+  assertMatch(message, /has no vote; status shows the cause; .* only --accept-loss main helps/);
 });
