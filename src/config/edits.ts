@@ -39,6 +39,14 @@ export function withEdits(content: ClusterTable, edits: readonly Edit[]): Cluste
   return unflatten(values);
 }
 
+/** The edits whose values a content does not have. */
+export function unmetEdits(content: ClusterTable, edits: readonly Edit[]): Edit[] {
+  const values = flatten(content);
+  return edits.filter(({ path, value }) =>
+    JSON.stringify(values.get(JSON.stringify(path))) !== JSON.stringify(value)
+  );
+}
+
 /** The edits that change members, keyspaces or the placement of keys. */
 export function placingEdits(edits: readonly Edit[]): Edit[] {
   const tables = edits.filter(({ path }) => isTable(path)).map(({ path }) => path.join());

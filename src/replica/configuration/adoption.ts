@@ -11,10 +11,11 @@ import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
 import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Log } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
+import { IgnoredEdits } from "./ignored_edits.ts";
 import { Mover, type MoverOptions } from "./mover.ts";
 import type { Reports } from "./reports.ts";
 import { isFinal, mayFollow, type State } from "./states.ts";
-import { runningConfig, startProblem } from "./stored.ts";
+import { type ConfigurationStart, runningConfig, startProblem } from "./stored.ts";
 import type { Voter } from "./voter.ts";
 import { type Wish, wishOf } from "./wish.ts";
 
@@ -29,6 +30,7 @@ export interface Taking {
 export interface AdoptionOptions extends Omit<MoverOptions, "core" | "reportOf"> {
   readonly core: Core;
   readonly log: Log;
+  readonly start: ConfigurationStart;
   /** Makes all parts of the replica use another configuration. */
   readonly take: (config: ClusterConfig, how: Taking) => void;
 }
@@ -38,6 +40,7 @@ export class Adoption {
   readonly #core: Core;
   readonly #voter: Voter;
   readonly #reports: Reports;
+  readonly #ignoredEdits: IgnoredEdits;
   #state: State = { kind: "steady" };
   #running: Known;
   #removedBy: Known | undefined;
@@ -50,6 +53,7 @@ export class Adoption {
     this.#voter = parts.voter;
     this.#reports = parts.reports;
     this.#running = parts.voter.chosen;
+    this.#ignoredEdits = new IgnoredEdits(options.start, options.log);
   }
 
   /** The configuration that all parts of the replica use. */
@@ -97,6 +101,7 @@ export class Adoption {
     this.#wish = wishOf(content, this.#voter.durable);
     this.#warnOfRestores();
     this.#warnOfEdits();
+    this.#ignoredEdits.check(this.#voter.durable);
   }
 
   /** Takes the next step towards the configuration that is on disk. */
@@ -110,6 +115,7 @@ export class Adoption {
     if (isWithout(chosen.value, selfId)) return this.#onRemoved(chosen);
     if (startProblem(chosen.value, selfId) !== undefined) return this.#restart();
     const next = runningConfig(durable);
+    this.#ignoredEdits.check(durable);
     // Only a start deletes the data of a purge that this directory has missed.
     if (Object.keys(purgedIn(store, next)).length > 0) return this.#restart();
     const problem = keysProblem(store.get(KEYS_KEY), next)?.message;
@@ -231,12 +237,14 @@ export class Adoption {
   }
 
   #warnOfEdits(): void {
-    const { selfId, warnings } = this.#core;
+    const { selfId, warnings, config } = this.#core;
     if (this.#wish?.placing === undefined) return warnings.clear("edit");
-    warnings.set(
-      "edit",
-      `the cluster file of ${selfId} was edited (${this.#wish.placingText}), which takes effect when all ` +
-        "replicas have been restarted with this edit; quartet client apply makes the change at once",
-    );
+    const { placingText } = this.#wish;
+    const text = config.isFromEnvironment
+      ? `VIEW or K of ${selfId} has changed (${placingText}), which takes effect when all members have been ` +
+        `restarted with this change; to take it back, restart ${selfId} with its earlier VIEW and K`
+      : `the cluster file of ${selfId} was edited (${placingText}), which takes effect when all ` +
+        "replicas have been restarted with this edit; quartet client apply makes the change at once";
+    warnings.set("edit", text);
   }
 }

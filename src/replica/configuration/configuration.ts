@@ -21,7 +21,7 @@ import { Initiator, type InitiatorOptions } from "./initiator.ts";
 import { Learner, type LearnerOptions } from "./learner.ts";
 import { Proposals } from "./proposals.ts";
 import { Reports } from "./reports.ts";
-import { type ConfigurationStart, spentText } from "./stored.ts";
+import { type ConfigurationStart, lostSecretText, spentText } from "./stored.ts";
 import { Voter } from "./voter.ts";
 
 /** The interval between reports while a move or a wish is open, and between two attempts to tell a peer. */
@@ -72,7 +72,8 @@ export class Configuration {
       older: [],
       voter: this.#voter.latest.voter ?? this.#options.directory.lineage.incarnation,
     });
-    const { spent = [] } = this.#options.start;
+    const { spent = [], hasLostSecret } = this.#options.start;
+    if (hasLostSecret) this.#options.log.write("warn", lostSecretText(this.#core.selfId));
     if (spent.length > 0) this.#core.warnings.set("consent", spentText(spent, this.#core.selfId));
     this.#adoption.begin();
   }

@@ -144,7 +144,8 @@ export class Initiator {
     const content = wish && wishedContent(wish, peers.ids(), this.#reports);
     const next = content && this.#successor({ content });
     if (next?.ok === false) {
-      warnings.set("edit", `the edited cluster files cannot be applied; ${next.failure.message}`);
+      const source = this.#core.config.isFromEnvironment ? "changed VIEW and K" : "edited cluster files";
+      warnings.set("edit", `the ${source} cannot be applied; ${next.failure.message}`);
     }
     return next?.ok ? next.value : undefined;
   }

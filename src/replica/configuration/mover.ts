@@ -161,10 +161,11 @@ export class Mover {
       !peers.isAlive(id) || reportOf(id)?.running !== this.#running.number
     );
     if (id === undefined) return undefined;
-    const advice = isWithout({ content: this.#running.value.content }, id) && !peers.isAlive(id)
-      ? `; if it never returns: quartet client member forget ${id}`
-      : "";
-    return `waits for ${id}, which is down or does not use this configuration yet${advice}`;
+    const problem = `waits for ${id}, which is down or does not use this configuration yet`;
+    if (peers.isAlive(id)) return problem;
+    return this.#isLeaving(id)
+      ? `${problem}; if it never returns: quartet client member forget ${id}`
+      : `${problem}; start it, or remove it if it never returns`;
   }
 
   #ownProblem(): string | undefined {

@@ -57,6 +57,8 @@ export interface StoredConfiguration {
   readonly lastAsMember?: Known;
   /** The flags of the last start that accept a loss; see `consent.ts`. */
   readonly consents?: readonly string[] | undefined;
+  /** Whether the last start had a secret. */
+  readonly hadSecret?: true;
 }
 
 /** What a replica starts with. */
@@ -66,6 +68,10 @@ export interface ConfigurationStart {
   readonly file: ClusterConfig;
   /** The flags that this start ignores, because the one before had them too. */
   readonly spent?: readonly string[];
+  /** The edits that this start has found in the file, whether or not they have an effect. */
+  readonly edits?: readonly Edit[];
+  /** Whether the last start had a secret, and this one has none. */
+  readonly hasLostSecret?: boolean;
 }
 
 /** Encodes the file, with its checksum as a field. */
@@ -104,19 +110,34 @@ export function startOf(
   },
 ): Result<ConfigurationStart, Problem> {
   const { content } = file;
-  const start = {
-    file,
-    stored: !isUnjoined(stored) ? withFile(asMember(stored!, id), content) : {
+  const { hadSecret: _, ...kept }: StoredConfiguration = !isUnjoined(stored)
+    ? withFile(asMember(stored!, id), content)
+    : {
       vote: { chosen: joined ?? { number: 0, value: { content } }, abstains: true },
       file: isReaddressed ? withMemberOf(joined!.value.content, content, id) : content,
       ...(stored?.consents && { consents: stored.consents }),
       ...((isNew || stored?.mayFound) && { mayFound: true }),
-    } satisfies StoredConfiguration,
+    };
+  const start: ConfigurationStart = {
+    file,
+    stored: { ...kept, ...(file.secret !== undefined && { hadSecret: true }) },
+    edits: isUnjoined(stored) ? firstEdits(joined, file) : editsBetween(stored!.file, content),
+    hasLostSecret: stored?.hadSecret === true && file.secret === undefined,
   };
   const problem = startProblem(start.stored.vote.chosen.value, id);
   if (problem !== undefined) return fail(problem);
   const config = configOf(start.stored.vote.chosen.value);
   return config.ok ? ok(start) : fail({ message: problemsText(config.failure) });
+}
+
+/** The settings and options in which the file of a new directory differs from the cluster that it joins. */
+function firstEdits(joined: Known | undefined, { content, isFromEnvironment }: ClusterConfig): Edit[] {
+  if (joined === undefined || isFromEnvironment) return [];
+  const edits = editsBetween(joined.value.content, content);
+  const placing = placingEdits(edits);
+  return edits.filter((edit) =>
+    edit.value !== undefined && edit.path[0] !== "replica" && !placing.includes(edit)
+  );
 }
 
 /** Why this release cannot run a replica with this configuration; undefined if it can. */
@@ -143,6 +164,12 @@ export function startProblem(agreed: Agreed, id: ReplicaId): Problem | undefined
 /** For flags that accept a loss, and have acted before. */
 export function spentText(flags: readonly string[], id: ReplicaId): string {
   return `${flags.join(" ")} is ignored, because the last start had it too; start ${id} without it`;
+}
+
+/** A secret may be removed on purpose, so such a start is not refused. */
+export function lostSecretText(id: ReplicaId): string {
+  return `${id} had a secret at its last start, and has none now: anyone who can connect can read and write, ` +
+    "without a token; unless you intend that, stop it, and start it with its secret or QUARTET_SECRET";
 }
 
 /** Whether a directory has never been part of a cluster, so that its file counts in full. */
@@ -257,7 +284,7 @@ export function startKeysProblem(
 }
 
 /** The edits that take effect on one replica alone; none if they do not fit the agreed configuration. */
-function localEdits({ content }: Agreed, edits: readonly Edit[]): Edit[] {
+export function localEdits({ content }: Agreed, edits: readonly Edit[]): Edit[] {
   const placing = placingEdits(edits);
   const local = edits.filter((edit) => !placing.includes(edit));
   return configOf({ content: withEdits(content, local) }).ok ? local : [];

@@ -44,7 +44,7 @@ Deno.test("H26: a step ends once all replicas run with its configuration and hav
   assertEquals(changing.begin(table("r1 r2 r3 r4", RING), ["r4"]), undefined);
   assertEquals(
     awaited(changing, "r1"),
-    "copy: waits for r4, which is down or does not use this configuration yet",
+    "copy: waits for r4, which is down or does not use this configuration yet; start it, or remove it if it never returns",
   );
   changing.isCarried = ({ from, to, message }) => `${from} ${to} ${message.type}` !== "r3 r2 compared";
   changing.cluster.start("r4");

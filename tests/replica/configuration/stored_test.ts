@@ -87,6 +87,23 @@ Deno.test("A table that was deleted from the file stays if a command has added i
   assertEquals(shown(start(stored, table(3))), [4, 7, ""]);
 });
 
+Deno.test("A start notices once that the secret of the last start is missing", () => {
+  const losses: unknown[] = [];
+  let stored: StoredConfiguration | undefined;
+  for (const secret of [undefined, "0123456789abcdef", "fedcba9876543210", undefined, undefined]) {
+    const begun = startOf({
+      id: "r1",
+      file: { ...FIRST.file, ...secret && { secret } },
+      stored,
+      isNew: false,
+    });
+    assert(begun.ok);
+    stored = decodeStored(encodeStored(begun.value.stored));
+    losses.push(begun.value.hasLostSecret);
+  }
+  assertEquals(losses, [false, false, false, true, false]);
+});
+
 Deno.test("A changed digit in the file is noticed, and the file of an earlier release is read", () => {
   const { vote, file } = FIRST.stored;
   const text = new TextDecoder().decode(encodeStored(FIRST.stored));
