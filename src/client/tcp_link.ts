@@ -305,9 +305,8 @@ async function unlessHttp(
   handshake.attempt.abort();
   throw new ConnectError("rejected", {
     code: "unsupported_version",
-    message: `${
-      placeText(place)
-    } speaks HTTP; use the replica's address from cluster.toml, not its HTTP address`,
+    message: `${placeText(place)} speaks HTTP; use the replica's address, not its HTTP address: ` +
+      '"address" in its cluster file, or with VIEW or PORT the HTTP port + 10000',
   });
 }
 

@@ -183,7 +183,7 @@ export function addressProblem(
       ? "address"
       : was.http && (!member.http || placeText(was.http) !== placeText(member.http)) && "HTTP address";
     if (changed && isRunning(member.id)) {
-      return `the ${changed} of ${member.id} cannot change while it runs; stop it first, or edit the files and restart all replicas`;
+      return `the ${changed} of ${member.id} cannot change while it runs; stop it first`;
     }
   }
   return undefined;

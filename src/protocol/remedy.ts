@@ -48,6 +48,16 @@ export function startedBy(remedy: Remedy, usual: string): Remedy {
   return flags === undefined ? remedy : { ...remedy, command: usual + flags };
 }
 
+/** The assignments of secrets in the usual command of a replica, each before a space. */
+export function secretsIn(usual: string): string {
+  return /(?:^| )(QUARTET_(?:OLD_)?SECRET.*? )quartet replica --/.exec(usual)?.[1] ?? "";
+}
+
+/** Puts such assignments before a command that starts a replica. */
+export function withSecrets(remedy: Remedy, secrets: string): Remedy {
+  return startFlagsOf(remedy) === undefined ? remedy : { ...remedy, command: secrets + remedy.command };
+}
+
 export function startAgain(id: string): Remedy {
   return startWith(
     [id],

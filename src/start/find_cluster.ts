@@ -67,7 +67,7 @@ export async function readStored({ directory, disk }: Site): Promise<StoredConfi
     throw new DamagedConfigurationError(
       advised(
         `${join(directory, CONFIGURATION_FILE)} is damaged`,
-        "remove it to start with the cluster file, and to learn later changes from the other replicas",
+        "remove it to start with the cluster file or VIEW, and to learn later changes from the other replicas",
       ),
     );
   }

@@ -29,7 +29,9 @@ export function differingFields(statuses: readonly Status[]): Problem[] {
       kind: "files_differ",
       replicas: groups.slice(0, -1).flat(),
       text: `${name} is ${sides}: these replicas reject each other`,
-      remedy: "use the same cluster.toml on all, then run quartet client apply",
+      remedy: statuses.some(({ start }) => start?.file === false)
+        ? "start all with the same VIEW and K"
+        : "use the same cluster file on all, then run quartet client apply",
     }];
   });
 }

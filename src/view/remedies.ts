@@ -5,6 +5,7 @@ import {
   type Remedy,
   removeMachine,
   replaceMachine,
+  secretsIn,
   startAgain,
   startedBy,
   startFlagsOf,
@@ -12,6 +13,7 @@ import {
   stopForeign,
   updateClientFile,
   useAgreedFile,
+  withSecrets,
 } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import {
@@ -26,13 +28,25 @@ import {
 /** The start of a member without a cluster file, whose own command is not known. */
 const VIEW_COMMAND = "VIEW=MEMBERS IPPORT=ADDRESS K=COPIES quartet replica --data DIR";
 
+export interface OperatorStep {
+  readonly advice: string;
+  readonly remedy?: Remedy;
+}
+
 /** `asked` has the ids of all members. */
 export function remediesOf(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
+  return typedRemedies(generalRemedies(asked, statuses), statuses);
+}
+
+/** Fits the commands that start a replica to the way in which the members were started. */
+export function typedRemedies(remedies: readonly Remedy[], statuses: readonly Status[]): Remedy[] {
   const hasFile = !statuses.some(({ start }) => start?.file === false);
-  return generalRemedies(asked, statuses).flatMap((remedy) => {
+  // A member that does not answer needs the secret that its peers have got from their environment.
+  const secrets = statuses.map(({ start }) => secretsIn(start?.command ?? "")).find(Boolean) ?? "";
+  return remedies.flatMap((remedy) => {
     const usual = statuses.find(({ id }) => id === remedy.on?.join())?.start?.command;
     if (usual !== undefined && startFlagsOf(remedy) !== undefined) return startedBy(remedy, usual);
-    return hasFile ? remedy : withoutFile(remedy);
+    return (hasFile ? [remedy] : withoutFile(remedy)).map((each) => withSecrets(each, secrets));
   });
 }
 
@@ -151,6 +165,34 @@ function unaskedMembers(asked: readonly string[], statuses: readonly Status[]): 
   if (missed.length === 0) return [];
   const unjoined = statuses.filter(({ directory }) => directory === "new").map(({ id }) => id);
   return [...missed.map(startAgain), ...[...missed, ...unjoined].map((id) => useAgreedFile([id]))];
+}
+
+/** What an operator must do before the strong keyspaces can have leaders; undefined if they may get them by themselves. */
+export function operatorStep(
+  asked: readonly string[],
+  statuses: readonly Status[],
+): OperatorStep | undefined {
+  const silent = asked.filter((id) => !statuses.some((status) => status.id === id));
+  const restart = (remedy: Remedy): string => `restart ${remedy.on!.join(" ")} with${startFlagsOf(remedy)}`;
+  if (silent.length === 0) {
+    const own = statuses.flatMap(({ remedies = [] }) => remedies).filter(startFlagsOf);
+    const [remedy] = typedRemedies([...own, ...lostMajorities(statuses)], statuses);
+    return remedy && { advice: `waiting does not help: ${restart(remedy)}`, remedy };
+  }
+  for (const [keyspace, members] of groupsOf(statuses)) {
+    const joined = members.filter(({ group }) => group.role !== "outside");
+    const start = `start ${silent.join(" ")}`;
+    if (joined.length === 0) {
+      const isAwaited = members.some(({ group }) => group.waits_for?.some((id) => silent.includes(id)));
+      if (isAwaited) {
+        return { advice: `${keyspace} waits for all its replicas: ${start}, or see quartet client status` };
+      }
+    } else if (isMajorityLost(members, (voter) => !silent.includes(voter))) {
+      // The silent replicas may have later writes, so the flag is no remedy to be followed blindly.
+      const lastResort = restart(goOnFromLatest(joined, keyspace));
+      return { advice: `${keyspace} has no majority: ${start}; if their data is lost, ${lastResort}` };
+    }
+  }
 }
 
 function lostMajorities(statuses: readonly Status[]): Remedy[] {

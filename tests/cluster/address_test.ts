@@ -159,7 +159,7 @@ clusterTest(
     assertEquals((await cluster.client("put", "1", "value", "ALL", "--coordinator", "r1")).code, 5);
     // `status` and `wait` report the reason too.
     const sides =
-      / replication=2" on r1, ".* replication=1" on r2: these replicas reject each other; use the same cluster\.toml on all/;
+      / replication=2" on r1, ".* replication=1" on r2: these replicas reject each other; use the same cluster file on all/;
     assertMatch((await cluster.client("status")).stdout, sides);
     assertMatch((await cluster.answeredWait("up", "--timeout", "300ms")).stderr, sides);
     // With the same file, the replicas connect.

@@ -15,7 +15,10 @@ import { ManualSite } from "../harness/manual_site.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
 
 type Remedy = remedies.Remedy;
-type Kind = Exclude<keyof typeof remedies, "REMEDY" | "startedBy" | "startFlagsOf">;
+type Kind = Exclude<
+  keyof typeof remedies,
+  "REMEDY" | "secretsIn" | "withSecrets" | "startedBy" | "startFlagsOf"
+>;
 
 /** Words from the text of each kind. A new kind fails the type check until it is listed, and then the test until it is run. */
 const KINDS: Readonly<Record<Kind, string>> = {

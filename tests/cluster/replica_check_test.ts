@@ -376,7 +376,7 @@ Deno.test("--check and a start report a damaged configuration.json, in one line"
   const path = join(cluster.dataDirectory("r1"), "configuration.json");
   await Deno.mkdir(cluster.dataDirectory("r1"), { recursive: true, mode: 0o700 });
   await Deno.writeTextFile(path, '{"vote":');
-  const problem = `${path} is damaged; remove it to start with the cluster file, ` +
+  const problem = `${path} is damaged; remove it to start with the cluster file or VIEW, ` +
     "and to learn later changes from the other replicas";
   const checked = await check(cluster, "r1");
   assertEquals([checked.code, checked.stderr, troubles(checked)], [CHANGE, "", [`FAIL  config  ${problem}`]]);

@@ -1,5 +1,9 @@
 /** Tests of `src/view/remedies.ts`: which replicas are told to give up their data. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
+import { usualCommand } from "../../src/cli/replica/start_line.ts";
+import { typedRemedy } from "../../src/cli/text/remedy_text.ts";
+import { startAgain } from "../../src/protocol/remedy.ts";
+import { disagreements } from "../../src/view/disagreement.ts";
 import type { Status } from "../../src/protocol/status.ts";
 import { forksAmong, remediesOf, straysAmong } from "../../src/view/remedies.ts";
 import { ReplicaStage } from "../harness/replica_stage.ts";
@@ -33,4 +37,47 @@ Deno.test("A new directory that waits for a member that the client does not know
     "r2: quartet client config > agreed.toml",
     "r1: quartet client config > agreed.toml",
   ]);
+});
+
+Deno.test("The start of a member that is down needs the secrets that its peers have from their environment", () => {
+  const secrets = [
+    [{ QUARTET_SECRET: "0123456789abcdef" }, 'QUARTET_SECRET="${QUARTET_SECRET:?}" '],
+    [
+      { QUARTET_SECRET_FILE: "/run/a secret", QUARTET_OLD_SECRET: "0123456789abcdef" },
+      `QUARTET_SECRET_FILE='/run/a secret' QUARTET_OLD_SECRET="\${QUARTET_OLD_SECRET:?}" `,
+    ],
+    [{}, ""],
+  ] as const;
+  for (const [variables, words] of secrets) {
+    for (const file of [true, false]) {
+      const environment = new Map(
+        Object.entries({ ...variables, ...!file && { VIEW: "a:1,b:1", IPPORT: "a:1" } }),
+      );
+      const command = usualCommand(new Map(), environment, { path: "/c.toml", dataDirectory: "/r1" });
+      const [first] = remediesOf(["r1", "r2"], [statusOf("r1", 2, { start: { command, file, http: true } })]);
+      const start = file
+        ? "quartet replica --config FILE --id r2 --data DIR"
+        : "VIEW=MEMBERS IPPORT=ADDRESS K=COPIES quartet replica --data DIR";
+      assertEquals(first!.command, words + start);
+    }
+  }
+});
+
+Deno.test("If no replica is up, their starts need the secret that the client has from its environment", () => {
+  const secrets = "QUARTET_SECRET_FILE=/secret ";
+  const commands = [undefined, { words: "", ids: ["r1"], hasSupervisor: false }].map((local) =>
+    typedRemedy(startAgain("r1"), { flags: new Map(), local, secrets }, { isAnyUp: false }).command
+  );
+  assertEquals(commands, [
+    `${secrets}quartet replica --config FILE --id r1 --data DIR`,
+    `${secrets}quartet replica --local start`,
+  ]);
+});
+
+Deno.test("Members that reject each other are told to change what they were started with", () => {
+  for (const [file, advice] of [[true, /same cluster file on all/], [false, /same VIEW and K$/]] as const) {
+    const start = { command: "", file, http: true };
+    const statuses = ["r1", "r2"].map((id) => statusOf(id, 2, { start, digest: { members: id } }));
+    assertMatch(disagreements(statuses)[0]!, advice);
+  }
 });

@@ -25,7 +25,7 @@ import { parseToken } from "../../protocol/rights.ts";
 import { withoutQuotes } from "../../protocol/secret_text.ts";
 import { certificatesIn } from "../../transport/tls/certificate.ts";
 import type { Invocation } from "../text/remedy_text.ts";
-import { shellWord } from "../text/shell.ts";
+import { secretWords, shellWord } from "../text/shell.ts";
 import { dirname, join, resolve } from "@std/path";
 
 /**
@@ -119,7 +119,9 @@ async function fileAccess(path: string, { flags, timeoutMs, output }: Search, wh
   const config = await configOf(path);
   const { members, cluster, settings } = config;
   const local = await ownLocalCluster(config, path);
-  output.invocation = { flags, local };
+  // A replica that other machines can reach does not start without a secret.
+  const secrets = remoteMember(members) ? "" : secretWords(Deno.env).map((word) => `${word} `).join("");
+  output.invocation = { flags, local, secrets };
   const credentials = {
     ...await credentialsIn(flags, config),
     local: withGuessNoted(config.local, path, output),
@@ -139,7 +141,7 @@ async function fileAccess(path: string, { flags, timeoutMs, output }: Search, wh
     areAllMembers: true,
     coordinator,
     timeoutMs: timeoutMs ?? settings.requestTimeoutMs + GRACE_MS,
-    wayOut: await startAdvice(members, path, local),
+    wayOut: await startAdvice(members, path, output.invocation),
   };
   const isKnown = coordinator === undefined || members.some(({ id }) => id === coordinator);
   const replicas = isKnown ? members : await membersNow(options);
@@ -278,7 +280,7 @@ function configWords(path: string): string {
 async function startAdvice(
   members: ClusterConfig["members"],
   path: string,
-  local: Invocation["local"],
+  { local, secrets = "" }: Invocation,
 ): Promise<string | undefined> {
   if (remoteMember(members) !== undefined) return undefined;
   // `deno task` works only in the source repository. An installed command usually runs in another directory.
@@ -286,9 +288,9 @@ async function startAdvice(
   const command = hasTasks && path !== LOCAL_FILE
     ? "deno task cluster -d"
     : `${typedProgram()} replica --local ${members.length}`;
-  if (local !== undefined) return `${command}${local.words} starts it`;
+  if (local !== undefined) return `${secrets}${command}${local.words} starts it`;
   const unless = "unless its replicas have run with --data: then start each as before";
-  return `${command}${configWords(path)} starts it, ${unless}`;
+  return `${secrets}${command}${configWords(path)} starts it, ${unless}`;
 }
 
 /** The credentials of the file or else of the environment, with what the flags and `QUARTET_TOKEN` add. Throws `UsageError`. */

@@ -21,9 +21,9 @@ import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { FORCE, startAgain, startFlagsOf, startWith } from "../../protocol/remedy.ts";
+import { FORCE, type Remedy, startAgain, startFlagsOf, startWith } from "../../protocol/remedy.ts";
 import { groupsOf } from "../../view/groups.ts";
-import { goOnFromLatest } from "../../view/remedies.ts";
+import { goOnFromLatest, typedRemedies } from "../../view/remedies.ts";
 import type { Request } from "../../protocol/request.ts";
 import { quoteWord } from "../console/words.ts";
 import type { Arguments } from "../text/arguments.ts";
@@ -35,6 +35,7 @@ import { abandonedCopies } from "../../placement/dropped.ts";
 import { changeProblem, forceProblem, type Objection } from "../../placement/guards.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
 import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
+import { OperatorStepWatch } from "./operator_step.ts";
 import { presentCluster } from "./present.ts";
 import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf, singleCopyLines } from "../view/change_plan.ts";
@@ -140,7 +141,7 @@ export async function changeConfiguration(
     }
   }
   const beganMs = call.caller.clock.nowMs();
-  const changed = await carryOut(call, current, request, wereDown);
+  const changed = await carryOut(call, current, request, { wereDown });
   if (!changed.ok) return reportFailure(withForce(changed.failure, options), output);
   return reportEffect(call, changed.value, { ...plan, replicas }, beganMs);
 }
@@ -195,8 +196,8 @@ export async function changeQuietly(
   change: Pick<ConfigureRequest, "content" | "restores" | "certificates">,
 ): Promise<Result<ConfigStatus, Failure>> {
   const down = (await askAllStatuses(call)).filter(isDown).map(({ replica }) => replica.id);
-  const output = call.output.asJson();
-  return await carryOut({ ...call, output }, base, { op: "configure", number: base.number, ...change }, down);
+  const request = { op: "configure", number: base.number, ...change } as const;
+  return await carryOut(call, base, request, { wereDown: down, isQuiet: true });
 }
 
 /** Like `changeQuietly`, but does not wait for a move that is already under way. */
@@ -321,16 +322,18 @@ function majorityProblem(
 ): Objection | undefined {
   if (keyspace === undefined) return undefined;
   const cause = `keyspace ${keyspace} has lost its majority`;
-  const members = groupsOf(statusesIn(staying)).get(keyspace) ?? [];
+  const statuses = statusesIn(staying);
+  const typed = (remedy: Remedy): Remedy => typedRemedies([remedy], statuses)[0]!;
+  const members = groupsOf(statuses).get(keyspace) ?? [];
   // Without a copy, --accept-loss waits for the other replicas, which may have one.
   if (members.every(({ group }) => group.role === "outside")) {
     const lost = gone.join(" ");
     return {
       ...advised(`${cause}, and no replica that answers has a copy`, `first start ${lost}, if need be empty`),
-      remedy: {
+      remedy: typed({
         ...startWith(gone, "", `starts ${lost}, if need be empty`),
         loses: `the keys of ${keyspace} that only ${lost} had`,
-      },
+      }),
     };
   }
   const voters = members.flatMap(({ group }) => group.members).filter(({ learner }) => !learner);
@@ -343,10 +346,10 @@ function majorityProblem(
         `${cause}, and ${silent} may have the most recent copy`,
         `start ${silent} first, or remove it too`,
       ),
-      remedy: startAgain(silent),
+      remedy: typed(startAgain(silent)),
     };
   }
-  const remedy = goOnFromLatest(members.filter(({ group }) => group.role !== "outside"), keyspace);
+  const remedy = typed(goOnFromLatest(members.filter(({ group }) => group.role !== "outside"), keyspace));
   const restart = `restart ${remedy.on} with ${startFlagsOf(remedy)!.trim()}`;
   return { ...advised(cause, `${restart} first, and then repeat this command`), remedy };
 }
@@ -392,24 +395,33 @@ async function carryOut(
   call: Call,
   base: ConfigStatus,
   request: ConfigureRequest,
-  wereDown: readonly string[],
+  options: Pick<AwaitedChange, "wereDown" | "isQuiet">,
 ): Promise<Result<InEffect, Failure>> {
   const { timeoutMs = TIMEOUT_DEFAULT_MS } = call;
   const beganMs = call.caller.clock.nowMs();
   const proposed = await propose(call, base, request, beganMs + timeoutMs);
   if (!proposed.ok) return proposed;
   const edits = editsBetween(base.content, request.content);
-  return await awaitEffect(call, { number: proposed.value, edits, beganMs, wereDown });
+  return await awaitEffect(call, { number: proposed.value, edits, beganMs, ...options });
 }
 
-/** Waits until the edits of configuration `number` are in effect. Only a move waits for members that are down. */
-async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
+interface AwaitedChange {
   readonly number: number;
   readonly edits: readonly Edit[];
   readonly beganMs: number;
   readonly wereDown: readonly string[];
-}): Promise<Result<InEffect, Failure>> {
-  const { timeoutMs = TIMEOUT_DEFAULT_MS, output, caller: { clock } } = call;
+  /** Whether to show no progress, and only what an operator must do. */
+  readonly isQuiet?: boolean;
+}
+
+/** Waits until the edits of configuration `number` are in effect. Only a move waits for members that are down. */
+async function awaitEffect(
+  call: Call,
+  { number, edits, beganMs, wereDown, isQuiet }: AwaitedChange,
+): Promise<Result<InEffect, Failure>> {
+  const { timeoutMs = TIMEOUT_DEFAULT_MS, caller: { clock } } = call;
+  const output = isQuiet ? call.output.asJson() : call.output;
+  const steps = new OperatorStepWatch(call);
   const heardMs = new Map(wereDown.map((id) => [id, -Infinity]));
   let shown = "";
   let progressMs = clock.nowMs() + PROGRESS_INTERVAL_MS;
@@ -430,6 +442,7 @@ async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
     );
     waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
     if (newest !== undefined && waiting === undefined) return ok({ ...newest, down });
+    await steps.check();
     // A short wait is normal, such as that for the first leader of a new keyspace.
     const isLong = newest?.step !== undefined || clock.nowMs() > beganMs + PROGRESS_INTERVAL_MS;
     if (isLong && waiting !== undefined && waiting !== shown && !output.isJson) output.note(shown = waiting);
@@ -440,7 +453,7 @@ async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
   });
   const reason = waiting ?? "no answer";
   const message = `the change goes on, but is not in effect after ${timeoutMs} ms (${reason})`;
-  return result ?? fail({ code: "timeout", message });
+  return result ?? fail(steps.explain({ code: "timeout", message }));
 }
 
 /** Why the members do not all run the newest configuration, with no move open; undefined if they do. */

@@ -3,13 +3,12 @@ import { dirname, join, resolve } from "@std/path";
 import type { Consents } from "../../start/consent.ts";
 import { hasView, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
 import type { Arguments } from "../text/arguments.ts";
-import { flagWords, shellWord } from "../text/shell.ts";
+import { flagWords, secretWords, shellWord } from "../text/shell.ts";
 
 type Flags = Arguments["flags"];
 type Environment = ReadonlyMap<string, string>;
 
-/** Never a secret itself, because the status shows the command. */
-const VARIABLES = ["QUARTET_LISTEN", "QUARTET_LISTEN_HTTP", "QUARTET_SECRET_FILE", "QUARTET_OLD_SECRET_FILE"];
+const VARIABLES = ["QUARTET_LISTEN", "QUARTET_LISTEN_HTTP"];
 
 /** Whether environment variables replace the cluster file. */
 export function isViewStart(flags: Flags, environment: Environment): boolean {
@@ -35,15 +34,12 @@ export function usualCommand(
   const variables = [...isView ? VIEW_ENVIRONMENT.map(([name]) => name) : [], ...VARIABLES].flatMap(
     (name) => {
       const value = environment.get(name)?.trim();
-      return value ? `${name}=${shellWord(name.endsWith("_FILE") ? resolve(value) : value)}` : [];
+      return value ? `${name}=${shellWord(value)}` : [];
     },
   );
-  // A shell that lacks the secret must fail, and not start the replica open.
-  const secrets = ["QUARTET_SECRET", "QUARTET_OLD_SECRET"].filter((name) => environment.has(name))
-    .map((name) => `${name}="\${${name}:?}"`);
   const given = new Map(flags).set("data", dataDirectory);
   if (!isView) given.set("config", resolve(path));
   if (flags.has("log")) given.set("log", resolve(flags.get("log")!));
   const kept = ["config", "id", "data", "listen", "listen-http", "log", "log-format", "insecure"];
-  return [...variables, ...secrets, "quartet replica", ...flagWords(given, kept)].join(" ");
+  return [...variables, ...secretWords(environment), "quartet replica", ...flagWords(given, kept)].join(" ");
 }

@@ -1,6 +1,6 @@
 /** Fits a remedy to the way in which the user has reached the cluster, so that it cannot act on another one. @module */
 import { printable } from "../../base/printable.ts";
-import { type Remedy, startedBy, startFlagsOf } from "../../protocol/remedy.ts";
+import { type Remedy, startedBy, startFlagsOf, withSecrets } from "../../protocol/remedy.ts";
 import type { Arguments } from "./arguments.ts";
 import { flagWords } from "./shell.ts";
 
@@ -9,6 +9,8 @@ const ACCESS_FLAGS = ["config", "connect", "tls", "authority"];
 export interface Invocation {
   /** The flags of the client. */
   readonly flags: Arguments["flags"];
+  /** The assignments without which the replicas of the client's file would start open, each before a space. */
+  readonly secrets?: string;
   /** Set if the user has started a local cluster from the client's file. */
   readonly local?: {
     /** The `--config` and `--data` that name it, each after a space. */
@@ -18,16 +20,24 @@ export interface Invocation {
   } | undefined;
 }
 
-export function typedRemedy(remedy: Remedy, { flags, local }: Invocation, { isAnyUp = true } = {}): Remedy {
+export function typedRemedy(
+  remedy: Remedy,
+  { flags, local, secrets = "" }: Invocation,
+  { isAnyUp = true } = {},
+): Remedy {
   const { command, on = [] } = remedy;
   if (startFlagsOf(remedy) === undefined) {
     const missing = ACCESS_FLAGS.filter((name) => !command.split(" ").includes(`--${name}`));
     const client = ["quartet client", ...flagWords(flags, missing)];
     return { ...remedy, command: command.replace(/^quartet client/, () => client.join(" ")) };
   }
-  if (local === undefined || !on.every((id) => local.ids.includes(id))) return remedy;
-  if (!isAnyUp) return startedBy(remedy, `quartet replica --local start${local.words}`);
-  if (!local.hasSupervisor) return remedy;
+  const isLocal = local !== undefined && on.every((id) => local.ids.includes(id));
+  if (!isAnyUp) {
+    // No replica can tell how it was started.
+    const start = isLocal ? startedBy(remedy, `quartet replica --local start${local.words}`) : remedy;
+    return withSecrets(start, secrets);
+  }
+  if (!isLocal || !local.hasSupervisor) return remedy;
   return startedBy(remedy, `quartet replica --local restart ${on.join(" ")}${local.words}`);
 }
 

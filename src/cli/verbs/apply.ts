@@ -68,7 +68,11 @@ EXAMPLES
 });
 
 async function applyFile(call: Call, options: ChangeOptions): Promise<number> {
-  if (call.file === undefined) throw new UsageError("name the cluster file with --config FILE");
+  if (call.file === undefined) {
+    throw new UsageError(
+      "name the cluster file with --config FILE; without one, use member, keyspace and setting",
+    );
+  }
   // The file is read again. Why: in a console, the user may have edited the file since the console started.
   const { content, httpOrigins } = await configOf(call.file);
   if (httpOrigins !== undefined) {

@@ -18,7 +18,7 @@ configuration, which grows with each change, any replicas that run a different c
 
 EXAMPLES
   quartet client config
-  quartet client config > new.toml    then add the secret, if there is one, and rename the file to cluster.toml`,
+  quartet client config > new.toml    then add the secret, if there is one, and use it as the cluster file`,
   operands: {},
   flags: {},
   prepare: () => showConfig,

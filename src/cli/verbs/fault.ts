@@ -32,7 +32,7 @@ export const FAULT: Verb = defineVerb({
   list                lists the faults of all replicas
   heal                ends all faults on all replicas
 
-IDS is one replica or several, such as r1,r2. Needs faults = true in cluster.toml (without a file, QUARTET_FAULTS=true), and a
+IDS is one replica or several, such as r1,r2. Needs faults = true in the cluster file (without one, QUARTET_FAULTS=true), and a
 secret if the replicas listen on more than the loopback address. A fault ends after a minute, or after the time given with
 --for, at most 1h, or when the replica restarts. Connections between replicas stay open, so peers notice a fault only by
 timeouts. Clients can still reach all replicas except paused ones. Faults of different kinds combine; a new delay, drop, pause

@@ -85,7 +85,7 @@ EXAMPLES
       } else {
         const page = joinTables([
           pageLines(views, output.paintOut, output.widthOut, move, output.invocation),
-          fileLines(files, output.widthOut),
+          fileLines(files, views, output.widthOut),
           startLines(remedies?.[0]),
         ]);
         for (const line of page) output.line(line);
@@ -131,11 +131,18 @@ async function differingFiles(call: Call, views: readonly StatusView[]): Promise
   );
 }
 
-function fileLines(files: readonly DifferingFiles[], widthMax: number | undefined): string[] {
+function fileLines(
+  files: readonly DifferingFiles[],
+  views: readonly StatusView[],
+  widthMax: number | undefined,
+): string[] {
+  const [source, advice] = views.some(({ result }) => result.ok && result.value.start?.file === false)
+    ? ["VIEW or K", "the agreed one counts, and quartet client config prints it"]
+    : ["the cluster file", "quartet client config prints a file to replace it"];
   return files.map(({ replicas, differs }) => {
-    const text =
-      `${replicas.join(" ")}: the cluster file differs from the agreed configuration in: ${differs}; ` +
-      "quartet client config prints a file to replace it";
+    const text = `${
+      replicas.join(" ")
+    }: ${source} differs from the agreed configuration in: ${differs}; ${advice}`;
     return wrapLine(printable(text), widthMax);
   });
 }

@@ -8,6 +8,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { lacksMonitor } from "../../protocol/rights.ts";
 import { configOf } from "../../config/agreed.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
+import { OperatorStepWatch } from "../cluster/operator_step.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -64,6 +65,7 @@ async function waitFor(call: Call, condition: Condition, ids: string | undefined
   const beginMs = clock.nowMs();
   const timeoutMs = call.timeoutMs ?? TIMEOUT_DEFAULT_MS;
   const comparison = new CopyComparison(call);
+  const steps = new OperatorStepWatch(call);
   let reasons = "no answer yet";
   // The timeout also ends a poll that is waiting for a silent replica.
   const end = new AbortController();
@@ -76,10 +78,11 @@ async function waitFor(call: Call, condition: Condition, ids: string | undefined
       return missing;
     }
     reasons = missing.ok ? missing.value.join("; ") : missing.failure.message;
+    await unlessAborted(steps.check(), signal);
   }).finally(cancel);
   if (result === undefined) {
     const message = `not ${condition} after ${timeoutMs} ms: ${reasons}`;
-    return reportFailure({ code: "timeout", message, definite: true }, output);
+    return reportFailure(steps.explain({ code: "timeout", message, definite: true }), output);
   }
   if (!result.ok) return reportFailure(result.failure, output);
   const waitedMs = Math.round(clock.nowMs() - beginMs);

@@ -121,7 +121,9 @@ export interface WorkloadSummary {
 async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
   const { caller, output } = call;
   if (call.config === undefined) {
-    throw new UsageError("workload needs the cluster file: quartet client workload --config FILE …");
+    throw new UsageError(
+      "workload needs the cluster file: quartet client workload --config FILE …; if the cluster has none, save what config prints",
+    );
   }
   const present = await presentCluster(call);
   const config = present.ok && present.value.config || call.config;

@@ -128,9 +128,9 @@ Deno.test("status warns of replicas whose configurations differ, and of no other
   assertEquals(pageLines(views, PLAIN).slice(6, 9), [
     "degraded: 4 of 4 replicas are ready; 2 problems",
     'keyspace.main is "replication=3" on r1 r3, "replication=2" on r2: these replicas reject each other; ' +
-    "use the same cluster.toml on all, then run quartet client apply",
+    "use the same cluster file on all, then run quartet client apply",
     'keyspace.new is absent on r1 r3, "keys=text" on r2: these replicas reject each other; ' +
-    "use the same cluster.toml on all, then run quartet client apply",
+    "use the same cluster file on all, then run quartet client apply",
   ]);
   assert(!pageLines([views[0]!, views[2]!, views[3]!], PLAIN).join("\n").includes("reject"));
 });

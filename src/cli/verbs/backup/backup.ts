@@ -27,6 +27,7 @@ import {
   type Job,
   keysText,
   openInput,
+  operatorAdvice,
   REPLACE_FILE_FLAG,
   replacedBytes,
   reportingErrors,
@@ -117,9 +118,9 @@ async function backUp(
       await writer.add(keyspace.name, async (sink) => {
         const { index, doubt } = await job.copy("backup", { keyspace, acceptsDoubt }, sink).catch((error) => {
           if (!isPassing(error)) throw error;
-          const advice = acceptsDoubt
-            ? ""
-            : "; bring the replicas back, wait longer with --timeout, or add --allow-doubt";
+          const first = operatorAdvice(error.failure) ??
+            "bring the replicas back, wait longer with --timeout";
+          const advice = acceptsDoubt ? "" : `; ${first}, or add --allow-doubt`;
           const message = `no backup was made: ${keyspace.name}: ${causeOf(error.failure)}${advice}`;
           throw new QuartetError({ code: error.code, message, definite: true });
         });

@@ -290,9 +290,8 @@ export class Job {
     this.#wait.lastMs = nowMs;
     if (this.#wait.isReported || nowMs - this.#wait.beganMs < SILENT_MS) return;
     this.#wait.isReported = true;
-    this.note(
-      `waiting for up to ${durationText(this.cluster.patienceMs)} (--timeout): ${causeOf(failure)}`,
-    );
+    const text = operatorAdvice(failure) === undefined ? causeOf(failure) : failure.message;
+    this.note(`waiting for up to ${durationText(this.cluster.patienceMs)} (--timeout): ${text}`);
   }
 }
 
@@ -369,4 +368,10 @@ export async function writeOutput<T>(path: string, write: (draft: Draft) => Prom
   if (path !== "-") await draft.publish();
   else for await (const chunk of chunksOf(draft.file)) writeWhole(Deno.stdout, chunk);
   return result;
+}
+
+/** The advice of a failure that may not pass until an operator restarts a replica with a flag. */
+export function operatorAdvice({ message }: Failure): string | undefined {
+  const flag = / (--(?:accept-loss|rebuild|restore))\b/.exec(message)?.[1];
+  return flag && `see in quartet client status whether a replica must be restarted with ${flag}`;
 }
