@@ -16,6 +16,11 @@ const STEPS = [
   },
   { name: "types", args: ["check", "--quiet"], advice: "fix the type errors above" },
   {
+    name: "types of the dashboard",
+    args: ["check", "--quiet", "--config", "src/http/dashboard/page/deno.json", "src/http/dashboard/page"],
+    advice: "fix the type errors above",
+  },
+  {
     name: "tidy",
     args: ["run", "-A", "scripts/tidy.ts"],
     advice: "each line above names a problem and its fix",

@@ -144,7 +144,7 @@ const IMPORTS: ImportTable = {
     "manual",
     "view",
   ],
-  "http/dashboard": ["http", "placement"],
+  "http/dashboard": ["http", "placement", "versions"],
   playground: [
     "base",
     "versions",

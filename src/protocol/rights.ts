@@ -87,6 +87,7 @@ const ROUTE_RIGHTS: Readonly<Record<string, Right>> = {
   "/v1/keyspaces/{keyspace}/keys/{key}": "member",
   "/v1/keyspaces/{keyspace}/keys/{key}/expire": "member",
   "/v1/keyspaces/{keyspace}/keys/{key}/increment": "member",
+  "/v1/keyspaces/{keyspace}/copies": "member",
   "/v1/keyspaces/{keyspace}/copies/{key}": "member",
   "/v1/keyspaces/{keyspace}/watch": "member",
   "/v1/keyspaces/{keyspace}/txn": "member",

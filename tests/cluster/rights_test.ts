@@ -228,7 +228,7 @@ clusterTest(
     // The samples do read and write where they may.
     assertEquals(
       [reader.read.length, writer.read.length, writer.changed.length],
-      [13, 13, 14],
+      [14, 14, 14],
       JSON.stringify([reader, writer]),
     );
     assertEquals(await setup(), setupBefore);

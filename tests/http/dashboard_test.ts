@@ -2,9 +2,11 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fail, ok, type Result } from "../../src/base/failure.ts";
 import { ClusterView } from "../../src/http/dashboard/cluster_view.ts";
+import { type CopiesPage, copiesPage, type CopiesRange } from "../../src/http/dashboard/copies.ts";
 import type { Backend } from "../../src/http/routes/route.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
-import type { Reply } from "../../src/protocol/reply.ts";
+import { compareKeys } from "../../src/protocol/key_order.ts";
+import type { Reply, Sibling } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { StagedApi } from "./staged_api.ts";
 
@@ -19,7 +21,7 @@ Deno.test("/ is a page for browsers that loads nothing from other hosts and inse
     /^default-src 'none'; script-src 'sha256-[^']+'; style-src/,
   );
   assertEquals(
-    [...body.matchAll(/(?:src|href)="(?!\/|data:)[^"]*"|@import|url\(/g)].map(([text]) => text),
+    [...body.matchAll(/(?:src|href)="(?!\/|data:)[^"]*"|@import ["u]|url\(/g)].map(([text]) => text),
     [],
   );
   assert(!/innerHTML|insertAdjacentHTML|document\.write|eval\(|^import |^export /m.test(body));
@@ -45,6 +47,7 @@ Deno.test("With a secret the page loads without it, and its paths need it", asyn
   for (
     const [method, path] of [
       ["GET", "/v1/cluster"],
+      ["GET", "/v1/keyspaces/main/copies"],
       ["GET", "/v1/keyspaces/main/copies/7"],
       ["PUT", "/v1/replicas/r1/faults"],
       ["DELETE", "/v1/replicas/r1/faults"],
@@ -69,6 +72,7 @@ Deno.test("/v1/cluster lists every member with its status, or why it has none", 
   assertEquals([json.asked, json.faults, r1.id, r1.status.id], ["r1", true, "r1", "r1"]);
   assertEquals(r2.error, { code: "timeout", message: "no answer from r2", definite: false });
   assertEquals(r2.faults, [{ kind: "pause", left_ms: 9 }], "a paused replica says so");
+  assertMatch(json.shown.health.causes.map(({ text }: { text: string }) => text).join(), /r2 is paused/);
   assertEquals([r3.error.message, r3.faults], ["connection refused", undefined]);
 });
 
@@ -106,9 +110,14 @@ Deno.test("The copies of a key are those of every member, and a wrong key is an 
   const { json } = await http.ask("GET", "/v1/keyspaces/main/copies/7");
   assertEquals([json.keyspace, json.key], ["main", 7]);
   assertEquals(json.copies, [
-    { id: "r1", is_replica: true, versions: [] },
-    { id: "r2", is_replica: true, versions: [version] },
-    { id: "r3", is_replica: true, error: { code: "timeout", message: "no answer", definite: false } },
+    { id: "r1", is_replica: true, state: "missing", versions: [] },
+    { id: "r2", is_replica: true, state: "current", versions: [version] },
+    {
+      id: "r3",
+      is_replica: true,
+      state: "no_answer",
+      error: { code: "timeout", message: "no answer", definite: false },
+    },
   ]);
   const codes = await Promise.all(
     ["main/copies/256", "none/copies/7"].map(async (path) =>
@@ -116,6 +125,124 @@ Deno.test("The copies of a key are those of every member, and a wrong key is an 
     ),
   );
   assertEquals(codes, ["key_out_of_range", "unknown_keyspace"]);
+});
+
+type Stores = Readonly<Record<string, Readonly<Record<string, readonly Sibling[]>>>>;
+
+function version(stamp: number, more: Partial<Sibling> = { value: `v${stamp}` }): Sibling {
+  return { stamp, origin: "r1.1", wall_ms: 1, ...more };
+}
+
+/**
+ * Lists the keyspace `items` of three members. A member without a store does not answer. Each answer has at
+ * most two keys, as with large values.
+ */
+async function listed(
+  stores: Stores,
+  { keyspace = {}, range = {}, applied = {} }: {
+    readonly keyspace?: Readonly<Record<string, string | number | boolean>>;
+    readonly range?: Partial<CopiesRange>;
+    readonly applied?: Readonly<Record<string, number>>;
+  } = {},
+): Promise<CopiesPage> {
+  const { config } =
+    new StagedApi({ memberCount: 3, isWhole: false, others: { items: { keys: "text", ...keyspace } } }).stage;
+  const askMember = (id: string, request: Request): unknown => {
+    const store = stores[id];
+    if (store === undefined) return fail({ code: "timeout", message: "no answer" });
+    if (request.op === "status") {
+      return ok({ kind: "status", status: { groups: [{ keyspace: "items", applied: applied[id] }] } });
+    }
+    assert(request.op === "inspect", `${request.op} might repair a copy`);
+    const { keys, after = "", limit = 2 } = request;
+    const all = keys ?? Object.keys(store).filter((key) => compareKeys(key, after) > 0).sort(compareKeys);
+    const entries = all.slice(0, Math.min(2, limit)).map((key) => ({ key, versions: store[key] ?? [] }));
+    return ok({ kind: "held", replica: id, entries, more: entries.length < all.length });
+  };
+  const backend = { config, askMember } as unknown as Backend;
+  const page = await copiesPage(backend, {
+    keyspace: "items",
+    prefix: "",
+    after: undefined,
+    limit: 9,
+    ...range,
+  });
+  assert(page.ok);
+  return page.value;
+}
+
+function statesOf({ entries }: CopiesPage): string[] {
+  return entries.map(({ key, copies }) => `${key}: ${copies.map(({ state }) => state).join(" ")}`);
+}
+
+Deno.test("A listing tells stale, missing and unknown copies apart, and has keys that only one member has", async () => {
+  const page = await listed({
+    r1: { a: [version(2)], b: [version(1)], long: [version(1, { value: "x".repeat(999) })] },
+    r2: { a: [version(1)], b: [version(2, {})], c: [version(1)] },
+  });
+  assertEquals(statesOf(page), [
+    "a: current stale no_answer",
+    "b: stale current no_answer",
+    "c: missing current no_answer",
+    "long: current missing no_answer",
+  ]);
+  assertEquals([page.silent, page.entries[1]!.newest], [["r3"], [version(2, {})]]);
+  assertEquals(page.entries[3]!.newest, [{ ...version(1), value: "x".repeat(200), value_length: 999 }]);
+  const keyspace = { partitioner: "consistent-hash", replication: 2 };
+  const store = { a: [version(1)] };
+  const { entries } = await listed({ r1: store, r2: store, r3: store }, { keyspace });
+  assertEquals(entries[0]!.copies.map(({ state }) => state).sort(), ["current", "current", "not_a_replica"]);
+});
+
+Deno.test("A copy is stale if it lacks a sibling, or keeps one that was replaced", async () => {
+  const [old, concurrent] = [version(1), version(2, { origin: "r2.1", value: "other" })];
+  const replacing = version(3, { value: "new", seen: { "r1.1": 1 } });
+  const page = await listed({
+    r1: { a: [replacing, concurrent] },
+    r2: { a: [concurrent, old] },
+    r3: { a: [replacing] },
+  }, { keyspace: { siblings: true } });
+  assertEquals(statesOf(page), ["a: current stale stale"]);
+  assertEquals(page.entries[0]!.newest.map(({ value }) => value), ["new", "other"]);
+});
+
+Deno.test("In a strong keyspace, the member that has missed a delete is the stale one", async () => {
+  const page = await listed({
+    r1: { put: [version(2)] },
+    r2: { put: [version(2)] },
+    r3: { gone: [version(1)] },
+  }, {
+    keyspace: { mode: "strong" },
+    applied: { r1: 9, r2: 9, r3: 7 },
+  });
+  assertEquals(statesOf(page), ["gone: current current stale", "put: current current missing"]);
+});
+
+Deno.test("The pages of a prefix have each of its keys once, whichever member has it", async () => {
+  const storeOf = (keys: string): Stores[string] =>
+    Object.fromEntries(keys.split(" ").map((key) => [key, [version(1)]]));
+  const stores = { r1: storeOf("a b1 b2 b3 b5 b6 c"), r2: storeOf("b b4 b\uffff"), r3: storeOf("az b😀 c") };
+  const pages: string[] = [];
+  let after: string | undefined;
+  for (let more = true; more;) {
+    const page: CopiesPage = await listed(stores, { range: { prefix: "b", after, limit: 3 } });
+    pages.push(page.entries.map(({ key }) => key).join(" "));
+    after = String(page.entries.at(-1)!.key);
+    more = page.more;
+  }
+  assertEquals(pages, ["b b1 b2", "b3 b4 b5", "b6 b\uffff b😀"]);
+});
+
+Deno.test("Numeric keys are listed by number, and a wrong range is refused", async () => {
+  const http = new StagedApi();
+  for (const key of [100, 9, 20]) {
+    await http.ask("PUT", `/v1/keyspaces/main/keys/${key}`, { body: { value: "x" } });
+  }
+  const { json } = await http.ask("GET", "/v1/keyspaces/main/copies?after=8&limit=2");
+  assertEquals([statesOf(json), json.more], [["9: current", "20: current"], true]);
+  for (const query of ["prefix=1", "after=256", "limit=0", "limit=x", "level=ONE"]) {
+    assertEquals((await http.ask("GET", `/v1/keyspaces/main/copies?${query}`)).status, 400, query);
+  }
 });
 
 Deno.test("Faults go to the replica that is named, which refuses them unless its configuration allows them", async () => {

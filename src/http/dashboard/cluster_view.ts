@@ -15,12 +15,13 @@ import type { Status } from "../../protocol/status.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import { faultRows } from "../../view/faults.ts";
 import { groupRows } from "../../view/groups.ts";
-import { healthIn } from "../../view/health.ts";
+import { type Health, healthIn } from "../../view/health.ts";
 import { bytesText, clockLeadMs, clockText } from "../../view/machines.ts";
 import { agreementRows, linkRows, timingRows } from "../../view/pairs.ts";
 import { isCutOff } from "../../view/pictures/cluster.ts";
 import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
 import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
+import type { Table } from "../../view/table.ts";
 import { durationText } from "../../view/time.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";
@@ -38,7 +39,7 @@ const FAULTS_MS = 300;
 const IDLE = { perSecond: 0, failedPerSecond: 0, p50Ms: undefined, p99Ms: undefined };
 
 /** One member with its status, or with the error of the status request. */
-interface MemberView {
+export interface MemberView {
   readonly id: string;
   readonly address: string;
   readonly http?: string;
@@ -46,6 +47,33 @@ interface MemberView {
   readonly error?: ReturnType<typeof errorBody>;
   /** The faults of a member whose status timed out. A paused member answers only requests about faults. */
   readonly faults?: readonly ActiveFault[];
+}
+
+/** The response of `/v1/cluster`. */
+export interface ClusterState {
+  readonly cluster: string;
+  readonly asked: string;
+  readonly faults: boolean;
+  readonly request_time_bounds_ms: readonly number[];
+  readonly default_keyspace: string;
+  readonly keyspaces: readonly {
+    readonly name: string;
+    readonly mode: "eventual" | "strong";
+    readonly keys: "byte" | "text";
+    readonly copies: number;
+    readonly default_level: string;
+  }[];
+  readonly replicas: readonly MemberView[];
+  readonly shown: Texts & { readonly pictures: ReturnType<typeof picturesOf> };
+}
+
+type TableName = "replicas" | "links" | "agreement" | "timing" | "groups" | "faults" | "rates";
+
+interface Texts extends Readonly<Record<TableName, Table["rows"]>> {
+  readonly health: Health;
+  /** By row of `rates`. */
+  readonly per_second: readonly number[];
+  readonly move: string | undefined;
 }
 
 /** The state of all members, collected on request. */
@@ -80,25 +108,28 @@ export class ClusterView {
       http: http && placeText(http),
       ...await this.#askMember(id),
     })));
-    return jsonResponse(200, {
-      cluster: config.cluster,
-      asked: selfId,
-      faults: config.faults,
-      request_time_bounds_ms: REQUEST_TIME_BOUNDS_MS,
-      default_keyspace: config.defaultKeyspace,
-      keyspaces: [...config.keyspaces.values()].map((keyspace) => ({
-        name: keyspace.name,
-        mode: keyspace.mode,
-        keys: keyspace.keys,
-        copies: keyspace.replication,
-        default_level: keyspace.defaultLevel,
-      })),
-      replicas,
-      shown: {
-        ...this.#shown(replicas),
-        pictures: picturesOf(config, replicas, await this.#copies(replicas)),
-      },
-    });
+    return jsonResponse(
+      200,
+      {
+        cluster: config.cluster,
+        asked: selfId,
+        faults: config.faults,
+        request_time_bounds_ms: REQUEST_TIME_BOUNDS_MS,
+        default_keyspace: config.defaultKeyspace,
+        keyspaces: [...config.keyspaces.values()].map((keyspace) => ({
+          name: keyspace.name,
+          mode: keyspace.mode,
+          keys: keyspace.keys,
+          copies: keyspace.replication,
+          default_level: keyspace.defaultLevel,
+        })),
+        replicas,
+        shown: {
+          ...this.#shown(replicas),
+          pictures: picturesOf(config, replicas, await this.#copies(replicas)),
+        },
+      } satisfies ClusterState,
+    );
   }
 
   async #copies(members: readonly MemberView[]): Promise<CopyProgress[]> {
@@ -112,11 +143,12 @@ export class ClusterView {
   }
 
   /** The texts of the page, which are those of `client status` and `client top`. */
-  #shown(members: readonly MemberView[]): Record<string, unknown> {
+  #shown(members: readonly MemberView[]): Texts {
     const { config } = this.#backend;
-    const views = members.map(({ id, status, error }): StatusView => ({
+    const views = members.map(({ id, status, error, faults }): StatusView => ({
       replica: { id, host: "", port: 0 },
       result: status === undefined ? fail(error!) : ok(status),
+      faults,
     }));
     const before = this.#looks;
     const looks = this.#looks = new Map(
@@ -126,9 +158,12 @@ export class ClusterView {
     const rates = new Map(Array.from(config.keyspaces.keys(), (name) => [name, measured.get(name) ?? IDLE]));
     return {
       health: healthIn(views),
-      cards: members.map((member) =>
-        cardOf(member, member.status && requestsPerSecond(before.get(member.id), looks.get(member.id)!))
-      ),
+      replicas: [
+        REPLICA_HEADER,
+        ...members.map((member) =>
+          replicaRow(member, member.status && requestsPerSecond(before.get(member.id), looks.get(member.id)!))
+        ),
+      ],
       links: linkRows(views),
       agreement: agreementRows(views),
       timing: timingRows(views),
@@ -154,25 +189,40 @@ export class ClusterView {
   }
 }
 
-function cardOf(
-  { status, error, faults = [] }: MemberView,
+const REPLICA_HEADER = [
+  "replica",
+  "address",
+  "state",
+  "up for",
+  "requests/s",
+  "memory",
+  "data",
+  "disk free",
+  "clock",
+  "hints waiting",
+];
+
+function replicaRow(
+  { id, address, status, error, faults = [] }: MemberView,
   perSecond: number | undefined,
-): Record<string, unknown> {
-  const pause = faults.find(({ kind }) => kind === "pause");
-  const silence = pause ? `paused for another ${spanText(pause.left_ms)}` : error && causeOf(error);
-  const facts: Record<string, (status: Status) => string> = {
-    "up for": ({ uptime_ms }) => durationText(uptime_ms),
-    "requests/s": () => perSecond === undefined ? "" : countText(perSecond),
-    memory: ({ machine }) => bytesText(machine?.memory_bytes),
-    data: ({ machine }) => bytesText(machine?.data_bytes),
-    "disk free": ({ machine }) => bytesText(machine?.disk_free_bytes),
-    clock: (known) => clockText(clockLeadMs(known)),
-    "hints waiting": hintsText,
-  };
-  return {
-    state: status === undefined ? silence : status.ready && isCutOff(status) ? "cut off" : stateOf(status),
-    facts: Object.entries(facts).map(([name, textOf]) => [name, status === undefined ? "–" : textOf(status)]),
-  };
+): string[] {
+  if (status === undefined) {
+    const pause = faults.find(({ kind }) => kind === "pause");
+    return [id, address, pause ? `paused for another ${spanText(pause.left_ms)}` : causeOf(error!)];
+  }
+  const { machine } = status;
+  return [
+    id,
+    address,
+    status.ready && isCutOff(status) ? "cut off" : stateOf(status),
+    durationText(status.uptime_ms),
+    perSecond === undefined ? "" : countText(perSecond),
+    bytesText(machine?.memory_bytes),
+    bytesText(machine?.data_bytes),
+    bytesText(machine?.disk_free_bytes),
+    clockText(clockLeadMs(status)),
+    hintsText(status),
+  ];
 }
 
 function moveText({ keyspaces }: ClusterConfig): string | undefined {

@@ -1,25 +1,44 @@
 /**
  * The dashboard as one page without external resources. Its script consists of the modules in `page/`.
- * The texts about the cluster come from the replica (`cluster_view.ts`).
+ * The texts about the cluster come from the replica (`cluster_view.ts`). `page/deno.json` checks the types
+ * of the modules apart from the rest, so that the globals of a browser stay unknown to the replica's code.
  * @module
  */
 import type { HttpResponse } from "../server/exchange.ts";
 import { htmlResponse } from "../pages/html.ts";
 import draw from "../../view/pictures/draw.js" with { type: "text" };
+import { h } from "../../view/pictures/markup.ts";
+import look from "../../view/pictures/page.css" with { type: "text" };
 import pictures from "../../view/pictures/pictures.css" with { type: "text" };
-import cluster from "./page/cluster.js" with { type: "text" };
-import elements from "./page/elements.js" with { type: "text" };
+import style from "./page/page.css" with { type: "text" };
+import controls from "./page/controls.js" with { type: "text" };
+import copies from "./page/copies.js" with { type: "text" };
 import faults from "./page/faults.js" with { type: "text" };
 import key from "./page/key.js" with { type: "text" };
-import style from "./page/page.css" with { type: "text" };
-import body from "./page/page.html" with { type: "text" };
 import keys from "./page/keys.js" with { type: "text" };
-import mechanisms from "./page/mechanisms.js" with { type: "text" };
 import requests from "./page/requests.js" with { type: "text" };
+import screen from "./page/screen.js" with { type: "text" };
 import start from "./page/start.js" with { type: "text" };
+import state from "./page/state.js" with { type: "text" };
+import tabs from "./page/tabs.js" with { type: "text" };
+import trace from "./page/trace.js" with { type: "text" };
 
-/** The modules of the script. Each module comes after its imports. */
-const MODULES: readonly string[] = [draw, elements, requests, faults, cluster, key, keys, mechanisms, start];
+/** The modules of the script. Each module comes after its imports. A browser cannot load `markup.ts` itself. */
+const MODULES: readonly string[] = [
+  `const h = ${h};`,
+  draw,
+  state,
+  requests,
+  controls,
+  faults,
+  copies,
+  trace,
+  key,
+  keys,
+  tabs,
+  screen,
+  start,
+];
 
 /** Joins modules into one script. Requires: no two modules declare the same name at their top level. */
 function joinModules(modules: readonly string[]): string {
@@ -30,7 +49,8 @@ function joinModules(modules: readonly string[]): string {
 /** The HTTP response that contains the dashboard page. */
 export const DASHBOARD_PAGE: HttpResponse = htmlResponse({
   title: "quartet",
-  style: pictures + style,
+  style: pictures + look + style,
   script: joinModules(MODULES),
-  body,
+  body: `<div id="root"></div>
+<noscript>This page needs JavaScript. <code>quartet client status</code> shows the same status.</noscript>`,
 });

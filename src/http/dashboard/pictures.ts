@@ -21,7 +21,7 @@ export function picturesOf(
     readonly faults?: readonly ActiveFault[];
   }[],
   copies: readonly CopyProgress[],
-): { readonly cluster: Markup[]; readonly keyspaces: Markup[] } {
+): Readonly<Record<"cluster" | "rings" | "logs", Markup[]>> {
   const active = new Map(members.map(({ id, status, faults = [] }) => [id, status?.faults ?? faults]));
   const cuts = (id: string, peer: string): boolean =>
     active.get(id)!.some((fault) => fault.kind === "cut" && fault.peers.includes(peer));
@@ -29,6 +29,8 @@ export function picturesOf(
     id,
     status,
     faults: active.get(id)!.flatMap(({ kind }) => kind === "cut" ? [] : kind),
+    // The page marks the replica that its buttons for faults apply to.
+    isChosen: config.faults ? false : undefined,
   }));
   const all = [...keyspacesOf(config).values()];
   const spread = Map.groupBy(
@@ -54,13 +56,15 @@ export function picturesOf(
   const cluster = clusterPicture(replicas, {
     isCut: (a, b) => cuts(a, b) || cuts(b, a),
     mayCut: config.faults,
+    namesKeyspaces: true,
   });
   return {
     cluster: copies.length > 0 ? [cluster, movePicture(copies)] : [cluster],
-    keyspaces: [...rings, ...groups],
+    rings,
+    logs: groups,
   };
 }
 
 function panel(title: string, picture: Markup, note: string): Markup {
-  return h("section", {}, h("h2", {}, title), picture, h("p.note", {}, note));
+  return h("div.part", {}, h("h2", {}, title), picture, h("p.note", {}, note));
 }

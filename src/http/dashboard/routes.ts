@@ -1,14 +1,15 @@
 /**
- * Serves the dashboard at `/`, and the dashboard's endpoints: the status of all members, the copies of a key,
+ * Serves the dashboard at `/`, and the dashboard's endpoints: the status of all members, the copies of keys,
  * and fault injection.
  * @module
  */
-import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { FaultRequest } from "../../protocol/request.ts";
 import { wrongField } from "../../protocol/fields.ts";
+import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
+import { isPageCount } from "../../transport/codec/page.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { MECHANISMS, show } from "../../view/mechanisms.ts";
-import { parametersOf } from "../pages/openapi_fields.ts";
+import { PAGE_FIELDS, parametersOf } from "../pages/openapi_fields.ts";
 import {
   jsonBody,
   NO_KEYSPACE,
@@ -17,10 +18,9 @@ import {
   responsesWith,
   textResponse,
 } from "../pages/openapi_responses.ts";
-import { replyResponse } from "../routes/key_request.ts";
+import { integerOf, replyResponse } from "../routes/key_request.ts";
 import type { Backend, Route } from "../routes/route.ts";
 import {
-  errorBody,
   errorResponse,
   type HttpRequest,
   type HttpResponse,
@@ -29,10 +29,9 @@ import {
 } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
 import { ClusterView } from "./cluster_view.ts";
+import { copiesOfKey, copiesPage, MEMBER_MS, VALUE_CHARS_LISTED } from "./copies.ts";
 import { DASHBOARD_PAGE } from "./page.ts";
 
-/** Timeout for the answer of another member. */
-const MEMBER_MS = 1000;
 const COMPARISON_MS = 10_000;
 
 const SHOW_FIELDS = [
@@ -45,14 +44,8 @@ const SHOW_FIELDS = [
   { name: "key", description: "for clocks", schema: { type: "string" } },
 ];
 
-/** Error codes that mean the request is invalid or not allowed. Such an error from any member is returned. */
-const REQUEST_ERRORS: ReadonlySet<string> = new Set([
-  "malformed_request",
-  "key_out_of_range",
-  "unknown_keyspace",
-  "too_large",
-  "forbidden",
-]);
+const COPIES_FIELDS = PAGE_FIELDS.filter(({ name }) => ["prefix", "after", "limit"].includes(name));
+const COPIES_LIMIT_DEFAULT = 20;
 
 /** The fields of a request that injects a fault. */
 const FAULT_RULES = { fields: [{ name: "fault" }, { name: "for_ms" }], body: ["json"] } as const;
@@ -93,13 +86,29 @@ export function dashboardRoutes(backend: Backend): Route[] {
     },
     {
       method: "GET",
+      path: "/v1/keyspaces/{keyspace}/copies",
+      described: {
+        summary: "List keys with their versions on every member, one page at a time",
+        description:
+          `Repairs nothing, includes deleted keys, and truncates values to ${VALUE_CHARS_LISTED} characters. ` +
+          `While \`more\` is true, pass the last key as \`after\`. The default \`limit\` is ${COPIES_LIMIT_DEFAULT}.`,
+        parameters: parametersOf(...COPIES_FIELDS),
+        responses: readResponses("CopiesPage", NO_KEYSPACE),
+      },
+      answer: (request, { keyspace = "" }) => listCopies(backend, keyspace, request),
+    },
+    {
+      method: "GET",
       path: "/v1/keyspaces/{keyspace}/copies/{key}",
       described: {
         summary: "Show the versions of a key on every member",
         parameters: parametersOf(),
         responses: readResponses("Copies", NO_KEYSPACE),
       },
-      answer: (_request, { keyspace = "", key = "" }) => copiesOf(backend, keyspace, key),
+      answer: async (_request, { keyspace = "", key = "" }) => {
+        const copies = await copiesOfKey(backend, keyspace, key);
+        return copies.ok ? jsonResponse(200, { keyspace, ...copies.value }) : errorResponse(copies.failure);
+      },
     },
     {
       method: "GET",
@@ -159,30 +168,21 @@ async function shown({ config, askMember }: Backend, request: HttpRequest): Prom
   return tables.ok ? jsonResponse(200, { tables: tables.value }) : errorResponse(tables.failure);
 }
 
-/** Asks every member for its versions of a key. */
-async function copiesOf(backend: Backend, keyspace: string, key: string): Promise<HttpResponse> {
-  const { config, askMember } = backend;
-  const answers = await Promise.all(config.members.map(async ({ id }) => ({
-    id,
-    result: await askMember(id, { op: "inspect", keyspace, keys: [key] }, MEMBER_MS),
-  })));
-  const rejected = answers.find(({ result }) => !result.ok && REQUEST_ERRORS.has(result.failure.code));
-  if (rejected !== undefined) return replyResponse(rejected.result);
-  const placed = keyspacesOf(config).get(keyspace);
-  const parsed = placed?.parseKey(key);
-  const replicas = placed !== undefined && parsed?.ok ? placed.replicasOf(parsed.value) : [];
-  return jsonResponse(200, {
+async function listCopies(backend: Backend, keyspace: string, request: HttpRequest): Promise<HttpResponse> {
+  const fields = readFields(request, { fields: COPIES_FIELDS, body: [] });
+  if (!fields.ok) return fields.failure;
+  const given = Object.fromEntries(fields.value) as Record<string, string | undefined>;
+  const limit = integerOf(given.limit ?? COPIES_LIMIT_DEFAULT);
+  if (!isPageCount(limit)) {
+    return errorResponse(wrongField("limit", given.limit, `an integer from 1 to ${PAGE_COUNT_MAX}`));
+  }
+  const page = await copiesPage(backend, {
     keyspace,
-    key: placed !== undefined && parsed?.ok ? placed.wireKey(parsed.value) : key,
-    copies: answers.map(({ id, result }) => ({
-      id,
-      is_replica: replicas.includes(id),
-      versions: result.ok && result.value.kind === "held"
-        ? result.value.entries[0]?.versions ?? []
-        : undefined,
-      error: result.ok ? undefined : errorBody(result.failure),
-    })),
+    prefix: given.prefix ?? "",
+    after: given.after || undefined,
+    limit,
   });
+  return page.ok ? jsonResponse(200, { keyspace, ...page.value }) : errorResponse(page.failure);
 }
 
 async function answerFault(

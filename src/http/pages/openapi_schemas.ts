@@ -196,6 +196,26 @@ const FAILURE: SchemasOf<Omit<Failure, "definite" | "clock_stamp"> & { readonly 
   "trace?": STEPS,
 };
 
+const LISTED_VERSIONS = {
+  type: "array",
+  items: object({ ...SIBLING, "value_length?": { ...count, description: "set if `value` is truncated" } }),
+};
+
+const KEY_COPIES = {
+  key: { oneOf: [text, count] },
+  newest: { ...LISTED_VERSIONS, description: "the versions that the replicas will agree on" },
+  copies: {
+    type: "array",
+    items: object({
+      id: text,
+      is_replica: { ...boolean, description: "whether this member is one of the replicas of the key" },
+      state: { type: "string", enum: ["current", "stale", "missing", "no_answer", "not_a_replica"] },
+      "versions?": LISTED_VERSIONS,
+      "error?": schemaOf("Failure"),
+    }),
+  },
+};
+
 /** The schemas by name. */
 export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
   Version: object(VERSION),
@@ -323,18 +343,12 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     tables: list(record({ rows: list(list(anyText()), "the header comes first"), "notes?": list(anyText()) }))
       .schema,
   }),
-  Copies: object({
+  Copies: object({ keyspace: text, ...KEY_COPIES }),
+  CopiesPage: object({
     keyspace: text,
-    key: { oneOf: [text, count] },
-    copies: {
-      type: "array",
-      items: object({
-        id: text,
-        is_replica: { ...boolean, description: "whether this member is one of the replicas of the key" },
-        "versions?": SIBLINGS,
-        "error?": schemaOf("Failure"),
-      }),
-    },
+    entries: { type: "array", items: object(KEY_COPIES) },
+    more: boolean,
+    silent: { ...replicaIds, description: "the members that did not answer" },
   }),
   SetFault: object({
     fault: object({

@@ -1,5 +1,5 @@
 /** The picture of a cluster: replicas on a circle, their links, and messages on the way. @module */
-import { counted } from "../../base/counted.ts";
+import { counted, listed } from "../../base/counted.ts";
 import type { Status } from "../../protocol/status.ts";
 import { stateOf } from "../statuses.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
@@ -45,10 +45,12 @@ const ROOMY_MAX = 7;
 
 export function clusterPicture(
   replicas: readonly DrawnReplica[],
-  { isCut, mayCut, messages = [] }: {
+  { isCut, mayCut, messages = [], namesKeyspaces = false }: {
     readonly isCut: (a: string, b: string) => boolean;
     readonly mayCut: boolean;
     readonly messages?: readonly DrawnMessage[];
+    /** Whether a role names its keyspace, as in `leader of ledger`. */
+    readonly namesKeyspaces?: boolean;
   },
 ): Markup {
   const { points, size } = layOut(replicas.map(({ id }) => id));
@@ -91,7 +93,7 @@ export function clusterPicture(
       r: message.kind === "heartbeat" ? 3 : 6.5,
     });
   });
-  const cards = replicas.map((each) => card(each, points.get(each.id)!));
+  const cards = replicas.map((each) => card(each, points.get(each.id)!, namesKeyspaces));
   return picture("cluster", size, "The cluster", h("g", {}, links), h("g", {}, dots), h("g", {}, cards));
 }
 
@@ -107,7 +109,11 @@ function sees({ status }: DrawnReplica, peer: DrawnReplica): boolean {
   return status?.peers.some(({ id, alive }) => id === peer.id && alive) ?? false;
 }
 
-function card({ id, status, faults = [], copy, isChosen, election }: DrawnReplica, { x, y }: Point): Markup {
+function card(
+  { id, status, faults = [], copy, isChosen, election }: DrawnReplica,
+  { x, y }: Point,
+  namesKeyspaces: boolean,
+): Markup {
   const troubles = status === undefined
     ? faults.length > 0 ? faults : ["down"]
     : [...isCutOff(status) ? ["cut off"] : [], ...faults, stateOf(status)].filter((word) => word !== "ready");
@@ -118,12 +124,10 @@ function card({ id, status, faults = [], copy, isChosen, election }: DrawnReplic
     : troubles.length > 0
     ? "troubled"
     : "well";
-  const roles = status?.groups?.map(({ role }) => role) ?? [];
-  const hints = status?.peers.reduce((sum, { hints }) => sum + hints, 0) ?? 0;
-  const role = (["leader", "candidate", "pre_candidate"] as const).find((each) => roles.includes(each));
-  const badge = role?.replace("pre_candidate", "pre-vote") ?? (hints > 0 && counted(hints, "hint"));
+  const badge = status && badgeOf(status, namesKeyspaces);
+  const badgeWidth = Math.max(76, 7.2 * (badge?.text.length ?? 0) + 12);
   const shown = copy ?? troubles[0] ?? "ready";
-  const label = [id, badge, shown, ...troubles].flat().filter(Boolean).join(", ");
+  const label = [id, badge?.title, shown, ...troubles].flat().filter(Boolean).join(", ");
   const button = isChosen !== undefined &&
     { ...pressable(label), "data-pick": id, "aria-pressed": String(isChosen) };
   return h(
@@ -136,13 +140,34 @@ function card({ id, status, faults = [], copy, isChosen, election }: DrawnReplic
     election && electionMarks(election),
     badge &&
       h(
-        `g.badge.${roles.includes("leader") ? "tint3" : "tint6"}`,
+        `g.badge.${badge.isLeader ? "tint3" : "tint6"}`,
         {},
-        h("rect", { x: -38, y: -46, width: 76, height: 20, rx: 10 }),
-        h("text", { y: -36 }, badge),
+        badge.title !== badge.text && h("title", {}, badge.title),
+        h("rect", { x: -badgeWidth / 2, y: -46, width: badgeWidth, height: 20, rx: 10 }),
+        h("text", { y: -36 }, badge.text),
       ),
     h("text.trouble", { y: 51 }, troubles.slice(copy === undefined ? 1 : 0).join(", ")),
   );
+}
+
+/** The replica's role in Raft, or else its hints. `title` names all keyspaces, and `text` only the first. */
+function badgeOf(
+  { groups = [], peers }: Status,
+  namesKeyspaces: boolean,
+): { readonly text: string; readonly title: string; readonly isLeader: boolean } | undefined {
+  // An election is brief, so it comes before the leadership of another keyspace.
+  const role = ["candidate", "pre_candidate", "leader"].find((each) =>
+    groups.some(({ role }) => role === each)
+  );
+  const hints = peers.reduce((sum, { hints }) => sum + hints, 0);
+  if (role === undefined && hints === 0) return undefined;
+  const isLeader = role === "leader";
+  const word = role?.replace("pre_candidate", "pre-vote") ?? counted(hints, "hint");
+  if (role === undefined || !namesKeyspaces) return { text: word, title: word, isLeader };
+  const names = groups.filter((group) => group.role === role).map(({ keyspace }) => keyspace);
+  const head = `${word} ${isLeader ? "of" : "in"}`;
+  const more = names.length > 1 ? ` +${names.length - 1}` : "";
+  return { text: `${head} ${shortened(names[0]!, 10)}${more}`, title: `${head} ${listed(names)}`, isLeader };
 }
 
 /** The timer runs around the card. The answers to a campaign are left of the name, and the own vote is right of it. */

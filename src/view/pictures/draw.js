@@ -1,40 +1,55 @@
-/** Makes the children of an element equal to a list of `Markup`. Elements stay in place, and so keep the focus. */
+/** @import { Markup } from "./markup.ts" */
+
+/** @type {WeakMap<Node, Markup>} */
+const drawn = new WeakMap();
+
+/**
+ * Makes the children of an element equal to a list of `Markup`. Elements stay in place, and so keep the focus.
+ * @param {Element} parent
+ * @param {Markup["children"]} children
+ */
 export function draw(parent, children) {
-  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+  while (parent.childNodes.length > children.length) parent.lastChild?.remove();
   children.forEach((markup, index) => {
     let node = parent.childNodes[index];
     const isText = typeof markup === "string";
     if (node?.nodeName.toLowerCase() !== (isText ? "#text" : markup.tag)) {
-      const space = markup.tag === "svg" ? "http://www.w3.org/2000/svg" : parent.namespaceURI;
+      const space = !isText && markup.tag === "svg" ? "http://www.w3.org/2000/svg" : parent.namespaceURI;
       const made = isText ? document.createTextNode("") : document.createElementNS(space, markup.tag);
       if (node === undefined) parent.append(made);
       else node.replaceWith(made);
       node = made;
     }
-    if (!isText) drawElement(node, markup);
-    else if (node.data !== markup) node.data = markup;
+    if (!isText) drawElement(/** @type {Element} */ (node), markup);
+    else if (node.nodeValue !== markup) node.nodeValue = markup;
   });
 }
 
+/** @type {(element: Element, markup: Markup) => void} */
 function drawElement(element, markup) {
-  if (element.drawn === markup) return;
-  const before = element.drawn?.attributes ?? {};
-  element.drawn = markup;
+  const before = drawn.get(element);
+  if (before === markup) return;
+  drawn.set(element, markup);
   draw(element, markup.children);
-  for (const name in { ...before, ...markup.attributes }) {
+  for (const name in { ...before?.attributes, ...markup.attributes }) {
     const value = markup.attributes[name];
-    if (value === before[name]) continue;
-    if (name.startsWith("on") || name === "value") element[name] = value ?? "";
+    if (value === before?.attributes[name]) continue;
+    if (name.startsWith("on") || name === "value") Reflect.set(element, name, value ?? "");
     else if (value === undefined || value === false) element.removeAttribute(name);
-    else element.setAttribute(name, value);
+    else element.setAttribute(name, String(value));
   }
 }
 
-/** Calls `pick` with the ids of the replica or link in a picture that is clicked, or chosen with the keyboard. */
+/**
+ * Calls `pick` with the ids of the replica or link in a picture that is clicked, or chosen with the keyboard.
+ * @param {Element} root
+ * @param {(...ids: string[]) => void} pick
+ */
 export function listenForPicks(root, pick) {
+  /** @param {Event} event */
   const listener = (event) => {
-    const ids = event.target.closest("[data-pick]")?.dataset.pick;
-    if (ids === undefined || event.type === "keydown" && !["Enter", " "].includes(event.key)) return;
+    const ids = /** @type {Element} */ (event.target).closest("[data-pick]")?.getAttribute("data-pick");
+    if (!ids || (event instanceof KeyboardEvent && !["Enter", " "].includes(event.key))) return;
     event.preventDefault();
     pick(...ids.split(" "));
   };

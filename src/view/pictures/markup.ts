@@ -1,12 +1,19 @@
 /** Elements of HTML and SVG as plain data, which `draw.js` puts on a page. Text is never parsed as markup. @module */
 
+/** What handlers use of an event. `key` is set for the keyboard. */
+export interface PageEvent {
+  readonly target: { readonly value: string };
+  readonly key?: string;
+  preventDefault(): void;
+}
+
 /** A function is a handler, such as `onclick`. False and undefined leave the attribute out. */
 type Attribute =
   | string
   | number
   | boolean
   | undefined
-  | ((event: { readonly target: { readonly value: string } }) => void);
+  | ((event: PageEvent) => void);
 
 export interface Markup {
   readonly tag: string;
@@ -16,7 +23,10 @@ export interface Markup {
 
 export type Child = Markup | string | false | undefined;
 
-/** `name` is a tag with its classes, such as `g.replica.down`. An absent child keeps its place, so its siblings keep the focus. */
+/**
+ * `name` is a tag with its classes, such as `g.replica.down`. An absent child keeps its place, so its siblings
+ * keep the focus. The dashboard's script contains the source of this function, so it must use nothing else.
+ */
 export function h(
   name: string,
   attributes: Markup["attributes"] = {},

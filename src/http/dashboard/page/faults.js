@@ -1,133 +1,132 @@
 /** Injects faults into replicas, and ends them. */
-import { at, setText } from "./elements.js";
+/** @import { Fault } from "../../../protocol/fault.ts" */
+/** @import { MemberView } from "../cluster_view.ts" */
+import { h } from "../../../view/pictures/markup.ts";
+import { button, select } from "./controls.js";
 import { ask } from "./requests.js";
+import { state, update } from "./state.js";
 
+/** @typedef {{ id: string, body?: { fault: Fault, for_ms: number } }} FaultRequest Without a body it heals. */
+
+const DURATIONS = new Map([[10_000, "for 10 s"], [60_000, "for 1 min"], [300_000, "for 5 min"]]);
 const SLOW_MS = 200;
 
 /** Setting a fault again with this duration ends it almost at once. */
 const END_MS = 1;
 
-/** The faults that a replica reports. */
-function faultsOf({ status, faults }) {
-  return status?.faults ?? faults ?? [];
+/** @type {(id: string, fault: Fault, forMs?: number) => FaultRequest} */
+function setFault(id, fault, forMs = state.faultMs) {
+  return { id, body: { fault, for_ms: Math.max(END_MS, Math.round(forMs)) } };
 }
-
-/** Whether the link from `source` to `target` is cut. */
-export function isCut(source, target) {
-  return healRequests(source, target.id, ["to"]).length + healRequests(target, source.id, ["from"]).length >
-    0;
-}
-
-function setFault(id, fault, forMs) {
-  return [id, { fault, for_ms: Math.max(END_MS, Math.round(forMs)) }];
-}
-
-/** The requests that cut a link on both sides, so that it stays cut if one of the replicas restarts. */
-function cutRequests(source, target, forMs) {
-  return [
-    setFault(source.id, { kind: "cut", peers: [target.id], way: "to" }, forMs),
-    setFault(target.id, { kind: "cut", peers: [source.id], way: "from" }, forMs),
-  ];
-}
-
-const OPPOSITE = { to: "from", from: "to" };
 
 /**
- * The requests that end the cut between a replica and a peer in these directions. Cuts to other peers, and in
- * the other direction, keep their end time.
+ * The requests that end the cut between a replica and a peer in one direction or both. Cuts to other peers, and
+ * in the other direction, keep their end time.
+ * @type {(replica: MemberView, peer: string, healed: "to" | "from" | "both") => FaultRequest[]}
  */
-function healRequests(replica, peer, ways) {
-  const faults = faultsOf(replica).filter(({ kind, peers, way }) =>
-    kind === "cut" && peers.includes(peer) && (way === "both" || ways.includes(way))
-  );
-  return faults.flatMap(({ kind, peers, way, left_ms }) => {
-    const others = peers.filter((id) => id !== peer);
-    const requests = [setFault(replica.id, { kind, peers, way }, END_MS)];
-    if (others.length > 0) requests.push(setFault(replica.id, { kind, peers: others, way }, left_ms));
-    if (way === "both" && ways.length === 1) {
-      requests.push(setFault(replica.id, { kind, peers: [peer], way: OPPOSITE[ways[0]] }, left_ms));
+function healRequests({ id, status, faults = [] }, peer, healed) {
+  return (status?.faults ?? faults).flatMap((fault) => {
+    if (fault.kind !== "cut" || !fault.peers.includes(peer)) return [];
+    const { kind, peers, way, left_ms } = fault;
+    if (way !== healed && way !== "both" && healed !== "both") return [];
+    const others = peers.filter((other) => other !== peer);
+    const requests = [setFault(id, { kind, peers, way }, END_MS)];
+    if (others.length > 0) requests.push(setFault(id, { kind, peers: others, way }, left_ms));
+    if (way === "both" && healed !== "both") {
+      requests.push(setFault(id, { kind, peers: [peer], way: healed === "to" ? "from" : "to" }, left_ms));
     }
     return requests;
   });
 }
 
-/** Sends the requests of each replica in order, and shows the result. */
+/**
+ * Sends the requests of each replica in order, and shows the result.
+ * @type {(requests: FaultRequest[], done: string) => Promise<void>}
+ */
 async function send(requests, done) {
-  const byReplica = Map.groupBy(requests, ([id]) => id);
   const failures = await Promise.all(
-    [...byReplica].map(async ([id, ofReplica]) => {
-      for (const [, body] of ofReplica) {
+    [...Map.groupBy(requests, ({ id }) => id)].map(async ([id, ofReplica]) => {
+      for (const { body } of ofReplica) {
         const target = `/v1/replicas/${encodeURIComponent(id)}/faults`;
-        const { isOk, json } = await ask(body === undefined ? "DELETE" : "PUT", target, body);
-        if (!isOk) return `${id}: ${json.error.message}`;
+        const { error } = await ask(body === undefined ? "DELETE" : "PUT", target, { body });
+        if (error) return `${id}: ${error.message}`;
       }
     }),
   );
-  setText(at("fault_result"), failures.find((text) => text !== undefined) ?? done);
+  update({ faultResult: failures.find((text) => text !== undefined) ?? done });
 }
 
-function duration() {
-  const select = at("fault_time");
-  return { forMs: Number(select.value), text: select.selectedOptions[0].textContent };
+/** @type {(requests: FaultRequest[], done: string) => Promise<void>} */
+const inject = (requests, done) => send(requests, `${done} ${DURATIONS.get(state.faultMs)}.`);
+
+/** @type {(source: MemberView, target: MemberView) => boolean} */
+export const isCut = (source, target) =>
+  healRequests(source, target.id, "to").length + healRequests(target, source.id, "from").length > 0;
+
+/**
+ * Cuts the link from `a` to `b` or in both directions, or heals it if it is cut. It is cut on both replicas, so
+ * that it stays cut if one of them restarts.
+ * @type {(a: MemberView, b: MemberView, way: "to" | "both") => Promise<void>}
+ */
+export function toggleLink(a, b, way) {
+  const back = way === "to" ? "from" : way;
+  const link = way === "to" ? `the link from ${a.id} to ${b.id}` : `the link between ${a.id} and ${b.id}`;
+  const heals = [...healRequests(a, b.id, way), ...healRequests(b, a.id, back)];
+  if (heals.length > 0) return send(heals, `Healed ${link}.`);
+  return inject([
+    setFault(a.id, { kind: "cut", peers: [b.id], way }),
+    setFault(b.id, { kind: "cut", peers: [a.id], way: back }),
+  ], `Cut ${link}`);
 }
 
-/** Cuts the link from `source` to `target`, or heals it if it is cut. */
-export function toggleLink(source, target) {
-  const link = `the link from ${source.id} to ${target.id}`;
-  if (isCut(source, target)) {
-    const requests = [
-      ...healRequests(source, target.id, ["to"]),
-      ...healRequests(target, source.id, ["from"]),
-    ];
-    return send(requests, `healed ${link}`);
-  }
-  const { forMs, text } = duration();
-  return send(cutRequests(source, target, forMs), `cut ${link} for ${text}`);
-}
-
-/** The same for both directions. */
-export function toggleBothWays(a, b) {
-  const link = `the link between ${a.id} and ${b.id}`;
-  const heals = [...healRequests(a, b.id, ["to", "from"]), ...healRequests(b, a.id, ["to", "from"])];
-  if (heals.length > 0) return send(heals, `healed ${link}`);
-  const { forMs, text } = duration();
-  const cuts = [[a, b], [b, a]].map(([on, { id }]) =>
-    setFault(on.id, { kind: "cut", peers: [id], way: "both" }, forMs)
+/** @param {import("../cluster_view.ts").ClusterState} view */
+export function faultControls({ replicas, asked }) {
+  const id = state.replica;
+  const others = replicas.filter((other) => other.id !== id);
+  const isolate = () =>
+    inject([
+      setFault(id, { kind: "cut", peers: others.map((other) => other.id), way: "both" }),
+      ...others.map((other) => setFault(other.id, { kind: "cut", peers: [id], way: "both" })),
+    ], `Cut ${id} from all others`);
+  const slow = () =>
+    inject(
+      [setFault(id, { kind: "delay", delay_ms: SLOW_MS })],
+      `Delayed each message of ${id} by ${SLOW_MS} ms`,
+    );
+  const heal = () =>
+    send([{ id }, ...others.flatMap((other) => healRequests(other, id, "both"))], `Healed ${id}.`);
+  const answering = replicas.filter(({ status, faults }) => status ?? faults).map(({ id }) => ({ id }));
+  const durations = [...DURATIONS].map(([ms, text]) => [String(ms), text]);
+  return h(
+    "section.faults",
+    {},
+    h(
+      "div.row.bar",
+      {},
+      h("b", {}, id),
+      button("Isolate", isolate, { disabled: others.length === 0 }),
+      button("Pause", () => inject([setFault(id, { kind: "pause" })], `Paused ${id}`), {
+        disabled: id === asked,
+        title: id === asked && `This page comes from ${id}. To pause ${id}, use the page of another replica.`,
+      }),
+      button("Slow", slow),
+      select(
+        "Duration of new faults",
+        String(state.faultMs),
+        durations,
+        (ms) => update({ faultMs: Number(ms) }),
+      ),
+    ),
+    h(
+      "div.row",
+      {},
+      button(`Heal ${id}`, heal),
+      button("Heal all", () => send(answering, "Healed all replicas that answer.")),
+    ),
+    h(
+      "p.note",
+      { role: "status" },
+      state.faultResult || "Click a link to cut it, or a replica to choose it.",
+    ),
   );
-  return send(cuts, `cut ${link} for ${text}`);
-}
-
-/** Actions on one replica, by the text of their button. */
-export const ACTIONS = {
-  pause: (replica) => {
-    const { forMs, text } = duration();
-    return send([setFault(replica.id, { kind: "pause" }, forMs)], `paused ${replica.id} for ${text}`);
-  },
-  "slow down": (replica) => {
-    const { forMs, text } = duration();
-    const fault = { kind: "delay", delay_ms: SLOW_MS };
-    const done = `delayed each message to and from ${replica.id} by ${SLOW_MS} ms for ${text}`;
-    return send([setFault(replica.id, fault, forMs)], done);
-  },
-  isolate: (replica, replicas) => {
-    const { forMs, text } = duration();
-    const others = replicas.map(({ id }) => id).filter((id) => id !== replica.id);
-    const requests = [
-      setFault(replica.id, { kind: "cut", peers: others, way: "both" }, forMs),
-      ...others.map((id) => setFault(id, { kind: "cut", peers: [replica.id], way: "both" }, forMs)),
-    ];
-    return send(requests, `cut ${replica.id} from all others for ${text}`);
-  },
-  heal: (replica, replicas) => {
-    const others = replicas.filter(({ id }) => id !== replica.id);
-    const links = others.flatMap((other) => healRequests(other, replica.id, ["to", "from"]));
-    return send([[replica.id, undefined], ...links], `healed ${replica.id}`);
-  },
-};
-
-/** Ends all faults of the replicas that are up or paused. */
-export function healAll(replicas) {
-  const down = replicas.filter(({ status, faults }) => status === undefined && faults === undefined);
-  const up = replicas.filter((replica) => !down.includes(replica));
-  return send(up.map(({ id }) => [id, undefined]), "healed all replicas that answer");
 }

@@ -1,62 +1,86 @@
 /** Sends requests to the replica that served the page, with the secret of the cluster if it has one. */
-import { at, setText } from "./elements.js";
+import { state, update } from "./state.js";
 
-const SECRET = "quartet secret";
-const TIMEOUT_MS = 10_000;
+/** @typedef {import("./state.js").Step} Step */
+/** @typedef {{ code: string, message: string, context?: string, acked?: string[], trace?: Step[] }} Problem */
+/**
+ * @template T
+ * @typedef {{ json: T, error?: undefined } | { json?: undefined, error: Problem }} Answer
+ */
+
+/** The name in `sessionStorage`, which the browser forgets when the tab is closed. */
+export const SECRET = "quartet secret";
+export const POLL_MS = 1000;
+
+/** The pause in typing after which the page asks. */
+export const TYPING_MS = 200;
 
 /**
- * Encodes a secret for a header. Header text has one byte for each character, so each character is one UTF-8
- * byte.
+ * Sends a request. Never rejects.
+ * @template T
+ * @param {string} method
+ * @param {string} target
+ * @param {{ body?: unknown, timeoutMs?: number, signal?: AbortSignal }} options
+ * @returns {Promise<Answer<T>>}
  */
-function asHeader(text) {
-  return String.fromCharCode(...new TextEncoder().encode(text));
-}
-
-/**
- * Sends a request. Returns the `status` of the response and its JSON; `status` is 0 if there was no response,
- * or none with JSON. Never rejects.
- */
-export async function ask(method, target, body, timeoutMs = TIMEOUT_MS) {
-  const headers = {};
-  // The browser forgets the secret when the tab is closed.
+export async function ask(method, target, { body, timeoutMs = 10_000, signal } = {}) {
   const secret = sessionStorage.getItem(SECRET);
-  if (secret !== null) headers.Authorization = asHeader(`Bearer ${secret}`);
-  if (body !== undefined) headers["Content-Type"] = "application/json";
   try {
+    const headers = new Headers(body === undefined ? {} : { "Content-Type": "application/json" });
+    // A header has one byte for each character, so the secret is sent as UTF-8 bytes.
+    const bytes = new TextEncoder().encode(`Bearer ${secret}`);
+    if (secret !== null) headers.set("Authorization", String.fromCharCode(...bytes));
     const response = await fetch(target, {
       method,
       headers,
-      body: body === undefined ? undefined : JSON.stringify(body),
-      signal: AbortSignal.timeout(timeoutMs),
+      body: JSON.stringify(body),
+      signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...signal ? [signal] : []]),
     });
     const json = await response.json();
-    const isLocked = response.status === 401 || response.status === 403 && target === "/v1/cluster";
-    if (isLocked) askForSecret(secret !== null);
-    return { status: response.status, isOk: response.ok, isLocked, json };
+    const isLocked = response.status === 401 || (response.status === 403 && target === "/v1/cluster");
+    if (isLocked && state.login === undefined && secret === sessionStorage.getItem(SECRET)) {
+      const problem = secret === null ? "" : "This is neither the secret nor a token with the right monitor.";
+      update({ login: { text: "", problem }, view: undefined, page: undefined, copies: "", tables: [] });
+      document.getElementById("secret")?.focus();
+    }
+    return response.ok ? { json } : { error: json.error ?? { code: response.status, message: "no reason" } };
   } catch (error) {
-    return { status: 0, isOk: false, json: { error: { code: "no answer", message: error.message } } };
+    return { error: { code: "no answer", message: error instanceof Error ? error.message : String(error) } };
   }
 }
 
-function askForSecret(isWrong) {
-  const form = at("secret");
-  if (!form.hidden) return;
-  setText(
-    at("secret_problem"),
-    isWrong ? "This is neither the secret nor a token with the right monitor." : "",
-  );
-  form.hidden = false;
-  at("secret_text").focus();
-}
+/**
+ * Keeps one part of the state up to date while the page is visible.
+ * @template T
+ */
+export class Poll {
+  #running = new AbortController();
+  #options;
 
-/** Connects the form for the secret to its action. `onGiven` is called when there is a new secret. */
-export function listenForSecret(onGiven) {
-  const form = at("secret");
-  form.addEventListener("submit", (event) => {
-    event.preventDefault();
-    sessionStorage.setItem(SECRET, at("secret_text").value);
-    at("secret_text").value = "";
-    form.hidden = true;
-    onGiven();
-  });
+  /**
+   * `target` is undefined if there is nothing to ask. `show` returns the time from one request to the next.
+   * @param {{ target(): string | undefined, show(answer: Answer<T>): number, timeoutMs?: number }} options
+   */
+  constructor(options) {
+    this.#options = options;
+  }
+
+  /** Aborts the earlier request, so that a late answer never replaces a newer one. */
+  restart(delayMs = 0) {
+    this.#running.abort();
+    const { signal } = this.#running = new AbortController();
+    setTimeout(() => this.#ask(signal), delayMs);
+  }
+
+  /** @param {AbortSignal} signal */
+  async #ask(signal) {
+    const target = this.#options.target();
+    if (signal.aborted || target === undefined || document.hidden || state.login !== undefined) return;
+    const begunMs = performance.now();
+    /** @type {Answer<T>} */
+    const answer = await ask("GET", target, { signal, timeoutMs: this.#options.timeoutMs });
+    if (signal.aborted || state.login !== undefined) return;
+    const intervalMs = this.#options.show(answer);
+    if (intervalMs < Infinity) this.restart(intervalMs - (performance.now() - begunMs));
+  }
 }

@@ -1,0 +1,103 @@
+/** The copies of a key on the members. */
+/** @import { Copy, KeyCopies, ListedVersion } from "../copies.ts" */
+/** @import { Child, Markup } from "../../../view/pictures/markup.ts" */
+import { h } from "../../../view/pictures/markup.ts";
+import { POLL_MS } from "./requests.js";
+
+const VALUE_CHARS_SHOWN = 2000;
+
+/** Large copies are read less often. */
+const CHARS_PER_MS = 1000;
+
+const STATE_WORDS = {
+  current: "",
+  stale: "stale",
+  missing: "missing",
+  no_answer: "no answer",
+  not_a_replica: "not an owner",
+};
+
+/** @type {(rows: readonly KeyCopies[]) => number} */
+export function copiesIntervalMs(rows) {
+  const versions = rows.flatMap(({ copies }) => copies.flatMap(({ versions = [] }) => versions));
+  const chars = versions.reduce((sum, { value = "", value_length = value.length }) => sum + value_length, 0);
+  return Math.max(POLL_MS, chars / CHARS_PER_MS);
+}
+
+/**
+ * Escapes control characters, and those that change the direction of text.
+ * @type {(text: string) => string}
+ */
+export const visible = (text) =>
+  text.replaceAll(
+    /(?![\n\t])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+
+/** @type {(wallMs: number) => string} */
+export const timeText = (wallMs) => new Date(wallMs).toLocaleString();
+
+/**
+ * A value, or a word in its place.
+ * @type {(version: ListedVersion) => Markup}
+ */
+function valueOf({ value, expires_ms, value_length = value?.length ?? 0 }) {
+  if (value === undefined) return h("i", {}, expires_ms === undefined ? "deleted" : "expired");
+  if (value === "") return h("i", {}, "empty");
+  const shown = value.slice(0, VALUE_CHARS_SHOWN);
+  const rest = value_length - shown.length;
+  return h("span", {}, visible(shown), rest > 0 && h("i", {}, `… and ${rest} more characters`));
+}
+
+/**
+ * The values of a key on one line.
+ * @type {(versions: readonly ListedVersion[]) => Child[]}
+ */
+export const valuesOf = (versions) =>
+  versions.flatMap((each, at) => [at > 0 && h("i", {}, " | "), valueOf(each)]);
+
+/** @type {(version: ListedVersion) => string} */
+function versionText({ stamp, origin, wall_ms, expires_ms }) {
+  const expiry = expires_ms === undefined ? "" : `, expiry ${timeText(expires_ms)}`;
+  return `version ${stamp} ${origin.split(".")[0]}, written ${timeText(wall_ms)}${expiry}`;
+}
+
+/** @type {(copy: Copy) => Markup} */
+export function copyCell({ id, state, versions = [], error }) {
+  const word = STATE_WORDS[state] || (versions.length > 1 && `${versions.length} siblings`);
+  const isLive = versions.some(({ value }) => value !== undefined);
+  const title = error?.message ?? versions.map(versionText).join("\n");
+  return h(
+    "td",
+    { "data-replica": id, title },
+    h(
+      `div.copy.${state}${isLive ? "" : ".void"}`,
+      {},
+      word && h("b", {}, word, versions.length > 0 && " "),
+      valuesOf(versions),
+      !word && versions.length === 0 && h("i", {}, "deleted"),
+    ),
+  );
+}
+
+/** @type {(row: KeyCopies) => Markup} */
+export function copyList({ copies }) {
+  const items = copies.map(({ id, state, versions = [], error }) =>
+    h(
+      "li",
+      {},
+      h("b", {}, id),
+      h(
+        "div",
+        {},
+        STATE_WORDS[state] && h(`span.copy.${state}`, {}, h("b", {}, STATE_WORDS[state])),
+        error && h("span.note", {}, ` ${error.message}`),
+        state === "current" && versions.length === 0 && h("i", {}, "no such key"),
+        versions.map((each) =>
+          h("div", {}, h("p.value", {}, valueOf(each)), h("p.note", {}, versionText(each)))
+        ),
+      ),
+    )
+  );
+  return h("ul.copies", {}, items);
+}

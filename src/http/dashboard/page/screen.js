@@ -1,0 +1,116 @@
+/** The whole page, as a function of the state. */
+/** @import { ClusterState } from "../cluster_view.ts" */
+/** @import { Markup } from "../../../view/pictures/markup.ts" */
+import { h } from "../../../view/pictures/markup.ts";
+import { form } from "./controls.js";
+import { faultControls } from "./faults.js";
+import { requestForm } from "./key.js";
+import { keyTable } from "./keys.js";
+import { state, update } from "./state.js";
+import { tabs } from "./tabs.js";
+
+const LOOKS = { healthy: "good", degraded: "notable", failing: "bad", unknown: "notable" };
+const PAGES = { Manual: "/manual", "HTTP API": "/docs", "Playground (a simulation)": "/playground" };
+
+/** @param {(secret: string) => void} logIn */
+export function wholePage(logIn) {
+  const { view, login, silence } = state;
+  if (login !== undefined) return [header(undefined), loginForm(login, logIn)];
+  if (view === undefined) {
+    return [header(undefined), h("p.verdict", { role: "status" }, silence || "Loading…")];
+  }
+  const stage = h("section.stage", {}, view.shown.pictures.cluster.map(withChosenReplica));
+  return [
+    header(view),
+    verdict(view),
+    h(
+      "main",
+      { class: silence !== "" && "outdated" },
+      h("div.column", {}, stage, view.faults && faultControls(view)),
+      h("div.column", {}, keyTable(view), requestForm(view)),
+      tabs(view),
+    ),
+  ];
+}
+
+/** @param {ClusterState | undefined} view */
+function header(view) {
+  // These links help when the replica of this page is down or paused.
+  const links = (view?.replicas ?? []).map(({ id, http }) => {
+    // At 0.0.0.0 a browser connects to its own machine.
+    const address = http?.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, location.hostname);
+    const current = id === view?.asked && "page";
+    return address && h("a", { href: `${location.protocol}//${address}/`, "aria-current": current }, id);
+  });
+  return h(
+    "header",
+    {},
+    h("h1", {}, "quartet"),
+    view &&
+      h(
+        "nav.row.note",
+        { "aria-label": "This page on each replica" },
+        `Cluster ${view.cluster}, seen from`,
+        links,
+      ),
+    h("nav.row.note.more", {}, Object.entries(PAGES).map(([text, href]) => h("a", { href }, text))),
+  );
+}
+
+/** @type {(login: { text: string, problem: string }, logIn: (secret: string) => void) => Markup} */
+function loginForm({ text, problem }, logIn) {
+  const field = h("input", {
+    id: "secret",
+    type: "password",
+    autocomplete: "off",
+    required: true,
+    value: text,
+    oninput: ({ target }) => update({ login: { text: target.value, problem } }),
+  });
+  return h(
+    "section.login",
+    {},
+    h("h3", {}, "This cluster needs a token"),
+    h(
+      "p.note",
+      {},
+      "Enter a token with the right monitor, or the secret. The page keeps it until you close the tab.",
+    ),
+    form("form.row", () => logIn(text), h("label", {}, "Token", field), h("button.primary", {}, "Continue")),
+    h("p.bad", { role: "alert" }, problem),
+  );
+}
+
+/** @param {ClusterState} view */
+function verdict({ shown: { health, move } }) {
+  if (state.silence !== "") return h("div.verdict.bad", {}, h("p", { role: "status" }, state.silence));
+  const [word = "", ...rest] = health.summary.split(":");
+  const title = word.charAt(0).toUpperCase() + word.slice(1);
+  const causes = health.causes.map(({ text, remedy, effects }) =>
+    h(
+      "li",
+      {},
+      h("p", {}, h("b", {}, text)),
+      remedy && h("p.remedy", {}, remedy),
+      effects.map((effect) => h("p.note", {}, effect)),
+    )
+  );
+  return h(
+    `div.verdict.${LOOKS[health.state]}`,
+    {},
+    h("p", { role: "status" }, h("b", {}, `${title}:`), rest.join(":"), move && `; ${move}`),
+    causes.length > 0 && h("ul.causes", {}, causes),
+  );
+}
+
+/**
+ * The replica draws one picture for all browsers, so the page marks its own choice in it.
+ * @type {(markup: Markup | string) => Markup | string}
+ */
+function withChosenReplica(markup) {
+  if (typeof markup === "string") return markup;
+  if (markup.attributes["data-pick"] !== state.replica) {
+    return { ...markup, children: markup.children.map(withChosenReplica) };
+  }
+  return { ...markup, attributes: { ...markup.attributes, "aria-pressed": "true" } };
+}

@@ -1,0 +1,52 @@
+/** All that the page knows. The page is a function of this state, and `update` draws it again. */
+/** @import { ClusterState } from "../cluster_view.ts" */
+/** @import { CopiesPage, KeyCopies } from "../copies.ts" */
+/** @import { Table } from "../../../view/table.ts" */
+/** @import { TraceStep } from "../../../protocol/trace.ts" */
+
+/** @typedef {TraceStep & { text: string }} Step */
+
+export const state = {
+  view: /** @type {ClusterState | undefined} */ (undefined),
+  /** Why `view` is out of date; empty if it is not. */
+  silence: "",
+  /** Set while the page asks for the secret. */
+  login: /** @type {{ text: string, problem: string } | undefined} */ (undefined),
+  /** The replica that the buttons for faults apply to. */
+  replica: "",
+  faultMs: 60_000,
+  faultResult: "",
+  keyspace: "",
+  /** A prefix, or the first of numeric keys. */
+  search: "",
+  /** The last key of each earlier page. */
+  cursors: /** @type {string[]} */ ([]),
+  page: /** @type {CopiesPage | undefined} */ (undefined),
+  /** Whether `page` belongs to an earlier search or cursor. */
+  isTurning: false,
+  pageProblem: "",
+  count: "",
+  key: "",
+  value: "",
+  level: "",
+  /** The copies of `key`, or the reason why they cannot be shown. */
+  copies: /** @type {KeyCopies | string} */ (""),
+  /** The context of the last answer for `key`. A write with it replaces the versions of that answer. */
+  context: /** @type {string | undefined} */ (undefined),
+  receipt: /** @type {{ text: string, look: string, trace: Step[] } | undefined} */ (undefined),
+  tab: "Replicas",
+  /** The tables of `/v1/show` for the tab. */
+  tables: /** @type {readonly Table[]} */ ([]),
+  /** Requests per second by keyspace, the oldest first. */
+  rates: /** @type {Map<string, number[]>} */ (new Map()),
+};
+
+/** @param {Partial<typeof state>} changes */
+export function update(changes) {
+  Object.assign(state, changes);
+  document.dispatchEvent(new Event("update"));
+}
+
+export function chosenKeyspace() {
+  return state.view?.keyspaces.find(({ name }) => name === state.keyspace);
+}
