@@ -67,10 +67,12 @@ export interface ClusterState {
   readonly shown: Texts & { readonly pictures: ReturnType<typeof picturesOf> };
 }
 
-type TableName = "replicas" | "links" | "agreement" | "timing" | "groups" | "faults" | "rates";
+type TableName = "links" | "agreement" | "timing" | "groups" | "faults" | "rates";
 
 interface Texts extends Readonly<Record<TableName, Table["rows"]>> {
   readonly health: Health;
+  /** By member. A fact is a name and a text. */
+  readonly cards: readonly { readonly state?: string; readonly facts: readonly [string, string][] }[];
   /** By row of `rates`. */
   readonly per_second: readonly number[];
   readonly move: string | undefined;
@@ -158,12 +160,9 @@ export class ClusterView {
     const rates = new Map(Array.from(config.keyspaces.keys(), (name) => [name, measured.get(name) ?? IDLE]));
     return {
       health: healthIn(views),
-      replicas: [
-        REPLICA_HEADER,
-        ...members.map((member) =>
-          replicaRow(member, member.status && requestsPerSecond(before.get(member.id), looks.get(member.id)!))
-        ),
-      ],
+      cards: members.map((member) =>
+        cardOf(member, member.status && requestsPerSecond(before.get(member.id), looks.get(member.id)!))
+      ),
       links: linkRows(views),
       agreement: agreementRows(views),
       timing: timingRows(views),
@@ -189,40 +188,25 @@ export class ClusterView {
   }
 }
 
-const REPLICA_HEADER = [
-  "replica",
-  "address",
-  "state",
-  "up for",
-  "requests/s",
-  "memory",
-  "data",
-  "disk free",
-  "clock",
-  "hints waiting",
-];
-
-function replicaRow(
-  { id, address, status, error, faults = [] }: MemberView,
+function cardOf(
+  { status, error, faults = [] }: MemberView,
   perSecond: number | undefined,
-): string[] {
-  if (status === undefined) {
-    const pause = faults.find(({ kind }) => kind === "pause");
-    return [id, address, pause ? `paused for another ${spanText(pause.left_ms)}` : causeOf(error!)];
-  }
-  const { machine } = status;
-  return [
-    id,
-    address,
-    status.ready && isCutOff(status) ? "cut off" : stateOf(status),
-    durationText(status.uptime_ms),
-    perSecond === undefined ? "" : countText(perSecond),
-    bytesText(machine?.memory_bytes),
-    bytesText(machine?.data_bytes),
-    bytesText(machine?.disk_free_bytes),
-    clockText(clockLeadMs(status)),
-    hintsText(status),
-  ];
+): Texts["cards"][number] {
+  const pause = faults.find(({ kind }) => kind === "pause");
+  const silence = pause ? `paused for another ${spanText(pause.left_ms)}` : error && causeOf(error);
+  const facts: Record<string, (status: Status) => string> = {
+    "up for": ({ uptime_ms }) => durationText(uptime_ms),
+    "requests/s": () => perSecond === undefined ? "" : countText(perSecond),
+    memory: ({ machine }) => bytesText(machine?.memory_bytes),
+    data: ({ machine }) => bytesText(machine?.data_bytes),
+    "disk free": ({ machine }) => bytesText(machine?.disk_free_bytes),
+    clock: (known) => clockText(clockLeadMs(known)),
+    "hints waiting": hintsText,
+  };
+  return {
+    state: status === undefined ? silence : status.ready && isCutOff(status) ? "cut off" : stateOf(status),
+    facts: Object.entries(facts).map(([name, textOf]) => [name, status === undefined ? "–" : textOf(status)]),
+  };
 }
 
 function moveText({ keyspaces }: ClusterConfig): string | undefined {

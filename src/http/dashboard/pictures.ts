@@ -21,7 +21,7 @@ export function picturesOf(
     readonly faults?: readonly ActiveFault[];
   }[],
   copies: readonly CopyProgress[],
-): Readonly<Record<"cluster" | "rings" | "logs", Markup[]>> {
+): Readonly<Record<"cluster" | "keyspaces", Markup[]>> {
   const active = new Map(members.map(({ id, status, faults = [] }) => [id, status?.faults ?? faults]));
   const cuts = (id: string, peer: string): boolean =>
     active.get(id)!.some((fault) => fault.kind === "cut" && fault.peers.includes(peer));
@@ -39,6 +39,7 @@ export function picturesOf(
   );
   const rings = [...spread.values()].slice(0, PICTURES_MAX).map((same) =>
     panel(
+      "ring",
       `The ring of ${listed(same.map(({ name }) => name))}`,
       ringPicture(same[0]!, members),
       "Each track shows the ranges that one replica holds.",
@@ -50,7 +51,7 @@ export function picturesOf(
         id,
         group: status?.groups?.find((each) => each.keyspace === keyspace.name),
       }));
-      return panel(`The logs of ${keyspace.name}`, raftPicture(keyspace.name, logs), RAFT_NOTE);
+      return panel("logs", `The logs of ${keyspace.name}`, raftPicture(keyspace.name, logs), RAFT_NOTE);
     },
   );
   const cluster = clusterPicture(replicas, {
@@ -60,11 +61,10 @@ export function picturesOf(
   });
   return {
     cluster: copies.length > 0 ? [cluster, movePicture(copies)] : [cluster],
-    rings,
-    logs: groups,
+    keyspaces: [...rings, ...groups],
   };
 }
 
-function panel(title: string, picture: Markup, note: string): Markup {
-  return h("div.part", {}, h("h2", {}, title), picture, h("p.note", {}, note));
+function panel(kind: "ring" | "logs", title: string, picture: Markup, note: string): Markup {
+  return h("div.part", { "data-kind": kind }, h("h2", {}, title), picture, h("p.note", {}, note));
 }

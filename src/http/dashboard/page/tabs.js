@@ -15,13 +15,13 @@ export const RATE_POINTS = 60;
  * @type {Record<string, { parts?: (view: ClusterState) => Child[], mechanism?: string }>}
  */
 const TABS = {
-  Replicas: { parts: ({ shown }) => [table(shown.replicas, replicaLook)] },
+  Replicas: { parts: (view) => [replicaTable(view)] },
   Links: { parts: linkParts },
   Requests: { parts: (view) => [rateTable(view)] },
   Events: { mechanism: "events" },
   Raft: { parts: raftParts },
   Ring: {
-    parts: ({ shown }) => [...shown.pictures.rings, h("h2.whole", {}, `The placement of ${state.keyspace}`)],
+    parts: (view) => [...picturesOf(view, "ring"), h("h2.whole", {}, `The placement of ${state.keyspace}`)],
     mechanism: "ring",
   },
   Repair: { parts: repairParts },
@@ -64,6 +64,20 @@ function lacksKey() {
 /** @type {(title: string, content: Child, note?: string) => Child} */
 const part = (title, content, note) =>
   content && h("div.part", {}, h("h2", {}, title), content, note && h("p.note", {}, note));
+
+/** @type {(view: ClusterState, kind: "ring" | "logs") => Child[]} */
+const picturesOf = ({ shown }, kind) =>
+  shown.pictures.keyspaces.filter((each) => each.attributes["data-kind"] === kind);
+
+/** @param {ClusterState} view */
+function replicaTable({ replicas, shown: { cards } }) {
+  const rows = replicas.map(({ id, address, status }, at) => {
+    const { state = "", facts = [] } = cards[at] ?? {};
+    return [id, address, state, ...status ? facts.map(([, text]) => text) : []];
+  });
+  const names = cards[0]?.facts.map(([name]) => name) ?? [];
+  return table([["replica", "address", "state", ...names], ...rows], replicaLook);
+}
 
 /** @type {(text: string, column: number) => string | false} */
 function replicaLook(text, column) {
@@ -117,10 +131,10 @@ function rateTable({ shown: { rates: [header = [], ...rates] } }) {
 }
 
 /** @param {ClusterState} view */
-function raftParts({ shown: { groups, pictures } }) {
-  const all = table(groups, (text) => /^(none|not bootstrapped): /.test(text) && "bad");
+function raftParts(view) {
+  const all = table(view.shown.groups, (text) => /^(none|not bootstrapped): /.test(text) && "bad");
   if (all === undefined) return [h("p.note", {}, "There is no strong keyspace.")];
-  return [...pictures.logs, h("div.part.whole", {}, h("h2", {}, "All strong keyspaces"), all)];
+  return [...picturesOf(view, "logs"), h("div.part.whole", {}, h("h2", {}, "All strong keyspaces"), all)];
 }
 
 /** @param {ClusterState} view */
