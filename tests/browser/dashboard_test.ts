@@ -239,3 +239,40 @@ dashboardTest("With a secret, the dashboard asks for it or a token, and shows on
   await sees(page, ".request p", "needs the right read");
   assertEquals(await page.locator(".keys tbody tr, .copies").count(), 0);
 });
+
+dashboardTest("A request of the dashboard has the keyspace, level, key and value that the page shows", {
+  replicas: 3,
+  keyspaces: {
+    items: { keys: "text" },
+    old: { keys: "text" },
+    pairs: { keys: "text", siblings: true, partitioner: "consistent-hash", replication: 2 },
+  },
+  settings: PATIENT,
+}, async (page, cluster) => {
+  await put(page, "b", "of b", "ALL");
+  await put(page, "long", "x".repeat(300), "ALL");
+  await client(cluster, "put", "two\nlines", "of two");
+  await put(page, "a", "of a", "QUORUM");
+  const shown = (): Promise<string[]> =>
+    Promise.all([field(page, "Key").inputValue(), field(page, "Value").inputValue()]);
+  await press(page, "b");
+  assertEquals(await shown(), ["b", "of b"]);
+  await press(page, "long");
+  assertEquals(await shown(), ["long", ""], "the table has only the beginning of this value");
+  await page.locator(".keys button", { hasText: "lines" }).click();
+  assertEquals(await shown(), ["two\\u000alines", "of two"]);
+
+  // The options of both lists move, and the chosen ones stay.
+  await page.getByLabel("Keyspace").selectOption("pairs");
+  const level = await page.getByLabel("Level").inputValue();
+  await client(cluster, "keyspace", "drop", "old", "--yes");
+  await page.getByLabel("Keyspace").locator("option").nth(2).waitFor({ state: "detached" });
+  assertEquals([await page.getByLabel("Keyspace").inputValue(), level], ["pairs", "QUORUM"]);
+
+  for (const value of ["milk", "eggs"]) await client(cluster, "--keyspace", "pairs", "put", "cart", value);
+  await sees(page, ".keys .newest", "eggs | milk");
+  await press(page, "cart");
+  await press(page, "Delete");
+  await sees(page, "#receipt", /^ok/);
+  assertMatch((await cluster.client("--keyspace", "pairs", "get", "cart", "--json")).stdout, /not_found/);
+});

@@ -125,7 +125,8 @@ export function dashboardRoutes(backend: Backend): Route[] {
       path: "/v1/replicas/{replica}/faults",
       described: {
         summary: "Inject a fault into a replica, for a limited time",
-        description: "Needs `faults = true` in `cluster.toml`. `/manual/faults` explains faults.",
+        description: "Needs `faults = true` in the cluster file or, without one, `QUARTET_FAULTS=true`. " +
+          "`/manual/faults` explains faults.",
         requestBody: { required: true, ...jsonBody("SetFault") },
         responses: faultErrors,
       },

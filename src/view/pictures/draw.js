@@ -33,7 +33,9 @@ function drawElement(element, markup) {
   draw(element, markup.children);
   for (const name in { ...before?.attributes, ...markup.attributes }) {
     const value = markup.attributes[name];
-    if (value === before?.attributes[name]) continue;
+    // A list keeps the position of its choice when its options change, so it may now show another value.
+    const hasMoved = markup.tag === "select" && name === "value" && Reflect.get(element, name) !== `${value}`;
+    if (value === before?.attributes[name] && !hasMoved) continue;
     if (name.startsWith("on") || name === "value") Reflect.set(element, name, value ?? "");
     else if (value === undefined || value === false) element.removeAttribute(name);
     else element.setAttribute(name, String(value));

@@ -10,6 +10,7 @@ import { chosenKeyspace, state, update } from "./state.js";
 import { traceDiagram } from "./trace.js";
 
 /** @typedef {Omit<Receipt, "trace"> & { trace?: Step[], value?: string, siblings?: Sibling[] }} KeyReply */
+/** @typedef {import("./requests.js").Answer<KeyReply>} KeyAnswer */
 
 const LEVELS = { eventual: ["ONE", "TWO", "THREE", "QUORUM", "ALL"], strong: ["LINEARIZABLE", "ONE"] };
 
@@ -45,17 +46,33 @@ export function chooseKey(key, delayMs = 0) {
   copiesPoll.restart(delayMs);
 }
 
+/**
+ * With siblings, a delete without a context replaces nothing, so a get and a second delete follow, as in
+ * `client/delete.ts`. Only such a keyspace answers with a context and no session.
+ * @type {(target: string, context: string | undefined) => Promise<KeyAnswer>}
+ */
+async function deleteKey(target, context) {
+  if (context !== undefined) return ask("DELETE", `${target}&${new URLSearchParams({ context })}`);
+  /** @type {KeyAnswer} */
+  const first = await ask("DELETE", target);
+  if (first.json?.context === undefined || first.json.session !== undefined) return first;
+  /** @type {KeyAnswer} */
+  const read = await ask("GET", target);
+  const seen = (read.error ?? read.json).context;
+  return seen === undefined ? read : deleteKey(target, seen);
+}
+
 /** @param {"GET" | "PUT" | "DELETE"} method */
 async function sendRequest(method) {
   const { context, value, level } = state;
-  const query = new URLSearchParams({ level, trace: "true" });
-  if (method === "DELETE" && context !== undefined) query.set("context", context);
+  const target = `${keyPath("keys")}&${new URLSearchParams({ level, trace: "true" })}`;
   const body = method === "PUT" ? { value, context } : undefined;
   const serial = ++requestSerial;
   const begunMs = performance.now();
   update({ receipt: { text: "waiting…", look: "note", trace: [] } });
-  /** @type {import("./requests.js").Answer<KeyReply>} */
-  const { json, error } = await ask(method, `${keyPath("keys")}&${query}`, { body });
+  /** @type {KeyAnswer} */
+  const { json, error } =
+    await (method === "DELETE" ? deleteKey(target, context) : ask(method, target, { body }));
   if (serial !== requestSerial) return;
   const verb = method === "GET" ? "answered" : "acked";
   const parts = error
@@ -93,7 +110,8 @@ export function requestForm({ asked }) {
   const disabled = key === "";
   const keyField = h("input", {
     ...VERBATIM,
-    value: key,
+    // The field would drop line breaks, and so show another key.
+    value: key.replaceAll("\n", "\\u000a").replaceAll("\r", "\\u000d"),
     placeholder: keys === "byte" && "0 to 255",
     oninput: ({ target }) => chooseKey(target.value, TYPING_MS),
   });

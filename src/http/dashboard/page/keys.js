@@ -85,11 +85,17 @@ function keyRow({ key, newest, copies }) {
   const live = newest.filter(({ value }) => value !== undefined);
   const expiresMs = Math.min(...live.map(({ expires_ms = Infinity }) => expires_ms));
   const expires = expiresMs < Infinity;
+  // A put must write neither the value of the key that was chosen before, nor a truncated one.
+  const { value = "", value_length } = live[0] ?? {};
+  const choose = () => {
+    chooseKey(text);
+    update({ value: value_length === undefined ? value : "" });
+  };
   const pressed = { title: visible(text), "aria-pressed": String(text === state.key) };
   return h(
     "tr",
     {},
-    h("th", { scope: "row" }, button(visible(text), () => chooseKey(text), pressed)),
+    h("th", { scope: "row" }, button(visible(text), choose, pressed)),
     h("td.newest", {}, newest.length === 0 ? h("i", {}, "none") : valuesOf(newest)),
     h("td.expiry", { title: expires && timeText(expiresMs) }, expires && expiryText(expiresMs)),
     copies.map(copyCell),
