@@ -44,7 +44,11 @@ async function writeBackup(
   path: string,
   readings: Record<string, Reading>,
   keys: Record<string, string[]>,
-  { createdMs = Date.now(), written_ms }: { createdMs?: number; written_ms?: number } = {},
+  { createdMs = Date.now(), written_ms, times = {} }: {
+    createdMs?: number;
+    written_ms?: number;
+    times?: Record<string, number>;
+  } = {},
 ): Promise<void> {
   using draft = Draft.for(path);
   const replica = [1, 2, 3, 4, 5].map((at) => ({ id: `r${at}`, address: `127.0.0.1:${at}` }));
@@ -63,7 +67,7 @@ async function writeBackup(
   const entries = Object.entries(keys).map(([key, texts]): Entry => ({
     key,
     values: texts.map((value) => ({ value })),
-    written_ms,
+    written_ms: times[key] ?? written_ms,
   }));
   for (const [name, reading] of Object.entries(readings)) {
     await writer.add(name, (sink) => {
@@ -235,6 +239,27 @@ guardTest(
     await run("restore @/same --merge --since @/last", "ledger: 0 written");
   },
 );
+
+guardTest("restore: --since takes nothing from an earlier state of the same log", async (run, at) => {
+  const nowMs = Date.now();
+  const doubt = "is one copy";
+  const times = { a: nowMs - 9000, b: nowMs - 3000 };
+  await writeBackup(`${at}/left`, { ledger: { index: 4, doubt } }, { a: ["1"], b: ["1"] }, { times });
+  // The next entry of the log has deleted b, which leaves no time in a backup.
+  await writeBackup(`${at}/deleted`, { ledger: { index: 5, doubt } }, { a: ["1"] }, { times });
+  // This backup began before the first write of b, and took its snapshot after the second.
+  await writeBackup(`${at}/slow`, { ledger: { index: 5 } }, { a: ["1"], b: ["2"] }, {
+    createdMs: nowMs - 5000,
+  });
+  for (const name of ["deleted", "slow"]) {
+    await run(`restore @/left --merge --since @/${name}`, "ledger: 0 written");
+  }
+  // --accept-loss has given up the write of c, so b is in another log.
+  await writeBackup(`${at}/lost`, { ledger: { index: 5, doubt } }, { a: ["1"], c: ["1"] }, {
+    times: { ...times, c: nowMs - 7000 },
+  });
+  await run("restore @/left --merge --since @/lost", "ledger: 1 written");
+});
 
 guardTest("restore: a move that waits for a member is no obstacle", async (run) => {
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });

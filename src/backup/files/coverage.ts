@@ -57,18 +57,18 @@ export function lossBetween(old: readonly Saved[], next: readonly Saved[]): stri
   return undefined;
 }
 
-interface OtherBackup {
+interface OpenFile {
   readonly file: Deno.FsFile;
   readonly contents: Contents;
 }
 
 /**
- * The entries of a keyspace that are newer than what the backup `last` has. `head` and `saved` describe their own file.
+ * The entries of a keyspace that are newer than what the backup `last` has. They come from `saved` in the backup `own`.
  * Throws `InputError` if the files cannot tell.
  */
 export async function* newerThan(
-  last: OtherBackup,
-  { head, saved, entries }: { readonly head: Head; readonly saved: Saved; readonly entries: Entries },
+  last: OpenFile,
+  { own, saved, entries }: { readonly own: OpenFile; readonly saved: Saved; readonly entries: Entries },
 ): Entries {
   const known = last.contents.keyspaces.find(({ name }) => name === saved.name);
   if (known === undefined) return yield* entries;
@@ -77,9 +77,13 @@ export async function* newerThan(
     for await (const batch of entries) yield batch.filter(writtenSince(beganMs, saved));
     return;
   }
+  const times = await writeTimes(own, last, saved.name);
+  const mine = { ...saved, beganMs: Date.parse(own.contents.head.created) };
+  const theirs = { ...known, beganMs };
   // A backup with a doubt may be the copy of a replica that stopped long before.
-  const untilMs = (known.doubt === undefined ? undefined : await latestWriteMs(last, saved.name)) ?? beganMs;
-  const isLater = laterThan({ ...known, beganMs, untilMs }, { ...saved, beganMs: Date.parse(head.created) });
+  const endMs = known.doubt === undefined ? beganMs : times.lastEndMs || beganMs;
+  const untilMs = mayPrecede(mine, theirs, times) ? beganMs + CLOSE_MS : endMs;
+  const isLater = laterThan({ ...theirs, untilMs }, mine);
   await using reader = new BackupReader(last.file, last.contents);
   for await (const pairs of paired(entries, reader.entries(saved.name))) {
     yield pairs.flatMap(([entry, old]) => {
@@ -114,14 +118,38 @@ function laterThan(
   };
 }
 
-/** The time of the latest write to a keyspace; undefined if the backup has no times. */
-async function latestWriteMs(last: OtherBackup, keyspace: string): Promise<number | undefined> {
-  await using reader = new BackupReader(last.file, last.contents);
-  let latestMs = 0;
-  for await (const batch of reader.entries(keyspace)) {
-    for (const { written_ms = 0 } of batch) latestMs = Math.max(latestMs, written_ms);
+/** Whether `own` may be an earlier state of the log of `last`. Then a key that only `own` has was deleted. */
+function mayPrecede(own: Snapshot, last: Snapshot, times: WriteTimes): boolean {
+  if (own.index! >= last.index!) return false;
+  if (times.lastEndMs > 0) return times.missedMs > times.ownEndMs;
+  // A later backup without doubt would have the whole log, and a restore gives all keys new times.
+  return (own.doubt !== undefined || own.beganMs <= last.beganMs) && times.ownBeginMs < last.beganMs;
+}
+
+/** The times of the writes to a keyspace in two backups. An end is 0 if the backup has no times. */
+interface WriteTimes {
+  ownBeginMs: number;
+  ownEndMs: number;
+  lastEndMs: number;
+  /** The first write in `last` that `own` does not have. */
+  missedMs: number;
+}
+
+async function writeTimes(own: OpenFile, last: OpenFile, keyspace: string): Promise<WriteTimes> {
+  await using ownReader = new BackupReader(own.file, own.contents);
+  await using lastReader = new BackupReader(last.file, last.contents);
+  const times = { ownBeginMs: Infinity, ownEndMs: 0, lastEndMs: 0, missedMs: Infinity };
+  for await (const pairs of paired(ownReader.entries(keyspace), lastReader.entries(keyspace))) {
+    for (const [entry, old] of pairs) {
+      times.ownBeginMs = Math.min(times.ownBeginMs, entry?.written_ms ?? Infinity);
+      times.ownEndMs = Math.max(times.ownEndMs, entry?.written_ms ?? 0);
+      times.lastEndMs = Math.max(times.lastEndMs, old?.written_ms ?? 0);
+      const mayHaveExpired = entry === undefined && old?.values[0]?.expires_ms !== undefined;
+      if (old?.written_ms === undefined || old.written_ms === entry?.written_ms || mayHaveExpired) continue;
+      times.missedMs = Math.min(times.missedMs, old.written_ms);
+    }
   }
-  return latestMs || undefined;
+  return times;
 }
 
 function writtenSince(beganMs: number, { name }: Saved): (entry: Entry) => boolean {

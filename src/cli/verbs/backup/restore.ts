@@ -259,15 +259,15 @@ class Restore {
     use: (target: Target, source: Source) => Promise<T>,
   ): Promise<T[]> {
     const { prefix, since } = this.#options;
-    const { head } = this.#backup.contents;
-    await using reader = new BackupReader(this.#backup.file, this.#backup.contents);
+    const own = this.#backup;
+    await using reader = new BackupReader(own.file, own.contents);
     const results: T[] = [];
     for (const target of targets) {
       const { name, keys } = target.saved;
       const entries = reader.entries(name, prefix);
       results.push(
         await use(target, {
-          entries: since === undefined ? entries : newerThan(since, { head, saved: target.saved, entries }),
+          entries: since === undefined ? entries : newerThan(since, { own, saved: target.saved, entries }),
           total: prefix === undefined && since === undefined ? keys : undefined,
         }),
       );
