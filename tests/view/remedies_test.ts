@@ -4,6 +4,7 @@ import { usualCommand } from "../../src/cli/replica/start_line.ts";
 import { typedRemedy } from "../../src/cli/text/remedy_text.ts";
 import { startAgain } from "../../src/protocol/remedy.ts";
 import { disagreements } from "../../src/view/disagreement.ts";
+import { healthOf } from "../../src/view/health.ts";
 import type { Status } from "../../src/protocol/status.ts";
 import { forksAmong, remediesOf, straysAmong } from "../../src/view/remedies.ts";
 import { ReplicaStage } from "../harness/replica_stage.ts";
@@ -27,6 +28,23 @@ Deno.test("Of two configurations on as many replicas, the one that was started l
   const side = (id: string, uptime_ms: number): Status =>
     statusOf(id, 2, { identity: "a", configuration: { number: 2, hash: id }, uptime_ms });
   assertEquals(forksAmong([side("r1", 1000), side("r2", 9000)]).map(({ id }) => id), ["r1"]);
+});
+
+Deno.test("Split groups and forks are the first causes, also on a replica that a fault cuts off", () => {
+  const statuses = ["r1", "r2", "r3"].map((id) => {
+    const side = id === "r3" ? "b" : "a";
+    const group = { keyspace: "ledger", group: side, role: "follower", term: 1, last: 1, members: [] };
+    const cut = { kind: "cut", way: "both", peers: ["r1", "r2"], left_ms: 9000 };
+    return statusOf(id, 4, {
+      identity: "a",
+      configuration: { number: 2, hash: side },
+      groups: [group],
+      faults: id === "r3" ? [cut] : [],
+    } as unknown as Partial<Status>);
+  });
+  const { state, causes } = healthOf(["r1", "r2", "r3", "r4"], statuses);
+  assertEquals([state, ...causes.map(({ kind }) => kind)], ["failing", "split", "fork", "down", "injected"]);
+  for (const { remedy } of causes.slice(0, 2)) assertMatch(remedy!, /--rebuild$/);
 });
 
 Deno.test("A new directory that waits for a member that the client does not know may have a wrong file", () => {
