@@ -303,6 +303,7 @@ export class Parts extends Services {
       floors,
       collecting,
       isDialling: () => this.shared.isDialling?.() ?? false,
+      command: this.shared.command,
       isLeftOut: () => this.directory.state === "left out",
       counted: (replicas) => replicas.filter(isCounted),
       uncounted: (replicas) =>

@@ -67,6 +67,8 @@ export interface StageOptions {
   readonly disk?: StageDisk;
   /** The number of earlier starts with this id. Each start has different random numbers. */
   readonly lifeCount?: number;
+  /** See `ReplicaOptions`. */
+  readonly command?: string;
 }
 
 /** A message of one type, and its receiver. */
@@ -103,6 +105,7 @@ export class ReplicaStage {
   #dialled: readonly string[] = [];
   readonly #joined: Known | undefined;
   readonly #isFromEnvironment: true | undefined;
+  readonly #command: string | undefined;
   #replica!: Replica;
   #runner!: Runner;
 
@@ -115,6 +118,7 @@ export class ReplicaStage {
     this.file = options.file;
     this.#joined = options.joined;
     this.#isFromEnvironment = options.isFromEnvironment;
+    this.#command = options.command;
     this.restart();
   }
 
@@ -165,6 +169,7 @@ export class ReplicaStage {
       leaves,
       store: this.disk.reader,
       version: "stage",
+      command: this.#command,
       acceptLoss,
       isRestored,
       memory: () => this.memory,

@@ -65,6 +65,14 @@ Deno.test("A refused removal gives the replica's own command, which has its secr
     assertEquals((remedy as Remedy).command, `${r1.command} --accept-loss ledger`);
   }));
 
+Deno.test("A refused removal of all copies of a key names a start without a file, if the members have none", () =>
+  inLab({ founderCount: 4, keyspaces: {}, copies: 1 }, async (lab, [first]) => {
+    first.stop();
+    await lab.pause(3000);
+    const { remedy } = await runClient(lab, `member remove ${first.id} --gone --yes`);
+    assertMatch((remedy as Remedy).command, /^VIEW=/);
+  }));
+
 Deno.test("A new strong keyspace names the replica without which it cannot begin", () =>
   inLab(PLAN, async (lab, [, , r3]) => {
     r3.stop();

@@ -21,7 +21,7 @@ import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { FORCE, type Remedy, startAgain, startFlagsOf, startWith } from "../../protocol/remedy.ts";
+import { FORCE, startAgain, startFlagsOf, startWith } from "../../protocol/remedy.ts";
 import { groupsOf } from "../../view/groups.ts";
 import { goOnFromLatest, typedRemedies } from "../../view/remedies.ts";
 import type { Request } from "../../protocol/request.ts";
@@ -297,6 +297,9 @@ async function planChange(
   if (next.ok && before.members.some(({ id }) => !replicas.includes(id))) {
     changes.push(...abandonedCopies(next.value, after));
   }
+  const refusal = (next.ok ? changeProblem(current, next.value, facts) : undefined) ??
+    majorityProblem(leaderless, views.filter(({ replica }) => !gone.includes(replica.id)), gone);
+  const [remedy] = typedRemedies(refusal?.remedy ? [refusal.remedy] : [], statusesIn(views));
   return ok({
     plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
     request: {
@@ -309,8 +312,7 @@ async function planChange(
       ...(isForced && { force: true }),
     },
     replicas,
-    refusal: (next.ok ? changeProblem(current, next.value, facts) : undefined) ??
-      majorityProblem(leaderless, views.filter(({ replica }) => !gone.includes(replica.id)), gone),
+    refusal: refusal && { ...refusal, ...(remedy && { remedy }) },
   });
 }
 
@@ -322,18 +324,16 @@ function majorityProblem(
 ): Objection | undefined {
   if (keyspace === undefined) return undefined;
   const cause = `keyspace ${keyspace} has lost its majority`;
-  const statuses = statusesIn(staying);
-  const typed = (remedy: Remedy): Remedy => typedRemedies([remedy], statuses)[0]!;
-  const members = groupsOf(statuses).get(keyspace) ?? [];
+  const members = groupsOf(statusesIn(staying)).get(keyspace) ?? [];
   // Without a copy, --accept-loss waits for the other replicas, which may have one.
   if (members.every(({ group }) => group.role === "outside")) {
     const lost = gone.join(" ");
     return {
       ...advised(`${cause}, and no replica that answers has a copy`, `first start ${lost}, if need be empty`),
-      remedy: typed({
+      remedy: {
         ...startWith(gone, "", `starts ${lost}, if need be empty`),
         loses: `the keys of ${keyspace} that only ${lost} had`,
-      }),
+      },
     };
   }
   const voters = members.flatMap(({ group }) => group.members).filter(({ learner }) => !learner);
@@ -346,10 +346,10 @@ function majorityProblem(
         `${cause}, and ${silent} may have the most recent copy`,
         `start ${silent} first, or remove it too`,
       ),
-      remedy: typed(startAgain(silent)),
+      remedy: startAgain(silent),
     };
   }
-  const remedy = typed(goOnFromLatest(members.filter(({ group }) => group.role !== "outside"), keyspace));
+  const remedy = goOnFromLatest(members.filter(({ group }) => group.role !== "outside"), keyspace);
   const restart = `restart ${remedy.on} with ${startFlagsOf(remedy)!.trim()}`;
   return { ...advised(cause, `${restart} first, and then repeat this command`), remedy };
 }

@@ -34,6 +34,8 @@ export interface Core {
   readonly isRecovering: () => boolean;
   /** See `ReplicaOptions`. */
   readonly isDialling?: () => boolean;
+  /** See `ReplicaOptions`. */
+  readonly command?: string | undefined;
   /** The live replicas in `replicas` whose answers count towards levels, in the same order. */
   readonly counted: (replicas: readonly ReplicaId[]) => ReplicaId[];
   /** The live replicas in `replicas` whose answers do not count towards levels yet, in the same order. */

@@ -7,7 +7,7 @@ import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
-import { rebuild, SHOW_STATUS } from "../../protocol/remedy.ts";
+import { rebuild, SHOW_STATUS, startedBy } from "../../protocol/remedy.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { MemoryGuard } from "./memory_guard.ts";
@@ -284,7 +284,11 @@ export function clockSkew(selfId: ReplicaId, leadMs: number, maxMs: number): Fai
 }
 
 /** The coordinator has no valid stamps left; its peers would reject the write. */
-export function noStampsLeft(selfId: ReplicaId, cause: "clock" | "last timestamp"): Failure {
+export function noStampsLeft(
+  selfId: ReplicaId,
+  cause: "clock" | "last timestamp",
+  command?: string,
+): Failure {
   const fix = cause === "clock" ? "set the clock" : "refill it from the others with --rebuild";
   return {
     code: "clock_skew",
@@ -292,7 +296,8 @@ export function noStampsLeft(selfId: ReplicaId, cause: "clock" | "last timestamp
       `the ${cause} of ${selfId} has reached the year 2105, the limit for timestamps`,
       `${fix}, or use another coordinator`,
     ),
-    ...(cause !== "clock" && { remedy: rebuild(selfId) }),
+    ...(cause !== "clock" &&
+      { remedy: command === undefined ? rebuild(selfId) : startedBy(rebuild(selfId), command) }),
   };
 }
 

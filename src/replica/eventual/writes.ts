@@ -248,12 +248,12 @@ export class Writes {
 
   /** The reason why this replica's clock must not stamp writes, if there is one. */
   #clockProblem(): Failure | undefined {
-    const { queue, config, peers, selfId } = this.#core;
+    const { queue, config, peers, selfId, command } = this.#core;
     const leadMs = peers.leadMs();
     const { clockSkewMaxMs } = config.settings;
     if (leadMs > clockSkewMaxMs) return failures.clockSkew(selfId, leadMs, clockSkewMaxMs);
     if (this.#clock.hasRoom(queue.now.wallMs)) return undefined;
-    return failures.noStampsLeft(selfId, this.#clock.hasRoom(0) ? "clock" : "last timestamp");
+    return failures.noStampsLeft(selfId, this.#clock.hasRoom(0) ? "clock" : "last timestamp", command);
   }
 
   /**

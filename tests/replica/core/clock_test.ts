@@ -257,7 +257,8 @@ Deno.test("A replica that starts with a clock past the last stamp accepts puts o
 });
 
 Deno.test("A directory whose ceiling is past the last stamp gives no stamps, and peers can read its heartbeats", () => {
-  const stage = new ReplicaStage();
+  const command = "QUARTET_SECRET_FILE=/secret quartet replica --config /c.toml --id r1 --data /r1";
+  const stage = new ReplicaStage({ command });
   stage.disk.entries.set(CEILING_KEY, encodeStamp(STAMP_MAX + stampOf(1000)));
   stage.restart();
   stage.tick();
@@ -269,6 +270,7 @@ Deno.test("A directory whose ceiling is past the last stamp gives no stamps, and
   const put = stage.put(7, "x");
   assertEquals([stage.outcome(put), stampsSent(stage)], ["clock_skew definite", []]);
   assertMatch(stage.failure(put).message, /^the last timestamp of r1 has reached .* --rebuild/);
+  assertEquals(stage.failure(put).remedy?.command, `${command} --rebuild`);
 });
 
 Deno.test("H9: a replica that starts with a clock an hour ahead gives no stamps from then once the clock is set", () => {
