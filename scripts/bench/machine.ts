@@ -1,6 +1,7 @@
 /** Describes the machine that runs the benchmark, including the latency of a small durable write. @module */
 import { cpus } from "node:os";
 import { commitName } from "../repository.ts";
+import { PAGES, RESULTS_DIRECTORY } from "./paths.ts";
 import { spreadOf } from "./rounds.ts";
 
 /** The machine and the code under test. */
@@ -8,7 +9,7 @@ export interface Machine {
   readonly kernel: string;
   readonly deno: string;
   readonly peer?: string;
-  /** The commit, as formatted by `commitName`. */
+  /** The commit, as formatted by `commitName`. The files that `--save` writes do not count as changes. */
   readonly commit: string;
   readonly cpu: string;
   readonly cpuCount: number;
@@ -26,7 +27,7 @@ export async function describeMachine(peer?: string): Promise<Machine> {
     kernel: `${Deno.build.os} ${Deno.osRelease()} ${Deno.build.arch}`,
     deno: Deno.version.deno,
     peer,
-    commit: commitName(),
+    commit: commitName([...PAGES, RESULTS_DIRECTORY]),
     cpu: cpus()[0]?.model || Deno.build.arch,
     cpuCount: navigator.hardwareConcurrency,
     fdatasyncUs: await fdatasyncUs(),

@@ -61,8 +61,6 @@ export interface Row {
   readonly peer?: Measured;
   /** The throughput of quartet divided by the throughput of the other store in the same round. */
   readonly ratio?: Spread;
-  /** The p99 latency of quartet divided by the p99 latency of the other store in the same round. */
-  readonly p99Ratio?: Spread;
 }
 
 /** The results of one run in one round. */
@@ -75,6 +73,7 @@ const SYNC_CALLS = ["fsync", "fdatasync", "sync_file_range", "msync"];
 /** Measures every run in `options` on each system that supports the run's operation. */
 export async function measure(systems: readonly System[], options: BenchOptions): Promise<Row[]> {
   const rows: Row[] = [];
+  const rates = (samples: readonly Sample[]): number[] => samples.map(({ perSecond }) => perSecond);
   // Measures one value size after another. Why: a get must find a value of this size under every key.
   for (const valueBytes of options.valueSizes) {
     for (const system of systems) await warmUp(system, options, valueBytes);
@@ -89,14 +88,11 @@ export async function measure(systems: readonly System[], options: BenchOptions)
     );
     for (const [index, [ours, peer]] of (await takeTurns(options.rounds, contenders)).entries()) {
       const run = runs[index]!;
-      const ratio = (of: (sample: Sample) => number): Spread | undefined =>
-        peer && ratioOf(ours!.map(of), peer.map(of));
       rows.push({
         run,
         ours: summarise(ours!, await traceSyncs(systems[0]!, run, options)),
         peer: peer && summarise(peer, await traceSyncs(systems[1]!, run, options)),
-        ratio: ratio(({ perSecond }) => perSecond),
-        p99Ratio: ratio(({ latency }) => latency.quantileUs(0.99)),
+        ratio: peer && ratioOf(rates(ours!), rates(peer)),
       });
     }
   }

@@ -38,7 +38,8 @@ const FLAGS: Flags = {
   engine: { help: "only compare the storage engine with LevelDB; default: 200000 entries of 100 bytes" },
   scans: {
     value: "DIR",
-    help: "only compare scans, count and backup with the checkout in DIR; defaults as for --engine",
+    help:
+      "only measure scans, count and backup, beside Redis and the checkout in DIR (. for none); defaults as for --engine",
   },
   ycsb: { value: "W,W", help: "only run these workloads of YCSB: A to F, U (uniform gets), or all" },
   strong: { help: "with --ycsb: use the strong keyspace" },
@@ -195,8 +196,7 @@ Each client sends its next request after the answer to the previous one. put-TWO
 without a level are linearizable; they go to the leader, or to --coordinator. mix has nine gets at ONE for each put at TWO.
 
 With --peer there are three replicas instead of four, both stores run in each round, and ratio is quartet ÷ peer. With
-etcd the defaults are --ops put,get and one connection per 64 clients, and the last lines compare the results with the
-goals.
+etcd the defaults are --ops put,get and one connection per 64 clients.
 
 With --library a client is one call in flight, and the defaults are 1, 64 and 1024. The first run downloads ioredis and
 etcd3 with npm. Without --peer, --save NAME writes NAME-redis and NAME-etcd.

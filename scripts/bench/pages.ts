@@ -1,31 +1,52 @@
 /** Writes saved results into the pages that show them. @module */
-import { join } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { printError } from "../print.ts";
 import { table } from "../report/markdown_table.ts";
-import { ROOT } from "../repository.ts";
 import { operationName } from "./dialects.ts";
-import { headerLines, markdownLines, tableReport } from "./report.ts";
+import type { Machine } from "./machine.ts";
+import { PAGES } from "./paths.ts";
+import { headerLines, tableOf, tableReport } from "./report.ts";
 import { loadResults, type Results, type SavedTable, saveResults } from "./results.ts";
 
-export const PAGES = ["README.md", "scripts/bench/README.md"].map((path) => join(ROOT, path));
-
 const BLOCK = /^(<!-- deno task bench --table (\S+) -->)$.*?^<!-- end -->$/gms;
+const SETUP_FIELDS = ["commit", "deno", "cpu", "cpuCount", "kernel"] as const;
 
-/** The results of this name in Markdown; `summary` is taken from several. Throws `UsageError`. */
+/**
+ * The results of this name in Markdown. `summary` is taken from several, and `setup` is the commit and the
+ * machine of `ycsb`. Throws `UsageError`.
+ */
 export function savedText(name: string): string {
   if (name === "summary") return summaryLines().join("\n");
-  const saved = loadResults<Results | SavedTable>(name);
-  if ("load" in saved) return markdownLines(saved).join("\n");
-  const remarks = [...headerLines(saved.machine, saved.binary), ...saved.remarks];
-  return tableReport({ ...saved, remarks }).lines.join("\n");
+  if (name === "setup") return setupLines().map((line) => `- ${line}`).join("\n");
+  return markdownOf(loadResults<Results | SavedTable>(name));
+}
+
+/** Like `savedText`, but without the commit and the machine if `setup` already names them. */
+export function pageText(name: string): string {
+  if (name === "summary" || name === "setup") return savedText(name);
+  return markdownOf(loadResults<Results | SavedTable>(name), loadResults("ycsb").machine);
+}
+
+/** Results in Markdown. They name their commit and machine unless these are the same as in `known`. */
+export function markdownOf(saved: Results | SavedTable, known?: Machine): string {
+  const { machine } = saved;
+  const [shown, binary] = "load" in saved ? [tableOf(saved), saved.load.binary] : [saved, saved.binary];
+  const isKnown = SETUP_FIELDS.every((field) => machine[field] === known?.[field]);
+  const versions = `quartet from ${binary}${machine.peer === undefined ? "" : `, ${machine.peer}`}`;
+  const header = isKnown ? [versions] : headerLines(machine, binary);
+  return tableReport({ ...shown, remarks: [...header, ...shown.remarks] }).lines.join("\n");
+}
+
+function setupLines(): string[] {
+  const { machine, binary } = loadResults<SavedTable>("ycsb");
+  return [`quartet ${machine.commit}, Deno ${machine.deno}`, ...headerLines(machine, binary).slice(1)];
 }
 
 /** Saves results, and renews each marked table for which there are results. */
 export function publish(name: string, results: Results | SavedTable): void {
   printError(`saved in ${saveResults(name, results)}`);
   const renew = (block: string, mark: string, name: string): string =>
-    attempt(() => `${mark}\n\n${savedText(name)}\n\n<!-- end -->`) ?? block;
+    attempt(() => `${mark}\n\n${pageText(name)}\n\n<!-- end -->`) ?? block;
   for (const page of PAGES) Deno.writeTextFileSync(page, Deno.readTextFileSync(page).replace(BLOCK, renew));
 }
 

@@ -41,12 +41,6 @@ const COLUMNS: Readonly<Record<string, (measured: Measured) => string>> = {
   "RSS MB": ({ rssBytes }) => rssBytes.map((bytes) => Math.round(bytes / 1e6)).join(" "),
 };
 
-/** The minimum target for quartet's throughput as a multiple of etcd's, by operation and number of clients. */
-const RATE_RATIO_MIN: Readonly<Record<string, Readonly<Record<number, number>>>> = {
-  put: { 1: 2, 16: 4, 64: 5, 256: 5 },
-  get: { 1: 4, 16: 8, 64: 10, 256: 12 },
-};
-
 /** The lines before the results: the versions and the machine. */
 export function headerLines(machine: Machine, binary: string): string[] {
   const { kernel, deno, peer, commit, cpu, cpuCount, fdatasyncUs, loadAverage } = machine;
@@ -64,62 +58,53 @@ function loadLine({ rounds, seconds, connections, coordinator, generatorCount }:
   return `${plural(rounds, "round")} of ${seconds} s, ${target}, ${processes}`;
 }
 
-/**
- * Formats the load parameters and the results table, followed by notes on goals, errors and busy load
- * generators.
- */
-export function resultLines({ rows, load }: Results): string[] {
+/** Formats the load parameters and the results table, followed by the warnings. */
+export function resultLines(results: Results): string[] {
   const titles = ["op", "clients", "bytes", "store", "ops/s (min–max)", "ratio (min–max)"];
   const cells = [[...titles, ...Object.keys(COLUMNS)]];
-  const remarks = load.isLibrary ? [] : goalLines(rows);
-  let busiest = 0;
-  for (const { run, ours, peer, ratio } of rows) {
-    for (const [store, measured] of Object.entries({ quartet: ours, ...(peer && { peer }) })) {
-      const shown = ratio && measured === ours ? spreadText(ratio, 2) : "";
+  for (const row of results.rows) {
+    for (const [store, measured] of storesOf(row)) {
+      const shown = row.ratio && measured === row.ours ? spreadText(row.ratio, 2) : "";
       const figures = Object.values(COLUMNS).map((show) => show(measured));
-      cells.push([...runCells(run), store, spreadText(measured.perSecond, 0), shown, ...figures]);
-      busiest = Math.max(busiest, measured.generatorBusy / load.generatorCount);
-      const { errorCount, firstError } = measured;
+      cells.push([...runCells(row.run), store, spreadText(measured.perSecond, 0), shown, ...figures]);
+    }
+  }
+  return [loadLine(results.load), "", ...formatTable(cells), ...warnings(results)];
+}
+
+function storesOf({ ours, peer }: Row): [string, Measured][] {
+  return Object.entries({ quartet: ours, ...(peer && { peer }) });
+}
+
+/** What may distort the figures: failed operations, and busy load generators. */
+function warnings({ rows, load }: Results): string[] {
+  const lines = [];
+  let busiest = 0;
+  for (const row of rows) {
+    for (const [store, { errorCount, firstError, generatorBusy }] of storesOf(row)) {
+      busiest = Math.max(busiest, generatorBusy / load.generatorCount);
       if (errorCount > 0) {
-        remarks.push(`${runName(run)}, ${store}: ${errorCount} errors, first: ${firstError}`);
+        lines.push(`${runName(row.run)}, ${store}: ${errorCount} errors, first: ${firstError}`);
       }
     }
   }
   if (busiest > 0.85) {
     const share = `${Math.round(busiest * 100)} % of a processor`;
-    remarks.push(
+    lines.push(
       `each load process used up to ${share}, which may limit the rate; ` +
         `try --generators ${load.generatorCount + 1} on a machine with free processors`,
     );
   }
-  return [loadLine(load), "", ...formatTable(cells), ...remarks];
+  return lines;
 }
 
-/**
- * Returns a line for each missed goal, or one line if all goals are met. Only linearizable operations have
- * goals. The result is empty if no such operation was compared with another store.
- */
-export function goalLines(rows: readonly Row[]): string[] {
-  const judged = rows.filter(({ run, ratio }) => run.level === undefined && ratio !== undefined);
-  const misses = judged.flatMap(({ run, ratio, p99Ratio }) => {
-    const rateMin = RATE_RATIO_MIN[run.op]?.[run.clientCount] ?? 0;
-    const [rate, p99] = [spreadText(ratio!, 2), spreadText(p99Ratio!, 2)];
-    return [
-      ...(ratio!.median < rateMin ? [`${rate} times etcd's ops/s, goal: ${rateMin}`] : []),
-      ...(p99Ratio!.median > 1 ? [`${p99} times etcd's p99, goal: at most 1`] : []),
-    ].map((miss) => `${runName(run)}: ${miss}`);
-  });
-  if (judged.length === 0 || misses.length > 0) return misses;
-  return ["quartet meets all goals for the comparison with etcd"];
-}
-
-/** Saved results in Markdown: a list of remarks, and a table with one row for each run. */
-export function markdownLines({ machine, load, rows }: Results): string[] {
+/** Saved results as a table with one row for each run. */
+export function tableOf(results: Results): Table {
   const titles = [
     ...["op", "clients", "bytes", "ops/s (min–max)", "peer ops/s", "ratio (min–max)"],
     ...["p50 ms", "p99 ms", "CPU µs/op", "syncs/op"],
   ];
-  const cells = rows.map(({ run, ours, peer, ratio }) => {
+  const rows = results.rows.map(({ run, ours, peer, ratio }) => {
     const both = (show: (measured: Measured) => string): string =>
       peer ? `${show(ours)} / ${show(peer)}` : show(ours);
     return [
@@ -133,12 +118,7 @@ export function markdownLines({ machine, load, rows }: Results): string[] {
       both((measured) => (measured.syncsPerOperation ?? measured.tracedSyncsPerOperation)?.toFixed(2) ?? "–"),
     ];
   });
-  const remarks = [
-    ...headerLines(machine, load.binary),
-    loadLine(load),
-    ...load.isLibrary ? [] : goalLines(rows),
-  ];
-  return [...remarks.map((text) => `- ${text}`), "", ...table(titles, cells)];
+  return { remarks: [loadLine(results.load), ...warnings(results)], titles, rows };
 }
 
 /** The cells that identify a run: the operation, the number of clients and the value size. */

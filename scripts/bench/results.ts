@@ -1,10 +1,10 @@
 /** Saves and loads the results of measurements. @module */
 import { basename, join } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
-import { ROOT } from "../repository.ts";
 import type { Machine } from "./machine.ts";
 import type { Row } from "./measurement.ts";
 import { type BenchOptions, coordinatorOf } from "./options.ts";
+import { RESULTS_DIRECTORY } from "./paths.ts";
 
 /** The saved results of one measurement. */
 export interface Results {
@@ -38,7 +38,6 @@ export type SavedTable = Table & Omit<Results, "load" | "rows"> & { readonly bin
 
 const FORMAT = 1;
 const SUFFIX = ".json";
-const DIRECTORY = join(ROOT, "scripts", "bench", "results");
 
 /** The results of a measurement in their saved form. */
 export function resultsOf(machine: Machine, options: BenchOptions, rows: readonly Row[]): Results {
@@ -69,7 +68,7 @@ export function savedTableOf(machine: Machine, binary: string, table: Table): Sa
 export function saveResults(
   name: string,
   { rows, ...head }: Results | SavedTable,
-  directory = DIRECTORY,
+  directory = RESULTS_DIRECTORY,
 ): string {
   // Numbers are rounded to six digits. Why: further digits would be noise.
   const text = (value: unknown): string =>
@@ -82,7 +81,7 @@ export function saveResults(
 /** Loads the results saved under `name`. Throws `UsageError` if they are missing or have an old format. */
 export function loadResults<Saved extends Results | SavedTable = Results>(
   name: string,
-  directory = DIRECTORY,
+  directory = RESULTS_DIRECTORY,
 ): Saved {
   const names = [...Deno.readDirSync(directory)].filter((file) => file.name.endsWith(SUFFIX)).map((file) =>
     file.name.slice(0, -SUFFIX.length)

@@ -1,4 +1,4 @@
-/** `--scans`: reads all keys, in turns with another checkout of quartet and with Redis. @module */
+/** `--scans`: reads all keys, in turns with Redis, and with another checkout of quartet if there is one. @module */
 import { join, resolve } from "@std/path";
 import { commitOf } from "../../src/host/commit.ts";
 import type { Level } from "../../src/protocol/level.ts";
@@ -20,50 +20,53 @@ import { PEERS } from "./stores.ts";
 type Work = () => Promise<number>;
 
 export async function measureScans(options: BenchOptions): Promise<Report> {
-  await PEERS.redis.version();
-  await installLibraries();
+  const peer = `${await PEERS.redis.version()} (client: ${(await installLibraries()).redis})`;
   const directory = await Deno.makeTempDir({ prefix: "quartet-bench-scans-" });
   await using _removal = disposable(() => Deno.remove(directory, { recursive: true }));
-  const builds = [
-    await build(ROOT, join(directory, "own")),
-    await build(resolve(options.checkout!), join(directory, "other")),
-  ];
+  const checkout = resolve(options.checkout!);
+  const ownBuild = await build(ROOT, join(directory, "own"));
+  const otherBuild = checkout === resolve(ROOT) ? undefined : await build(checkout, join(directory, "other"));
   await using redis = await PEERS.redis.start({ generatorCount: 1, isLibrary: true });
   const onRedis = await filled(redis, options);
   const rows = [];
   for (const replicas of [3, 5]) {
-    await using own = await start(builds[0]!, replicas, options);
-    await using other = await start(builds[1]!, replicas, options);
-    const pairs = Object.keys(own.works).map((
-      name,
-    ): [string, Work, Work] => [name, own.works[name]!, other.works[name]!]);
-    pairs.push(["scan at ONE; other: Redis", own.works["scan at ONE"]!, () => onRedis({ isScan: true })]);
+    await using own = await start(ownBuild, replicas, options);
+    await using other = otherBuild === undefined ? undefined : await start(otherBuild, replicas, options);
+    const scanRedis: Work = () => onRedis({ isScan: true });
+    const pairs = Object.entries(own.works).map(([name, work]): [string, Work, ...Work[]] => {
+      if (other) return [name, work, other.works[name]!];
+      return name === "scan at ONE" ? [name, work, scanRedis] : [name, work];
+    });
+    if (other) pairs.push(["scan at ONE; other: Redis", own.works["scan at ONE"]!, scanRedis]);
     const runs = pairs.map(([name, ...works]) =>
       works.map((work) => ({ name, take: async () => ({ perSecond: await work() }) }))
     );
     for (const [at, both] of (await takeTurns(options.rounds, runs)).entries()) {
-      const [ours, theirs] = both.map((samples) => samples.map(({ perSecond }) => perSecond)) as [
-        number[],
-        number[],
-      ];
+      const [ours, theirs] = both.map((samples) => samples.map(({ perSecond }) => perSecond));
       rows.push({
         replicas,
         work: pairs[at]![0],
-        ours: spreadOf(ours),
-        other: spreadOf(theirs),
-        ratio: ratioOf(ours, theirs),
+        ours: spreadOf(ours!),
+        other: theirs && spreadOf(theirs),
+        ratio: theirs && ratioOf(ours!, theirs),
       });
     }
   }
   const report = tableReport({
     remarks: [
       `${options.keyCount} keys, values of ${options.valueSizes[0]} bytes, rounds: ${options.rounds}`,
-      `other: ${commitOf(resolve(options.checkout!), []) ?? "unknown"}`,
+      `other: ${otherBuild === undefined ? peer : commitOf(checkout, []) ?? "unknown"}`,
     ],
     titles: ["replicas", "work", "keys/s (min–max)", "other", "ratio (min–max)"],
     rows: rows.map((
       { replicas, work, ours, other, ratio },
-    ) => [`${replicas}`, work, spreadText(ours, 0), other.median.toFixed(0), spreadText(ratio, 2)]),
+    ) => [
+      `${replicas}`,
+      work,
+      spreadText(ours, 0),
+      other?.median.toFixed(0) ?? "–",
+      ratio ? spreadText(ratio, 2) : "–",
+    ]),
   });
   return { ...report, fields: { scans: rows } };
 }

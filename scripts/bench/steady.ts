@@ -4,7 +4,7 @@ import type { PhaseResult } from "./library/schedule.ts";
 import type { LoadCommand } from "./load.ts";
 import type { System } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
-import type { Report } from "./report.ts";
+import { type Report, tableReport } from "./report.ts";
 import { PEERS, startQuartet } from "./stores.ts";
 import { type Trouble, TROUBLES } from "./troubles.ts";
 
@@ -16,11 +16,9 @@ const ETCD = { name: "etcd", level: undefined, start: PEERS.etcd.start };
 type Store = typeof KEYSPACES[number] | typeof ETCD;
 
 const CALM = { seconds: 2, perSecond: 100 };
-const CALM_MS_MAX = 50;
 /** A trouble goes on for this long while calls wait, because its end would save them from their timeouts. */
 const LINGER_SECONDS = 6;
 const RECOVERY_SECONDS = 5;
-const KEPT_PERCENT_MIN = 70;
 
 /** Measures each trouble on a new cluster. */
 export async function measureSick(options: BenchOptions): Promise<Report> {
@@ -53,7 +51,8 @@ export async function measureSick(options: BenchOptions): Promise<Report> {
     late.p50Ms,
     late.p98Ms,
   ]);
-  return { fields: { sick: rows }, lines: tableLines(head, cells) };
+  const remark = `${CALM.perSecond} calls a second; "later" covers ${options.seconds} s`;
+  return { ...roundedReport(remark, head, cells), fields: { sick: rows } };
 }
 
 async function runSick(
@@ -79,7 +78,7 @@ async function runSick(
   return { calm: calm!, early: early!, late: late! };
 }
 
-/** Offers each kind of keyspace twice its capacity. The exit code is 1 if a goal is missed. */
+/** Offers each kind of keyspace twice its capacity. */
 export async function measureOverload(options: BenchOptions): Promise<Report> {
   const rows = [];
   for (const store of KEYSPACES) {
@@ -94,22 +93,20 @@ export async function measureOverload(options: BenchOptions): Promise<Report> {
     const [, during, , after] = await system.load.runSchedule({ ...command, phases });
     const percent = (count: number): number => 100 * count / seconds / capacity;
     const kept = percent(during!.doneCount);
-    const isMet = kept >= KEPT_PERCENT_MIN && after!.failedCount === 0 && after!.p98Ms <= CALM_MS_MAX;
     rows.push({
       store: store.name,
       capacity,
       offered: percent(during!.sentCount),
       kept,
       after: after!,
-      isMet,
     });
   }
-  const head = ["store", "capacity, puts/s", "offered %", "kept %", "5 s later: failed", "p98 ms", "goal"];
+  const head = ["store", "capacity, puts/s", "offered %", "kept %", "5 s later: failed", "p98 ms"];
   const cells = rows.map((
-    { store, capacity, offered, kept, after, isMet },
-  ) => [store, capacity, offered, kept, after.failedCount, after.p98Ms, isMet ? "met" : "missed"]);
-  const exitCode = rows.every(({ isMet }) => isMet) ? 0 : 1;
-  return { fields: { overload: rows }, lines: tableLines(head, cells), exitCode };
+    { store, capacity, offered, kept, after },
+  ) => [store, capacity, offered, kept, after.failedCount, after.p98Ms]);
+  const remark = `twice the capacity is offered for ${options.seconds} s`;
+  return { ...roundedReport(remark, head, cells), fields: { overload: rows } };
 }
 
 function start(store: Store, options: BenchOptions): Promise<System> {
@@ -131,7 +128,7 @@ function putsOn(
   return { ...load, store: name, places, op: "put", level, keyCount, valueBytes: valueSizes[0]! };
 }
 
-function tableLines(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string[] {
-  const cells = rows.map((row) => row.map((cell) => typeof cell === "number" ? Math.round(cell) : cell));
-  return [head, head.map(() => "---"), ...cells].map((row) => `| ${row.join(" | ")} |`);
+function roundedReport(remark: string, titles: string[], cells: (string | number)[][]): Report {
+  const rows = cells.map((row) => row.map((cell) => typeof cell === "number" ? cell.toFixed(0) : cell));
+  return tableReport({ remarks: [remark], titles, rows });
 }

@@ -70,10 +70,10 @@ Deno.test({
     await using quartet = await startQuartet(options);
     await using etcd = await PEERS.etcd.start({ generatorCount: 1, isLibrary: false });
     const rows = await measure([quartet, etcd], options);
-    const [{ ours, peer: theirs, ratio, p99Ratio }] = rows as [Row];
+    const [{ ours, peer: theirs, ratio }] = rows as [Row];
     assertEquals([ours.firstError, theirs?.firstError], [undefined, undefined]);
     assertEquals([ours.serverCpuUs.length, theirs?.serverCpuUs.length], [3, 3]);
     assert(ours.syncsPerOperation! > 0 && theirs!.syncsPerOperation! > 0, "puts were not synced");
-    assert(ratio!.median > 0 && p99Ratio!.median > 0);
+    assert(ratio!.median > 0);
   },
 });

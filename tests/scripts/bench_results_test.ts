@@ -3,10 +3,10 @@ import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/a
 import { join } from "@std/path";
 import type { Machine } from "../../scripts/bench/machine.ts";
 import type { Measured, Row } from "../../scripts/bench/measurement.ts";
-import type { Spread } from "../../scripts/bench/rounds.ts";
 import { parseBenchOptions } from "../../scripts/bench/options.ts";
-import { PAGES, savedText } from "../../scripts/bench/pages.ts";
-import { goalLines, markdownLines, resultLines } from "../../scripts/bench/report.ts";
+import { markdownOf, pageText } from "../../scripts/bench/pages.ts";
+import { PAGES } from "../../scripts/bench/paths.ts";
+import { resultLines } from "../../scripts/bench/report.ts";
 import { loadResults, type Results, resultsOf, saveResults } from "../../scripts/bench/results.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 
@@ -63,32 +63,21 @@ Deno.test("The table has rows for quartet and the peer, and remarks on errors an
   const remarks = resultLines({ ...results, rows: [spoiled] }).slice(5);
   assertEquals(remarks[0], "put-TWO at 16 clients, 128 bytes, quartet: 3 errors, first: timeout");
   assertStringIncludes(remarks[1]!, "90 % of a processor");
+  assertStringIncludes(markdownOf({ ...results, rows: [spoiled] }), `- ${remarks[0]}\n- ${remarks[1]}\n`);
 });
 
-Deno.test("Linearizable operations are compared with the goals, others are not", () => {
-  const rowAt = (clientCount: number, rate: number, p99: number, op: "put" | "get" = "put"): Row => {
-    const spread = (median: number): Spread => ({ median, min: median - 0.5, max: median + 0.5 });
-    const run = { op, level: undefined, clientCount, valueBytes: 128 } as const;
-    return { run, ours: measuredAt(1), peer: measuredAt(1), ratio: spread(rate), p99Ratio: spread(p99) };
-  };
-  assertEquals(goalLines(resultsAt(1, 100).rows), []);
-  assertEquals(goalLines([rowAt(1, 2, 1), rowAt(256, 5, 0.5), rowAt(256, 12, 1, "get")]), [
-    "quartet meets all goals for the comparison with etcd",
-  ]);
-  const short = [rowAt(16, 3.99, 1), rowAt(64, 5, 1.25), rowAt(256, 5, 2, "get"), rowAt(2, 0.5, 1)];
-  assertEquals(goalLines(short), [
-    "put at 16 clients, 128 bytes: 3.99 (3.49–4.49) times etcd's ops/s, goal: 4",
-    "put at 64 clients, 128 bytes: 1.25 (0.75–1.75) times etcd's p99, goal: at most 1",
-    "get at 256 clients, 128 bytes: 5.00 (4.50–5.50) times etcd's ops/s, goal: 12",
-    "get at 256 clients, 128 bytes: 2.00 (1.50–2.50) times etcd's p99, goal: at most 1",
-  ]);
-  const results = resultsOf(MACHINE, parseBenchOptions(["--peer", "etcd"]), short);
-  assertEquals([results.load.connections, results.load.coordinator], ["one per 64 clients", "leader"]);
-  assertStringIncludes(
-    markdownLines(results).join("\n"),
-    goalLines(short).map((line) => `- ${line}\n`).join(""),
-  );
-  assertStringIncludes(resultLines(results).join("\n"), goalLines(short).join("\n"));
+Deno.test("A table names its commit and machine unless the page has already named the same", () => {
+  const results = resultsAt(1, 1);
+  const firstLine = (known?: Machine): string => markdownOf(results, known).split("\n")[0]!;
+  assertEquals(firstLine({ ...MACHINE, loadAverage: 1 }), "- quartet from source, Redis 7.0.15");
+  for (const known of [undefined, { ...MACHINE, commit: "abc1234+" }, { ...MACHINE, cpu: "another" }]) {
+    assertEquals(firstLine(known), "- quartet abc1234 from source, Deno 2.8.3, Redis 7.0.15");
+  }
+});
+
+Deno.test("Results say how the clients were connected", () => {
+  const { load } = resultsOf(MACHINE, parseBenchOptions(["--peer", "etcd"]), []);
+  assertEquals([load.connections, load.coordinator], ["one per 64 clients", "leader"]);
 });
 
 Deno.test("Results are saved by name", async () => {
@@ -116,7 +105,7 @@ Deno.test("The pages contain the saved results", () => {
   const tables = [...page.matchAll(/^<!-- deno task bench --table (\S+) -->\n\n(.*?)\n\n<!-- end -->$/gms)];
   assert(tables.length > 0, "the page shows no table");
   for (const [, name, text] of tables) {
-    assertEquals(text, savedText(name!));
+    assertEquals(text, pageText(name!));
   }
 });
 

@@ -12,14 +12,10 @@ Deno.test("The engine benchmark measures each kind of work, and removes its stor
     const load = { keyCount: 500, valueBytes: 10, rounds: 1 };
     // The engine is compared with itself, because the addon of LevelDB is missing here.
     const rows = await measureEngines([QUARTET, QUARTET], load, directory);
-    assertEquals(rows.map(({ work, goal }) => [work, goal]), [
-      ["sequential fill", 0.5],
-      ["durable fill", 1],
-      ["random fill", 0.5],
-      ["hot gets", 1.5],
-      ["absent gets", 1.5],
-      ["scans of 100", 0.7],
-    ]);
+    assertEquals(
+      rows.map(({ work }) => work),
+      ["sequential fill", "durable fill", "random fill", "hot gets", "absent gets", "scans of 100"],
+    );
     for (const { work, ours, peer, ratio } of rows) {
       assertEquals(ratio.median, ours.perSecond / peer.perSecond, work);
       assert(ours.perSecond > 0 && ours.p99Us > 0, work);

@@ -19,7 +19,6 @@ export interface EngineLoad {
 /** The results of one workload. `ours` (quartet) and `peer` (LevelDB) are medians over all rounds. */
 export interface EngineRow {
   readonly work: string;
-  readonly goal: number;
   readonly ours: Sample;
   readonly peer: Sample;
   /** The throughput of quartet divided by the throughput of LevelDB in the same round. */
@@ -44,10 +43,10 @@ export async function measureEngines(
     perSecond: spreadOf(rates(taken)).median,
     p99Us: spreadOf(taken.map(({ p99Us }) => p99Us)).median,
   });
-  return WORK.map(({ name, goal }, index) => {
+  return WORK.map(({ name }, index) => {
     const [ours, peer] = samples[index] as [Sample[], Sample[]];
     const ratio = ratioOf(rates(ours), rates(peer));
-    return { work: name, goal, ours: median(ours), peer: median(peer), ratio };
+    return { work: name, ours: median(ours), peer: median(peer), ratio };
   });
 }
 
@@ -62,12 +61,11 @@ export function engineTable(
   { keyCount, valueBytes, rounds }: EngineLoad,
   rows: readonly EngineRow[],
 ): Table {
-  const cells = rows.map(({ work, goal, ours, peer, ratio }) => [
+  const cells = rows.map(({ work, ours, peer, ratio }) => [
     work,
     ours.perSecond.toFixed(0),
     peer.perSecond.toFixed(0),
     spreadText(ratio, 2),
-    goal.toFixed(1),
     ours.p99Us.toFixed(1),
     peer.p99Us.toFixed(1),
   ]);
@@ -76,7 +74,6 @@ export function engineTable(
     "quartet/s",
     "LevelDB/s",
     "ratio (min–max)",
-    "goal",
     "p99 µs",
     "LevelDB p99 µs",
   ];

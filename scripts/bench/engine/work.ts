@@ -35,8 +35,6 @@ export interface Sample {
 /** A workload. */
 export interface Work {
   readonly name: string;
-  /** The minimum target for quartet's throughput, as a multiple of LevelDB's throughput. */
-  readonly goal: number;
   /** Whether the workload begins with an empty store. */
   readonly isFill: boolean;
   run(store: BenchStore, data: TestData): Promise<Sample>;
@@ -92,25 +90,21 @@ export class TestData {
 export const WORK: readonly Work[] = [
   {
     name: "sequential fill",
-    goal: 0.5,
     isFill: true,
     run: (store, data) => fill(store, data.sorted(), FILL),
   },
   {
     name: "durable fill",
-    goal: 1,
     isFill: true,
     run: (store, data) => fill(store, data.shuffled(Math.ceil(data.count / DURABLE_SHARE)), DURABLE_FILL),
   },
   {
     name: "random fill",
-    goal: 0.5,
     isFill: true,
     run: (store, data) => fill(store, data.shuffled(), FILL),
   },
   {
     name: "hot gets",
-    goal: 1.5,
     isFill: false,
     run: (store, data) => {
       const hotCount = Math.min(HOT_KEYS, data.count);
@@ -122,13 +116,11 @@ export const WORK: readonly Work[] = [
   },
   {
     name: "absent gets",
-    goal: 1.5,
     isFill: false,
     run: (store, data) => get(store, data.absentKeys(GETS_MAX), 0),
   },
   {
     name: "scans of 100",
-    goal: 0.7,
     isFill: false,
     run: (store, data) => scan(store, data.keys(Math.ceil(data.count / SCAN.size))),
   },
