@@ -12,7 +12,15 @@ import { AFTER_FILE } from "./test/registration.ts";
 import { plainName, type TestResult } from "./test/results.ts";
 import { summaryLines, timeLines } from "./test/output.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
-import { DEAR_LIST, pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "./test/selection.ts";
+import {
+  DEAR_LIST,
+  pickListed,
+  pickTests,
+  readList,
+  readTestFiles,
+  SHIPPED_LIST,
+  SLOW_LIST,
+} from "./test/selection.ts";
 import { testsOfUnchangedTools } from "./test/tools.ts";
 
 const HELP =
@@ -34,7 +42,7 @@ A filter is a part of a test file's path, or a part of a test's name.
   deno task test hints -- --trace-leaks
 
 Some tests use random cases. A failure is printed with the command that repeats the same cases.
-UPDATE=1 with --dear or --all renews ${COSTS_FILE}, by which the files are dealt to processes.`;
+UPDATE_COSTS=1 with --dear or --all renews ${COSTS_FILE}, by which the files are dealt to processes.`;
 
 /** Resolves to the exit code. Throws `UsageError` and `InterruptedError`. */
 async function run(args: readonly string[]): Promise<number> {
@@ -53,12 +61,13 @@ async function run(args: readonly string[]): Promise<number> {
   if (Number.isNaN(timesMax)) throw new UsageError(`--slowest ${given.slowest}: must be a number of files`);
   const filters = given._.map(String);
   const texts = readTestFiles();
-  const slow = filters.length === 0 ? readList(SLOW_LIST) : [];
-  const skipped = given.all ? testsOfUnchangedTools(slow) : slow;
-  const isQuick = filters.length === 0 && !given.all && !given.dear;
-  const except = isQuick ? readList(DEAR_LIST) : undefined;
-  for (const path of [...skipped, ...except ?? []]) texts.delete(path);
-  const selection = { ...pickTests(filters, texts), except };
+  const isListed = filters.length === 0 && !given.all;
+  const isQuick = isListed && !given.dear;
+  const unchanged = filters.length === 0 && given.all ? testsOfUnchangedTools(readList(SLOW_LIST)) : [];
+  for (const path of unchanged) texts.delete(path);
+  const selection = isListed
+    ? pickListed([...texts.keys()], { isDear: !isQuick })
+    : pickTests(filters, texts);
   const beganMs = performance.now();
   const results = await runTests(selection, texts, {
     shipped: given.shipped as string | undefined,
@@ -71,24 +80,21 @@ async function run(args: readonly string[]): Promise<number> {
     );
   }
   if (timesMax > 0) print(timeLines(results).slice(0, timesMax).join("\n"));
-  if (filters.length === 0 && !isQuick) reportCosts(results);
-  if (given.all) {
-    for (const path of skipped) print(`${path} did not run: its tool is unchanged since tests/REPORT.md`);
-  } else if (skipped.length > 0) {
-    print(
-      `${skipped.length} slow files${
-        isQuick ? " and the dear tests" : ""
-      } did not run; ${typedDeno()} task test --all runs them too`,
-    );
+  if (filters.length === 0 && !isQuick) reportCosts(results, { isAll: given.all === true });
+  for (const path of unchanged) print(`${path} did not run: its tool is unchanged since tests/REPORT.md`);
+  if (isListed) {
+    const left = isQuick ? "The slow files and the dear tests" : "The other tests of the slow files";
+    print(`${left} did not run; ${typedDeno()} task test --all runs them too`);
   }
   print(summaryLines(results, (performance.now() - beganMs) / 1000).join("\n"));
   return results.some(({ outcome }) => outcome === "failed") ? 1 : 0;
 }
 
 /** Requires: the quick and the dear tests have run. */
-function reportCosts(results: readonly TestResult[]): void {
+function reportCosts(results: readonly TestResult[], { isAll }: { readonly isAll: boolean }): void {
   const dear = readList(DEAR_LIST);
-  const listed = new Set([...dear, ...readList(SLOW_LIST)]);
+  const slow = readList(SLOW_LIST);
+  const listed = new Set([...dear, ...slow]);
   const namesOf = (
     result: TestResult,
   ): string[] => [result.file, result.file + AFTER_FILE + plainName(result)];
@@ -97,7 +103,9 @@ function reportCosts(results: readonly TestResult[]): void {
     print(`${DEAR_LIST} names no test with: ${line}`);
   }
   print(budgetLines(results.filter(isQuick)).join("\n"));
-  if (Deno.env.get("UPDATE")) writeCosts(results, isQuick, [...readTestFiles().keys()]);
+  if (!Deno.env.get("UPDATE_COSTS")) return;
+  const ofWholeFiles = results.filter(({ file }) => isAll || !slow.includes(file));
+  writeCosts(ofWholeFiles, isQuick, [...readTestFiles().keys()]);
 }
 
 try {

@@ -2,7 +2,7 @@
 import { join, toFileUrl } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { ROOT } from "../repository.ts";
-import { AFTER_FILE, type Registration } from "./registration.ts";
+import { type Account, AFTER_FILE, type Registration } from "./registration.ts";
 import { parseTestResults, type TestResult } from "./results.ts";
 
 /** The files of one process, and how to run them. */
@@ -12,6 +12,7 @@ export interface Batch {
   readonly name: string | undefined;
   /** See `Registration`. */
   readonly except?: readonly string[] | undefined;
+  readonly only?: readonly string[] | undefined;
   /** More flags for `deno test`. */
   readonly flags: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -21,7 +22,7 @@ export interface Batch {
 
 export interface BatchResult {
   readonly batch: Batch;
-  /** Contains a failed test if the process failed in any way. */
+  /** Contains a failed test if the process failed in any way, or if the result of a test is missing. */
   readonly results: readonly TestResult[];
   readonly output: string;
 }
@@ -40,8 +41,8 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
   const directory = await Deno.makeTempDir({ prefix: "quartet-tests-" });
   try {
     const [module, junit] = [join(directory, "batch.js"), join(directory, "results.xml")];
-    const costsFile = join(directory, "costs.json");
-    await Deno.writeTextFile(module, moduleOf(batch, costsFile));
+    const accountFile = join(directory, "account.json");
+    await Deno.writeTextFile(module, moduleOf(batch, accountFile));
     const config = batch.paths[0]!.startsWith(BROWSER_TESTS) ? `${BROWSER_TESTS}deno.json` : "deno.json";
     const stream = batch.isVerbose ? "inherit" : "piped";
     const ended = await new Deno.Command(Deno.execPath(), {
@@ -58,11 +59,13 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
     }).output();
     const decoder = new TextDecoder();
     const output = batch.isVerbose ? "" : decoder.decode(ended.stdout) + decoder.decode(ended.stderr);
-    const costs = attempt(() => JSON.parse(Deno.readTextFileSync(costsFile))) ?? {};
+    const { counts, costs }: Account = attempt(() => JSON.parse(Deno.readTextFileSync(accountFile))) ??
+      { counts: {}, costs: {} };
     const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "")
-      .map((each): TestResult => ({ ...each, cpuSeconds: costs[each.file + AFTER_FILE + each.name] }));
-    if (!ended.success && results.every(({ outcome }) => outcome !== "failed")) {
-      results.push({ file: batch.paths[0]!, name: "", outcome: "failed", seconds: 0 });
+      .map((each): TestResult => ({ ...each, ...costs[each.file + AFTER_FILE + each.name] }));
+    if (results.every(({ outcome }) => outcome !== "failed")) {
+      const file = ended.success ? incompleteFile(batch, counts, results) : batch.paths[0];
+      if (file !== undefined) results.push({ file, name: "", outcome: "failed", seconds: 0 });
     }
     return { batch, results, output };
   } finally {
@@ -70,11 +73,26 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
   }
 }
 
-function moduleOf({ paths, name = "", except = [] }: Batch, costsFile: string): string {
+/** The first file that was not loaded, or that has fewer results than it has registered tests. */
+export function incompleteFile(
+  { paths, flags }: Pick<Batch, "paths" | "flags">,
+  counts: Account["counts"],
+  results: readonly TestResult[],
+): string | undefined {
+  // With this flag, Deno itself leaves tests out.
+  const isFiltered = flags.some((flag) => flag.startsWith("--filter"));
+  return paths.find((path) => {
+    const count = counts[path];
+    if (count === undefined) return true;
+    return !isFiltered && results.filter(({ file }) => file === path).length < count;
+  });
+}
+
+function moduleOf({ paths, name = "", except = [], only = [] }: Batch, accountFile: string): string {
   const url = (path: string): string => JSON.stringify(toFileUrl(join(ROOT, path)).href);
   return `import { register } from ${url("scripts/test/registration.ts")};
 await register({
 ${paths.map((path) => `  ${JSON.stringify(path)}: () => import(${url(path)}),`).join("\n")}
-}, ${JSON.stringify({ part: name, except, costsFile } satisfies Registration)});
+}, ${JSON.stringify({ part: name, except, only, accountFile } satisfies Registration)});
 `;
 }

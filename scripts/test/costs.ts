@@ -5,10 +5,10 @@ import { AFTER_FILE } from "./registration.ts";
 import type { TestResult } from "./results.ts";
 import { DEAR_LIST } from "./selection.ts";
 
-/** For each file, the CPU milliseconds of its quick tests, and the duration of the others, which may start processes. */
+/** For each file, the CPU milliseconds of its quick tests and of the others, with those of their child processes. */
 export const COSTS_FILE = "tests/costs.json";
 
-/** For all quick tests, without loading them. */
+/** For all quick tests, without loading them and without their child processes. */
 const BUDGET_SECONDS = 30;
 
 /** One test's share of all quick tests. Unlike seconds, it is the same on a slow machine. */
@@ -52,10 +52,12 @@ export function deal(paths: readonly string[], count: number, costOf: (path: str
 /** Replaces the costs of the files in `results`, and drops those of files that are not in `paths`. */
 export function writeCosts(results: readonly TestResult[], isQuick: IsQuick, paths: readonly string[]): void {
   const costs = readCosts();
-  const msOf = (seconds: number): number => 10 * Math.round(100 * seconds);
+  const msOf = (some: readonly TestResult[]): number => {
+    const seconds = secondsOf(some) + some.reduce((sum, { childSeconds = 0 }) => sum + childSeconds, 0);
+    return 10 * Math.round(100 * seconds);
+  };
   for (const [file, own] of Map.groupBy(results, ({ file }) => file)) {
-    const others = own.reduce((sum, each) => isQuick(each) ? sum : sum + each.seconds, 0);
-    costs[file] = [msOf(secondsOf(own.filter(isQuick))), msOf(others)];
+    costs[file] = [msOf(own.filter(isQuick)), msOf(own.filter((each) => !isQuick(each)))];
   }
   const lines = paths.filter((path) => costs[path]?.some((ms) => ms > FILE_MS))
     .map((path) => `  "${path}": [${costs[path]!.join(", ")}]`);

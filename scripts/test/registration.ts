@@ -3,7 +3,7 @@
  * the harness, so each test gets the path of its file in front of its name.
  * @module
  */
-import process from "node:process";
+import { type CpuTime, cpuTime } from "./cpu_time.ts";
 
 /** Separates the path from the name. */
 export const AFTER_FILE = " :: ";
@@ -13,36 +13,62 @@ export interface Registration {
   readonly part: string;
   /** Tests that do not run, each as its path, `AFTER_FILE` and its name. */
   readonly except: readonly string[];
-  /** Gets the CPU seconds of each test, without those of its child processes. */
-  readonly costsFile: string;
+  /** In the same form: of the files that these lines name, only these tests run. */
+  readonly only: readonly string[];
+  /** Gets the `Account` as JSON. */
+  readonly accountFile: string;
 }
 
-/** Registers the tests of these files. */
+/** What the process tells the runner when it ends. */
+export interface Account {
+  /** The number of tests that each file has registered. A file that was not loaded to its end is absent. */
+  readonly counts: Record<string, number>;
+  /** The CPU time of each test that has run, by its path, `AFTER_FILE` and its name. */
+  readonly costs: Record<string, CpuTime>;
+}
+
+/** Registers the tests of these files. A file without tests fails, and so does a line of `only` that names none. */
 export async function register(
   files: Record<string, () => Promise<unknown>>,
-  { part, except, costsFile }: Registration,
+  { part, except, only, accountFile }: Registration,
 ): Promise<void> {
   // On a busy machine, Deno 2.8 sometimes overlooks a pending file operation, and aborts the test that waits
   // for it. A timer keeps the event loop running.
   setInterval(() => {}, 60_000);
-  const costs: Record<string, number> = {};
-  addEventListener("unload", () => Deno.writeTextFileSync(costsFile, JSON.stringify(costs)));
+  const { counts, costs }: Account = { counts: {}, costs: {} };
+  addEventListener("unload", () => Deno.writeTextFileSync(accountFile, JSON.stringify({ counts, costs })));
   const { test } = Deno;
   for (const [path, load] of Object.entries(files)) {
+    const wanted = only.filter((line) => line.startsWith(path + AFTER_FILE));
+    const defined: string[] = [];
+    let count = 0;
     const named = (...given: readonly (string | object)[]): void => {
       const definition: Deno.TestDefinition = Object.assign({}, ...given.map(fieldsOf));
       const name = path + AFTER_FILE + definition.name;
+      defined.push(name);
       if (!definition.name.includes(part) || except.includes(name)) return;
+      if (wanted.length > 0 && !wanted.includes(name)) return;
       const fn = async (context: Deno.TestContext): Promise<void> => {
-        const before = process.cpuUsage();
-        await definition.fn(context);
-        const { user, system } = process.cpuUsage(before);
-        costs[name] = (user + system) / 1e6;
+        const before = cpuTime();
+        try {
+          await definition.fn(context);
+        } finally {
+          costs[name] = cpuTime(before);
+        }
       };
       test({ ...definition, name, fn });
+      count++;
     };
     Object.assign(Deno, { test: named });
-    await load().catch((error) => test(`${path}${AFTER_FILE}`, () => Promise.reject(error)));
+    try {
+      await load();
+      if (defined.length === 0) throw new Error("The file defines no test.");
+      const unknown = wanted.find((line) => !defined.includes(line));
+      if (unknown !== undefined) throw new Error(`A list names a test that does not exist: ${unknown}`);
+    } catch (error) {
+      test(`${path}${AFTER_FILE}`, () => Promise.reject(error));
+    }
+    counts[path] = count;
   }
 }
 

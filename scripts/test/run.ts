@@ -80,7 +80,7 @@ function copyOf(shipped: string): string {
 
 /** The files that wait come first and the cheap ones last, so that all cores have work until the end. */
 function batchesOf(
-  { paths, name, except }: Selection,
+  { paths, name, except, only }: Selection,
   texts: ReadonlyMap<string, string>,
   { shipped, flags = [], isVerbose = false }: RunOptions,
 ): Batch[] {
@@ -102,7 +102,7 @@ function batchesOf(
     const env: Record<string, string> = { QUARTET_SEED: seed };
     if (binary) env.QUARTET_BINARY = binary;
     else if (shipped) env.QUARTET_BUNDLE = copyOf(shipped);
-    return { paths: own, name, except, flags, env, isVerbose };
+    return { paths: own, name, except, only, flags, env, isVerbose };
   });
 }
 

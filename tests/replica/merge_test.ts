@@ -8,7 +8,7 @@ import type { Merge } from "../../src/ports.ts";
 import { mergeOf } from "../../src/replica/merge.ts";
 import { decodeRecord, encodeRecord } from "../../src/versions/record.ts";
 import type { Version } from "../../src/versions/version.ts";
-import { StoreUnderTest } from "../storage/store_under_test.ts";
+import { StoreUnderTest } from "../storage/tested_store.ts";
 
 const MAIN = { main: { keys: "text" } };
 const CARTS = dataKey("carts", utf8ByteString("k"));

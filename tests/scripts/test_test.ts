@@ -1,9 +1,16 @@
 /** Tests of `deno task test`: its filters, its lists, and what it prints. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
-import { runBatch } from "../../scripts/test/batch.ts";
+import { incompleteFile, runBatch } from "../../scripts/test/batch.ts";
 import { budgetLines, deal } from "../../scripts/test/costs.ts";
 import { describeFailures, summaryLines, timeLines } from "../../scripts/test/output.ts";
-import { pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "../../scripts/test/selection.ts";
+import {
+  pickListed,
+  pickTests,
+  readList,
+  readTestFiles,
+  SHIPPED_LIST,
+  SLOW_LIST,
+} from "../../scripts/test/selection.ts";
 import { testsOfUnchangedTools } from "../../scripts/test/tools.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
@@ -120,9 +127,13 @@ Deno.test({
 
 const SAMPLES = "tests/scripts/testdata/samples";
 
-function runSamples(names: readonly string[], name?: string): ReturnType<typeof runBatch> {
+function runSamples(
+  names: readonly string[],
+  name?: string,
+  only?: readonly string[],
+): ReturnType<typeof runBatch> {
   const paths = names.map((each) => `${SAMPLES}/${each}.js`);
-  const batch = { paths, name, flags: [], env: { QUARTET_SEED: "7" }, isVerbose: false };
+  const batch = { paths, name, only, flags: [], env: { QUARTET_SEED: "7" }, isVerbose: false };
   return runBatch(batch, new AbortController().signal);
 }
 
@@ -155,4 +166,44 @@ Deno.test("An uncaught error or a crash fails the run, and names the test that w
     assertMatch(text!, new RegExp(`^FAILED \\S+ending.js: ${name}\nThe process ended early[^]*${shown}`));
     assertEquals(others, []);
   }
+});
+
+Deno.test("A process that exits with 0 before its last test fails, and so does a file without tests", async () => {
+  for (const name of ["exiting", "exiting_early", "without_tests"]) {
+    const ended = await runSamples([name]);
+    assertMatch(summaryLines(ended.results, 1).at(-1)!, / [1-9] failed/, name);
+    assertMatch(describeFailures(ended).join("\n"), new RegExp(`^FAILED \\S+${name}.js`));
+  }
+});
+
+Deno.test("A file is incomplete if the result of one of its tests is missing", () => {
+  const batch = { paths: ["a", "b"], flags: [] };
+  const results = ["a", "b"].map((file) => ({ file, name: "x", outcome: "passed", seconds: 0 } as const));
+  assertEquals(incompleteFile(batch, { a: 1, b: 1 }, results), undefined);
+  assertEquals(incompleteFile(batch, { a: 1, b: 2 }, results), "b");
+  assertEquals(incompleteFile(batch, { b: 1 }, results), "a");
+  assertEquals(incompleteFile({ ...batch, flags: ["--filter", "x"] }, { a: 1, b: 2 }, results), undefined);
+});
+
+Deno.test("The dear tests include those that their list names in slow files, and the quick tests do not", () => {
+  const [slow, named] = ["tests/cluster/leaks_test.ts", "tests/client/library/steering_test.ts"];
+  const paths = [FILES[0]!, slow, named];
+  assertEquals(pickListed(paths, { isDear: false }).paths, [FILES[0]!]);
+  const dear = pickListed(paths, { isDear: true });
+  assertEquals(dear.paths, [FILES[0]!, named]);
+  assert(dear.only!.some((line) => line.startsWith(named)));
+});
+
+Deno.test({
+  ...unless(
+    Deno.build.os === "linux" ? undefined : "it needs /proc",
+    "A listed test runs without the rest of its file, and its cost includes its grandchildren",
+  ),
+  fn: async () => {
+    const only = ["computes in a grandchild", "was renamed"].map((name) => `${SAMPLES}/parent.js :: ${name}`);
+    const [listed, unknown, ...others] = (await runSamples(["parent"], undefined, only)).results;
+    assert(listed!.childSeconds! >= 0.15, `${listed!.childSeconds} s`);
+    assertStringIncludes(unknown!.error!, `does not exist: ${only[1]}`);
+    assertEquals(others, []);
+  },
 });

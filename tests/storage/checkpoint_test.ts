@@ -6,7 +6,7 @@ import { SimDisk } from "../../src/sim/world/sim_disk.ts";
 import { type CheckpointHandlers, readCheckpoint } from "../../src/storage/recovery/checkpoint.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { writeCheckpoint } from "./format_1.ts";
-import { appendMerge, deriveOneEntry, StoreUnderTest, write } from "./store_under_test.ts";
+import { appendMerge, deriveOneEntry, StoreUnderTest, write } from "./tested_store.ts";
 
 function each(onEntry: CheckpointHandlers["onEntry"]): CheckpointHandlers {
   return { onEntry, onPart: () => undefined };

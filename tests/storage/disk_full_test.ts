@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { decodeText } from "../../src/base/bytes.ts";
 import { DiskFullError } from "../../src/ports.ts";
-import { appendMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./store_under_test.ts";
+import { appendMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./tested_store.ts";
 
 /** Writes until a write is refused, and returns the number of accepted writes. */
 async function fill(store: StoreUnderTest): Promise<number> {

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { Random } from "../../src/base/random.ts";
 import type { StoreWrite } from "../../src/ports.ts";
-import { appendMerge, StoreUnderTest, write } from "./store_under_test.ts";
+import { appendMerge, StoreUnderTest, write } from "./tested_store.ts";
 
 type Outcome = { result: { readonly kind: string } | undefined };
 
@@ -155,7 +155,7 @@ for (const bug of ["ack_before_sync", "merge_unserialised"] as const) {
   Deno.test(`Engine with the planted bug ${bug} is caught`, async () => {
     await using copy = await PlantedCopy.make([bug]);
     const planted = await copy.import<{ readonly StoreUnderTest: typeof StoreUnderTest }>(
-      "tests/storage/store_under_test.ts",
+      "tests/storage/tested_store.ts",
     );
     let caught = 0;
     for (let seed = 0; seed < 30; seed++) await check(seed, planted.StoreUnderTest).catch(() => caught++);

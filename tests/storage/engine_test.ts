@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { InvariantError } from "../../src/base/assert.ts";
 import type { ByteString } from "../../src/base/bytes.ts";
 import type { EntryPage, StoreResult } from "../../src/ports.ts";
-import { appendMerge, key, replaceMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./store_under_test.ts";
+import { appendMerge, key, replaceMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./tested_store.ts";
 
 Deno.test("stored entries are present after a clean stop and a restart", async () => {
   const store = await StoreUnderTest.opened();

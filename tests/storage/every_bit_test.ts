@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { CorruptionError } from "../../src/storage/corruption.ts";
-import { StoreUnderTest } from "./store_under_test.ts";
+import { StoreUnderTest } from "./tested_store.ts";
 
 /** `EVERY_BIT=1` flips all eight bits of each byte, which takes minutes; otherwise one of them. */
 const BITS = Deno.env.get("EVERY_BIT") === undefined ? 1 : 8;

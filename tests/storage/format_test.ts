@@ -1,7 +1,7 @@
 /** Checks the examples in `src/storage/FORMAT.md`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { openIdentity } from "../../src/storage/identity.ts";
-import { StoreUnderTest, write } from "./store_under_test.ts";
+import { StoreUnderTest, write } from "./tested_store.ts";
 
 /** The worked examples of the page, by kind and file. */
 async function examples(): Promise<Map<string, string>> {

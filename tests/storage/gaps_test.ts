@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import { Gaps } from "../../src/storage/gaps.ts";
-import { key, StoreUnderTest, write } from "./store_under_test.ts";
+import { key, StoreUnderTest, write } from "./tested_store.ts";
 
 const KEY_COUNT = 2000;
 

@@ -5,7 +5,7 @@ import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import type { Merge } from "../../src/ports.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { readManifest, writeManifest } from "../../src/storage/manifest.ts";
-import { appendMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./store_under_test.ts";
+import { appendMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./tested_store.ts";
 
 /** Runs a check on the real code and on a copy with a planted bug, which the check must catch. */
 async function withAndWithout(
@@ -15,7 +15,7 @@ async function withAndWithout(
   assert(!await isCaughtBy(StoreUnderTest));
   await using copy = await PlantedCopy.make([bug]);
   const planted = await copy.import<{ readonly StoreUnderTest: typeof StoreUnderTest }>(
-    "tests/storage/store_under_test.ts",
+    "tests/storage/tested_store.ts",
   );
   assert(await isCaughtBy(planted.StoreUnderTest), `the planted bug ${bug} is not caught`);
 }

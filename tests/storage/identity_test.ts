@@ -9,7 +9,7 @@ import {
   openIdentity,
 } from "../../src/storage/identity.ts";
 import { readSealed } from "../../src/storage/sealed_file.ts";
-import { deriveOneEntry, StoreUnderTest } from "./store_under_test.ts";
+import { deriveOneEntry, StoreUnderTest } from "./tested_store.ts";
 
 let drawn = 0;
 const R1 = { cluster: "lab", id: "r1", entropy: { uint32: (): number => ++drawn } };

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { equalBytes } from "../../src/base/bytes.ts";
 import { DiskFullError, type Merge } from "../../src/ports.ts";
 import { SimDiskError } from "../../src/sim/world/sim_disk.ts";
-import { StoreUnderTest, write } from "./store_under_test.ts";
+import { StoreUnderTest, write } from "./tested_store.ts";
 
 /** The last write wins. Writing the same value again changes nothing. */
 const keepMerge: Merge = (_key, held, incoming) =>

@@ -4,7 +4,7 @@ import { type ByteString, encodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
 import { Entries } from "../../src/storage/entries.ts";
 import { ENTRY_MEMORY_BYTES } from "../../src/storage/memtable.ts";
-import { replaceMerge } from "./store_under_test.ts";
+import { replaceMerge } from "./tested_store.ts";
 
 function drawKey(random: Random, lengthMax: number): ByteString {
   let key = "";

@@ -5,7 +5,7 @@ import { Random } from "../../src/base/random.ts";
 import { type Derivation, DiskFullError, type KeyRange, type StoreReader } from "../../src/ports.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { Table } from "../../src/storage/table/table.ts";
-import { key, type SetUp, StoreUnderTest, write } from "./store_under_test.ts";
+import { key, type SetUp, StoreUnderTest, write } from "./tested_store.ts";
 
 const KEY_COUNT = 200;
 

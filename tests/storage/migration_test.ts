@@ -5,7 +5,7 @@ import type { StoreWrite } from "../../src/ports.ts";
 import { MANIFEST, readManifest } from "../../src/storage/manifest.ts";
 import { writeSealed } from "../../src/storage/sealed_file.ts";
 import { writeDirectory } from "./format_1.ts";
-import { appendMerge, deriveOneEntry, SEGMENT_BYTES, StoreUnderTest, write } from "./store_under_test.ts";
+import { appendMerge, deriveOneEntry, SEGMENT_BYTES, StoreUnderTest, write } from "./tested_store.ts";
 
 const ENTRIES: readonly StoreWrite[] = [
   // Derived data of format 1, which is not read.

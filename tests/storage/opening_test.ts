@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { DirectoryError } from "../../src/storage/identity.ts";
-import { StoreUnderTest, write } from "./store_under_test.ts";
+import { StoreUnderTest, write } from "./tested_store.ts";
 
 /** The error from opening the engine, or "opened" if there is none. */
 async function failureOf(store: StoreUnderTest): Promise<unknown> {

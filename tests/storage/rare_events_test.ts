@@ -9,7 +9,7 @@ import { cellKey, dataKey, FILLED_KEY } from "../../src/placement/store_keys.ts"
 import { FrameEncoder } from "../../src/storage/log/frame.ts";
 import { Table } from "../../src/storage/table/table.ts";
 import { configOf } from "../harness/replica_stage.ts";
-import { key, StoreUnderTest } from "./store_under_test.ts";
+import { key, StoreUnderTest } from "./tested_store.ts";
 
 /** Text in the form of empty frames of these segments. All bytes are ASCII, so that clients can store it. */
 function textLikeFrames(from: number, to: number): string {

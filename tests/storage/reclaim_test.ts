@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import type { CompactResult } from "../../src/ports.ts";
-import { type SetUp, StoreUnderTest, write } from "./store_under_test.ts";
+import { type SetUp, StoreUnderTest, write } from "./tested_store.ts";
 
 const KIB = 1024;
 const VALUE = "x".repeat(2000);

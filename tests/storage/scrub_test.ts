@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { readManifest, writeManifest } from "../../src/storage/manifest.ts";
-import { StoreUnderTest, write } from "./store_under_test.ts";
+import { StoreUnderTest, write } from "./tested_store.ts";
 
 const PERIOD_TICKS = 400;
 const MINUTE_TICKS = 3000;

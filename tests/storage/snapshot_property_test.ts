@@ -7,7 +7,7 @@ import type { ByteString } from "../../src/base/bytes.ts";
 import { decodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
 import type { StoreReader, StoreSnapshot } from "../../src/ports.ts";
-import { key, StoreUnderTest, write } from "./store_under_test.ts";
+import { key, StoreUnderTest, write } from "./tested_store.ts";
 
 const RANGE = { begin: key(""), end: key("\x7f") };
 

@@ -10,7 +10,7 @@ import { Surplus } from "../../../src/replica/configuration/surplus.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { configOf } from "../../harness/replica_stage.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
-import { StoreUnderTest } from "../../storage/store_under_test.ts";
+import { StoreUnderTest } from "../../storage/tested_store.ts";
 import { Warnings } from "../../../src/base/warnings.ts";
 import { Questions } from "../../../src/replica/core/questions.ts";
 

@@ -8,7 +8,7 @@ import type { StoreWrite } from "../../../src/ports.ts";
 import { mergeStored } from "../../../src/replica/merge.ts";
 import { type CellSpace, digestOf, Leaves } from "../../../src/replica/merkle/leaves.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
-import { StoreUnderTest } from "../../storage/store_under_test.ts";
+import { StoreUnderTest } from "../../storage/tested_store.ts";
 
 const BYTES: CellSpace = { name: "main", cellCount: 256, cellOf: (key) => key.charCodeAt(0) };
 const TEXTS: CellSpace = { name: "items", cellCount: 65_536, cellOf: (key) => hash64(key).high >>> 16 };

@@ -7,7 +7,7 @@ import { encodeCollect } from "../../../src/replica/tombstones/collect_record.ts
 import { EventQueue } from "../../../src/sim/world/event_queue.ts";
 import { type Shown, SimStore } from "../../../src/sim/world/sim_store.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
-import { replaceMerge, StoreUnderTest } from "../../storage/store_under_test.ts";
+import { replaceMerge, StoreUnderTest } from "../../storage/tested_store.ts";
 
 const KEY = "dmain/7" as ByteString;
 
