@@ -121,9 +121,12 @@ export class Certificates {
 
   /** Undefined if the current certificate is still good. */
   async #issue(secret: string): Promise<Papers | undefined> {
-    const { host, http, httpHosts = [] } = this.#config.members.find(({ id }) => id === this.#id)!;
+    const { members } = this.#config;
+    const { host, http } = members.find(({ id }) => id === this.#id)!;
     const listening = [host, http?.host ?? host];
-    const hosts = [...listening, ...httpHosts, ...listening.some(isLoopback) ? ["localhost"] : []];
+    // A name in front of one member usually leads to all of them, also to those that are added later.
+    const shared = members.flatMap(({ httpHosts = [] }) => httpHosts);
+    const hosts = [...listening, ...shared, ...listening.some(isLoopback) ? ["localhost"] : []];
     const earlier = this.#config.agreement?.certificates ?? [];
     const issued = JSON.stringify([hosts, earlier, Math.floor(Date.now() / RENEW_MS)]);
     if (issued === this.#source) return undefined;

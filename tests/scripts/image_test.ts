@@ -215,6 +215,13 @@ Deno.test({
     await answers(pod.readinessProbe, "503");
     running[2]!.container.mount("/etc/hosts", hosts);
     await answers(pod.readinessProbe, "200");
+    // The file has the names of the Service only in the table of the first pod.
+    const authority = await client(running[0]!.container, "certificate");
+    for (const name of [spec.serviceName, `${spec.serviceName}.default.svc.cluster.local`]) {
+      const get = `curl --noproxy '*' -sSo /dev/null -w '%{http_code}' --cacert /dev/stdin`;
+      const service = `--resolve ${name}:8411:10.0.1.2 https://${name}:8411/healthz`;
+      assertEquals(await shell(containers.host, `echo '${authority}' | ${get} ${service}`), "200");
+    }
     for (const { replica } of running.slice(1)) await replica.end("SIGKILL");
     await answers(pod.readinessProbe, "503");
     await answers(pod.livenessProbe, "200");
