@@ -10,6 +10,7 @@ import { ROOT } from "../../scripts/repository.ts";
 import { parseConfigText } from "../../src/config/file/config_file.ts";
 import { unless, WHY_NO_LINKS, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
+import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 const LAB = join(ROOT, "scripts", "lab");
@@ -52,7 +53,7 @@ class Lab implements AsyncDisposable {
     Deno.writeTextFileSync(join(this.directory, "secret"), `${SECRET}\n`, { mode: 0o600 });
     const bin = join(this.directory, "bin");
     Deno.mkdirSync(bin);
-    const quartet = `#!/bin/sh\nexec '${Deno.execPath()}' run -A '${join(ROOT, "main.ts")}' "$@"\n`;
+    const quartet = `#!/bin/sh\nexec '${quartetProgram(undefined).join("' '")}' "$@"\n`;
     for (const [name, text] of Object.entries({ ssh: SSH, scp: SCP, quartet })) {
       Deno.writeTextFileSync(join(bin, name), text, { mode: 0o755 });
     }

@@ -6,25 +6,26 @@ import { runQuartet } from "../../harness/processes.ts";
 
 const SCENARIO = fromFileUrl(new URL("../../sim/scenarios/missed_write.toml", import.meta.url));
 
+// The seeds in this file are those of short runs.
 Deno.test("A seed gives the same trace as within the test process; --trace prints every event", async () => {
-  const { trace, operationCount } = await simulate(4711);
-  const plain = await runQuartet(["client", "sim", "4711"]);
+  const { trace, operationCount } = await simulate(10);
+  const plain = await runQuartet(["client", "sim", "10"]);
   assertEquals([plain.code, plain.stderr], [0, ""], plain.stdout);
   assertMatch(
     plain.stdout,
     /^ok {2}\d+ of \d+ requests succeeded in [\d.]+ simulated seconds; no violation found\ntrace [0-9a-f]{16}\n$/,
   );
-  const traced = await runQuartet(["client", "sim", "4711", "--trace"]);
+  const traced = await runQuartet(["client", "sim", "10", "--trace"]);
   const lines = traced.stdout.trimEnd().split("\n");
   assertEquals([lines.at(-1), lines.length > operationCount], [`trace ${trace}`, true]);
-  const json = JSON.parse((await runQuartet(["client", "--json", "sim", "4711"])).stdout);
+  const json = JSON.parse((await runQuartet(["client", "--json", "sim", "10"])).stdout);
   assertEquals([json.ok, json.findings, json.trace_hash], [true, [], trace]);
 });
 
 Deno.test("A range of seeds prints the trace hash of each, and every run prints the same", async () => {
   const expected = [];
-  for (let seed = 7; seed <= 8; seed++) expected.push(`${seed} ${(await simulate(seed)).trace}\n`);
-  const ranged = await runQuartet(["client", "sim", "7..8"]);
+  for (let seed = 5; seed <= 6; seed++) expected.push(`${seed} ${(await simulate(seed)).trace}\n`);
+  const ranged = await runQuartet(["client", "sim", "5..6"]);
   assertEquals([ranged.code, ranged.stderr, ranged.stdout], [0, "", expected.join("")]);
 });
 
