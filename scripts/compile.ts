@@ -6,14 +6,17 @@
 import { dirname, join, resolve } from "@std/path";
 import deno from "../deno.json" with { type: "json" };
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
-import { Bundle, CompileError, writeScript } from "./compile/binary.ts";
+import { Bundle, writeScript } from "./compile/binary.ts";
+import { CompileError } from "./compile/deno.ts";
+import { NOTICES_FILE } from "./compile/notices.ts";
 import { binaryName, type Target, targetName, targetOf, TARGETS } from "./compile/target.ts";
 import { packPlayground, writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
 
-const HELP = `Compiles quartet to one binary, which runs without Deno, and puts playground.html beside it.
+const HELP = `Compiles quartet to one binary, which runs without Deno. Puts playground.html and the licences,
+${NOTICES_FILE}, beside it.
 
   deno task compile                     dist/quartet, for this machine
   deno task compile --output FILE       the same, written to FILE
@@ -64,17 +67,14 @@ export function parseOrder(args: readonly string[]): Order {
 async function compileHere(kind: "here" | "script", binary: string): Promise<number> {
   await Deno.mkdir(dirname(binary), { recursive: true });
   const begin = performance.now();
-  if (kind === "script") await writeScript(binary, await packPlayground());
-  else {
-    await using bundle = await Bundle.make(await packPlayground());
-    await bundle.compile(binary);
-  }
+  const notices = await (kind === "script" ? writeScript : writeBinary)(binary, await packPlayground());
   const output = await checkVersion(binary);
   if (output !== undefined) {
     printError(`${binary} --version should print ${deno.version}, but printed:\n${output}`);
     return 1;
   }
   await writePlayground(dirname(binary));
+  await Deno.writeTextFile(join(dirname(binary), NOTICES_FILE), notices);
   const { digest, bytes } = await digestOf(binary);
   print(`${digest}  ${binary}`);
   const madeIn = `made in ${((performance.now() - begin) / 1000).toFixed(1)} s`;
@@ -82,11 +82,19 @@ async function compileHere(kind: "here" | "script", binary: string): Promise<num
   return 0;
 }
 
+/** Compiles a binary for this machine, and resolves to its notices. */
+async function writeBinary(output: string, playground: string): Promise<string> {
+  await using bundle = await Bundle.make(playground);
+  await bundle.compile(output);
+  return bundle.notices;
+}
+
 async function compileSystems(targets: readonly Target[]): Promise<number> {
   const directory = join(ROOT, "dist");
   await Deno.mkdir(directory, { recursive: true });
   await using bundle = await Bundle.make(await packPlayground());
   await writePlayground(directory);
+  await Deno.writeTextFile(join(directory, NOTICES_FILE), bundle.notices);
   const sums: string[] = [];
   const missing: string[] = [];
   for (const target of targets) {

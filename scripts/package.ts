@@ -3,13 +3,17 @@
  * helpers that start test clusters, and the `quartet` command.
  * @module
  */
-import { basename, dirname, join } from "@std/path";
+import { dirname, join } from "@std/path";
 import deno from "../deno.json" with { type: "json" };
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
-import { bundleProgram, CompileError } from "./compile/binary.ts";
+import { bundleProgram } from "./compile/binary.ts";
+import { bundleFile } from "./compile/bundler.ts";
+import { CompileError } from "./compile/deno.ts";
+import { NOTICES_FILE, noticesOf } from "./compile/notices.ts";
 import { writeDeclarations } from "./package/declarations.ts";
 import { DENO_VERSION } from "./package/find_deno.ts";
-import { bundle, conditionsOf, ENTRIES, legacyFields, writeJson, writeModules } from "./package/modules.ts";
+import { conditionsOf, ENTRIES, legacyFields, writeJson, writeModules } from "./package/modules.ts";
+import { writeTarball } from "./package/tarball.ts";
 import { packPlayground, writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
@@ -59,11 +63,16 @@ export async function makePackage(directory: string): Promise<void> {
     packPlayground().then((playground) => bundleProgram(join(directory, "main.js"), playground)),
     ...PROGRAMS.map(async ({ path, source, head }) => {
       const output = join(directory, path);
-      await bundle("--output", output, source);
+      const bundled = await bundleFile(source, output);
       await Deno.writeTextFile(output, head + await Deno.readTextFile(output));
+      return bundled;
     }),
   ]);
-  for (const step of steps) if (step.status === "rejected") throw step.reason;
+  const bundled = steps.flatMap((step) => {
+    if (step.status === "rejected") throw step.reason;
+    return Array.isArray(step.value) ? step.value : [];
+  });
+  await Deno.writeTextFile(join(directory, NOTICES_FILE), noticesOf(bundled, { hasRuntime: false }));
   await Deno.chmod(join(directory, "bin/quartet.js"), 0o755);
   for (const entry of Object.keys(ENTRIES).filter((entry) => entry !== "client")) {
     await writeJson(join(directory, entry, "package.json"), legacyFields(entry, ".."));
@@ -77,9 +86,7 @@ export async function makePackage(directory: string): Promise<void> {
 /** Makes a tarball. For a folder, npm would only create a link, and not install the dependencies. */
 async function pack(directory: string, tarball: string, content: unknown): Promise<void> {
   await writeJson(join(directory, "package.json"), content);
-  const args = ["-czf", tarball, "-C", dirname(directory), basename(directory)];
-  const { success, stderr } = await new Deno.Command("tar", { args }).output();
-  if (!success) throw new CompileError(`tar failed: ${new TextDecoder().decode(stderr)}`);
+  await writeTarball(directory, tarball);
 }
 
 if (import.meta.main) {

@@ -1,11 +1,12 @@
 /** `deno task playground`: makes the playground, one web page with the simulator in it. @module */
 import { gzipSync } from "node:zlib";
 import { join } from "@std/path";
+import licence from "../LICENSE" with { type: "text" };
 import { htmlResponse, type Page } from "../src/http/pages/html.ts";
 import { MARKDOWN_STYLE, markdownToHtml } from "../src/http/pages/markdown.ts";
 import { manualPage } from "../src/manual/manual.ts";
 import { CHALLENGES } from "../src/playground/challenges.ts";
-import { CompileError, runDeno } from "./compile/binary.ts";
+import { runBundler } from "./compile/bundler.ts";
 import { print } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { answerWords } from "./task.ts";
@@ -36,7 +37,8 @@ async function makePage(): Promise<Page> {
     title: "quartet playground",
     style: MARKDOWN_STYLE + styles.map((path) => Deno.readTextFileSync(join(ROOT, "src", path))).join(""),
     script: (await bundled()).replaceAll(/<(?=\/script|!--)/gi, "\\x3c"),
-    body: `<div id="root">The cluster is starting. It needs JavaScript.</div>
+    body: `<!--\n${licence}-->
+<div id="root">The cluster is starting. It needs JavaScript.</div>
 <dialog aria-label="Manual"><form method="dialog"><button>Close</button></form><article></article></dialog>${
       pages.join("")
     }`,
@@ -47,7 +49,8 @@ async function bundled(): Promise<string> {
   const output = await Deno.makeTempFile({ prefix: "quartet-", suffix: ".js" });
   try {
     const flags = [
-      "--quiet",
+      // The page has only our own licence, so it must contain no package.
+      "--no-npm",
       "--no-config",
       "--import-map",
       "imports.json",
@@ -57,12 +60,7 @@ async function bundled(): Promise<string> {
       "iife",
       "--minify",
     ];
-    const problem = await runDeno(
-      ["bundle", ...flags, "--output", output, "start.js"],
-      join(ROOT, "src/playground/browser"),
-      Deno.env.toObject(),
-    );
-    if (problem !== undefined) throw new CompileError(`the playground cannot be bundled:\n${problem}`);
+    await runBundler([...flags, "--output", output, "start.js"], join(ROOT, "src/playground/browser"));
     return await Deno.readTextFile(output);
   } finally {
     await Deno.remove(output);

@@ -3,7 +3,7 @@ import { join, resolve } from "@std/path";
 import { commitOf } from "../../src/host/commit.ts";
 import type { Level } from "../../src/protocol/level.ts";
 import { LocalCluster, runCommand } from "../../tests/harness/processes.ts";
-import { runDeno } from "../compile/binary.ts";
+import { runDeno } from "../compile/deno.ts";
 import { ROOT } from "../repository.ts";
 import { KEYSPACE } from "./dialects.ts";
 import { disposable } from "./interrupt.ts";

@@ -8,14 +8,10 @@ import { ROOT } from "../repository.ts";
 import { ignoreMissing } from "../../src/cli/local/os_process.ts";
 import { SHEBANG, V8_FLAGS } from "../../src/cli/local/program.ts";
 import { commitOf } from "../../src/host/commit.ts";
+import { bundleChunks, bundleFile, filesIn, type PackageFile } from "./bundler.ts";
+import { CompileError, runDeno } from "./deno.ts";
+import { noticesOf } from "./notices.ts";
 import { HEAD_BYTES, systemOf, type Target, targetName } from "./target.ts";
-
-const decoder = new TextDecoder();
-
-/** Thrown if a binary or the npm package could not be made. The message contains the reason. */
-export class CompileError extends Error {
-  override readonly name = "CompileError";
-}
 
 /**
  * The `require` of the bundle. Most commands import the modules in the pattern and never use them, so these load
@@ -30,32 +26,28 @@ const REQUIRE = `const require = (name) => {
 `;
 
 /**
- * Bundles `main.ts` into one file, with the `playground` from `packPlayground`. Throws `CompileError`.
+ * Bundles `main.ts` into one file, with the `playground` from `packPlayground`. Resolves to the files of packages in it.
+ * Throws `CompileError`.
  *
  * The file runs as an ES module, but is bundled as CommonJS. Why: the bundler would move every import of `node:` to
  * the top, and each command would load them all, which doubles the time that Deno needs to start.
  */
-export async function bundleProgram(output: string, playground: string): Promise<void> {
-  await runBundler(["--format", "cjs", "--output", output]);
-  await finish(output, commitLine() + REQUIRE, playground);
+export async function bundleProgram(output: string, playground: string): Promise<PackageFile[]> {
+  const bundled = await bundleFile("main.ts", output, ["--format", "cjs"]);
+  await finish(output, commitLine() + REQUIRE, playground, noticesOf(bundled, { hasRuntime: false }));
+  return bundled;
 }
 
 /**
  * Bundles `main.ts` into `main.js` and a file for each dynamic import, so that a command parses only the code that
  * it needs. A binary has no code cache, and parsing everything would nearly double the time of `client get`.
+ * Resolves to the notices.
  */
-async function bundleInParts(directory: string, playground: string): Promise<void> {
-  await runBundler(["--code-splitting", "--outdir", directory]);
+async function bundleInParts(directory: string, playground: string): Promise<string> {
+  const notices = noticesOf(await bundleChunks(["main.ts"], directory), { hasRuntime: true });
   const head = commitLine();
-  for (const { name } of [...Deno.readDirSync(directory)]) {
-    await finish(join(directory, name), head, playground);
-  }
-}
-
-async function runBundler(flags: string[]): Promise<void> {
-  const args = ["bundle", "--quiet", "--platform", "deno", ...flags, "main.ts"];
-  const problem = await runDeno(args, ROOT, Deno.env.toObject());
-  if (problem !== undefined) throw new CompileError(`deno bundle failed:\n${problem}`);
+  for (const path of filesIn(directory)) await finish(join(directory, path), head, playground, notices);
+  return notices;
 }
 
 /** `src/host/commit.ts` reads the commit. */
@@ -63,25 +55,32 @@ function commitLine(): string {
   return `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
 }
 
-/** Puts `head` in front of a file from the bundler, fills in the playground, and makes the file ASCII. */
-async function finish(output: string, head: string, playground: string): Promise<void> {
+/** Puts `head` in front of a file from the bundler, fills in the playground and the notices, and makes it ASCII. */
+async function finish(output: string, head: string, playground: string, notices: string): Promise<void> {
+  const filled = (await Deno.readTextFile(output))
+    .replace(/(?<=\bPACKED_PLAYGROUND = ")(?=")/, playground)
+    .replace(/(?<=\bBUNDLED_NOTICES = )"[^"]*"/, () => JSON.stringify(notices));
   // V8 needs half the memory for a source in ASCII, and loads it faster. The bundler escapes strings, but not comments
   // and regular expressions. It also leaves `String.raw` alone, whose text must therefore be ASCII.
-  const code = (await Deno.readTextFile(output)).replaceAll(
+  const code = filled.replaceAll(
     /[\u0080-\uffff]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
-  await Deno.writeTextFile(output, head + code.replace(/(?<=\bPACKED_PLAYGROUND = ")(?=")/, playground));
+  await Deno.writeTextFile(output, head + code);
 }
 
-/** Writes the program as one executable file that runs on the `deno` in PATH. Throws `CompileError`. */
-export async function writeScript(output: string, playground: string): Promise<void> {
+/**
+ * Writes the program as one executable file that runs on the `deno` in PATH. Resolves to its notices. Throws
+ * `CompileError`.
+ */
+export async function writeScript(output: string, playground: string): Promise<string> {
   const bundle = await Deno.makeTempFile({ prefix: "quartet-compile-", suffix: ".js" });
   try {
-    await bundleProgram(bundle, playground);
+    const bundled = await bundleProgram(bundle, playground);
     // The old file may be a binary that is running, which cannot be overwritten.
     ignoreMissing(() => Deno.removeSync(output));
     await Deno.writeTextFile(output, `${SHEBANG}\n${await Deno.readTextFile(bundle)}`, { mode: 0o755 });
+    return noticesOf(bundled, { hasRuntime: false });
   } finally {
     await Deno.remove(bundle);
   }
@@ -90,19 +89,21 @@ export async function writeScript(output: string, playground: string): Promise<v
 /** One bundle, from which any number of binaries can be made. Disposing removes the bundle. */
 export class Bundle implements AsyncDisposable {
   readonly #directory: string;
+  /** The notices of a binary. */
+  readonly notices: string;
 
-  private constructor(directory: string) {
+  private constructor(directory: string, notices: string) {
     this.#directory = directory;
+    this.notices = notices;
   }
 
   /** Bundles the sources. Throws `CompileError`. */
   static async make(playground: string): Promise<Bundle> {
-    const bundle = new Bundle(await Deno.makeTempDir({ prefix: "quartet-compile-" }));
+    const directory = await Deno.makeTempDir({ prefix: "quartet-compile-" });
     try {
-      await bundleInParts(bundle.#directory, playground);
-      return bundle;
+      return new Bundle(directory, await bundleInParts(directory, playground));
     } catch (cause) {
-      await bundle[Symbol.asyncDispose]();
+      await Deno.remove(directory, { recursive: true });
       throw cause;
     }
   }
@@ -165,21 +166,6 @@ export class Bundle implements AsyncDisposable {
     // the bundle.
     return runDeno(args, this.#directory, env);
   }
-}
-
-/** Runs Deno. Resolves to undefined on success, and to Deno's output on failure. */
-export async function runDeno(
-  args: string[],
-  cwd: string,
-  env: Record<string, string>,
-): Promise<string | undefined> {
-  const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args,
-    cwd,
-    clearEnv: true,
-    env: { ...env, NO_COLOR: "1" },
-  }).output();
-  return success ? undefined : decoder.decode(stdout) + decoder.decode(stderr);
 }
 
 /**

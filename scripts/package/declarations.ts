@@ -2,7 +2,7 @@
 import { join } from "@std/path";
 import { cpSync, existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
-import { runDeno } from "../compile/binary.ts";
+import { runDeno } from "../compile/deno.ts";
 import { ROOT } from "../repository.ts";
 
 /** The sources that `deno pack` reads. */

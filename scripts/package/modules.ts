@@ -8,8 +8,7 @@
  */
 import { dirname, join, relative } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
-import { CompileError, runDeno } from "../compile/binary.ts";
-import { ROOT } from "../repository.ts";
+import { bundleChunks, bundleFile, filesIn, type PackageFile, runBundler } from "../compile/bundler.ts";
 
 /** The source of each entry, by its name in the package. */
 export const ENTRIES: Readonly<Record<string, string>> = Object.fromEntries(
@@ -27,6 +26,9 @@ const META = 'import_meta = { get url() { return require("node:url").pathToFileU
 /** jest refuses `import()` in CommonJS. */
 const LATE_IMPORT = /\bawait import\(("node:[^"]+")\)/g;
 
+/** The comment with which the bundler names a file of `esm/`, by its path from the repository. */
+const ESM_PATH = /^\/\/ .*\/(?=esm\/[\w-]+\.js$)/gm;
+
 /** The conditions of an entry in `exports` of `package.json`. */
 export function conditionsOf(entry: string): Record<string, unknown> {
   return {
@@ -42,19 +44,22 @@ export function legacyFields(entry: string, top: string): { main: string; types:
   return { main: `${top}/lib/${entry}.js`, types: `${top}/lib/${entry}.d.ts` };
 }
 
-/** Writes `esm/` and `lib/` into the package, except for `lib/types/`. Throws `CompileError`. */
-export async function writeModules(directory: string): Promise<void> {
+/**
+ * Writes `esm/` and `lib/` into the package, except for `lib/types/`. Resolves to the files of packages in them. Throws
+ * `CompileError`.
+ */
+export async function writeModules(directory: string): Promise<PackageFile[]> {
   const [esm, lib] = [join(directory, "esm"), join(directory, "lib")];
-  await bundle("--output", join(esm, "deno_on_node.js"), "scripts/package/deno_on_node.ts");
-  await writeEntries(esm);
-  const names = [...Deno.readDirSync(esm)].map(({ name }) => name);
+  const bundled = [
+    ...await bundleFile("scripts/package/deno_on_node.ts", join(esm, "deno_on_node.js")),
+    ...await writeEntries(esm),
+  ];
+  const names = filesIn(esm);
   const sources = names.map((name) => join(esm, name));
   await bundle("--format", "cjs", "--inline-imports=false", "--outdir", lib, ...sources);
   for (const path of names.map((name) => join(lib, name))) {
-    await Deno.writeTextFile(
-      path,
-      (await Deno.readTextFile(path)).replace(EMPTY_META, META).replaceAll(LATE_IMPORT, "require($1)"),
-    );
+    const code = (await Deno.readTextFile(path)).replaceAll(ESM_PATH, "// ");
+    await Deno.writeTextFile(path, code.replace(EMPTY_META, META).replaceAll(LATE_IMPORT, "require($1)"));
   }
   await writeJson(join(lib, "package.json"), { type: "commonjs" });
   for (const [entry, source] of Object.entries(ENTRIES)) {
@@ -66,13 +71,14 @@ export async function writeModules(directory: string): Promise<void> {
       `export * from "./${join("types", source).replace(/\.ts$/, ".js")}";\n`;
     for (const ending of ["d.ts", "d.mts"]) await Deno.writeTextFile(join(lib, `${entry}.${ending}`), types);
   }
+  return bundled;
 }
 
 /** Writes an ES module for each entry, and those with the code that they share. */
-async function writeEntries(esm: string): Promise<void> {
+async function writeEntries(esm: string): Promise<PackageFile[]> {
   const split = await Deno.makeTempDir({ prefix: "quartet-modules-" });
   try {
-    await bundle("--code-splitting", "--outdir", split, ...Object.values(ENTRIES));
+    const bundled = await bundleChunks(Object.values(ENTRIES), split);
     const chunks = [...Deno.readDirSync(split)].filter(({ isFile }) => isFile).map(({ name }) => name);
     const files = [
       ...Object.entries(ENTRIES).map(([name, source]) => [name, relative("src", source)] as const),
@@ -84,19 +90,15 @@ async function writeEntries(esm: string): Promise<void> {
       const moved = code.replaceAll(/"(\.\.\/)+(?=chunk-)/g, '"./');
       await Deno.writeTextFile(join(esm, `${name}.js`), IMPORT_DENO + moved);
     }
+    return bundled;
   } finally {
     await Deno.remove(split, { recursive: true });
   }
 }
 
 /** Runs `deno bundle` in the repository. Throws `CompileError`. */
-export async function bundle(...args: readonly string[]): Promise<void> {
-  const problem = await runDeno(
-    ["bundle", "--quiet", "--platform", "deno", ...args],
-    ROOT,
-    Deno.env.toObject(),
-  );
-  if (problem !== undefined) throw new CompileError(`deno bundle ${args.at(-1)} failed:\n${problem}`);
+export function bundle(...args: readonly string[]): Promise<void> {
+  return runBundler(["--platform", "deno", ...args]);
 }
 
 /** Writes a JSON file, and creates its folder if necessary. */

@@ -9,6 +9,7 @@ import { runningCommit } from "../host/commit.ts";
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
 import { manualPage, manualTopics } from "../manual/manual.ts";
+import { BUNDLED_NOTICES } from "../manual/notices.ts";
 import { clientReference, ENVIRONMENT_ROW, environmentPage, verbOverview } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
@@ -21,10 +22,11 @@ import { printable } from "../base/printable.ts";
 import { findVerb } from "./verb_table.ts";
 
 /** The files that `quartet help NAME` prints, for those who have no sources. */
-const FILES: ReadonlyMap<string, string> = new Map([["start_over_ssh", sshScript], [
-  "quartet@.service",
-  service,
-]]);
+const FILES: ReadonlyMap<string, string> = new Map([
+  ["start_over_ssh", sshScript],
+  ["quartet@.service", service],
+  ["notices", BUNDLED_NOTICES],
+]);
 
 /** The pages of `quartet help NAME` that are generated from the tables of the commands. */
 const REFERENCES: ReadonlyMap<string, () => string> = new Map([
@@ -46,6 +48,7 @@ function topPage(): string {
     ENVIRONMENT_ROW,
     ["quartet help start_over_ssh", "a script that starts replicas over ssh"],
     ["quartet help quartet@.service", "a service file for systemd"],
+    ["quartet help notices", "the licences of quartet and its libraries"],
   ]);
   return `quartet – a replicated key-value store
 

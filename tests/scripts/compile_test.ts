@@ -1,8 +1,12 @@
 /** Tests of `deno task compile`. @module */
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { join } from "@std/path";
+import deno from "../../deno.json" with { type: "json" };
 import { parseOrder } from "../../scripts/compile.ts";
 import { keepingUnlessMade } from "../../scripts/compile/binary.ts";
+import { type PackageFile, withoutCachePaths } from "../../scripts/compile/bundler.ts";
+import { CompileError } from "../../scripts/compile/deno.ts";
+import { noticesOf } from "../../scripts/compile/notices.ts";
 import {
   binaryName,
   HEAD_BYTES,
@@ -29,6 +33,44 @@ Deno.test("compile makes one binary, one for another system, or one for each", (
   );
   assertThrows(() => parseOrder(["--all", "--output", "q"]), UsageError, "cannot be combined");
   assertThrows(() => parseOrder(["quartet"]), UsageError, "takes only flags");
+});
+
+Deno.test("a bundle names neither the cache nor the registry, and has no code of unknown origin", () => {
+  const id = deno.imports["@peculiar/x509"].slice("npm:".length);
+  const folder = id.replace(/\b@/, "/");
+  for (
+    const cache of ["../../home/a b/.cache/deno/npm/registry.example", "cache/2.8.3/npm/host_8080/api/npm"]
+  ) {
+    const bundled: PackageFile[] = [];
+    const code = `// ${cache}/${folder}/a.js\n  async "${cache}/${folder}/a.js"() {\n`;
+    assertEquals(withoutCachePaths(code, bundled), `// npm:${id}/a.js\n  async "npm:${id}/a.js"() {\n`);
+    assertEquals(bundled.map(({ id, path }) => [id, path]), [[id, "a.js"]]);
+  }
+  assertThrows(() => withoutCachePaths("// ../other/a.js\n", []), CompileError, "../other/a.js");
+});
+
+Deno.test("a bundled package needs a licence file, or the MIT licence and a copyright line", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+  const write = (name: string, text: string): void => Deno.writeTextFileSync(join(directory, name), text);
+  const notices = (): string =>
+    noticesOf([{ id: "a@1.0.0", directory, path: "a.js" }], { hasRuntime: false });
+  try {
+    write("package.json", '{"license":"MIT"}');
+    for (const source of ["", "// Copyright Ann. BSD license."]) {
+      write("a.js", source);
+      assertThrows(notices, CompileError, "a@1.0.0 has no licence text");
+    }
+    write("a.js", "// Copyright Ann. MIT license.");
+    assertStringIncludes(notices(), "Copyright Ann. MIT license.\n\nPermission is hereby granted");
+    write("package.json", '{"license":"ISC"}');
+    assertThrows(notices, CompileError, "a@1.0.0 has no licence text");
+    write("license.md", "Terms of Ann");
+    write("NOTICE", "Notice of Ann");
+    assertStringIncludes(notices(), "Notice of Ann\n\nTerms of Ann");
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+  assertStringIncludes(noticesOf([], { hasRuntime: true }), "the Deno authors");
 });
 
 Deno.test("binaries are named after version and system", () => {

@@ -276,6 +276,7 @@ Deno.test({
     const root = await buildah("mount", container);
     const { uid, mode } = await Deno.stat(join(root, "data"));
     assertEquals([uid, mode! & 0o777], [7411, 0o700]);
+    assertMatch(await Deno.readTextFile(join(root, "usr/share/doc/quartet/NOTICES.txt")), /the Deno runtime/);
     await buildah("rm", container);
   },
 });

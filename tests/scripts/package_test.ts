@@ -1,8 +1,9 @@
 /** Makes the npm package, installs it in an empty folder, and uses it on Node and on Deno. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { join } from "@std/path";
+import { basename, join } from "@std/path";
 import { existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
+import { filesIn } from "../../scripts/compile/bundler.ts";
 import { makePackage } from "../../scripts/package.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { buildText } from "../../src/base/quartet_version.ts";
@@ -157,6 +158,14 @@ Deno.test(
     const read = (name: string): string => Deno.readTextFileSync(join(folder, name));
     assert(read("served.html") === read("playground.html"), "a replica of the package serves the playground");
 
+    await t.step("the package has the notices of what it bundles, and no path of this machine", async () => {
+      const notices = await run(folder, "npx", "quartet", "help", "notices");
+      assertEquals(read("node_modules/quartet-kv/quartet-NOTICES.txt"), notices);
+      for (const name of ["smol-toml", "tsyringe", "deno-std"]) assertStringIncludes(notices, `\n${name}@`);
+      const traces = [basename(folder), "/npm/registry", "// ../"];
+      const paths = filesIn(join(folder, "made")).map((path) => `made/${path}`);
+      assertEquals(paths.filter((path) => traces.some((trace) => read(path).includes(trace))), []);
+    });
     await t.step("node --test runs real and simulated clusters", async () => {
       await Deno.writeTextFile(join(folder, "queue.test.mjs"), NODE_TESTS);
       const page = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
@@ -206,7 +215,7 @@ Deno.test(
 Deno.test(
   unless(
     await whyNoProgram("git", "sh"),
-    "the line of the manual clones a git URL and installs the command",
+    "the line of the manual clones a git URL and installs the command with all that it needs",
   ),
   async () => {
     const folder = await makeFolder();
@@ -217,7 +226,11 @@ Deno.test(
       "deno install",
       `deno install --root ${folder}/own`,
     );
-    await run(folder, "sh", "-c", command);
+    const withEmptyCache = (line: string): Promise<string> =>
+      run(folder, "sh", "-c", `export DENO_DIR=${folder}/cache; ${line}`);
+    await withEmptyCache(command);
+    const output = await withEmptyCache("own/bin/quartet replica --help 2>&1");
+    assert(!output.includes("Download"), output);
     const commit = commitOf(ROOT)!.replace("+", "");
     assertMatch(
       await run(folder, `${folder}/own/bin/quartet`, "--version"),
