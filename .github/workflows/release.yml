@@ -1,0 +1,63 @@
+# Makes a release when a tag vVERSION is pushed. This workflow passes actionlint, but has not been run yet.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions: {}
+env:
+  # Before 2.9.4, a binary for Windows may not start.
+  DENO_VERSION: 2.9.6
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  # Each binary is built and tried on its own system. On Linux, Deno would not sign the one for Intel Macs.
+  build:
+    strategy:
+      matrix:
+        include:
+          - { system: linux-x64, runner: ubuntu-24.04 }
+          - { system: linux-arm64, runner: ubuntu-24.04-arm }
+          - { system: macos-x64, runner: macos-15-intel }
+          - { system: macos-arm64, runner: macos-15 }
+          - { system: windows-x64, runner: windows-2025 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: ${{ env.DENO_VERSION }}
+      - name: Refuse a tag that differs from the version
+        run: |
+          version=$(jq -j .version deno.json)
+          [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "the tag must be v$version, as in deno.json"; exit 1; }
+      - run: deno task compile --target ${{ matrix.system }}
+      - run: deno task smoke dist/quartet-*-${{ matrix.system }}*
+      - if: matrix.system == 'linux-x64'
+        run: deno task package
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.system }}
+          # One job also uploads the notices, the playground and the two tarballs.
+          path: ${{ matrix.system == 'linux-x64' && 'dist/*.*' || format('dist/quartet-*-{0}*', matrix.system) }}
+          if-no-files-found: error
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      - run: sha256sum -- * >"$RUNNER_TEMP/SHA256SUMS"
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes ./* "$RUNNER_TEMP/SHA256SUMS"
+        env:
+          GH_TOKEN: ${{ github.token }}
