@@ -127,7 +127,7 @@ function withStableNames(files: ReadonlyMap<string, string>): Map<string, string
   for (const [path, code] of files) {
     const [ending] = path.match(CHUNK_HASH) ?? [];
     if (ending === undefined) continue;
-    const hash = createHash("sha256").update((path + code).replaceAll(CHUNK_HASH, "")).digest("hex");
+    const hash = createHash("sha256").update(`${path}\n${code}`.replaceAll(CHUNK_HASH, "")).digest("hex");
     endings.set(ending, `-${hash.slice(0, 8)}.js`);
   }
   const rename = (text: string): string =>
