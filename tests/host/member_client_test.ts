@@ -45,5 +45,5 @@ Deno.test("One replica reports the status of all, also of a paused one, and heal
   assertEquals(paused.faults[0].kind, "pause");
   assertEquals((await ask("DELETE", "/v1/replicas/r2/faults")).faults, []);
   const copies = (await ask("GET", "/v1/keyspaces/main/copies/7")).copies;
-  assertEquals(copies, ["r1", "r2"].map((id) => ({ id, is_replica: true, versions: [] })));
+  assertEquals(copies, ["r1", "r2"].map((id) => ({ id, is_replica: true, state: "current", versions: [] })));
 });
