@@ -35,7 +35,7 @@ const TRIES = 10;
  */
 const SUSPICION_SHARE = 0.7;
 
-/** A shorter pause of this member, as a fraction of the failure timeout, leaves its peers enough time to answer. */
+/** A pause of this process is long from this fraction of the failure timeout on: live peers could then seem dead. */
 const LONG_PAUSE_SHARE = 0.4;
 
 /** While other messages bring news of every live peer, gossip pauses. This fraction of the failure timeout is new. */
