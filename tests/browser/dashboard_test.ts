@@ -68,6 +68,11 @@ async function refreshes(page: Page, count: number): Promise<void> {
   for (let left = count; left > 0; left--) await page.waitForResponse(/copies\?limit/);
 }
 
+/** Waits until the three replicas hear each other. */
+function linksAreUp(page: Page): Promise<void> {
+  return page.locator(".stage .link.up").nth(2).waitFor({ state: "attached" });
+}
+
 async function client(cluster: LocalCluster, ...words: string[]): Promise<string> {
   const { code, stdout, stderr } = await cluster.client(...words);
   assertEquals(code, 0, stderr);
@@ -105,6 +110,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await sees(page, "[role=tabpanel] td", "nothing comes from r3");
   await page.getByLabel("heal the link from r3 to r1").click();
   await page.getByText("Injected faults").waitFor({ state: "detached" });
+  await linksAreUp(page);
 
   await put(page, "color", "blue", "ALL");
   await page.getByLabel("Duration of new faults").selectOption("300000");
@@ -128,7 +134,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await page.getByLabel("Heal the link between r1 and r3").click();
   await sees(page, ".faults", "Healed the link");
   await press(page, "Heal all");
-  await page.locator(".stage .link.up").nth(2).waitFor({ state: "attached" });
+  await linksAreUp(page);
   await press(page, "session");
   await press(page, "color");
   await press(page, "Count");
@@ -252,10 +258,17 @@ dashboardTest("A request of the dashboard has the keyspace, level, key and value
   await put(page, "b", "of b", "ALL");
   await put(page, "long", "x".repeat(300), "ALL");
   await client(cluster, "put", "two\nlines", "of two");
-  await put(page, "a", "of a", "QUORUM");
+  await put(page, "z", "of z", "QUORUM");
+  await sees(page, ".keys tbody tr:last-child", "of z");
+
+  // The focus stays on its key when rows above it appear.
+  await page.getByRole("button", { name: "b", exact: true }).focus();
+  await client(cluster, "put", "a", "of a");
+  await sees(page, ".keys tbody tr:first-child", "of a");
+  assertEquals(await page.locator(":focus").textContent(), "b");
   const shown = (): Promise<string[]> =>
     Promise.all([field(page, "Key").inputValue(), field(page, "Value").inputValue()]);
-  await press(page, "b");
+  await page.keyboard.press("Enter");
   assertEquals(await shown(), ["b", "of b"]);
   await press(page, "long");
   assertEquals(await shown(), ["long", ""], "the table has only the beginning of this value");

@@ -5,24 +5,34 @@ const drawn = new WeakMap();
 
 /**
  * Makes the children of an element equal to a list of `Markup`. Elements stay in place, and so keep the focus.
+ * A child with `data-key` keeps its element when others are added or removed before it.
  * @param {Element} parent
  * @param {Markup["children"]} children
  */
 export function draw(parent, children) {
-  while (parent.childNodes.length > children.length) parent.lastChild?.remove();
+  const keys = new Set([undefined, ...children.map(keyOf)]);
+  for (const child of [...parent.children]) if (!keys.has(keyOf(drawn.get(child)))) child.remove();
   children.forEach((markup, index) => {
     let node = parent.childNodes[index];
     const isText = typeof markup === "string";
-    if (node?.nodeName.toLowerCase() !== (isText ? "#text" : markup.tag)) {
+    const isInserted = keyOf(node && drawn.get(node)) !== keyOf(markup);
+    if (isInserted || node?.nodeName.toLowerCase() !== (isText ? "#text" : markup.tag)) {
       const space = !isText && markup.tag === "svg" ? "http://www.w3.org/2000/svg" : parent.namespaceURI;
       const made = isText ? document.createTextNode("") : document.createElementNS(space, markup.tag);
       if (node === undefined) parent.append(made);
+      else if (isInserted) node.before(made);
       else node.replaceWith(made);
       node = made;
     }
     if (!isText) drawElement(/** @type {Element} */ (node), markup);
     else if (node.nodeValue !== markup) node.nodeValue = markup;
   });
+  while (parent.childNodes.length > children.length) parent.lastChild?.remove();
+}
+
+/** @param {Markup | string | undefined} markup */
+function keyOf(markup) {
+  return typeof markup === "object" ? markup.attributes["data-key"] : undefined;
 }
 
 /** @type {(element: Element, markup: Markup) => void} */

@@ -94,7 +94,7 @@ function keyRow({ key, newest, copies }) {
   const pressed = { title: visible(text), "aria-pressed": String(text === state.key) };
   return h(
     "tr",
-    {},
+    { "data-key": text },
     h("th", { scope: "row" }, button(visible(text), choose, pressed)),
     h("td.newest", {}, newest.length === 0 ? h("i", {}, "none") : valuesOf(newest)),
     h("td.expiry", { title: expires && timeText(expiresMs) }, expires && expiryText(expiresMs)),
