@@ -41,9 +41,8 @@ export async function replicaCertificate(
   const x509 = await library();
   // deno-lint-ignore no-boolean-literal-for-arguments
   const keys = await crypto.subtle.generateKey(KEY, true, ["sign", "verify"]);
-  const names = [...new Set([REPLICA_NAME, ...hosts])].map((
-    value,
-  ) => ({ type: /^[\d.]+$|:/.test(value) ? "ip" : "dns", value } as const));
+  const names = [...new Set([REPLICA_NAME, ...hosts])]
+    .map((value) => ({ type: isIpAddress(value) ? "ip" : "dns", value } as const));
   const certificate = await sign({ name: `CN=quartet replica ${id}`, ...keys }, await authorityOf(secret), {
     notBefore: new Date(nowMs - VALID_MS),
     notAfter: new Date(nowMs + VALID_MS),
@@ -55,6 +54,11 @@ export async function replicaCertificate(
   });
   const der = Buffer.from(await crypto.subtle.exportKey("pkcs8", keys.privateKey));
   return { certificate, key: `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n` };
+}
+
+/** The library throws on a wrong address, so a host such as `10.0.0.256` counts as a name. */
+function isIpAddress(host: string): boolean {
+  return host.includes(":") || /^\d+(\.\d+){3}$/.test(host) && host.split(".").every((part) => +part < 256);
 }
 
 async function authorityOf(secret: string): Promise<Party> {
