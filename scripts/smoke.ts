@@ -8,6 +8,8 @@ import deno from "../deno.json" with { type: "json" };
 import { attempt } from "../src/base/attempt.ts";
 import { endProcess, identify, type OsProcess } from "../src/cli/local/os_process.ts";
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
+import { until } from "../src/client/clock.ts";
+import { REAL_CLOCK } from "../src/client/real_clock.ts";
 import { eventually } from "../src/testing/eventually.ts";
 import { print, printError } from "./print.ts";
 import { runTask } from "./task.ts";
@@ -24,6 +26,8 @@ const IDS = ["r1", "r2", "r3"];
 const VALUE = "grüße 007";
 /** The limit of one command or wait. */
 const LIMIT_MS = 90_000;
+/** How long the output of a command is still read after its exit. */
+const DRAIN_MS = 2000;
 const IS_WINDOWS = Deno.build.os === "windows";
 
 /** The program under test, and its cluster in a temporary directory. */
@@ -37,15 +41,17 @@ class Trial {
 
   /** Runs the program and resolves to its stdout. Throws unless it exits with 0. */
   async run(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await new Deno.Command(this.program, {
+    const child = new Deno.Command(this.program, {
       args,
       cwd: this.directory,
       clearEnv: true,
       env: environment(),
       stdin: "null",
+      stdout: "piped",
+      stderr: "piped",
       signal: AbortSignal.timeout(LIMIT_MS),
-    }).output();
-    const [output, errors] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
+    }).spawn();
+    const { code, texts: [output, errors] } = await outcomeOf(child);
     if (code !== 0) throw new Error(`quartet ${args.join(" ")} exited with ${code}:\n${output}${errors}`);
     return output!;
   }
@@ -69,6 +75,22 @@ class Trial {
       what: `${this.directory} is removed`,
     });
   }
+}
+
+/**
+ * The exit code, stdout and stderr of a process. On Windows the children of a binary inherit its pipes, so after
+ * `--detach` these stay open as long as the cluster runs.
+ */
+async function outcomeOf(child: Deno.ChildProcess): Promise<{ code: number; texts: string[] }> {
+  const texts = ["", ""];
+  let ended = 0;
+  [child.stdout, child.stderr].forEach(async (stream, at) => {
+    for await (const text of stream.pipeThrough(new TextDecoderStream())) texts[at] += text;
+    ended++;
+  });
+  const { code } = await child.status;
+  await until({ clock: REAL_CLOCK, everyMs: 10, withinMs: DRAIN_MS }, () => ended === texts.length);
+  return { code, texts };
 }
 
 /** Our environment, without the variables that would lead the program to another cluster. */
