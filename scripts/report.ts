@@ -16,7 +16,7 @@ import { InterruptedError, runTests } from "./test/run.ts";
 import { pickTests, readTestFiles } from "./test/selection.ts";
 
 /** Runs the selected stages of the report, and prints a progress line before each stage. */
-async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Promise<ReportData> {
+async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOptions): Promise<ReportData> {
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const surroundings = lookAround(output);
   const stepCount = isPlanted ? 4 : 3;
@@ -24,7 +24,7 @@ async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Pro
   const beganMs = performance.now();
   Deno.env.set("QUARTET_FULL", "1");
   const texts = readTestFiles();
-  const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), texts);
+  const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), texts, { shipped });
   const testSeconds = (performance.now() - beganMs) / 1000;
   print(`report 2/${stepCount}  ${seeds} simulated clusters`);
   const soak = await runSoak(seeds);

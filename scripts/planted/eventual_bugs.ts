@@ -211,7 +211,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     draw: { faults: ["partition"] },
   },
   deliver_one_batch: {
-    seed: 6,
+    seed: 9,
     changes: [{
       file: "replica/feed/catch_up.ts",
       find: "delivery.transfer.remove(sent);\n    for (const { index, code }",

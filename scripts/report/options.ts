@@ -10,6 +10,8 @@ export interface ReportOptions {
   readonly isPlanted: boolean;
   /** Runs only tests whose path or name contains this text. If undefined, all tests run. */
   readonly filter: string | undefined;
+  /** The program that the tests run in place of the sources. */
+  readonly shipped: string | undefined;
   readonly output: string;
 }
 
@@ -18,6 +20,7 @@ const FLAGS: Flags = {
   planted: { help: "search for the planted bugs from other seeds too (default)" },
   "no-planted": { help: "skip the search for planted bugs from other seeds; the report notes the omission" },
   tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },
+  shipped: { value: "FILE", help: "test this build of the commit, as in deno task test; that is faster" },
   output: { value: "FILE", help: "path of the report (default tests/REPORT.md)" },
   help: { help: "show this text", short: "h" },
 };
@@ -41,6 +44,7 @@ export function parseReportOptions(args: readonly string[]): ReportOptions {
     seeds,
     isPlanted: !flags.has("no-planted"),
     filter: flags.get("tests"),
+    shipped: flags.get("shipped"),
     output: flags.get("output") ?? "tests/REPORT.md",
   };
 }
@@ -51,7 +55,7 @@ export function reportHelp(): string {
 
 ${flagLines(FLAGS).join("\n")}
 
-Takes more than an hour on two cores. The page names the commit, so commit first. Exits with 1 if anything failed;
+Takes several hours on two cores. The page names the commit, so commit first. Exits with 1 if anything failed;
 the first lines of the page name the failures.
 
   deno task report

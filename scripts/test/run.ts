@@ -40,6 +40,9 @@ const LEAVES_WORK = "sanitizeOps: false";
 /** A slow file that imports these mostly waits for processes, which other files can do meanwhile. */
 const WAITS = /(harness|testing)\/(processes|real_cluster|namespaces|view_members|lone_machine)\.ts/;
 
+/** With `QUARTET_FULL=1`, a file that imports this takes many times what the table of costs says. */
+const GROWS = "harness/sized.ts";
+
 const PROGRESS_LINES = 8;
 const PROGRESS_MS = 90_000;
 
@@ -78,7 +81,7 @@ function copyOf(shipped: string): string {
   return `${resolve(ROOT, shipped)}-for-tests`;
 }
 
-/** The files that wait come first and the cheap ones last, so that all cores have work until the end. */
+/** The files that grow or wait come first and the cheap ones last, so that all cores have work until the end. */
 function batchesOf(
   { paths, name, except, only }: Selection,
   texts: ReadonlyMap<string, string>,
@@ -88,9 +91,14 @@ function batchesOf(
   const leavingWork = paths.filter((path) => texts.get(path)!.includes(LEAVES_WORK));
   const slow = readList(SLOW_LIST);
   const waiting = slow.filter((path) => WAITS.test(texts.get(path) ?? ""));
+  const growing = Deno.env.get("QUARTET_FULL")
+    ? paths.filter((path) => texts.get(path)!.includes(GROWS))
+    : [];
   const inBrowser = paths.filter((path) => path.startsWith(BROWSER_TESTS));
   const alone = new Set(
-    [...waiting, ...inBrowser, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
+    [...growing, ...waiting, ...inBrowser, ...shippedPaths, ...leavingWork].filter((path) =>
+      paths.includes(path)
+    ),
   );
   const shared = paths.filter((path) => !alone.has(path));
   const costOf = costsOfFiles({ isQuickOnly: except !== undefined });

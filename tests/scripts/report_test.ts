@@ -138,6 +138,7 @@ Deno.test("Wrong flags of the report task are refused with the allowed values", 
     seeds: 2000,
     isPlanted: true,
     filter: undefined,
+    shipped: undefined,
     output: "tests/REPORT.md",
   });
   assertThrows(
