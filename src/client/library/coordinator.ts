@@ -73,12 +73,14 @@ export class Coordinator {
 
   /**
    * Goes on to the next replica after a failure on this route, unless the client has left the route already. Behind a load
-   * balancer, only a new connection can lead to another replica.
+   * balancer, only a new connection can lead to another replica. `silent` is passed over: a forwarded request has timed
+   * out there, so it may be frozen, and all calls would wait for the connection to it.
    */
-  leave(route: Route | undefined = this.#route): void {
+  leave(route: Route | undefined = this.#route, silent?: string): void {
     if (route === undefined || route !== this.#route || route.replica !== this.#caller.coordinator) return;
     mark("coordinator: left after a failure");
     if (this.isOpen(route)) this.#caller.retire(route.replica);
     this.#caller.turnAway(route.replica);
+    if (silent !== undefined && this.#caller.candidates.length > 2) this.#caller.turnAway(silent);
   }
 }

@@ -86,10 +86,10 @@ export class HedgePolicy {
     return 2 * hedgeMs < waitedMs || 3 * hedgeMs < 2 * usualMs;
   }
 
-  /** Under another leader, another replica may be the fastest way. */
+  /** Under another leader, another replica may be the fastest way. One try may meet a leader that is still slow. */
   onLeader(keyspace: string, leader: string): void {
     if ((this.#leaders.get(keyspace) ?? leader) !== leader) {
-      this.#exploreTokens = Math.max(1, this.#exploreTokens);
+      this.#exploreTokens = FIRST_EXPLORE_TOKENS;
       this.#avoided.clear();
     }
     this.#leaders.set(keyspace, leader);

@@ -43,10 +43,14 @@ async function usedBy(kv: KvClient): Promise<string> {
   )[0]![0];
 }
 
+/** Seeds in which the client's next replica is the frozen one, and in which the first hedge to a new leader is slow. */
+const HARD_SEEDS: Record<string, number> = { "ring, frozen": 10, "strong, stuttering": 11 };
+
 for (const [layout, options] of Object.entries(LAYOUTS)) {
   for (const [name, trouble] of Object.entries(TROUBLES)) {
     Deno.test(`A sick replica costs nothing after 2 s: ${layout}, ${name}`, async () => {
-      for (let seed = 1; seed <= sized(1, 20); seed++) {
+      const all = Array.from({ length: 20 }, (_, at) => at + 1);
+      for (const seed of sized([HARD_SEEDS[`${layout}, ${name}`] ?? 1], all)) {
         await using cluster = await SimCluster.start({ seed, ...options });
         const kv = await cluster.connect();
         await load(cluster, kv, 500);
