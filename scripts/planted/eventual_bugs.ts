@@ -310,7 +310,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     judge: "causality",
   },
   complete_too_early: {
-    seed: 6,
+    seed: 10,
     changes: [
       { file: POSITIONS, find: "if (log.waiting(id).count > 0) mark(", put: "if (false) mark(" },
       { file: POSITIONS, find: "Math.min(latest, oldestMissing(id) - 1)", put: "latest" },

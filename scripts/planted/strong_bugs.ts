@@ -9,7 +9,7 @@ const LEADERSHIP = "consensus/leadership.ts";
 /** The bugs, by name. */
 export const STRONG_BUGS = {
   vote_twice: {
-    seed: 31,
+    seed: 35,
     changes: [{
       file: RAFT,
       find: "const isFree = this.#vote === undefined || this.#vote === from;",
@@ -77,7 +77,7 @@ export const STRONG_BUGS = {
     isRare: true,
   },
   truncate_committed: {
-    seed: 15,
+    seed: 17,
     changes: [
       {
         file: RAFT,
@@ -92,7 +92,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["slow_link", "reset"] },
   },
   keep_conflicting_tail: {
-    seed: 2,
+    seed: 18,
     changes: [{
       file: RAFT,
       find: "if (conflict !== undefined) {",
@@ -136,7 +136,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["kill", "partition"] },
   },
   snapshot_of_two_moments: {
-    seed: 31,
+    seed: 65,
     changes: [{
       file: "replica/strong/state/values.ts",
       find: "stored: this.#store.snapshot(),",

@@ -89,10 +89,11 @@ function batchesOf(
 ): Batch[] {
   const shippedPaths = shipped === undefined ? [] : readList(SHIPPED_LIST);
   const leavingWork = paths.filter((path) => texts.get(path)!.includes(LEAVES_WORK));
+  const costOf = costsOfFiles({ isQuickOnly: except !== undefined });
   const slow = readList(SLOW_LIST);
   const waiting = slow.filter((path) => WAITS.test(texts.get(path) ?? ""));
   const growing = Deno.env.get("QUARTET_FULL")
-    ? paths.filter((path) => texts.get(path)!.includes(GROWS))
+    ? paths.filter((path) => texts.get(path)!.includes(GROWS)).sort((a, b) => costOf(b) - costOf(a))
     : [];
   const inBrowser = paths.filter((path) => path.startsWith(BROWSER_TESTS));
   const alone = new Set(
@@ -101,7 +102,6 @@ function batchesOf(
     ),
   );
   const shared = paths.filter((path) => !alone.has(path));
-  const costOf = costsOfFiles({ isQuickOnly: except !== undefined });
   const count = navigator.hardwareConcurrency * (except === undefined ? SHARED_PER_CORE : 1);
   const groups = deal(shared, count, costOf);
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
