@@ -76,7 +76,10 @@ export class Coordinator {
    * balancer, only a new connection can lead to another replica. `silent` is passed over: a forwarded request has timed
    * out there, so it may be frozen, and all calls would wait for the connection to it.
    */
-  leave(route: Route | undefined = this.#route, silent?: string): void {
+  leave(
+    route: Route | undefined = this.#route,
+    { silent }: { readonly silent?: string | undefined } = {},
+  ): void {
     if (route === undefined || route !== this.#route || route.replica !== this.#caller.coordinator) return;
     mark("coordinator: left after a failure");
     if (this.isOpen(route)) this.#caller.retire(route.replica);

@@ -412,7 +412,7 @@ export class Dispatcher {
 
   /** The other requests at a replica that has not answered follow the client, if they may be repeated. */
   #leave(route: Route, failure: Failure): void {
-    this.coordinator.leave(route, failure.code === "timeout" ? failure.coordinator : undefined);
+    this.coordinator.leave(route, { silent: failure.code === "timeout" ? failure.coordinator : undefined });
     if (route.replica === this.#caller.coordinator || !isUnanswered(failure)) return;
     this.#own.onSwitch(this.clock.nowMs());
     this.#executions.strand(route.replica);
