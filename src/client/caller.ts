@@ -314,6 +314,11 @@ export class Caller {
     if (name !== undefined) this.turnTo(name, { stays: false });
   }
 
+  /** The id under which this caller knows the replica that has this id in the cluster. */
+  nameOfMember(id: string): string {
+    return this.#shared.byMember.get(id) ?? id;
+  }
+
   /** Whether this replica was given in the options. */
   isGiven(replica: string): boolean {
     return this.#replicas.some(({ id }) => id === replica);

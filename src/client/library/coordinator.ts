@@ -25,6 +25,7 @@ export class Coordinator {
   readonly #caller: Caller;
   readonly #onSwitch: () => void;
   readonly #hasHeartbeats: boolean;
+  readonly #passedOver = new Set<string>();
   #route: Route | undefined;
   /** By the wall clock, which goes on while a laptop sleeps. */
   #usedWallMs = Infinity;
@@ -73,8 +74,7 @@ export class Coordinator {
 
   /**
    * Goes on to the next replica after a failure on this route, unless the client has left the route already. Behind a load
-   * balancer, only a new connection can lead to another replica. `silent` is passed over: a forwarded request has timed
-   * out there, so it may be frozen, and all calls would wait for the connection to it.
+   * balancer, only a new connection can lead to another replica. `silent` is the member at which the request has timed out.
    */
   leave(
     route: Route | undefined = this.#route,
@@ -84,6 +84,18 @@ export class Coordinator {
     mark("coordinator: left after a failure");
     if (this.isOpen(route)) this.#caller.retire(route.replica);
     this.#caller.turnAway(route.replica);
-    if (silent !== undefined && this.#caller.candidates.length > 2) this.#caller.turnAway(silent);
+    if (silent !== undefined) this.#passOver(this.#caller.nameOfMember(silent));
+  }
+
+  /**
+   * The replica may be frozen, and all calls would wait for the connection to it. But it may also have the only copy of a
+   * key, so it gets its turn the next time.
+   */
+  #passOver(replica: string): void {
+    if (replica !== this.#caller.coordinator || this.#caller.candidates.length <= 2) return;
+    if (!this.#passedOver.delete(replica)) {
+      this.#passedOver.add(replica);
+      this.#caller.turnAway(replica);
+    }
   }
 }
