@@ -25,6 +25,7 @@ export class Coordinator {
   readonly #caller: Caller;
   readonly #onSwitch: () => void;
   readonly #hasHeartbeats: boolean;
+  /** The replicas that were skipped at their last turn. */
   readonly #passedOver = new Set<string>();
   #route: Route | undefined;
   /** By the wall clock, which goes on while a laptop sleeps. */
@@ -88,8 +89,8 @@ export class Coordinator {
   }
 
   /**
-   * The replica may be frozen, and all calls would wait for the connection to it. But it may also have the only copy of a
-   * key, so it gets its turn the next time.
+   * Skips a replica that is next in turn. It may be frozen, and all calls would wait for the connection to it. But it may
+   * also have the only copy of a key, so it is not skipped twice in a row.
    */
   #passOver(replica: string): void {
     if (replica !== this.#caller.coordinator || this.#caller.candidates.length <= 2) return;

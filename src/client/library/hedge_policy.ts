@@ -86,7 +86,7 @@ export class HedgePolicy {
     return 2 * hedgeMs < waitedMs || 3 * hedgeMs < 2 * usualMs;
   }
 
-  /** Under another leader, another replica may be the fastest way. One try may meet a leader that is still slow. */
+  /** Under another leader, another replica may be faster. A new leader may answer slowly at first, so one hedge is too few. */
   onLeader(keyspace: string, leader: string): void {
     if ((this.#leaders.get(keyspace) ?? leader) !== leader) {
       this.#exploreTokens = FIRST_EXPLORE_TOKENS;

@@ -42,7 +42,7 @@ export async function replicaCertificate(
   // deno-lint-ignore no-boolean-literal-for-arguments
   const keys = await crypto.subtle.generateKey(KEY, true, ["sign", "verify"]);
   const names = [...new Set([REPLICA_NAME, ...hosts])]
-    .map((value) => ({ type: isIpAddress(value) ? "ip" : "dns", value } as const));
+    .map((value) => ({ type: isValidIpAddress(value) ? "ip" : "dns", value } as const));
   const certificate = await sign({ name: `CN=quartet replica ${id}`, ...keys }, await authorityOf(secret), {
     notBefore: new Date(nowMs - VALID_MS),
     notAfter: new Date(nowMs + VALID_MS),
@@ -56,8 +56,8 @@ export async function replicaCertificate(
   return { certificate, key: `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n` };
 }
 
-/** The library throws on a wrong address, so a host such as `10.0.0.256` counts as a name. */
-function isIpAddress(host: string): boolean {
+/** Checks each number: the X.509 library throws on an address such as `10.0.0.256`, so that counts as a name. */
+function isValidIpAddress(host: string): boolean {
   return host.includes(":") || /^\d+(\.\d+){3}$/.test(host) && host.split(".").every((part) => +part < 256);
 }
 
