@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
-import { binaryUnderTest, LocalCluster } from "../harness/processes.ts";
+import { binaryUnderTest, LocalCluster, withLogs } from "../harness/processes.ts";
 import { KEYS, Terminal } from "../harness/terminal.ts";
 
 const whyNot = await whyNoProgram("script");
@@ -18,14 +18,7 @@ function consoleTest(name: string, replicas: number, body: (cluster: LocalCluste
         replicas,
         settings: { failure_timeout_ms: 10_000, staleness_bound_ms: 60_000 },
       });
-      try {
-        await body(cluster);
-      } catch (error) {
-        cluster.keepDirectory();
-        throw new Error(`failed with these logs\n${cluster.logs()}\nkept: ${cluster.directory}`, {
-          cause: error,
-        });
-      }
+      await withLogs(cluster, () => body(cluster));
     },
   });
 }

@@ -23,6 +23,9 @@ const LIMIT_MIB = Number(Deno.env.get("QUARTET_LIMIT_MIB") ?? 256);
  */
 const SIZES = (Deno.env.get("QUARTET_SIZES") ?? "10,1000,100000,1000000").split(",").map(Number);
 
+// `/tmp` may be a tmpfs, whose files count as the memory of the replica that wrote them.
+if (Deno.build.os === "linux") Deno.env.set("TMPDIR", "/var/tmp");
+
 const REPLICAS = sized(1, 4);
 const CLIENTS = sized(8, 64);
 

@@ -106,6 +106,8 @@ export class LocalCluster extends ReplicaSet {
   }
 }
 
+const REASON_LINES = 5;
+
 /** Runs `body`. If it fails, keeps the directory of the cluster, and adds the logs to the error. */
 export async function withLogs(
   cluster: Pick<LocalCluster, "directory" | "keepDirectory" | "logs">,
@@ -115,8 +117,10 @@ export async function withLogs(
     await body();
   } catch (cause) {
     cluster.keepDirectory();
-    // The test runner also prints the cause.
-    throw new Error(`failed with these logs\n${cluster.logs()}\nkept: ${cluster.directory}`, { cause });
+    // The test runner prints the cause last, where a shortened output would lose it.
+    const reason = (cause instanceof Error ? cause.message : String(cause)).trim();
+    const head = reason.split("\n", REASON_LINES).join("\n");
+    throw new Error(`${head}\n${cluster.logs()}\nkept: ${cluster.directory}`, { cause });
   }
 }
 
