@@ -109,13 +109,15 @@ async function found(client: ClusterClient, expected: Expected): Promise<unknown
   return { keyspace, key, ...content, ...(expected.stamp !== undefined && { stamp: version?.stamp }) };
 }
 
+const GETS_AT_ONCE = 32;
+
 /** Checks the keys. Their expiry times may differ by `toleranceMs`. */
 async function assertFound(
   client: ClusterClient,
   expected: readonly Expected[],
   { toleranceMs = 0 } = {},
 ): Promise<void> {
-  for (const each of expected) {
+  const check = async (each: Expected): Promise<void> => {
     const wanted = { ...each, ...(each.siblings && { siblings: sorted(each.siblings) }) };
     const times = [wanted, ...sorted(each.siblings ?? [])].flatMap(({ expires_ms }) => expires_ms ?? []);
     const text = JSON.stringify(
@@ -124,6 +126,9 @@ async function assertFound(
         name === "expires_ms" && times.find((ms) => Math.abs(ms - value) <= toleranceMs) || value,
     );
     assertEquals(JSON.parse(text), wanted);
+  };
+  for (let at = 0; at < expected.length; at += GETS_AT_ONCE) {
+    await Promise.all(expected.slice(at, at + GETS_AT_ONCE).map(check));
   }
 }
 
