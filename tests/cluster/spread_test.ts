@@ -72,9 +72,7 @@ Deno.test("With four members and K = 3, the three members with copies coordinate
     const after = await counters(view, "quartet_coordinated_total");
     const coordinated = after.map((each, index) => each - before[index]!);
     const told = view.map((each) => answered.get(idOfAddress(each)) ?? 0);
-    // A get whose coordinator is late also goes to another one, and both count it.
-    const agrees = told.every((each, at) => each <= coordinated[at]! && coordinated[at]! <= 1.1 * each);
-    assert(agrees, `the answers name ${told}, and the metrics count ${coordinated}`);
+    assertEquals(coordinated, told, "the answers and the metrics agree");
     assertEquals([coordinated[3], told.reduce((sum, each) => sum + each)], [0, count]);
     for (const each of told.slice(0, 3)) {
       assert(Math.abs(each - count / 3) <= 0.2 * count / 3, `${told} of ${count}`);
