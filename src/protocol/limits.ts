@@ -5,7 +5,7 @@ import { assert } from "../base/assert.ts";
 export const PROTOCOL_VERSION = 1;
 
 /** The newest version of the peer protocol. Each release raises it, so that replicas know which peers are older. */
-export const REPLICA_PROTOCOL_VERSION = 9;
+export const REPLICA_PROTOCOL_VERSION = 10;
 
 /** The first version of the peer protocol whose replicas obey `after_stamp` and `deadline_stamp`: release 0.5.0. */
 export const WRITE_STAMPS_VERSION = 9;
@@ -21,6 +21,12 @@ export const SUMMARIES_VERSION = 9;
 
 /** The first version of the peer protocol with `read_many`. */
 export const READ_MANY_VERSION = 8;
+
+/**
+ * The first version of the peer protocol whose replicas report that they abstain and which groups they have handed
+ * over, and give all their records when they leave: release 0.3.0.
+ */
+export const HAND_OVER_VERSION = 6;
 
 /** The oldest version of the peer protocol that this replica supports: that of release 0.2.0. */
 export const REPLICA_PROTOCOL_VERSION_MIN = 5;

@@ -29,6 +29,7 @@ import { KEYS_KEY } from "../../placement/store_keys.ts";
 import type { Entropy } from "../../ports.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { HAND_OVER_VERSION } from "../../protocol/limits.ts";
 import type { ConfigRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import type { Adoption } from "./adoption.ts";
@@ -222,8 +223,8 @@ export class Initiator {
 
   #canVote(id: ReplicaId): boolean {
     const report = id === this.#core.selfId ? this.#voter.latest.vote : this.#reports.of(id);
-    // The previous release does not report that it abstains.
-    return this.#isUp(id) && report !== undefined && !report.abstains && !this.#core.peers.older.includes(id);
+    const mayAbstainSilently = this.#core.peers.olderThan(HAND_OVER_VERSION).includes(id);
+    return this.#isUp(id) && report !== undefined && !report.abstains && !mayAbstainSilently;
   }
 
   #isUp(id: ReplicaId): boolean {

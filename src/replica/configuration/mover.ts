@@ -29,6 +29,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { afterStep, beforeJoint } from "../../placement/changes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
+import { HAND_OVER_VERSION } from "../../protocol/limits.ts";
 import { forgetMachine, type Remedy } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
@@ -189,7 +190,7 @@ export class Mover {
       );
     }
     // Those that stay fetch what a leaving replica has, so its own disk may be full.
-    const isExcused = this.#isLeaving(selfId) && queue.lacksSpace && peers.older.length === 0;
+    const isExcused = this.#isLeaving(selfId) && queue.lacksSpace && !this.#hasOldPeer;
     const other = isExcused ? undefined : awaited.find((id) => this.#uncompared!.has(id));
     if (other !== undefined) return `the copies of ${selfId} and ${other} are not equal yet`;
     const owed = step === "hand over"
@@ -219,16 +220,20 @@ export class Mover {
     return this.isClosing && hasOpenRequests() ? `${selfId} finishes its clients' requests` : undefined;
   }
 
+  /** Release 0.2.0 neither fetches all records of a leaving replica, nor confirms that a group has moved. */
+  get #hasOldPeer(): boolean {
+    return this.#options.core.peers.olderThan(HAND_OVER_VERSION).length > 0;
+  }
+
   #isLeaving(id: ReplicaId): boolean {
     return isWithout({ content: this.#running.value.content }, id);
   }
 
   #groupProblem({ keyspace: name, role, members, voter }: GroupStatus): string | undefined {
-    const { core: { selfId, peers }, keyspaces, isReleased } = this.#options;
+    const { core: { selfId }, keyspaces, isReleased } = this.#options;
     const keyspace = keyspaces.get(name)!;
     if (!keyspace.isHeldBy(selfId)) {
-      // The previous release confirms nothing.
-      const isDue = this.#running.value.step === "hand over" && peers.older.length === 0;
+      const isDue = this.#running.value.step === "hand over" && !this.#hasOldPeer;
       return isDue && !isReleased(name)
         ? `the new replicas of ${name} have not taken over the group of ${selfId} yet`
         : undefined;

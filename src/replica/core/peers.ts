@@ -291,9 +291,9 @@ export class Peers {
     return (this.#peers.get(id)?.version ?? 0) >= version;
   }
 
-  /** The peers that ran an earlier release at their last connection. Omits those not reached since the start. */
-  get older(): ReplicaId[] {
-    return this.ids().filter((id) => (this.#peers.get(id)!.version ?? Infinity) < REPLICA_PROTOCOL_VERSION);
+  /** The peers that lacked this version of the protocol at their last connection. Omits those not reached since the start. */
+  olderThan(version: number): ReplicaId[] {
+    return this.ids().filter((id) => (this.#peers.get(id)!.version ?? Infinity) < version);
   }
 
   /**

@@ -10,7 +10,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { AntiEntropyMessage } from "../../messages/anti_entropy.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Entropy, Log } from "../../ports.ts";
-import { REPAIR_REQUESTS_MAX } from "../../protocol/limits.ts";
+import { HAND_OVER_VERSION, REPAIR_REQUESTS_MAX } from "../../protocol/limits.ts";
 import type { RequestId } from "../../protocol/request.ts";
 import type { PeerStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
@@ -312,7 +312,8 @@ export class Repairs {
 
   /** A replica that leaves the cluster answers a list with every record that differs, and need not be given any. */
   #givesAll(peer: ReplicaId): boolean {
-    return isWithout({ content: this.#core.config.content }, peer) && !this.#core.peers.older.includes(peer);
+    return isWithout({ content: this.#core.config.content }, peer) &&
+      !this.#core.peers.olderThan(HAND_OVER_VERSION).includes(peer);
   }
 
   #begin(options: BegunPass): void {
