@@ -27,6 +27,32 @@ export const MOVE_BUGS = {
     test: "tests/replica/configuration/mover_test.ts",
     testName: "have compared all copies",
   },
+  /** Anti-entropy looks for byte keys in an index that has the cells of the former partitioner. */
+  stale_index_read: {
+    changes: [{
+      file: "replica/merkle/leaves.ts",
+      find: "if (!space.hasByteKeys) return yield*",
+      put: "if (space.name) return yield*",
+    }],
+    test: "tests/placement/partitioner_change_test.ts",
+    testName: "any two partitioners",
+  },
+  /** A move ends before the former replicas have checked their records. */
+  audit_not_awaited: {
+    changes: [{ file: MOVER, find: 'if (step === "hand over") this.#tickAudit(awaited);', put: "" }],
+    test: "tests/replica/configuration/audit_test.ts",
+    testName: "when a member leaves",
+  },
+  /** The audit relies on what a directory has confirmed before it was replaced. */
+  audit_outlasts_directory: {
+    changes: [{
+      file: "replica/configuration/audit.ts",
+      find: " && !this.#options.offers.isOutdated",
+      put: "",
+    }],
+    test: "tests/replica/configuration/audit_test.ts",
+    testName: "a new directory is checked again",
+  },
   /** During the joint step, requests need their level only among the former replicas. */
   joint_ignored: {
     changes: [{

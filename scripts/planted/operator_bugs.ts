@@ -25,8 +25,8 @@ export const OPERATOR_BUGS = {
   deleted_unconfirmed: without(
     {
       file: "replica/configuration/disposal.ts",
-      find: "isConfirmed: this.#isConfirmed",
-      put: "isConfirmed: true",
+      find: "this.#isConfirmed ? undefined : newOffers()",
+      put: "undefined",
     },
     "hands over what restored copies lack",
   ),

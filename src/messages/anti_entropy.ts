@@ -42,6 +42,9 @@ const DIGEST = guarded((value): value is readonly [key: WireKey, stamp: number, 
 /** The sender's floor in the keyspace when it read the keys (`replica/feed/floors.ts`); absent if 0. */
 const FLOOR = { "floor?": stamp };
 
+/** Set if the request belongs to no pass, and so need not wait for one (`replica/repair/offers.ts`). */
+const OFFER = { "offer?": marker };
+
 /**
  * Anti-entropy: asks the receiver to compare the hashes of these ranges (`replica/merkle/tree.ts`). The
  * hashes cover only the cells that both replicas share.
@@ -108,6 +111,7 @@ const LIST = record({
   /** The size that the entries of the answer should not exceed. Releases before 0.5.0 ignore it. */
   "bytes_max?": count(),
   ...FLOOR,
+  ...OFFER,
 });
 
 /**
@@ -140,6 +144,7 @@ const GIVE = record({
    */
   "epoch?": epoch,
   ...FLOOR,
+  ...OFFER,
 });
 
 /**
@@ -152,6 +157,8 @@ const GIVEN = record({
   entries: entries(REPAIR_KEYS_MAX),
   /** Set if some keys did not fit into `entries`. */
   "more?": marker,
+  /** In the answer to an offer: the number of keys of which the sender lacked a version. */
+  "changed?": count(),
   ...FLOOR,
 });
 

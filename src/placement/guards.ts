@@ -4,7 +4,7 @@
  * @module
  */
 import { advised } from "../base/problem.ts";
-import { configOf, memberTables, votersOf } from "../config/agreed.ts";
+import { type ClusterTable, configOf, droppedPlace, memberTables, votersOf } from "../config/agreed.ts";
 import {
   type ClusterConfig,
   SEGMENT_BYTES_MIN,
@@ -27,6 +27,8 @@ export interface MemberFacts {
   readonly entryBytes: number;
   /** Why it has no certificate. */
   readonly tlsProblem: string | undefined;
+  /** Whether it may run a release before 0.6.0. */
+  readonly mayBeOld: boolean;
 }
 
 type ReportedFacts = Pick<ConfigurationReport, "entry_bytes" | "no_tls">;
@@ -44,9 +46,13 @@ export function reportedFacts(
 }
 
 /** As with statuses, a peer that is down does not keep TLS off. Its entries still count. */
-export function factsIn(id: string, { entry_bytes = 0, no_tls }: ReportedFacts, isUp: boolean): MemberFacts {
+export function factsIn(
+  id: string,
+  { entry_bytes = 0, no_tls }: ReportedFacts,
+  { isUp, mayBeOld }: { readonly isUp: boolean; readonly mayBeOld: boolean },
+): MemberFacts {
   const problem = "it has no usable certificate; quartet client status --json shows why";
-  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined };
+  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined, mayBeOld };
 }
 
 /** Why `next` must not follow `present`; undefined if it may. */
@@ -55,7 +61,8 @@ export function changeProblem(
   next: Agreed,
   members: readonly MemberFacts[],
 ): Objection | undefined {
-  const problem = joinersProblem(present, next) ?? goneProblem(present, next);
+  const problem = joinersProblem(present, next) ?? goneProblem(present, next) ??
+    ringProblem(present, next, members);
   const [before, after] = [configOf({ content: present.content }), configOf({ content: next.content })];
   if (problem !== undefined || !before.ok || !after.ok) return problem;
   return segmentProblem(before.value.settings, after.value.settings, members) ??
@@ -67,6 +74,40 @@ export function forceProblem(present: Agreed, voting: readonly string[]): Object
   const voters = votersOf(present);
   if (2 * voters.filter((id) => voting.includes(id)).length <= voters.length) return undefined;
   return { message: `nothing has changed: most of ${voters.join(" ")} answer, so leave out --force` };
+}
+
+/** Releases before 0.6.0 no longer find byte keys whose cells have changed, and so lose them in a move (HAZARD H36). */
+function ringProblem(present: Agreed, next: Agreed, members: readonly MemberFacts[]): Objection | undefined {
+  const old = members.filter(({ id, mayBeOld }) => mayBeOld && !next.gone?.includes(id)).map(({ id }) => id);
+  const name = old.length > 0 ? keyspaceWithOtherCells(present, next) : undefined;
+  if (name === undefined) return undefined;
+  return advised(
+    `nothing has changed: keyspace ${name} could lose keys, because ${
+      old.join(" ")
+    } may run a release before 0.6.0, ` +
+      'which misplaces byte keys that get on or off partitioner = "consistent-hash"',
+    "upgrade and start all replicas first",
+  );
+}
+
+/** A keyspace with byte keys that the change puts on the ring or takes off it. A dropped keyspace is off the ring. */
+function keyspaceWithOtherCells(present: Agreed, next: Agreed): string | undefined {
+  const keyspacesIn = (content: ClusterTable): ClusterConfig["keyspaces"] => {
+    const config = configOf({ content });
+    return config.ok ? config.value.keyspaces : new Map();
+  };
+  const isRing = (placed: { readonly partitioner: string } | undefined): boolean =>
+    placed?.partitioner === "consistent-hash";
+  // A move that is under way may go on, or be cancelled.
+  const known = [present.content, ...present.step === "copy" ? [present.former!] : []].map(keyspacesIn);
+  return [...keyspacesIn(next.content).values()].find((keyspace) => {
+    const { name, keys, mode } = keyspace;
+    if (keys !== "byte" || mode !== "eventual") return false;
+    const before = known.flatMap((keyspaces) => keyspaces.get(name) ?? []);
+    if (before.length > 0) return before.every((each) => isRing(each) !== isRing(keyspace));
+    const dropped = droppedPlace(present, name);
+    return dropped !== undefined && (isRing(dropped) || isRing(keyspace));
+  })?.name;
 }
 
 /** Every replica needs room for the largest entry of any replica, because a move may give it that key. */

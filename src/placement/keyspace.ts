@@ -57,6 +57,8 @@ export class Keyspace {
   readonly #stored: Placement;
   /** The next replicas of an eventual keyspace, during the joint step of a move. */
   readonly #next: Placement | undefined;
+  /** The former replicas of an eventual keyspace, during the last step of a move. */
+  readonly #former: Placement | undefined;
   /** The lists of replicas to which the keys of an eventual keyspace move; empty if they are handed over. */
   readonly nextLists: readonly (readonly ReplicaId[])[];
   /** Equal for two keyspaces whose keys have the same replicas that count. */
@@ -101,6 +103,7 @@ export class Keyspace {
       () => this.#placement.with(placementOf(also), named),
     );
     this.#next = also !== undefined && config.isJoint ? placementOf(also) : undefined;
+    this.#former = also !== undefined && config.isHandedOver ? placementOf(also) : undefined;
     this.nextLists = also === undefined || config.isHandedOver ? [] : placementOf(also).replicas;
     this.countingName = JSON.stringify([partitioner, replication, on ?? ids]);
     const hash = new TraceHash();
@@ -173,6 +176,16 @@ export class Keyspace {
   /** The replicas of a cell, in id order. */
   replicasOfCell(cell: number): readonly ReplicaId[] {
     return this.#placement.replicas[this.#placement.indexOf(cell)]!;
+  }
+
+  /** The replicas that a cell had before the move. Requires: an eventual keyspace that is being handed over. */
+  formerReplicasOfCell(cell: number): readonly ReplicaId[] {
+    return this.#former!.replicas[this.#former!.indexOf(cell)]!;
+  }
+
+  /** Whether the replica is among the `formerReplicasOfCell` of any cell. */
+  wasCountedOn(id: ReplicaId): boolean {
+    return this.#former!.replicas.some((list) => list.includes(id));
   }
 
   /**

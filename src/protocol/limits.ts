@@ -7,6 +7,9 @@ export const PROTOCOL_VERSION = 1;
 /** The newest version of the peer protocol. Each release raises it, so that replicas know which peers are older. */
 export const REPLICA_PROTOCOL_VERSION = 10;
 
+/** The first version of the peer protocol whose replicas find byte keys after their cells have changed: release 0.6.0. */
+export const BYTE_CELLS_VERSION = 10;
+
 /** The first version of the peer protocol whose replicas obey `after_stamp` and `deadline_stamp`: release 0.5.0. */
 export const WRITE_STAMPS_VERSION = 9;
 

@@ -188,6 +188,7 @@ export class Parts extends Services {
     isBehind: () => this.configuration?.isBehind === true,
     isReleased: (keyspace) => this.#isReleased(keyspace),
     onReleased: () => this.groups.configure(),
+    newOffers: () => this.repairs.newOffers(),
   });
 
   readonly #historyMemory = new HistoryMemory();
@@ -255,6 +256,7 @@ export class Parts extends Services {
     hasWritesBefore: (round) => this.frames.hasFrameBefore(round),
     hasOpenRequests: () => this.forwards.load.count + this.strong.load.count + this.reads.load > 0,
     compareWith: (peers) => this.repairs.compareWith(peers),
+    newOffers: () => this.repairs.newOffers(),
     hasHintsFor: (peer) => this.feedLog.backlogOf(peer).size > 0,
     groups: () => this.groups.status().groups ?? [],
     unpurged: () => this.disposal.unpurged(),

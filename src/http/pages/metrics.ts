@@ -140,6 +140,10 @@ const SINGLES: Readonly<Record<string, readonly [family: string, help: string, a
     "quartet_anti_entropy_too_large_total",
     "Copies from a peer that are too large for this replica to store.",
   ],
+  moved_keys_resent: [
+    "quartet_moved_keys_resent_total",
+    "Keys that a new replica still lacked when this former replica checked them at the end of a move.",
+  ],
   dot_conflicts: [
     "quartet_dot_conflicts_total",
     "Versions with the same dot and different bytes, caused by a lost disk or a bug.",

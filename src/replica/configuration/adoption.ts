@@ -97,6 +97,7 @@ export class Adoption {
   begin(): void {
     const { content, step } = this.#running.value;
     const reportOf = (id: ReplicaId): ConfigurationReport | undefined => this.#reports.of(id);
+    this.#mover?.close();
     this.#mover = step && new Mover({ ...this.#options, reportOf }, this.#running);
     this.#wish = wishOf(content, this.#voter.durable);
     this.#warnOfRestores();

@@ -3,6 +3,7 @@ import { purgedIn } from "../../placement/key_kinds.ts";
 import type { Log } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
 import type { Leaves } from "../merkle/leaves.ts";
+import type { Offers } from "../repair/offers.ts";
 import type { Taking } from "./adoption.ts";
 import { Surplus } from "./surplus.ts";
 
@@ -16,6 +17,7 @@ interface DisposalOptions {
   readonly isReleased: (keyspace: string) => boolean;
   /** Ends the members whose copies are no longer `kept`. */
   readonly onReleased: () => void;
+  readonly newOffers: () => Offers;
 }
 
 export class Disposal {
@@ -33,7 +35,7 @@ export class Disposal {
     if (purging.length === 0) return;
     log.write("warn", "deletes keyspaces that were purged meanwhile", { keyspaces: purging.join(" ") });
     const config = { ...core.config, moved: [], dropped, purging };
-    this.#missedPurge = new Surplus({ core, config, leaves, isConfirmed: true, isLate: true });
+    this.#missedPurge = new Surplus({ core, config, leaves, isLate: true });
   }
 
   /** The strong keyspaces that have moved away, and whose copies must stay. */
@@ -61,8 +63,9 @@ export class Disposal {
   }
 
   configure(): void {
-    const { core, leaves } = this.#options;
-    this.#surplus = new Surplus({ core, config: core.config, leaves, isConfirmed: this.#isConfirmed });
+    const { core, leaves, newOffers } = this.#options;
+    const offers = this.#isConfirmed ? undefined : newOffers();
+    this.#surplus = new Surplus({ core, config: core.config, leaves, offers });
   }
 
   tick(): void {

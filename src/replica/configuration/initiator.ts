@@ -29,7 +29,7 @@ import { KEYS_KEY } from "../../placement/store_keys.ts";
 import type { Entropy } from "../../ports.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { HAND_OVER_VERSION } from "../../protocol/limits.ts";
+import { BYTE_CELLS_VERSION, HAND_OVER_VERSION } from "../../protocol/limits.ts";
 import type { ConfigRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import type { Adoption } from "./adoption.ts";
@@ -82,7 +82,12 @@ export class Initiator {
   /** What the guards need to know of this replica. */
   get facts(): MemberFacts {
     const { selfId: id, store } = this.#core;
-    return { id, entryBytes: store.entryBytesMax ?? 0, tlsProblem: this.#options.tlsProblem() };
+    return {
+      id,
+      entryBytes: store.entryBytesMax ?? 0,
+      tlsProblem: this.#options.tlsProblem(),
+      mayBeOld: false,
+    };
   }
 
   /** Proposes the change that a client asks for. `then` gets no failure if it was chosen. */
@@ -170,7 +175,10 @@ export class Initiator {
       keysProblem(store.get(KEYS_KEY), config.value)?.message;
     if (problem) return refuse(problem);
     const others = this.#core.peers.ids().map((id) =>
-      factsIn(id, this.#reports.of(id) ?? {}, this.#isUp(id))
+      factsIn(id, this.#reports.of(id) ?? {}, {
+        isUp: this.#isUp(id),
+        mayBeOld: !this.#core.peers.speaks(id, BYTE_CELLS_VERSION),
+      })
     );
     const objection = changeProblem(value, next.value, [this.facts, ...others]);
     if (objection !== undefined) return fail({ code: "malformed_request", ...objection });

@@ -16,6 +16,7 @@
  * So the new holders have every write that was acknowledged without them before they count alone. And the former
  * holders have given away even unacknowledged writes, which a get may have shown, before they delete their keys.
  * `copy` does the bulk of this work while no request depends on it. Raft groups change their members in `hand over`.
+ * In that step, the former replicas also check record by record that the comparisons have missed nothing (`audit.ts`).
  *
  * ScyllaDB changes its topology with such barriers. The price is that a move waits for every member, until a person
  * declares it gone. Only a cluster without a file goes on without silent members, unless they are joining, or keys
@@ -33,6 +34,8 @@ import { HAND_OVER_VERSION } from "../../protocol/limits.ts";
 import { forgetMachine, type Remedy } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
+import type { Offers } from "../repair/offers.ts";
+import { Audit } from "./audit.ts";
 import type { Known } from "../../messages/configuration.ts";
 
 /** A leaving replica turns clients away for at most this long. If the move has not ended by then, it is stuck. */
@@ -40,7 +43,7 @@ const CLOSING_MS = 3000;
 
 /** The parts of the replica that a move involves. */
 export interface MoverOptions {
-  readonly core: Pick<Core, "selfId" | "config" | "queue" | "peers" | "nextRound" | "isRecovering">;
+  readonly core: Pick<Core, "selfId" | "config" | "queue" | "store" | "peers" | "nextRound" | "isRecovering">;
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
   /** Whether the directory has all its keys, and has stored that it runs this configuration. */
   readonly isComplete: () => boolean;
@@ -50,6 +53,7 @@ export interface MoverOptions {
   readonly hasOpenRequests: () => boolean;
   /** Asks for new passes with these peers. The result lists those that have not ended well yet. */
   readonly compareWith: (peers: readonly ReplicaId[]) => ReadonlySet<ReplicaId>;
+  readonly newOffers: () => Offers;
   readonly hasHintsFor: (peer: ReplicaId) => boolean;
   readonly groups: () => readonly GroupStatus[];
   /** Whether the group of a strong keyspace goes on without this replica; see `surplus.ts`. */
@@ -66,6 +70,7 @@ export class Mover {
   readonly #running: Known;
   readonly #round: number;
   #uncompared: ReadonlySet<ReplicaId> | undefined;
+  #audit: Audit | undefined;
   #isDrained = false;
   #closingEndMs: number | undefined;
   /** Why this replica has not done its part; undefined if it has. */
@@ -100,6 +105,11 @@ export class Mover {
   tick(): void {
     this.#isDrained ||= !this.#options.hasWritesBefore(this.#round);
     this.#waits = this.#ownProblem() ?? this.#closingProblem();
+  }
+
+  /** Called when another configuration follows. */
+  close(): void {
+    this.#audit?.close();
   }
 
   /** Why the step has not ended; undefined if it has. */
@@ -189,10 +199,12 @@ export class Mover {
         ),
       );
     }
+    if (step === "hand over") this.#tickAudit(awaited);
     // Those that stay fetch what a leaving replica has, so its own disk may be full.
     const isExcused = this.#isLeaving(selfId) && queue.lacksSpace && !this.#hasOldPeer;
     const other = isExcused ? undefined : awaited.find((id) => this.#uncompared!.has(id));
     if (other !== undefined) return `the copies of ${selfId} and ${other} are not equal yet`;
+    if (this.#audit?.waits !== undefined) return this.#audit.waits;
     const owed = step === "hand over"
       ? awaited.find((id) => !this.#isLeaving(id) && hasHintsFor(id))
       : undefined;
@@ -200,6 +212,15 @@ export class Mover {
     const unpurged = this.#options.unpurged();
     if (unpurged !== undefined) return `${selfId} deletes the data of ${unpurged}`;
     return this.#options.groups().map((group) => this.#groupProblem(group)).find(Boolean);
+  }
+
+  #tickAudit(peers: readonly ReplicaId[]): void {
+    const { core: { selfId, store }, newOffers } = this.#options;
+    if (!this.#audit?.holdsFor(peers)) {
+      this.#audit?.close();
+      this.#audit = new Audit({ selfId, store, offers: newOffers(), keyspaces: this.#moving, peers });
+    }
+    this.#audit.tick();
   }
 
   /**

@@ -5,7 +5,7 @@
  * A configuration only says who holds a key, not that the holder has it: this replica may have been silent during the
  * move, or all directories may be copies from different times. So a former replica needs evidence of its own:
  * - this process has done its part of every step, and had no surplus before the move; or
- * - it sends its keys to all their replicas once more, and deletes those that they acknowledge; and
+ * - it offers its keys to all their replicas once more, and deletes those that they confirm; and
  * - it keeps its member of a Raft group running, until a replica of the keyspace reports the same group without it.
  *
  * The first is the usual case, and costs nothing. It is not stored, because a copy of the directory would have it too.
@@ -14,17 +14,15 @@
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import type { ReplicaId } from "../../membership/replica_id.ts";
 import { kindRemoval } from "../../placement/key_kinds.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupKey, groupRange, KEYS_KEY } from "../../placement/store_keys.ts";
 import { endOf } from "../../placement/store_pages.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
-import { decodeRecord } from "../../versions/record.ts";
 import type { Core } from "../core/core.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
-import type { NamedEntry } from "../../messages/copies.ts";
+import type { Offers } from "../repair/offers.ts";
 import { deletedLogWrite } from "../strong/state/deleted_log.ts";
 
 /** A batch ends after this many keys, but never within a cell. */
@@ -37,8 +35,6 @@ const BATCH_COUNT = 256;
 const KEYS_COUNT = 64;
 const REST_FACTOR = 4;
 const REST_MS_MAX = 250;
-
-const GIVEN_BYTES_MAX = 256 * 1024;
 
 /** The limits of a batch of entries. */
 const PAGE = { countMax: BATCH_COUNT, bytesMax: 1024 * 1024, passedMax: 2048 };
@@ -84,11 +80,11 @@ interface Stretch extends KeyRange {
 }
 
 interface SurplusOptions {
-  readonly core: Pick<Core, "selfId" | "queue" | "questions" | "warnings"> & { readonly store: StoreReader };
+  readonly core: Pick<Core, "selfId" | "queue" | "warnings"> & { readonly store: StoreReader };
   readonly leaves: Leaves;
   readonly config: ClusterConfig;
-  /** Whether this process has seen the replicas of all its surplus confirm it. */
-  readonly isConfirmed: boolean;
+  /** Absent if this process has already seen the replicas of all its surplus confirm it. */
+  readonly offers?: Offers | undefined;
   /** Whether the directory has missed the purge, and so has also forgotten what its Raft members did afterwards. */
   readonly isLate?: boolean;
 }
@@ -105,17 +101,16 @@ export class Surplus {
   readonly #purging: readonly string[];
   /** The strong keyspaces that have moved away, and whose copies stay until `release`. */
   readonly #kept: Set<string>;
-  /** Keys that were found, but did not fit into the last message. */
-  readonly #ungiven: Foreign[] = [];
+  /** The keys that wait for the confirmation of their replicas. */
+  #offered: readonly Foreign[] = [];
   #isChecked = false;
   #isDeleting = false;
-  #isClosed = false;
   /** The earliest time for a search for keys. */
   #searchMs = -Infinity;
   #restUntilMs = -Infinity;
 
   constructor(options: SurplusOptions) {
-    const { core: { queue, store, selfId }, leaves, config, isConfirmed } = options;
+    const { core: { queue, store, selfId }, leaves, config, offers } = options;
     const { moved = [], purging = [], dropped = {} } = config;
     const keyspaces = [...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));
     this.#options = options;
@@ -129,7 +124,9 @@ export class Surplus {
       keyspace.config.mode === "strong" && !keyspace.isHeldBy(selfId)
     ).map(({ name }) => name);
     // The end of a log is recorded first, so a deletion that has begun goes on.
-    this.#kept = new Set(left.filter((name) => !isConfirmed && deletedLogWrite(store, name) !== undefined));
+    this.#kept = new Set(
+      left.filter((name) => offers !== undefined && deletedLogWrite(store, name) !== undefined),
+    );
     this.#stretches = [
       ...left.filter((name) => !this.#kept.has(name)).flatMap((name) =>
         stretchesOf(name, { isStrong: true })
@@ -151,9 +148,9 @@ export class Surplus {
 
   /** Ends the work under this configuration. Returns whether nothing is left that would need a confirmation. */
   close(): boolean {
-    this.#isClosed = true;
+    this.#options.offers?.close();
     this.#options.core.warnings.clear("surplus");
-    return this.#options.isConfirmed ||
+    return this.#options.offers === undefined ||
       this.#kept.size === 0 &&
         !this.#places.some(({ keyspace, cells }) => this.#leaves.of(keyspace.name).hasKeysIn(cells));
   }
@@ -184,52 +181,39 @@ export class Surplus {
   tick(): void {
     if (this.#isDeleting || this.#queue.isDiskFull || this.#queue.isOverloaded) return;
     if (this.#queue.now.monotonicMs < this.#restUntilMs) return;
-    const keys = this.#ungiven.length > 0 ? this.#ungiven.splice(0) : this.#foreignKeys();
-    if (keys.length > 0 && !this.#options.isConfirmed) return this.#give(keys);
+    const { offers } = this.#options;
+    if (this.#offered.length > 0) return this.#deleteOffered(offers!);
+    const keys = this.#foreignKeys();
+    if (keys.length > 0 && offers !== undefined) return this.#offer(keys, offers);
     this.#delete(keys.length > 0 ? dropsOf(keys) : this.#entries(), { isPaced: keys.length > 0 });
   }
 
-  /** Sends keys to their replicas, and deletes them when all have acknowledged. */
-  #give(found: readonly Foreign[]): void {
-    const { core: { questions, warnings }, config: { settings } } = this.#options;
-    const [keys, byHolder] = [[] as Foreign[], new Map<ReplicaId, NamedEntry[]>()];
-    let bytes = 0;
-    for (const [index, { keyspace, key }] of found.entries()) {
+  #offer(keys: readonly Foreign[], offers: Offers): void {
+    this.#offered = keys;
+    for (const { keyspace, key } of keys) {
       const record = this.#store.get(keyspace.storeKey(key));
-      bytes += key.length + (record?.length ?? 0);
       if (record === undefined) continue;
-      if (keys.length > 0 && bytes > Math.min(GIVEN_BYTES_MAX, settings.valueBytesMax)) {
-        this.#ungiven.push(...found.slice(index));
-        break;
-      }
-      keys.push({ keyspace, key });
-      const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions: decodeRecord(record) };
-      for (const id of keyspace.replicasOf(key)) byHolder.set(id, [...byHolder.get(id) ?? [], entry]);
+      for (const id of keyspace.replicasOf(key)) offers.add(id, keyspace, key, record);
     }
-    const [open, missing] = [new Set(byHolder.keys()), new Set(byHolder.keys())];
-    const onEnd = (id: ReplicaId, { isStored }: { readonly isStored: boolean }): void => {
-      if (isStored) missing.delete(id);
-      if (!open.delete(id) || open.size > 0 || this.#isClosed) return;
-      this.#isDeleting = false;
-      if (missing.size === 0) {
-        mark("surplus: keys given to their replicas once more");
-        warnings.clear("surplus");
-        return this.#delete(dropsOf(keys), { isPaced: true });
-      }
-      this.#restUntilMs = this.#queue.now.monotonicMs + SEARCH_INTERVAL_MS;
+    offers.tick();
+  }
+
+  /** Deletes the offered keys when all their replicas have confirmed them. */
+  #deleteOffered(offers: Offers): void {
+    const { warnings } = this.#options.core;
+    offers.tick();
+    const { failing, awaited } = offers;
+    if (failing.length > 0) {
       warnings.set(
         "surplus",
-        `keys that have moved away stay here until ${[...missing].join(" ")} has stored them`,
+        `keys that have moved away stay here until ${failing.join(" ")} has stored them`,
       );
-    };
-    this.#isDeleting = open.size > 0;
-    for (const [id, entries] of byHolder) {
-      questions.ask([id], { type: "write", cause: "hint", entries }, {
-        deadlineMs: this.#queue.now.monotonicMs + settings.requestTimeoutMs,
-        onAnswer: (_from, { refused = [] }) => onEnd(id, { isStored: refused.length === 0 }),
-        onFailure: () => onEnd(id, { isStored: false }),
-      });
     }
+    if (awaited.length > 0) return;
+    mark("surplus: keys given to their replicas once more");
+    warnings.clear("surplus");
+    this.#delete(dropsOf(this.#offered), { isPaced: true });
+    this.#offered = [];
   }
 
   #delete(writes: readonly StoreWrite[], { isPaced }: { readonly isPaced: boolean }): void {

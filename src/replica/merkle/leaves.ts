@@ -11,6 +11,9 @@
  * lists the keys with tombstones, ordered by the stamp at which their first tombstone becomes removable. A
  * third index lists the keys that expire (`replica/expiry/expiry_index.ts`).
  *
+ * Byte keys change their cells when their keyspace gets on or off the ring, and the index of cells follows only at
+ * the next start. So `keysIn` looks for all 256 of them in the store. Their index is kept for earlier releases.
+ *
  * Disk format: never change `digest` without a new `HASH_VERSION`.
  * @module
  */
@@ -23,6 +26,7 @@ import { BYTE_CELLS, HASH_CELLS, hashCellOf } from "../../membership/partitioner
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import {
   cellKey,
+  cellOfCellKey,
   cellRange,
   dataRange,
   indexRange,
@@ -74,6 +78,12 @@ export interface CellSpace {
   readonly cellCount: number;
   readonly hasByteKeys?: boolean;
   cellOf(key: ByteString): number;
+}
+
+/** A position in the order of keys: by cell, and within a cell by bytes. */
+export interface Place {
+  readonly cell: number;
+  readonly key: ByteString;
 }
 
 /** A digest of 64 bits, in two unsigned halves. */
@@ -140,7 +150,11 @@ export class KeyspaceLeaves extends LeafTable {
   #tombstonesFrom: Stamp = 0;
   /** The prefix of the store keys of this keyspace's records. */
   readonly prefix: ByteString;
+  /** Whether the index of cells still has the cells of another partitioner. */
+  isIndexStale = false;
   readonly #store: () => StoreReader;
+  /** The positions of all byte keys, in order. */
+  #bytePlaces: readonly Place[] | undefined;
 
   constructor(space: CellSpace, store: () => StoreReader) {
     super(space.cellCount);
@@ -163,32 +177,46 @@ export class KeyspaceLeaves extends LeafTable {
 
   /** The keys of a cell, sorted. */
   keysOf(cell: number): ByteString[] {
-    const keys: ByteString[] = [];
-    if (!this.hasKeys(cell)) return keys;
-    // The cells of byte keys can change while the replica runs (`Leaves.configure`), and their index does not follow.
-    if (this.space.hasByteKeys) return this.#byteKeys((key) => this.space.cellOf(key) === cell);
-    for (const { key } of entriesOf(this.#store(), cellRange(this.space.name, cell))) {
-      keys.push(keyOfCellKey(key));
-    }
-    return keys;
+    return this.hasKeys(cell) ? Array.from(this.keysIn(cell, cell), ({ key }) => key) : [];
   }
 
-  #byteKeys(isWanted = (_key: ByteString): boolean => true): ByteString[] {
-    return BYTE_KEYS.filter((key) =>
-      isWanted(key) && this.#store().get(this.prefix + key as ByteString) !== undefined
+  /** The keys of the cells from `first` to `last`, in order. */
+  *keysIn(first: number, last: number): Iterable<Place> {
+    const { space } = this;
+    if (!space.hasByteKeys) return yield* this.#indexed(first, last);
+    this.#bytePlaces ??= BYTE_KEYS.map((key) => ({ cell: space.cellOf(key), key })).sort((a, b) =>
+      a.cell - b.cell
     );
+    for (const place of this.#bytePlaces) {
+      if (place.cell >= first && place.cell <= last && this.#recordOf(place.key) !== undefined) yield place;
+    }
+  }
+
+  /** Whether byte keys are indexed in other cells than their own, as releases before 0.6.0 could leave them. */
+  hasMisplacedKeys(): boolean {
+    if (!this.space.hasByteKeys) return false;
+    return [...this.#indexed(0, HASH_CELLS - 1)].some(({ cell, key }) => cell !== this.space.cellOf(key));
+  }
+
+  *#indexed(first: number, last: number): Iterable<Place> {
+    const { name } = this.space;
+    const range = { begin: cellRange(name, first).begin, end: cellRange(name, last).end };
+    for (const { key } of entriesOf(this.#store(), range)) {
+      yield { cell: cellOfCellKey(key), key: keyOfCellKey(key) };
+    }
+  }
+
+  #recordOf(key: ByteString): Uint8Array | undefined {
+    return this.#store().get(this.prefix + key as ByteString);
   }
 
   /** The same records in other cells. Requires: byte keys. */
   inCellsOf(space: CellSpace): KeyspaceLeaves {
     const leaves = new KeyspaceLeaves(space, this.#store);
-    for (const key of this.#byteKeys()) {
-      leaves.change(
-        this.prefix + key as ByteString,
-        undefined,
-        this.#store().get(this.prefix + key as ByteString),
-        () => {},
-      );
+    leaves.isIndexStale = true;
+    for (const key of BYTE_KEYS) {
+      const record = this.#recordOf(key);
+      if (record !== undefined) leaves.change(this.prefix + key as ByteString, undefined, record, () => {});
     }
     return leaves;
   }
@@ -328,7 +356,7 @@ export class Leaves implements Derivation {
       store.scan({ ...EVERYTHING, countMax: 1, bytesMax: 0 }).entries.length === 0;
     const isValid = ({ space }: KeyspaceLeaves): boolean =>
       isEmpty || state?.hash === HASH_VERSION && state.cells[space.name] === space.cellCount;
-    this.#invalid = this.#list.filter((leaves) => !isWhole || !isValid(leaves));
+    this.#invalid = this.#list.filter((leaves) => !isWhole || !isValid(leaves) || leaves.hasMisplacedKeys());
     for (const { key, value } of entriesOf(store, LEAF_RANGE)) {
       if (key !== LEAF_STATE_KEY) this.#load(key, value);
     }
@@ -391,7 +419,8 @@ export class Leaves implements Derivation {
       Object.fromEntries(this.#list.map((leaves) => [leaves.space.name, valueOf(leaves)]));
     const state: LeafState = {
       hash: HASH_VERSION,
-      cells: byName(({ space }) => space.cellCount),
+      // With another number than the true one, a start of any release rebuilds the index.
+      cells: byName(({ space, isIndexStale }) => isIndexStale ? 0 : space.cellCount),
       tombstones: byName(({ tombstoneCount }) => tombstoneCount),
     };
     const entries: StoreWrite[] = [{ key: LEAF_STATE_KEY, value: encodeText(JSON.stringify(state)) }];
@@ -435,9 +464,11 @@ export class Leaves implements Derivation {
         return `the number of tombstones of ${space.name} is wrong`;
       }
     }
-    const isRead = (key: ByteString): boolean =>
-      key[0] !== "i" || !this.of(key.slice(1, key.indexOf("\0"))).space.hasByteKeys;
-    const wrong = [...held, ...isIndexed].find((key) => held.has(key) !== isIndexed.has(key) && isRead(key));
+    const isStale = (key: ByteString): boolean =>
+      key[0] === "i" && this.of(key.slice(1, key.indexOf("\0"))).isIndexStale;
+    const wrong = [...held, ...isIndexed].find((key) =>
+      held.has(key) !== isIndexed.has(key) && !isStale(key)
+    );
     return wrong === undefined ? undefined : `the index is wrong at ${JSON.stringify(wrong)}`;
   }
 

@@ -141,7 +141,15 @@ export class RepairAnswers {
       if (richer.length > 0) mark("repairs: answering side sends versions back");
       const { entries, count } = this.#repair.readEntries(keyspace, richer);
       const more = count < richer.length || undefined;
-      this.#repair.send(from, { type: "given", round, entries, more, floor: this.#repair.floorOf(keyspace) });
+      const floor = this.#repair.floorOf(keyspace);
+      this.#repair.send(from, {
+        type: "given",
+        round,
+        entries,
+        more,
+        floor,
+        changed: message.offer && changedCount,
+      });
     });
   }
 
@@ -197,7 +205,6 @@ export class RepairAnswers {
     { spans, after, until }: ListMessage,
   ): Iterable<Place> {
     const source = {
-      store: this.#repair.core.store,
       tree: this.#repair.treeWith(from, keyspace),
       leaves: this.#repair.leaves.of(keyspace.name),
     };

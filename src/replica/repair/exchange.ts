@@ -8,17 +8,17 @@ import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { type AntiEntropyMessage, SUMMARY_KEYSPACES } from "../../messages/anti_entropy.ts";
+import { type AntiEntropyMessage, type ListMessage, SUMMARY_KEYSPACES } from "../../messages/anti_entropy.ts";
 import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Log, StoreWrite } from "../../ports.ts";
 import { REPAIR_PAGE_BYTES_MAX } from "../../protocol/limits.ts";
-import { decodeRecord, encodeRecord } from "../../versions/record.ts";
+import { decodeRecord, encodeRecord, firstDot } from "../../versions/record.ts";
 import type { Clock } from "../core/clock.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
-import type { Leaves } from "../merkle/leaves.ts";
-import { MerkleTree } from "../merkle/tree.ts";
+import { digestOf, type Leaves } from "../merkle/leaves.ts";
+import { hashText, MerkleTree } from "../merkle/tree.ts";
 import type { Copied } from "./copied.ts";
 
 /**
@@ -239,6 +239,16 @@ export class RepairCore {
       "cannot store a value from a peer: it does not fit into segment_bytes; set the same size as on the peer";
     this.#log.write("error", message, { peer, key, bytes, limit });
   }
+}
+
+/** A record as a `list` names it. */
+export function listedDigest(
+  keyspace: Keyspace,
+  key: ByteString,
+  record: Uint8Array,
+): ListMessage["digests"][number] {
+  const { high, low } = digestOf(key, record);
+  return [keyspace.wireKey(key), firstDot(record).stamp, hashText(high, low)];
 }
 
 /** The approximate size of a version in a message, without its value. */

@@ -1,11 +1,8 @@
 /** The order of keys in anti-entropy, and pages of the local keys in that order. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import { cellOfCellKey, cellRange, keyOfCellKey } from "../../placement/store_keys.ts";
-import { entriesOf } from "../../placement/store_pages.ts";
-import type { StoreReader } from "../../ports.ts";
 import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX, REPAIR_SPANS_MAX } from "../../protocol/limits.ts";
-import type { KeyspaceLeaves } from "../merkle/leaves.ts";
+import type { KeyspaceLeaves, Place } from "../merkle/leaves.ts";
 import type { MerkleTree, Span } from "../merkle/tree.ts";
 
 /** An upper bound for the size of a key's stamp and digest in a list, with JSON punctuation. */
@@ -17,16 +14,11 @@ const RUN_CELLS_MAX = 128;
 /** The keys that this replica shares with a peer in one keyspace. */
 export interface KeySource {
   readonly keyspace: Keyspace;
-  readonly store: StoreReader;
   readonly tree: MerkleTree;
   readonly leaves: KeyspaceLeaves;
 }
 
-/** A position in the order of keys: by cell, and within a cell by bytes. */
-export interface Place {
-  readonly cell: number;
-  readonly key: ByteString;
-}
+export type { Place };
 
 /** The position of a key. */
 export function placeOf(keyspace: Keyspace, key: ByteString): Place {
@@ -40,10 +32,9 @@ export function comparePlaces(a: Place, b: Place): number {
 
 /** The keys of a span, in order. */
 export function* placesIn(
-  { store, tree, leaves }: Pick<KeySource, "store" | "tree" | "leaves">,
+  { tree, leaves }: Pick<KeySource, "tree" | "leaves">,
   span: Span,
 ): Iterable<Place> {
-  const { name } = leaves.space;
   const cells = tree.cellsOf(span);
   for (let i = 0; i < cells.length;) {
     const first = cells[i++]!;
@@ -51,8 +42,7 @@ export function* placesIn(
     // Adjacent cells are read together. Why: starting a scan usually costs more than reading a cell.
     let last = first;
     while (i < cells.length && cells[i] === last + 1 && last - first < RUN_CELLS_MAX) last = cells[i++]!;
-    const range = { begin: cellRange(name, first).begin, end: cellRange(name, last).end };
-    for (const { key } of entriesOf(store, range)) yield { cell: cellOfCellKey(key), key: keyOfCellKey(key) };
+    yield* leaves.keysIn(first, last);
   }
 }
 

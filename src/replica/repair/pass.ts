@@ -29,13 +29,11 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import { lacksRoom } from "../../protocol/error_codes.ts";
 import { REPAIR_KEYS_MAX, SUMMARIES_VERSION } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
-import { firstDot } from "../../versions/record.ts";
 import * as failures from "../core/failures.ts";
-import { digestOf } from "../merkle/leaves.ts";
-import { type DifferingSpan, hashText, MerkleWalk } from "../merkle/tree.ts";
+import { type DifferingSpan, MerkleWalk } from "../merkle/tree.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
-import { bytesOf, type RepairCore, type Summary } from "./exchange.ts";
+import { bytesOf, listedDigest, type RepairCore, type Summary } from "./exchange.ts";
 import { Lists } from "./lists.ts";
 import { comparePlaces, type KeyPage, KeyPages, type Place, placeOf } from "./page.ts";
 import type { PassEnd } from "./schedule.ts";
@@ -350,8 +348,7 @@ export class RepairPass {
     const { keyspace } = stage;
     this.#options.onFound?.(keyspace, found);
     const tree = this.#repair.treeWith(this.peer, keyspace);
-    const { core: { store }, leaves } = this.#repair;
-    const source = { keyspace, store, tree, leaves: leaves.of(keyspace.name) };
+    const source = { keyspace, tree, leaves: this.#repair.leaves.of(keyspace.name) };
     stage.listed = new Lists(source, found.filter(({ isLacking }) => !isLacking));
     stage.lacked = new KeyPages(source, found.filter(({ isLacking }) => isLacking));
   }
@@ -364,9 +361,7 @@ export class RepairPass {
     const digests: (readonly [WireKey, number, string])[] = [];
     for (const key of page.keys) {
       const record = this.#repair.read(keyspace, key);
-      if (record === undefined) continue;
-      const { high, low } = digestOf(key, record);
-      digests.push([keyspace.wireKey(key), firstDot(record).stamp, hashText(high, low)]);
+      if (record !== undefined) digests.push(listedDigest(keyspace, key, record));
     }
     const question: ListMessage = {
       type: "list",

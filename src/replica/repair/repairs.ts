@@ -24,6 +24,7 @@ import { RepairRun } from "./client_repair.ts";
 import { RepairCore } from "./exchange.ts";
 import type { Filling } from "./filling.ts";
 import { Gauges } from "./gauges.ts";
+import { Offers } from "./offers.ts";
 import { type BegunPass, type PassResult, RepairPass } from "./pass.ts";
 import { AntiEntropy, HalfPace } from "./schedule.ts";
 import { Volumes } from "./volumes.ts";
@@ -122,6 +123,11 @@ export class Repairs {
     return this.#owed = new Set(peers);
   }
 
+  /** Begins to offer records to their holders. The caller ticks the result, and closes it with its configuration. */
+  newOffers(): Offers {
+    return new Offers(this.#repair);
+  }
+
   get #keyspaces(): Keyspace[] {
     return [...this.#byName.values()];
   }
@@ -196,10 +202,10 @@ export class Repairs {
         if (message.parts !== 1 && !this.#admits(from, message.round)) return;
         return this.#answers.onCompare(from, message, this.#sharedWith(from));
       case "list":
-        if (this.#admits(from, message.round)) this.#answers.onList(from, message);
+        if (message.offer || this.#admits(from, message.round)) this.#answers.onList(from, message);
         return;
       case "give":
-        if (this.#admits(from, message.round)) this.#answers.onGive(from, message);
+        if (message.offer || this.#admits(from, message.round)) this.#answers.onGive(from, message);
         return;
     }
   }

@@ -21,6 +21,14 @@ function handingOver(stage: MemberStage, content = TWO, number = 1): MemberStage
     .learn(known(number + 1, content, { former, step: "hand over", settled: number }));
 }
 
+/** Answers the offers of a replica. The holders lack `wants`. */
+function confirm(stage: MemberStage, wants: readonly number[] = []): MemberStage {
+  for (const { to, message: { round } } of stage.takeSent("list")) {
+    stage.deliver(to, { type: "listed", round, entries: [], wants, epoch: `e${to.slice(1)}` });
+  }
+  return stage.after(0);
+}
+
 Deno.test("H26: a barrier ends when every member runs it, has finished its earlier writes and has done its part", () => {
   for (const step of [{ step: "copy", joint: true }, { step: "hand over" }] as const) {
     const r3 = founder(ALL, R3);
@@ -109,9 +117,10 @@ Deno.test("A purge does not end before the data is deleted", () => {
 
 Deno.test("Keys are deleted unasked only by a process that has done its part of every step, with all members", () => {
   const begun = (more = {}) => handingOver(founder(ALL, { ...R3, ...more }).withKey());
-  const done = (r3: MemberStage) => r3.hear("r1 r2", {}, DRAINED);
+  const done = (r3: MemberStage) => confirm(r3.hear("r1 r2", {}, DRAINED));
   const left = (r3: MemberStage, number = 3) => r3.learn(known(number, TWO, MOVED)).after(100).values(7);
   assertEquals([left(done(begun())), left(begun()), left(done(begun()), 4)], [[], ["a"], ["a"]]);
+  assertEquals(left(begun().hear("r1 r2", {}, DRAINED)), ["a"], "the audit has no answer");
   const partial = done(begun({ isFromEnvironment: true }));
   partial.lose("r1");
   assertEquals(left(partial), ["a"]);
@@ -121,18 +130,16 @@ Deno.test("Keys are deleted unasked only by a process that has done its part of 
 Deno.test("Other keys are deleted when all their replicas have stored them, under the same configuration", () => {
   const left = (...answers: ("stores" | "refuses" | "dies" | "is late")[]): string[] => {
     const r3 = handingOver(founder(ALL, R3).withKey()).learn(known(3, TWO, MOVED));
-    const writes = r3.takeSent("write");
+    const writes = confirm(r3, [7]).takeSent("give");
     answers.forEach((answer, index) => {
       const { to, message: { round } } = writes[index]!;
       if (answer === "is late") r3.learn(known(4, ALL, { former: TWO, step: "copy" }));
       if (answer === "dies") r3.lose(to);
-      else {r3.deliver(to, {
-          type: "written",
-          round,
-          ...answer === "refuses" && { refused: [{ index: 0, code: "disk_full", message: "" }] },
-        });}
+      else if (answer === "refuses") {
+        r3.deliver(to, { type: "refused", round, code: "disk_full", message: "" });
+      } else r3.deliver(to, { type: "given", round, entries: [] });
     });
-    return r3.values(7);
+    return r3.after(0).values(7);
   };
   for (const second of ["refuses", "dies", "is late"] as const) {
     assertEquals(left("stores", second), ["a"], second);
@@ -175,7 +182,7 @@ Deno.test("A replica keeps a group that has not moved away, and an old copy of i
 
 Deno.test("Keys of other replicas stay in a keyspace that no move has ended for", () => {
   const r3 = founder(TWO, R3).withKey().learn(known(1, TWO)).after(100);
-  assertEquals([r3.values(7), r3.takeSent("write")], [["a"], []]);
+  assertEquals([r3.values(7), r3.takeSent("list")], [["a"], []]);
 });
 
 Deno.test("Large values that are given once more follow each other without a new search", () => {
@@ -183,7 +190,11 @@ Deno.test("Large values that are given once more follow each other without a new
   for (const key of [1, 2, 3]) r3.plant(key, [{ stamp: 1, origin: "r2.e2", value: "a".repeat(200_000) }]);
   r3.learn(known(3, TWO, MOVED)).hear("r1 r2");
   for (let count = 0; count < 6; count++) {
-    for (const { to, message } of r3.after(50).takeSent("write")) r3.ack(to, message.round);
+    for (const { to, message } of r3.after(50).takeAll()) {
+      const answer = { round: "round" in message ? message.round : 0, entries: [] };
+      if (message.type === "list") r3.deliver(to, { type: "listed", ...answer, wants: [1, 2, 3] });
+      if (message.type === "give") r3.deliver(to, { type: "given", ...answer });
+    }
   }
   assertEquals([1, 2, 3].map((key) => r3.values(key).length), [0, 0, 0]);
 });

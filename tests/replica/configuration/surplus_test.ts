@@ -12,7 +12,6 @@ import { configOf } from "../../harness/replica_stage.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
 import { StoreUnderTest } from "../../storage/tested_store.ts";
 import { Warnings } from "../../../src/base/warnings.ts";
-import { Questions } from "../../../src/replica/core/questions.ts";
 
 const KEY_COUNT = 3000;
 
@@ -23,12 +22,7 @@ function surplusOf(
   store: Options["core"]["store"],
   more: Pick<Options, "config" | "leaves">,
 ): Surplus {
-  const questions = new Questions({ queue, nextRound: () => 1 });
-  return new Surplus({
-    core: { selfId: "r4", queue, store, questions, warnings: new Warnings() },
-    isConfirmed: true,
-    ...more,
-  });
+  return new Surplus({ core: { selfId: "r4", queue, store, warnings: new Warnings() }, ...more });
 }
 
 Deno.test("after a move, the entries of a strong keyspace are deleted, and deleted ones are not read again", async () => {

@@ -1,0 +1,217 @@
+/**
+ * Makes sure that other replicas have certain local records, before the local copies are deleted or left behind.
+ *
+ * An offer is a `list` of keys and digests without any span, so the peer looks up exactly these keys, and neither side
+ * uses a Merkle tree or the index of cells (HAZARD H36). The records that differ follow in a `give`, which the peer
+ * stores by the rule of anti-entropy. The messages carry no floor, because that of a former replica says nothing about
+ * keys that it has given up. All releases answer them; those before 0.6.0 only while they are free for a pass.
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
+import { ANSWER_TIMEOUT_MS } from "../../config/staleness.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { GiveMessage, GivenMessage, ListedMessage, ListMessage } from "../../messages/anti_entropy.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
+import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
+import { bytesOf, listedDigest, type RepairCore } from "./exchange.ts";
+import { listBytesOf } from "./page.ts";
+
+/** The pause after a refusal or a broken connection. */
+const RETRY_MS = 500;
+
+/** The size of the records in one list, which the peer reads in one step. */
+const RECORD_BYTES_MAX = 1024 * 1024;
+
+/** Keys of one keyspace that are to be compared, or that differ and are to be sent. */
+type Page = ListPage | { readonly kind: "give"; readonly keyspace: Keyspace; readonly keys: ByteString[] };
+
+interface ListPage {
+  readonly kind: "list";
+  readonly keyspace: Keyspace;
+  readonly digests: ListMessage["digests"][number][];
+  listBytes: number;
+  recordBytes: number;
+}
+
+/** The records that one peer has yet to confirm. */
+class PeerOffers {
+  readonly #repair: RepairCore;
+  readonly #peer: ReplicaId;
+  readonly #transfer = new Transfer<ListMessage | GiveMessage>();
+  readonly unsent: Page[] = [];
+  /** The data directories of the peer that have answered, the latest last. */
+  readonly epochs: string[] = [];
+  #pausedUntilMs = -Infinity;
+  hasFailed = false;
+
+  constructor(repair: RepairCore, peer: ReplicaId) {
+    this.#repair = repair;
+    this.#peer = peer;
+  }
+
+  get isConfirmed(): boolean {
+    return this.unsent.length === 0 && this.#transfer.count === 0;
+  }
+
+  add(keyspace: Keyspace, key: ByteString, record: Uint8Array): void {
+    const listBytes = listBytesOf(keyspace, key);
+    let page = this.unsent.at(-1);
+    if (page?.kind !== "list" || page.keyspace !== keyspace || isFull(page, listBytes)) {
+      page = { kind: "list", keyspace, digests: [], listBytes: 0, recordBytes: 0 };
+      this.unsent.push(page);
+    }
+    page.digests.push(listedDigest(keyspace, key, record));
+    page.listBytes += listBytes;
+    page.recordBytes += record.length;
+  }
+
+  tick(): void {
+    for (const question of this.#transfer.takeOverdue(this.#nowMs, ANSWER_TIMEOUT_MS)) {
+      this.#repair.send(this.#peer, question);
+    }
+    if (this.#nowMs < this.#pausedUntilMs || !this.#repair.core.peers.isAlive(this.#peer)) return;
+    for (
+      let count = 0;
+      count < BURST_PAGES_MAX && this.unsent.length > 0 && this.#transfer.hasRoom;
+      count++
+    ) {
+      const page = this.unsent.shift()!;
+      if (page.kind === "list") this.#list(page);
+      else this.#give(page.keyspace, page.keys);
+    }
+  }
+
+  close(): void {
+    for (const { round } of this.#transfer.pages) this.#repair.core.questions.close(round);
+  }
+
+  get #nowMs(): number {
+    return this.#repair.core.queue.now.monotonicMs;
+  }
+
+  #list(page: ListPage): void {
+    const { keyspace, digests } = page;
+    const question = { ...offerIn(keyspace), type: "list", spans: [], digests, dry_run: true } as const;
+    this.#ask<ListedMessage>(page, question, ({ wants, epoch, last }) => {
+      // A list within the limits is answered whole.
+      if (last !== undefined) return this.#retry(page);
+      if (epoch !== undefined && epoch !== this.epochs.at(-1)) this.epochs.push(epoch);
+      const keys = wants.map((key) => keyspace.parseKey(key)).flatMap((key) => key.ok ? [key.value] : []);
+      if (keys.length > 0) this.unsent.unshift({ kind: "give", keyspace, keys });
+    });
+  }
+
+  #give(keyspace: Keyspace, keys: ByteString[]): void {
+    const bytesMax = Math.min(this.#repair.pageBytesMax, this.#transfer.window.pageBytes);
+    const { entries, count } = this.#repair.readEntries(keyspace, keys, bytesMax);
+    if (count < keys.length) this.unsent.unshift({ kind: "give", keyspace, keys: keys.slice(count) });
+    if (entries.length === 0) return;
+    mark("offers: a holder gets records that differ");
+    // After a failure the keys are listed again, because the peer may have a new directory.
+    const retried: ListPage = { kind: "list", keyspace, digests: [], listBytes: Infinity, recordBytes: 0 };
+    for (const key of keys.slice(0, count)) {
+      const record = this.#repair.read(keyspace, key);
+      if (record !== undefined) retried.digests.push(listedDigest(keyspace, key, record));
+    }
+    const question = { ...offerIn(keyspace), type: "give", entries, epoch: this.epochs.at(-1) } as const;
+    this.#ask<GivenMessage>(retried, question, ({ changed = entries.length }) => {
+      this.#repair.core.counters.add("moved_keys_resent", changed);
+    });
+  }
+
+  /** Sends a request until it is answered. If it fails, `page` is sent after a pause. */
+  #ask<Answer extends ListedMessage | GivenMessage>(
+    page: Page,
+    unnumbered: ListMessage | GiveMessage,
+    onAnswer: (answer: Answer) => void,
+  ): void {
+    const round = this.#repair.core.questions.expect(unnumbered.type, [this.#peer], {
+      deadlineMs: Infinity,
+      onAnswer: (_from, answer) => {
+        this.#transfer.onArrived(question, this.#nowMs);
+        this.#transfer.remove(question);
+        this.hasFailed = false;
+        onAnswer(answer as Answer);
+      },
+      onFailure: () => {
+        this.#transfer.remove(question);
+        this.#retry(page);
+      },
+    });
+    const question = { ...unnumbered, round };
+    this.#transfer.add(question, bytesOf(question), this.#nowMs);
+    this.#repair.send(this.#peer, question);
+  }
+
+  #retry(page: Page): void {
+    mark("offers: repeated after a failure");
+    this.hasFailed = true;
+    this.#pausedUntilMs = this.#nowMs + RETRY_MS;
+    this.unsent.unshift(page);
+  }
+}
+
+/** Records that are offered to their holders, under one placement. */
+export class Offers {
+  readonly #repair: RepairCore;
+  readonly #byPeer = new Map<ReplicaId, PeerOffers>();
+
+  constructor(repair: RepairCore) {
+    this.#repair = repair;
+  }
+
+  /** The peers that have not confirmed all records yet. */
+  get awaited(): ReplicaId[] {
+    return this.#peersWith((offers) => !offers.isConfirmed);
+  }
+
+  /** Those among them that are down, or have refused. */
+  get failing(): ReplicaId[] {
+    const { peers } = this.#repair.core;
+    return this.awaited.filter((id) => this.#byPeer.get(id)!.hasFailed || !peers.isAlive(id));
+  }
+
+  /** Whether so much waits to be sent that the caller should add nothing. */
+  get isBacklogged(): boolean {
+    return this.#peersWith((offers) => offers.unsent.length >= BURST_PAGES_MAX).length > 0;
+  }
+
+  /** Whether a directory that has confirmed records has been replaced since. */
+  get isOutdated(): boolean {
+    const { peers } = this.#repair.core;
+    return [...this.#byPeer].some(([id, { epochs }]) => epochs.some((epoch) => peers.hasReplaced(id, epoch)));
+  }
+
+  add(peer: ReplicaId, keyspace: Keyspace, key: ByteString, record: Uint8Array): void {
+    let offers = this.#byPeer.get(peer);
+    if (offers === undefined) this.#byPeer.set(peer, offers = new PeerOffers(this.#repair, peer));
+    offers.add(keyspace, key, record);
+  }
+
+  tick(): void {
+    // A directory that has missed a collection of tombstones would bring deleted keys back.
+    if (this.#repair.core.isLeftOut()) return;
+    for (const offers of this.#byPeer.values()) offers.tick();
+  }
+
+  close(): void {
+    for (const offers of this.#byPeer.values()) offers.close();
+  }
+
+  #peersWith(holds: (offers: PeerOffers) => boolean): ReplicaId[] {
+    return [...this.#byPeer].filter(([, offers]) => holds(offers)).map(([id]) => id);
+  }
+}
+
+function isFull({ digests, listBytes, recordBytes }: ListPage, moreBytes: number): boolean {
+  return digests.length === REPAIR_KEYS_MAX || listBytes + moreBytes > REPAIR_LIST_BYTES_MAX ||
+    recordBytes >= RECORD_BYTES_MAX;
+}
+
+function offerIn(
+  { name, placementHash }: Keyspace,
+): Pick<ListMessage, "round" | "keyspace" | "placed" | "offer"> {
+  return { round: 0, keyspace: name, placed: placementHash, offer: true };
+}
