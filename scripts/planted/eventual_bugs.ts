@@ -214,7 +214,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     seed: 9,
     changes: [{
       file: "replica/feed/catch_up.ts",
-      find: "delivery.transfer.remove(sent);\n    for (const { index, code }",
+      find: "delivery.transfer.onConfirmed(sent, monotonicMs);\n    for (const { index, code }",
       put: "for (const { index, code }",
     }],
     draw: { faults: ["partition"] },

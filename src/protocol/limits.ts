@@ -22,6 +22,9 @@ export const FLOOR_CHANGES_VERSION = 9;
 /** The first version of the peer protocol with `summaries` in a comparison, and with `ROOTS_MAX` roots. */
 export const SUMMARIES_VERSION = 9;
 
+/** The first version of the peer protocol whose replicas probe the link in a transfer (`replica/core/link_probe.ts`). */
+export const LINK_PROBES_VERSION = 10;
+
 /** The first version of the peer protocol with `read_many`. */
 export const READ_MANY_VERSION = 8;
 

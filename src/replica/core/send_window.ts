@@ -6,8 +6,14 @@
  * shortest one is that of an empty link, and what a page takes beyond that is queueing delay. The window grows while
  * this delay is below a target, and shrinks when it is above, or when a page is lost. LEDBAT (RFC 6817) has the same
  * idea.
+ *
+ * The time of the peer's sync must not count as queueing delay, or a busy disk would shrink the window on an empty
+ * link. So a page leaves the window when it has arrived, which the sender learns before the page is stored: from an
+ * early acknowledgement of a snapshot part, or from a probe (`link_probe.ts`). A second limit, like the receive
+ * window of TCP, covers all pages that the peer has not stored yet. It follows the rate at which the peer stores them.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { WINDOW_BYTES_MAX } from "../../protocol/limits.ts";
 
 /** Pages are small on a slow link, because a message that follows a page waits for all of it. */
@@ -31,13 +37,24 @@ const IDLE_MS = 2000;
 /** Long round trips extend the time after which a page counts as lost, up to this limit. */
 const TIMEOUT_MS_MAX = 2000;
 
+/** This many bytes may always be unconfirmed, so that a slow disk has much to store with each sync. */
+const UNCONFIRMED_BYTES_MIN = WINDOW_BYTES_MAX / 4;
+
+/** Beyond that, the peer gets as many bytes as it stores in about this time. */
+const BACKLOG_MS = 1000;
+
 /** The most pages that a transfer reads and sends in one step. */
 export const BURST_PAGES_MAX = 4;
 
 /** The bytes that may be in flight to one peer. Several transfers may share a window. */
 export class SendWindow {
   #bytes = FIRST_BYTES;
+  /** The pages that are on the link. */
   #bytesInFlight = 0;
+  /** The pages that are on the link, or wait for the peer's disk. */
+  #unconfirmedBytes = 0;
+  /** The bytes that the peer has confirmed, fading within about `BACKLOG_MS`, and the time of the last ones. */
+  #confirmed = { bytes: 0, atMs: -Infinity };
   /** The shortest round trip. */
   #baseMs = Infinity;
   #tripsMs: number[] = [];
@@ -61,24 +78,40 @@ export class SendWindow {
   }
 
   fits(bytes: number): boolean {
-    return this.#bytesInFlight + bytes <= this.#bytes;
+    const unconfirmedMax = Math.min(WINDOW_BYTES_MAX, UNCONFIRMED_BYTES_MIN + this.#confirmed.bytes);
+    return this.#bytesInFlight + bytes <= this.#bytes && this.#unconfirmedBytes + bytes <= unconfirmedMax;
   }
 
   onSent(bytes: number, nowMs: number): void {
-    if (this.#bytesInFlight === 0 && nowMs - this.#usedMs >= IDLE_MS) {
+    if (this.#unconfirmedBytes === 0 && nowMs - this.#usedMs >= IDLE_MS) {
       this.#bytes = FIRST_BYTES;
+      this.#confirmed = { bytes: 0, atMs: nowMs };
       this.#restart();
     }
     this.#usedMs = nowMs;
     this.#bytesInFlight += bytes;
+    this.#unconfirmedBytes += bytes;
   }
 
-  release(bytes: number): void {
-    this.#bytesInFlight -= bytes;
+  /** Forgets a page, whether it is confirmed or given up. */
+  release({ bytes, isOnLink }: Flight): void {
+    if (isOnLink) this.#bytesInFlight -= bytes;
+    this.#unconfirmedBytes -= bytes;
+    assert(
+      this.#bytesInFlight >= 0 && this.#bytesInFlight <= this.#unconfirmedBytes,
+      "a page has left the send window twice",
+    );
   }
 
-  /** Adapts the window to the round trip of a page. Requires: the page is not released yet. */
-  onArrived({ bytes, sentMs }: { readonly bytes: number; readonly sentMs: number }, nowMs: number): void {
+  /** Notes that the peer is done with a page. */
+  onConfirmed(bytes: number, nowMs: number): void {
+    const fading = Math.max(0, 1 - (nowMs - this.#confirmed.atMs) / BACKLOG_MS);
+    this.#confirmed = { bytes: fading * this.#confirmed.bytes + bytes, atMs: nowMs };
+    this.#usedMs = nowMs;
+  }
+
+  /** Takes a page off the link, and adapts the window to its round trip. */
+  onArrived({ bytes, sentMs }: Flight, nowMs: number): void {
     const tripMs = nowMs - sentMs;
     this.#usedMs = nowMs;
     this.#baseMs = Math.min(this.#baseMs, tripMs);
@@ -87,6 +120,7 @@ export class SendWindow {
     // Each page adds its share, so that one round trip scales the window by `goalMs / tripMs`.
     if (tripMs <= goalMs) this.#grow(bytes * (this.#isStarting ? 1 : Math.min(1, goalMs / tripMs - 1)));
     else if (this.tripMs > goalMs) this.#shrink(bytes * Math.min(0.5, 1 - goalMs / this.tripMs));
+    this.#bytesInFlight -= bytes;
   }
 
   /** Halves the window, once for all pages that were in flight together. */
@@ -122,6 +156,9 @@ interface Flight {
   readonly sentMs: number;
   /** The time of the last attempt. */
   triedMs: number;
+  /** False once the page or its probe has arrived. */
+  isOnLink: boolean;
+  /** Whether the peer has acknowledged the page itself. A probe may arrive although its page was dropped. */
   hasArrived: boolean;
 }
 
@@ -133,6 +170,8 @@ export class Transfer<Page> {
   #heardMs = -Infinity;
   /** The latest time at which a page was sent that has arrived. */
   #arrivedUntilMs = -Infinity;
+  /** The time that the last acknowledgement took with its sync, if a probe was answered before it; otherwise 0. */
+  #answerMs = 0;
 
   constructor(window = new SendWindow()) {
     this.window = window;
@@ -152,23 +191,39 @@ export class Transfer<Page> {
   }
 
   add(page: Page, bytes: number, nowMs: number): void {
-    this.#flights.set(page, { bytes, sentMs: nowMs, triedMs: nowMs, hasArrived: false });
+    this.#flights.set(page, { bytes, sentMs: nowMs, triedMs: nowMs, isOnLink: true, hasArrived: false });
     this.#lastBytes = bytes;
     this.window.onSent(bytes, nowMs);
   }
 
-  /** Notes that the peer has a page. The page stays in the window until `remove`. */
+  /** Notes that a page has left the link, because a message that was sent after it has its answer. */
+  onProbed(page: Page, nowMs: number): void {
+    const flight = this.#flights.get(page);
+    if (!flight?.isOnLink) return;
+    flight.isOnLink = false;
+    this.window.onArrived(flight, nowMs);
+  }
+
+  /** Notes that the peer has a page, which it may not have stored yet. */
   onArrived(page: Page, nowMs: number): void {
     const flight = this.#flights.get(page);
     if (flight === undefined || flight.hasArrived) return;
     flight.hasArrived = true;
     this.#heardMs = nowMs;
     this.#arrivedUntilMs = Math.max(this.#arrivedUntilMs, flight.triedMs);
-    this.window.onArrived(flight, nowMs);
+    this.#answerMs = flight.isOnLink ? 0 : nowMs - flight.sentMs;
+    this.onProbed(page, nowMs);
+  }
+
+  /** Removes a page that the peer has stored or answered. */
+  onConfirmed(page: Page, nowMs: number): void {
+    this.window.onConfirmed(this.#flights.get(page)?.bytes ?? 0, nowMs);
+    this.remove(page);
   }
 
   remove(page: Page): void {
-    this.window.release(this.#flights.get(page)?.bytes ?? 0);
+    const flight = this.#flights.get(page);
+    if (flight !== undefined) this.window.release(flight);
     this.#flights.delete(page);
   }
 
@@ -181,17 +236,18 @@ export class Transfer<Page> {
    * the peer is silent, only the oldest page is repeated, because the others may still wait in a queue.
    */
   takeOverdue(nowMs: number, timeoutMs: number): Page[] {
-    const dueMs = nowMs - Math.max(timeoutMs, Math.min(TIMEOUT_MS_MAX, 2 * this.window.tripMs));
+    const usualMs = Math.max(this.window.tripMs, this.#answerMs);
+    const dueMs = nowMs - Math.max(timeoutMs, Math.min(TIMEOUT_MS_MAX, 2 * usualMs));
     const overdue: Page[] = [];
-    let isProbe = this.#heardMs <= dueMs;
+    let isSilent = this.#heardMs <= dueMs;
     for (const [page, flight] of this.#flights) {
       const isOvertaken = !flight.hasArrived && flight.triedMs <= this.#arrivedUntilMs;
-      if (flight.triedMs <= dueMs && (isProbe || isOvertaken)) {
-        if (!flight.hasArrived) this.window.onLost(flight.triedMs, nowMs);
+      if (flight.triedMs <= dueMs && (isSilent || isOvertaken)) {
+        if (flight.isOnLink) this.window.onLost(flight.triedMs, nowMs);
         flight.triedMs = nowMs;
         overdue.push(page);
       }
-      isProbe = false;
+      isSilent = false;
     }
     return overdue;
   }

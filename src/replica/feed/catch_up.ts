@@ -14,6 +14,7 @@ import { decodeRecord } from "../../versions/record.ts";
 import { resolve } from "../../versions/resolve.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { Core } from "../core/core.ts";
+import { probeLink } from "../core/link_probe.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import { noteDroppedHints } from "../core/piles.ts";
 import type { NoAnswer } from "../core/questions.ts";
@@ -148,6 +149,9 @@ export class CatchUp {
       onAnswer: (_from, answer) => this.#onDelivered(id, delivery, sent, answer),
       onFailure: (_from, why) => this.#onFailure(id, delivery, sent, why),
     });
+    // A backlog that fits into one batch has nothing to pace.
+    if (this.#log.backlogOf(id).size === sent.length) return;
+    probeLink(this.#core, { peer: id, keyspace: entries[0]!.keyspace, transfer, page: sent });
   }
 
   /** The next batch for a reader. Removes the keys that are too old or need no delivery. */
@@ -225,8 +229,9 @@ export class CatchUp {
     sent: readonly Missed[],
     { refused = [] }: WrittenMessage,
   ): void {
-    delivery.transfer.onArrived(sent, this.#core.queue.now.monotonicMs);
-    delivery.transfer.remove(sent);
+    const { monotonicMs } = this.#core.queue.now;
+    delivery.transfer.onArrived(sent, monotonicMs);
+    delivery.transfer.onConfirmed(sent, monotonicMs);
     for (const { index, code } of refused) this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
     const delivered = sent.filter((_, index) => !refused.some((entry) => entry.index === index));
     if (delivered.length > 0) mark("catch up: keys delivered");

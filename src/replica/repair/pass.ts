@@ -31,6 +31,7 @@ import { REPAIR_KEYS_MAX, SUMMARIES_VERSION } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import * as failures from "../core/failures.ts";
 import { type DifferingSpan, MerkleWalk } from "../merkle/tree.ts";
+import { probeLink } from "../core/link_probe.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
 import { bytesOf, listedDigest, type RepairCore, type Summary } from "./exchange.ts";
@@ -461,11 +462,20 @@ export class RepairPass {
       epoch: this.#epoch,
       floor,
     };
-    this.#ask<GivenMessage>(
+    const page = this.#ask<GivenMessage>(
       question,
       Math.max(this.#pageBytes, bytesOf(question)),
       (answer) => this.#onGiven(stage, answer),
     );
+    // Most passes send a single page, which has nothing to pace.
+    const isAlone = this.#transfer.count === 1 && stage.toSend.length + stage.lacked!.leftCount === 0;
+    if (isAlone) return;
+    probeLink(this.#repair.core, {
+      peer: this.peer,
+      keyspace: keyspace.name,
+      transfer: this.#transfer,
+      page,
+    });
   }
 
   #onGiven(stage: Stage, message: GivenMessage): void {
@@ -492,7 +502,7 @@ export class RepairPass {
   }
 
   /** Sends a request, which takes `bytes` of the window until it is answered. */
-  #ask<A extends Answer>(unnumbered: Question, bytes: number, onAnswer: (answer: A) => void): void {
+  #ask<A extends Answer>(unnumbered: Question, bytes: number, onAnswer: (answer: A) => void): OpenRequest {
     const round = this.#repair.core.questions.expect<Question["type"]>(unnumbered.type, [this.peer], {
       deadlineMs: this.#nowMs + ATTEMPTS_MAX * ANSWER_TIMEOUT_MS,
       onAnswer: (_from, answer) => {
@@ -509,6 +519,7 @@ export class RepairPass {
     this.#transfer.add(request, bytes, this.#nowMs);
     if (this.#transfer.count > 1) mark("repairs: several pages in flight");
     this.#bytes += this.#repair.send(this.peer, request.question);
+    return request;
   }
 
   #onAnswered(request: OpenRequest, answer: Answer): void {
@@ -518,7 +529,7 @@ export class RepairPass {
       this.#transfer.onArrived(request, this.#nowMs);
       this.#options.onAnswered(this.#nowMs - request.sentMs);
     }
-    this.#transfer.remove(request);
+    this.#transfer.onConfirmed(request, this.#nowMs);
   }
 }
 

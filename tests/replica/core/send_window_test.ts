@@ -29,7 +29,7 @@ class Link {
       const page = transfer.pages[0]!;
       this.#nowMs = Math.max(this.#nowMs, page.answerMs);
       transfer.onArrived(page, this.#nowMs);
-      transfer.remove(page);
+      transfer.onConfirmed(page, this.#nowMs);
       carried += page.bytes;
     }
     return { share: carried / forMs / bytesPerMs, waitMs };
@@ -75,6 +75,42 @@ Deno.test("Silence repeats only the oldest page, an answer the overtaken ones, a
   transfer.onArrived("c", 650);
   const { bytes } = transfer.window;
   assertEquals(transfer.takeOverdue(700, 500), ["b", "d"]);
+  assertEquals(transfer.window.bytes, bytes);
+});
+
+/** Sends pages over a link without delay to a peer that stores none. Returns the bytes that were sent. */
+function fillBacklog(transfer: Transfer<object>, nowMs: number): number {
+  let bytes = 0;
+  for (; transfer.hasRoom; bytes += PAGE) {
+    const page = {};
+    transfer.add(page, PAGE, nowMs);
+    transfer.onProbed(page, nowMs);
+  }
+  return bytes;
+}
+
+Deno.test("Pages that wait for the peer's disk leave the link, up to a limit that follows the pace of that disk", () => {
+  const backlogAt = (pageMs: number): number => {
+    const transfer = new Transfer<object>();
+    for (let nowMs = 0; nowMs < 10_000; nowMs += pageMs) {
+      fillBacklog(transfer, nowMs);
+      transfer.onConfirmed(transfer.pages[0]!, nowMs);
+    }
+    return transfer.count * PAGE / 2 ** 20;
+  };
+  assertEquals(fillBacklog(new Transfer(), 0), 21 * PAGE);
+  assertEquals([200, 48, 5].map((pageMs) => Math.round(backlogAt(pageMs))), [1, 2, 4]);
+});
+
+Deno.test("A page whose probe has arrived is repeated if it stays unanswered, but the window keeps its size", () => {
+  const transfer = new Transfer<string>();
+  for (const page of ["dropped", "stored"]) transfer.add(page, PAGE, 0);
+  for (const page of transfer.pages) transfer.onProbed(page, 10);
+  transfer.onArrived("stored", 400);
+  const { bytes } = transfer.window;
+  // The timeout allows for two such syncs.
+  assertEquals(transfer.takeOverdue(799, 500), []);
+  assertEquals(transfer.takeOverdue(800, 500), ["dropped"]);
   assertEquals(transfer.window.bytes, bytes);
 });
 

@@ -129,7 +129,7 @@ export class SnapshotSender {
       if (sent.part === part && storing && part > 0) transfer.onArrived(sent, nowMs);
       // The last part is repeated until an answer has an index.
       if (sent.part > part || storing || sent.last) continue;
-      transfer.remove(sent);
+      transfer.onConfirmed(sent, nowMs);
       outgoing.storedCount++;
       outgoing.advancedMs = nowMs;
     }

@@ -1,0 +1,32 @@
+/**
+ * Tells a bulk transfer when a page has arrived, although the peer acknowledges the page only after its sync.
+ *
+ * The probe is a read of no keys. It follows the page on the same connection, and the peer answers it at once, so its
+ * round trip is that of the link alone. Earlier releases answer it too, which a new field or message would not achieve.
+ * @module
+ */
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { READ_MANY_VERSION } from "../../protocol/limits.ts";
+import type { Core } from "./core.ts";
+import type { Transfer } from "./send_window.ts";
+
+/** A probe is not repeated. If it is lost, the acknowledgement of the page takes its place. */
+const PROBE_TIMEOUT_MS = 5000;
+
+/** Sends a probe behind a page that was just sent. */
+export function probeLink<Page>(
+  { peers, questions, queue }: Pick<Core, "peers" | "questions" | "queue">,
+  { peer, keyspace, transfer, page }: {
+    readonly peer: ReplicaId;
+    readonly keyspace: string;
+    readonly transfer: Transfer<Page>;
+    readonly page: Page;
+  },
+): void {
+  if (!peers.speaks(peer, READ_MANY_VERSION)) return;
+  questions.ask([peer], { type: "read_many", keyspace, keys: [], digests: [] }, {
+    deadlineMs: queue.now.monotonicMs + PROBE_TIMEOUT_MS,
+    onAnswer: () => transfer.onProbed(page, queue.now.monotonicMs),
+    onFailure: () => {},
+  });
+}
