@@ -62,7 +62,8 @@ export class ConfigurationWatch {
   onVote(id: ReplicaId, { chosen, abstains, promised }: VoterState<Agreed>, directory: number): boolean {
     const last = this.#voted.get(id) ?? { directory, number: 0 };
     const isForgotten = directory > last.directory && chosen.number > 0 && chosen.number <= last.number;
-    if (isForgotten && !abstains && promised === undefined && votersOf(chosen.value).includes(id)) {
+    const hasVote = !abstains && promised === undefined && votersOf(chosen.value).includes(id);
+    if (isForgotten && hasVote && !this.#isSkipped(chosen.number, last.number)) {
       this.#onWrong(
         `${id} has a vote on change ${chosen.number + 1}, as if it remembered its lost directory`,
       );
@@ -75,6 +76,13 @@ export class ConfigurationWatch {
       this.#stored.set(id, { directory, number: chosen.number });
     }
     return this.#onChosen(id, chosen);
+  }
+
+  /** Whether a forced change on the way to configuration `last` has jumped over `number`, which is on another branch. */
+  #isSkipped(number: number, last: number): boolean {
+    const forced = this.#chosen.get(last)?.forced;
+    if (forced === undefined || number >= forced.number) return false;
+    return number > forced.after || this.#isSkipped(number, forced.after);
   }
 
   #onChosen(id: ReplicaId, chosen: Known): boolean {

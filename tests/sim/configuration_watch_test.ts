@@ -39,3 +39,14 @@ Deno.test("A forced change is expected as long as one directory that has stored 
 Deno.test("A change that a majority has chosen is expected even after the loss of a directory", () => {
   assertEquals(expectedAfter(["r1", { number: 2, value }, 0], ["r1", AGREED, 1]), 2);
 });
+
+Deno.test("A new directory may vote on a branch that the lost one has jumped over, but not on that one's own", () => {
+  const complaintsAfter = (chosen: Known): number => {
+    let count = 0;
+    const watch = new ConfigurationWatch(first, () => void count++);
+    for (const known of [AGREED, FORCED]) watch.onVote("r1", { chosen: known }, 1);
+    watch.onVote("r1", { chosen }, 2);
+    return count;
+  };
+  assertEquals([AGREED, { number: 2, value }, FORCED].map(complaintsAfter), [1, 0, 1]);
+});
