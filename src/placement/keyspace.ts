@@ -183,9 +183,9 @@ export class Keyspace {
     return this.#former!.replicas[this.#former!.indexOf(cell)]!;
   }
 
-  /** Whether the replica is among the `formerReplicasOfCell` of any cell. */
-  wasCountedOn(id: ReplicaId): boolean {
-    return this.#former!.replicas.some((list) => list.includes(id));
+  /** One cell of each range in which neither the present nor the former replicas change. */
+  sampleCells(): number[] {
+    return [...this.#placement.lastCells(), ...this.#former?.lastCells() ?? []];
   }
 
   /**

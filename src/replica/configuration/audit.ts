@@ -14,7 +14,7 @@ import { endOf } from "../../placement/store_pages.ts";
 import type { StoreReader } from "../../ports.ts";
 import type { Offers } from "../repair/offers.ts";
 
-/** What one tick reads. */
+/** What one tick reads, or one answer lets it read. */
 const PAGE = { countMax: 2048, bytesMax: 2 * 1024 * 1024, passedMax: 2048, mayShare: true };
 
 interface AuditOptions {
@@ -34,10 +34,14 @@ export class Audit {
   #next: ByteString | undefined;
 
   constructor(options: AuditOptions) {
-    const { selfId, keyspaces } = this.#options = options;
-    const isJoining = (keyspace: Keyspace): boolean =>
-      keyspace.isCountedOn(selfId) && !keyspace.wasCountedOn(selfId);
-    this.#unread = keyspaces.filter((keyspace) => !isJoining(keyspace));
+    const { selfId, keyspaces, offers } = this.#options = options;
+    offers.onAnswered = () => this.tick();
+    const hasDuty = (keyspace: Keyspace): boolean =>
+      keyspace.sampleCells().some((cell) =>
+        keyspace.formerReplicasOfCell(cell).includes(selfId) && this.#recipientsOf(keyspace, cell).length > 0
+      );
+    // A replica that leaves may also have keys of an earlier move. For one that stays, `surplus.ts` offers those.
+    this.#unread = keyspaces.filter((keyspace) => !keyspace.isCountedOn(selfId) || hasDuty(keyspace));
   }
 
   /** Why the audit has not ended; undefined if it has. */
@@ -75,7 +79,9 @@ export class Audit {
     const page = store.scan({ begin: this.#next ?? begin, end, ...left });
     for (const { key: storeKey, value } of page.entries) {
       const key = keyOfDataKey(storeKey);
-      for (const id of this.#recipientsOf(keyspace, key)) offers.add(id, keyspace, key, value);
+      for (const id of this.#recipientsOf(keyspace, keyspace.cellOf(key))) {
+        offers.add(id, keyspace, key, value);
+      }
       left.bytesMax -= value.length;
     }
     left.countMax = page.more ? 0 : left.countMax - page.entries.length - 1;
@@ -84,12 +90,11 @@ export class Audit {
   }
 
   /**
-   * The holders that must confirm a key. Where a new replica takes the place of a former one, the former one asks
+   * The holders that must confirm the keys of a cell. Where a new replica takes the place of a former one, the former one asks
    * only the new one, which spares most of the messages.
    */
-  #recipientsOf(keyspace: Keyspace, key: ByteString): readonly ReplicaId[] {
+  #recipientsOf(keyspace: Keyspace, cell: number): readonly ReplicaId[] {
     const { selfId, peers } = this.#options;
-    const cell = keyspace.cellOf(key);
     const former = keyspace.formerReplicasOfCell(cell);
     const holders = keyspace.replicasOfCell(cell);
     const isPresent = (id: ReplicaId): boolean => id === selfId || peers.includes(id);

@@ -39,6 +39,7 @@ interface ListPage {
 class PeerOffers {
   readonly #repair: RepairCore;
   readonly #peer: ReplicaId;
+  readonly #onAnswered: () => void;
   readonly #transfer = new Transfer<ListMessage | GiveMessage>();
   readonly unsent: Page[] = [];
   /** The data directories of the peer that have answered, the latest last. */
@@ -46,8 +47,9 @@ class PeerOffers {
   #pausedUntilMs = -Infinity;
   hasFailed = false;
 
-  constructor(repair: RepairCore, peer: ReplicaId) {
+  constructor(repair: RepairCore, peer: ReplicaId, onAnswered: () => void) {
     this.#repair = repair;
+    this.#onAnswered = onAnswered;
     this.#peer = peer;
   }
 
@@ -134,6 +136,7 @@ class PeerOffers {
         this.#transfer.remove(question);
         this.hasFailed = false;
         onAnswer(answer as Answer);
+        this.#onAnswered();
       },
       onFailure: () => {
         this.#transfer.remove(question);
@@ -157,6 +160,8 @@ class PeerOffers {
 export class Offers {
   readonly #repair: RepairCore;
   readonly #byPeer = new Map<ReplicaId, PeerOffers>();
+  /** Called after each answer, so that the caller can go on before its next tick. */
+  onAnswered = (): void => {};
 
   constructor(repair: RepairCore) {
     this.#repair = repair;
@@ -186,7 +191,12 @@ export class Offers {
 
   add(peer: ReplicaId, keyspace: Keyspace, key: ByteString, record: Uint8Array): void {
     let offers = this.#byPeer.get(peer);
-    if (offers === undefined) this.#byPeer.set(peer, offers = new PeerOffers(this.#repair, peer));
+    if (offers === undefined) {
+      this.#byPeer.set(
+        peer,
+        offers = new PeerOffers(this.#repair, peer, () => this.onAnswered()),
+      );
+    }
     offers.add(keyspace, key, record);
   }
 
