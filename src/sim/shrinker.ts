@@ -31,12 +31,13 @@ const GOOD = {
   network: {
     sites: [],
     distanceMs: undefined,
+    wanderMs: undefined,
     lossPerMille: 0,
     duplicatePerMille: 0,
     stragglerPerMille: 0,
     bytesPerSecond: undefined,
   },
-  disk: { shortWritesPerMille: 0 },
+  disk: { wanderMs: undefined, shortWritesPerMille: 0 },
 } as const;
 
 /**

@@ -126,6 +126,7 @@ const NETWORK: Shape<NetworkProfile> = {
     nearMs: DURATION,
     farMs: DURATION,
     distanceMs: DURATION,
+    wanderMs: DURATION,
     lossPerMille: PER_MILLE,
     duplicatePerMille: PER_MILLE,
     stragglerPerMille: PER_MILLE,
@@ -136,6 +137,7 @@ const NETWORK: Shape<NetworkProfile> = {
     nearMs: 2,
     farMs: 60,
     distanceMs: undefined,
+    wanderMs: undefined,
     lossPerMille: 0,
     duplicatePerMille: 0,
     stragglerPerMille: 0,
@@ -144,8 +146,8 @@ const NETWORK: Shape<NetworkProfile> = {
 };
 
 const DISK: Shape<DiskProfile> = {
-  kinds: { syncFirstMs: DURATION, syncLastMs: DURATION, shortWritesPerMille: PER_MILLE },
-  defaults: { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: 0 },
+  kinds: { syncFirstMs: DURATION, syncLastMs: DURATION, wanderMs: DURATION, shortWritesPerMille: PER_MILLE },
+  defaults: { syncFirstMs: 1, syncLastMs: 3, wanderMs: undefined, shortWritesPerMille: 0 },
 };
 
 /** `batches` and `steers` are other names for `library`. */

@@ -15,6 +15,7 @@ import { drawMoves } from "./draw_moves.ts";
 import { withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
+import { withWander } from "./draw_wander.ts";
 import {
   type ClientProfile,
   type ClockProfile,
@@ -181,7 +182,7 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
     regions,
   };
   const unlimited = drawWithoutExpiry(seed, options);
-  const near = isOpen ? withBandwidth(unlimited) : unlimited;
+  const near = isOpen ? withWander(withBandwidth(unlimited)) : unlimited;
   const plain = regions ? withRegions(near) : near;
   if (hasFounder) return withFounder(plain);
   const scenario = library ? withPrograms(moves || given.faults ? plain : withSickness(plain)) : plain;

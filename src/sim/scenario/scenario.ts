@@ -99,6 +99,8 @@ export interface NetworkProfile {
   readonly farMs: number;
   /** The time that each message between two sites takes in addition; 0 if absent. */
   readonly distanceMs?: number;
+  /** The maximum of a further delay, which wanders over time in each direction of each link; 0 if absent. */
+  readonly wanderMs?: number;
   /** Chance that a line between replicas is lost, in a handshake too. */
   readonly lossPerMille: number;
   readonly duplicatePerMille: number;
@@ -112,6 +114,8 @@ export interface NetworkProfile {
 export interface DiskProfile {
   readonly syncFirstMs: number;
   readonly syncLastMs: number;
+  /** The maximum of a further delay of syncs, which wanders over time on each disk; 0 if absent. */
+  readonly wanderMs?: number;
   readonly shortWritesPerMille: number;
 }
 

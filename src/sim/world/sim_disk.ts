@@ -20,6 +20,8 @@ export interface SimDiskOptions {
   onUse?(): void;
   /** Called when a sync starts on a file that has unsynced data. */
   onSync?(): void;
+  /** A delay that is added to each sync: its maximum, and its present value. */
+  readonly wander?: { readonly maxMs: number; ms(): number };
 }
 
 /** Thrown if a sync failed. */
@@ -47,6 +49,7 @@ export class SimDisk implements Disk {
   readonly #after: (delayMs: number, fn: () => void) => void;
   readonly #onUse: () => void;
   readonly #onSync: () => void;
+  readonly #wander: SimDiskOptions["wander"];
   /** The directory as the running process sees it. */
   #names = new Map<string, SimInode>();
   /** The synced directory. Invariant: with all `#changes` applied, this directory equals `#names`. */
@@ -73,7 +76,8 @@ export class SimDisk implements Disk {
    */
   failingSyncs = 0;
 
-  constructor({ random, after, onUse = (): void => {}, onSync = (): void => {} }: SimDiskOptions) {
+  constructor({ random, after, onUse = (): void => {}, onSync = (): void => {}, wander }: SimDiskOptions) {
+    this.#wander = wander;
     this.#random = random;
     this.#after = after;
     this.#onUse = onUse;
@@ -247,7 +251,7 @@ export class SimDisk implements Disk {
   /** Whether the disk has free space, and its syncs are fast and do not fail. */
   get isAtBest(): boolean {
     return this.bytesMax === Infinity && this.writableBytes === Infinity && this.failingSyncs === 0 &&
-      this.syncMs.last <= GOOD_SYNC_MS_MAX;
+      this.syncMs.last + (this.#wander?.maxMs ?? 0) <= GOOD_SYNC_MS_MAX;
   }
 
   /** The total size of all files. */
@@ -323,7 +327,8 @@ export class SimDisk implements Disk {
   /** Runs a function after the duration of a sync, unless the process has died. */
   #later(fn: () => void): void {
     const life = this.#life;
-    this.#after(this.#random.between(this.syncMs.first, this.syncMs.last), () => {
+    const syncMs = this.#random.between(this.syncMs.first, this.syncMs.last) + (this.#wander?.ms() ?? 0);
+    this.#after(syncMs, () => {
       if (life === this.#life) fn();
     });
   }

@@ -11,6 +11,7 @@ import { joinMessages } from "../../transport/codec/ndjson.ts";
 import { digestOf, isReconcilable, standingOf } from "../../config/digest.ts";
 import type { NetworkProfile } from "../scenario/scenario.ts";
 import type { SimWorld } from "./sim_world.ts";
+import { WanderingDelay } from "./wandering_delay.ts";
 
 /** A process on the network. */
 export interface SimEndpoint {
@@ -32,6 +33,8 @@ interface Link {
   /** The normal delay lies between these two. */
   readonly delayMsMin: number;
   readonly delayMsMax: number;
+  /** A further part of the normal delay. */
+  readonly wander: WanderingDelay;
   /** Decides which lines of handshakes are lost. */
   readonly greetings: Random;
   pace: DialPace;
@@ -156,7 +159,7 @@ export class SimNetwork {
 
   /** The maximum normal delay between any two processes. */
   get delayMsMax(): number {
-    return Math.max(...this.#all().map((link) => link.delayMsMax));
+    return Math.max(...this.#all().map((link) => link.delayMsMax + link.wander.maxMs));
   }
 
   /** Unblocks all links, and removes additional delays. */
@@ -213,7 +216,7 @@ export class SimNetwork {
       const isLate = !this.#isCalm && random.chance(profile.stragglerPerMille);
       const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax - way.delayMsMin;
       const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.delayMsMin + way.slowMs +
-        queuedMs;
+        way.wander.at(this.#world.queue.nowMs) + queuedMs;
       const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
       const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {
@@ -260,6 +263,7 @@ export class SimNetwork {
       to,
       random: this.#world.draw(`link ${from}>${to}`),
       ...delays,
+      wander: new WanderingDelay(this.#world.draw(`wander ${from}>${to}`), this.#profile.wanderMs),
       greetings: this.#world.draw(`greetings ${from}>${to}`),
       pace: new DialPace(),
       isUp: false,

@@ -60,6 +60,7 @@ import type { SimEndpoint, SimNetwork } from "./sim_network.ts";
 import { SimOutbox } from "./sim_outbox.ts";
 import { EVERYTHING, type Shown, SimStore } from "./sim_store.ts";
 import type { SimWorld } from "./sim_world.ts";
+import { WanderingDelay } from "./wandering_delay.ts";
 
 const TICK_MS = 25;
 
@@ -741,7 +742,9 @@ export class SimReplica implements SimEndpoint {
     const onUse = (): void => {
       queue.needsSettling = true;
     };
-    const disk = new SimDisk({ random, after, onUse, onSync: () => this.#options.onSync(this) });
+    const delay = new WanderingDelay(this.#world.draw(`wander of ${this.id}`), this.#options.disk.wanderMs);
+    const wander = { maxMs: delay.maxMs, ms: () => delay.at(queue.nowMs) };
+    const disk = new SimDisk({ random, after, wander, onUse, onSync: () => this.#options.onSync(this) });
     this.mend(disk);
     return disk;
   }

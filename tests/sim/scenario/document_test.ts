@@ -29,9 +29,10 @@ Deno.test("The scenario of a seed runs like the seed", async () => {
 
 Deno.test("Removing a fault or a step does not change how the others are drawn", () => {
   const drawn = drawScenario(11);
-  // Only a seed without options may have a bandwidth.
-  const { bytesPerSecond: _, ...network } = drawn.network;
-  const all = { ...drawn, network };
+  // Only a seed without options may have a bandwidth, or delays that wander.
+  const { bytesPerSecond: _, wanderMs: _link, ...network } = drawn.network;
+  const { wanderMs: _disk, ...disk } = drawn.disk;
+  const all = { ...drawn, network, disk };
   const fewer = drawScenario(11, { faults: [] });
   assertEquals({ ...fewer, faults: [], steps: [] }, { ...all, faults: [], steps: [] });
 });
