@@ -164,6 +164,10 @@ export const HEARTBEAT = record({
    * restarted with the same directory.
    */
   "run?": stamp,
+  /** While stamps are ahead of the wall clocks: how far clients may push them (`replica/core/clock_pushes.ts`). */
+  "push_limit?": stamp,
+  /** The deadline of a forwarded write that has timed out, if the wall clock has not passed it. */
+  "abandoned?": stamp,
   /**
    * The sender's floors. Absent if no keyspace collects tombstones, or while the sender has no floors yet.
    */

@@ -194,6 +194,7 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
     uptime_ms,
     wall_ms,
     clock_stamp: status.clock_stamp,
+    ...(status.stamps_ahead_ms !== undefined && { stamps_ahead_ms: status.stamps_ahead_ms }),
     default_keyspace: status.default_keyspace,
     counters: {},
     identity: status.identity,

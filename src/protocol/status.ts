@@ -212,6 +212,7 @@ export const STATUS = record({
   uptime_ms: number("time since the start of the replica", "quartet_uptime_seconds"),
   "wall_ms?": number("the clock of the replica"),
   "clock_stamp?": count("the hybrid clock of the replica, from which clients compute `deadline_stamp`"),
+  "stamps_ahead_ms?": count("how far the hybrid clock is ahead of the wall clocks, if by more than 5 s"),
   "default_keyspace?": text("the keyspace of requests that name none"),
   "digest?": table(text(), "the part of the configuration that must be equal on all replicas"),
   "machine?": MACHINE,

@@ -17,6 +17,7 @@ import { Configuration } from "./configuration/configuration.ts";
 import { Disposal } from "./configuration/disposal.ts";
 import { Topology } from "./configuration/topology.ts";
 import { Clock } from "./core/clock.ts";
+import { ClockPushes } from "./core/clock_pushes.ts";
 import { Questions } from "./core/questions.ts";
 import { Lineage } from "./directory/lineage.ts";
 import type { CollectingCore } from "./tombstones/collecting.ts";
@@ -126,6 +127,7 @@ export class Parts extends Services {
       !this.shared.isReady() ? {} : {
         ...this.positions.reportFor(peer),
         ...this.lineage.reportFor(peer),
+        ...this.pushes.report(),
         ...this.reason(),
         ...(this.configuration && { configuration: this.configuration.report }),
       },
@@ -144,6 +146,7 @@ export class Parts extends Services {
     onSuperseded: () => [this.directory.onSuperseded()],
   });
   readonly questions = new Questions(this.#base);
+  readonly pushes: ClockPushes = new ClockPushes({ ...this.#base, peers: this.peers });
 
   // Which writes each replica has.
 
@@ -233,6 +236,7 @@ export class Parts extends Services {
   readonly copies = new Copies({ ...this.#all, coverage: this.coverage, directory: this.directory });
   readonly forwards: Forwards = new Forwards({
     ...this.#all,
+    pushes: this.pushes,
     coordinate: (id, request, from) => this.requests.coordinate(id, request, from),
   });
   readonly expired = new ExpirySweep({ ...this.#all, index: this.shared.leaves.expiries });

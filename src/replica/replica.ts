@@ -315,6 +315,7 @@ export class Replica {
         forwards.onHeard(from);
         // The floors of another cluster would leave this directory out.
         if (configuration?.mayBeForeign(from)) return;
+        if (this.#isReady) this.#parts.pushes.onHeartbeat(message);
         if (peers.isRecovered) collecting.onHeartbeat(from, message);
         return directory.onHeartbeat(from, message);
       case "vote":
@@ -412,7 +413,7 @@ export class Replica {
       disk_full: this.#queue.lacksSpace,
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,
-      clock_stamp: this.#parts.shared.clock.read(this.#queue.now.wallMs),
+      ...this.#parts.pushes.status(),
       default_keyspace: config.defaultKeyspace,
       ...this.#options.hostStatus?.(),
       ...(warnings.length > 0 && { warnings }),

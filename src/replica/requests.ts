@@ -8,7 +8,6 @@ import type { Keyspace } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
 import {
-  AFTER_STAMP_AHEAD_MS,
   FORWARDS_REMEMBERED,
   PAGE_COUNT_MAX,
   REQUESTS_IN_FLIGHT_MAX,
@@ -31,11 +30,10 @@ import {
   type WatchRequest,
   type WireKey,
 } from "../protocol/request.ts";
-import { isStamp, type Stamp } from "../versions/stamp.ts";
 import { Batches, type Unit } from "./batches.ts";
 import { Compactions } from "./compactions.ts";
 import type { Configuration } from "./configuration/configuration.ts";
-import type { Clock } from "./core/clock.ts";
+import type { ClockPushes } from "./core/clock_pushes.ts";
 import type { Core } from "./core/core.ts";
 import * as failures from "./core/failures.ts";
 import { ForwardWindow } from "./core/forward_window.ts";
@@ -87,7 +85,7 @@ interface Target {
 /** The parts of the replica that handle requests. */
 export interface RequestsOptions {
   readonly core: Core;
-  readonly clock: Clock;
+  readonly pushes: ClockPushes;
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
   readonly writes: Writes;
   readonly reads: Reads;
@@ -207,24 +205,8 @@ export class Requests {
 
   #putMany(id: RequestId, request: PutManyRequest): void {
     const unit = this.#unitOf(request);
-    if (unit !== undefined) this.#observe(request.after_stamp);
+    if (unit !== undefined) this.#parts.pushes.push(request.after_stamp);
     this.#batches.putMany(id, request, unit);
-  }
-
-  /** Advances the clock to the `after_stamp` of a write, unless no replica can have issued it (HAZARD H9). */
-  #observe(stamp: Stamp | undefined): void {
-    const { clock } = this.#parts;
-    // The clock has usually passed the stamp already, which saves computing `#furthestStamp`.
-    if (stamp === undefined || stamp <= clock.last) return;
-    if (isStamp(stamp) && stamp <= this.#furthestStamp(AFTER_STAMP_AHEAD_MS)) clock.observe(stamp);
-  }
-
-  /** The greatest stamp that is accepted from a client. */
-  #furthestStamp(aheadMsMin = 0): Stamp {
-    const aheadMs = aheadMsMin + 2 * this.#core.config.settings.clockSkewMaxMs;
-    // The local clock alone would reject valid tokens while it is behind.
-    const wallMs = Math.max(this.#core.queue.now.wallMs, this.#core.peers.agreedWallMs());
-    return this.#parts.clock.furthest(wallMs, aheadMs);
   }
 
   /** Checks a batch once. Undefined if each entry must be handled on its own. */
@@ -316,7 +298,7 @@ export class Requests {
     this.#core.counters.add("coordinated", 1);
     if (request.op === "get") return this.#parts.reads.start({ id, keyspace, key, level, trace, causal });
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
-    this.#observe(request.after_stamp);
+    this.#parts.pushes.push(request.after_stamp);
     this.#parts.writes.start({
       id,
       keyspace,
@@ -429,7 +411,7 @@ export class Requests {
       return ok({ keyspace, key: key.value, level, causal: keyspace.config.siblings ? BLIND : UNTOLD });
     }
     const tokens = { session, context, key: keyspace.wireKey(key.value) };
-    const causal = parseTokens(tokens, name, this.#furthestStamp());
+    const causal = parseTokens(tokens, name, this.#parts.pushes.furthest());
     if (!causal.ok) return causal;
     return ok({ keyspace, key: key.value, level, causal: causal.value });
   }

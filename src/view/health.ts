@@ -1,5 +1,6 @@
 /** The one verdict on the health of a cluster, for `status`, `top`, the dashboard and the metrics. @module */
 import { counted, listed } from "../base/counted.ts";
+import { spanText } from "../base/span_text.ts";
 import type { Remedy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { type Cause, causesOf } from "./causes.ts";
@@ -24,6 +25,8 @@ export interface Health {
   readonly causes: readonly Cause[];
   /** What to do, the least harmful first. Absent if nothing is wrong, or if waiting is all that helps. */
   readonly remedies?: readonly Remedy[];
+  /** What is worth knowing, but needs no action. Absent if there is nothing. */
+  readonly notes?: readonly string[];
 }
 
 export function healthIn(views: readonly StatusView[]): Health {
@@ -35,6 +38,7 @@ export function healthIn(views: readonly StatusView[]): Health {
   const state = health.state === "healthy" ? "unknown" : health.state;
   const text = "the token lacks the right monitor, so most problems and numbers are hidden";
   return {
+    ...(health.notes && { notes: health.notes }),
     state,
     summary: health.summary.replace(health.state, state),
     problems: [...health.problems, text],
@@ -66,6 +70,7 @@ export function healthOf(
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
   const remedies = remediesOf(asked, statuses);
+  const aheadMs = Math.max(0, ...statuses.map(({ stamps_ahead_ms = 0 }) => stamps_ahead_ms));
   const noun = state === "healthy" ? "injected fault" : "problem";
   const more = causes.length === 0 ? "" : `; ${counted(causes.length, noun)}`;
   return {
@@ -74,5 +79,11 @@ export function healthOf(
     problems: problems.map(problemText),
     causes,
     ...(remedies.length > 0 && { remedies }),
+    ...(aheadMs > 0 && { notes: [stampsAheadText(aheadMs)] }),
   };
+}
+
+function stampsAheadText(aheadMs: number): string {
+  return `timestamps are ${spanText(aheadMs)} ahead of the clocks, probably because a clock was set back. ` +
+    "Until the clocks catch up, a put may lose to an earlier one of another client, and values expire late";
 }

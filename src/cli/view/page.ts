@@ -54,7 +54,7 @@ export function typedHealth(
 
 /** The verdict, each cause with its remedy, and then the effects, which several causes may share. */
 export function healthLines(
-  { state, summary, causes }: Health,
+  { state, summary, causes, notes = [] }: Health,
   { paint, widthMax = Infinity }: PageStyle,
 ): string[] {
   const effects = causes.flatMap((cause) => cause.effects);
@@ -66,6 +66,7 @@ export function healthLines(
     ...causes.flatMap((cause) => wrapped(problemText(cause), widthMax)).map((line) => paint.yellow(line)),
     ...effects.length > 0 ? ["as a result:"] : [],
     ...effects.flatMap((text) => wrapped(text, widthMax - 2)).map((line) => `  ${line}`),
+    ...notes.flatMap((text) => wrapped(`note: ${text}`, widthMax)),
   ];
 }
 

@@ -127,8 +127,13 @@ export class Dispatcher {
       ? undefined
       : source.keyspace.dueRegistration(nowMs, () => this.clock.uniqueName());
     if (due !== undefined) this.#register(nowMs, calls, due, route, source.keyspace);
-    else if (this.#needsStatus && source.keyspace.mode === "eventual") this.#askForClock(nowMs, calls, route);
-    else this.#write(nowMs, calls, op, route, source);
+    else if (source.keyspace.mode === "eventual" && this.#needsClock(nowMs, first)) {
+      this.#askForClock(nowMs, calls, route);
+    } else this.#write(nowMs, calls, op, route, source);
+  }
+
+  #needsClock(nowMs: number, { endMs }: Call): boolean {
+    return this.#needsStatus || (this.#options.hasHeartbeats && this.#stamps.needsStatus(nowMs, endMs));
   }
 
   /** Races connections to the replicas, beginning with the coordinator. */
@@ -218,11 +223,12 @@ export class Dispatcher {
     });
   }
 
-  /** The deadline of an eventual write needs the replicas' clock, which a lazy client may not know yet. */
+  /** The deadline of an eventual write needs the replicas' clock, which a lazy or thawed client may not know. */
   #askForClock(sentMs: number, calls: readonly Call[], route: Route): void {
     this.#await(calls, "clock");
     this.#prepare(sentMs, calls, STATUS, route, (nowMs, result) => {
       this.#needsStatus = false;
+      this.#stamps.onAsked(nowMs);
       if (result.ok) this.#learnFromRead(nowMs, { sentMs }, result.value, STATUS);
     });
   }
@@ -351,10 +357,10 @@ export class Dispatcher {
     if ("receipt" in reply) this.keyspaces.onRead(answered, reply.receipt);
     else if (reply.kind === "page") this.keyspaces.onRead(answered, reply.page);
     else if (reply.kind === "status") {
-      const { clock_stamp, default_keyspace, peers } = reply.status;
+      const { default_keyspace, peers } = reply.status;
       this.keyspaces.of(undefined).announcedName = default_keyspace;
       this.#needsStatus = false;
-      if (clock_stamp !== undefined) this.#stamps.onClock(clock_stamp, sentMs, nowMs);
+      this.#stamps.onStatus(reply.status, sentMs, nowMs);
       if (peers.some(({ alive }) => !alive)) this.#own.onPeerDown(nowMs);
     }
   }

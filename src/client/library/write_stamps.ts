@@ -8,9 +8,15 @@
  *
  * A deadline needs an estimate of the replicas' hybrid clock. A wrong estimate costs only time: the refusal has the right
  * clock, and the write is sent again.
+ *
+ * After the wall clocks were set back, the hybrid clock stands still, and B has to push it over A's deadline. Replicas
+ * allow only small pushes (`replica/core/clock_pushes.ts`), so deadlines then stay close to the clock. The client learns
+ * of this state from the status in its heartbeats.
  * @module
  */
+import { PUSH_RESERVE_MS } from "../../protocol/limits.ts";
 import type { Request } from "../../protocol/request.ts";
+import type { Status } from "../../protocol/status.ts";
 import { encodeSession } from "../../protocol/tokens.ts";
 import { type Stamp, stampOf, wallMsOf } from "../../versions/stamp.ts";
 import type { Route } from "./coordinator.ts";
@@ -24,6 +30,13 @@ const DEADLINE_MS = 1000;
 /** A write also gets this many times as long as the last one has taken, and time to upload at this slow rate. */
 const LATENCY_FACTOR = 4;
 const CHARS_PER_MS = 10;
+
+/** While the clock stands still, a deadline is this far ahead of it, plus the time that the last write has taken. */
+const STANDING_DEADLINE_MS = 100;
+
+/** An older reading of the clock is renewed before a write, if the write has this much time and a few round trips. */
+const STALE_MS = PUSH_RESERVE_MS * 2 / 3;
+const STATUS_MS_MIN = 50;
 
 /** An older replica ignores deadlines. The next write of the key gives it this long. */
 const OLD_REPLICA_MS = 2500;
@@ -39,6 +52,11 @@ export class WriteStamps {
   #after: Stamp = 0;
   /** The replicas' clock minus the client's monotonic clock, in milliseconds. */
   #offsetMs: number | undefined;
+  /** The last reading of the replicas' clock, in milliseconds, and when it arrived. */
+  #clockMs = 0;
+  #readMs = Infinity;
+  /** When the wall clocks will have caught up with the replicas' clock, which stands still until then. */
+  #standsUntilMs = -Infinity;
   #latencyMs = 0;
   #deadline: Deadline | undefined;
 
@@ -47,11 +65,43 @@ export class WriteStamps {
     if (stamp > this.#after) this.#after = stamp;
   }
 
+  /**
+   * Whether a write that ends at `endMs` should wait for a status. While this process was frozen, the clock may have
+   * stood still, and the estimate would be too far ahead for a push. A write that has little time does not wait.
+   */
+  needsStatus(nowMs: number, endMs: number): boolean {
+    return nowMs - this.#readMs > STALE_MS &&
+      endMs - nowMs > STATUS_MS_MIN + LATENCY_FACTOR * this.#latencyMs;
+  }
+
+  /** Called when a replica has answered a status request, with or without its clock. */
+  onAsked(nowMs: number): void {
+    this.#readMs = nowMs;
+  }
+
+  /** Called with a status that was requested at `sentMs`. */
+  onStatus({ clock_stamp, stamps_ahead_ms = 0, peers }: Status, sentMs: number, nowMs: number): void {
+    if (clock_stamp === undefined) return this.onAsked(nowMs);
+    this.#standsUntilMs = nowMs + stamps_ahead_ms;
+    this.onClock(clock_stamp, sentMs, nowMs);
+    // If no member knows of our stamps, the cluster was wiped. It would ignore them, and with them each
+    // deadline that a later write must exceed.
+    const knownMs = wallMsOf(clock_stamp) + stamps_ahead_ms + nowMs - sentMs;
+    const isUnknown = wallMsOf(this.#after) > knownMs + PUSH_RESERVE_MS;
+    if (isUnknown && peers.every(({ alive }) => alive)) {
+      this.#after = 0;
+      this.#deadline = undefined;
+    }
+  }
+
   /** Called with a stamp that a replica took from its clock at some time between `sentMs` and `nowMs`. */
   onClock(stamp: Stamp, sentMs: number, nowMs: number): void {
     const leastMs = wallMsOf(stamp) - nowMs;
     const greatestMs = wallMsOf(stamp) + 1 - sentMs;
     this.#latencyMs = nowMs - sentMs;
+    this.#clockMs = wallMsOf(stamp);
+    this.#readMs = nowMs;
+    if (this.#deadline !== undefined && stamp >= this.#deadline.stamp) this.#deadline = undefined;
     // The estimate errs towards a later deadline, which makes no write fail.
     if (this.#offsetMs === undefined || this.#offsetMs < leastMs) {
       this.#offsetMs = greatestMs;
@@ -76,8 +126,10 @@ export class WriteStamps {
     const mayShare = shared !== undefined && shared.stamp > this.#after &&
       shared.atMs <= latestMs && shared.atMs >= nowMs + wantedMs / 2;
     if (mayShare) return shared;
-    const clockMs = Math.max(nowMs + this.#offsetMs, wallMsOf(this.#after));
-    return this.#deadline = { stamp: stampOf(Math.ceil(clockMs + wantedMs)), atMs: nowMs + wantedMs };
+    const isStanding = nowMs + wantedMs < this.#standsUntilMs;
+    const clockMs = Math.max(isStanding ? this.#clockMs : nowMs + this.#offsetMs, wallMsOf(this.#after));
+    const aheadMs = isStanding ? Math.min(wantedMs, STANDING_DEADLINE_MS + this.#latencyMs) : wantedMs;
+    return this.#deadline = { stamp: stampOf(Math.ceil(clockMs + aheadMs)), atMs: nowMs + wantedMs };
   }
 
   /** Adds both stamps to a put, a delete or a `put_many`. */

@@ -68,6 +68,11 @@ export class Clock {
     return this.#last;
   }
 
+  /** The greatest stamp that this replica has issued or observed, or that a peer has reported. */
+  get known(): Stamp {
+    return Math.max(this.#last, this.#heard);
+  }
+
   /** The present time: the last stamp or the wall clock, whichever is greater. Does not advance the clock. */
   read(wallMs: number): Stamp {
     return Math.min(Math.max(this.#last, stampOf(wallMs)), STAMP_MAX - 1);

@@ -64,7 +64,10 @@ interface Peer {
 type ReachFields = Pick<Heartbeat, "unreached" | "reached">;
 
 /** The heartbeat fields that other parts of the replica supply. */
-type OwnFields = CompleteFields & LineageFields & Pick<Heartbeat, "reason" | "configuration">;
+type OwnFields =
+  & CompleteFields
+  & LineageFields
+  & Pick<Heartbeat, "reason" | "configuration" | "push_limit" | "abandoned">;
 
 /** Tracks the state of the other members, and exchanges heartbeats with them. */
 export class Peers {

@@ -17,7 +17,8 @@
  *
  * A frozen coordinator may read a write long after its client has got a `timeout` and has written the key again
  * (HAZARD H35). So if the client has sent no `deadline_stamp`, this replica adds one: the time at which it will
- * stop waiting, in the coordinator's clock. It reports a `timeout` only after that time.
+ * stop waiting, in the coordinator's clock. It reports a `timeout` only after that time. A hybrid clock that is ahead
+ * of the wall clocks stands still, and would never reach the deadline, so this replica then pushes all clocks over it.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -31,8 +32,9 @@ import { requiredCount } from "../../protocol/level.ts";
 import { FORWARD_ROOM_MS, WRITE_STAMPS_VERSION } from "../../protocol/limits.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { KeyRequest, RequestId } from "../../protocol/request.ts";
-import { STAMP_MAX, stampOf, wallMsOf } from "../../versions/stamp.ts";
+import { type Stamp, STAMP_MAX, stampOf, wallMsOf } from "../../versions/stamp.ts";
 import { compareVersions } from "../../versions/version.ts";
+import type { ClockPushes } from "../core/clock_pushes.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
@@ -52,6 +54,12 @@ const HEARTBEAT_WAIT_TICKS = 6;
 
 /** With less time left, a corrected deadline could fall into the coordinator's present millisecond. */
 const RESEND_MS_MIN = 2;
+
+/** The wall clock may reach a deadline this late, because readings of other clocks are not exact. */
+const LAG_MS_MAX = 50;
+
+/** A deadline is this far ahead of a clock that stands still, because it may have to be pushed that far. */
+const STANDING_DEADLINE_MS = 250;
 
 /** A get goes to a second coordinator after this time, if that one is likely to be much faster. */
 const LATE_GET_MS = 150;
@@ -88,6 +96,8 @@ interface Pending {
   missed: Failure | undefined;
   /** A coordinator's hybrid clock minus the local monotonic clock, once it has refused this replica's deadline. */
   clockOffsetMs: number | undefined;
+  /** This replica's deadline, while another coordinator may still stamp the write. */
+  deadlineStamp: Stamp | undefined;
   /** The length of the value; 0 once this replica coordinates the request. */
   bytes: number;
 }
@@ -118,6 +128,7 @@ export function mayWrite(
 /** The requests that one replica forwards. */
 export class Forwards {
   readonly #core: Core;
+  readonly #pushes: ClockPushes;
   readonly #coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
   readonly #pending = new Set<Pending>();
   /** Round-robin counters for picking coordinators, by keyspace and replica list. */
@@ -135,10 +146,12 @@ export class Forwards {
 
   constructor(options: {
     readonly core: Core;
+    readonly pushes: ClockPushes;
     /** Coordinates a request locally, without forwarding it. */
     readonly coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
   }) {
     this.#core = options.core;
+    this.#pushes = options.pushes;
     this.#coordinate = options.coordinate;
     // `#life` identifies the requests of this process, so that duplicates are detected.
     this.#life = this.#lastRound = options.core.nextRound() + ROUNDS_BEGIN;
@@ -194,6 +207,7 @@ export class Forwards {
       setAside: undefined,
       missed: undefined,
       clockOffsetMs: undefined,
+      deadlineStamp: undefined,
       bytes: forward.request.op === "put" ? forward.request.value.length : 0,
     };
     this.#pending.add(pending);
@@ -241,11 +255,24 @@ export class Forwards {
       const isGone = !peers.isAlive(pending.asked.at(-1)!);
       if (isGone || ++pending.waitedTicks! > HEARTBEAT_WAIT_TICKS && isLate) this.#takeOver(pending);
     }
+    // The push begins early, so that it reaches the peers before the client's next write does.
+    for (const pending of this.#pending) {
+      if (pending.deadlineMs - queue.now.monotonicMs <= FORWARD_ROOM_MS) this.#abandon(pending);
+    }
     for (const pending of this.#orphans) {
       if (pending.deadlineMs > queue.now.monotonicMs) continue;
       this.#orphans.delete(pending);
       this.#refuse(pending, "is no longer reachable");
     }
+  }
+
+  /** Pushes the clocks over this replica's deadline, unless the wall clock passes it in time. */
+  #abandon(pending: Pending): void {
+    const { deadlineStamp, deadlineMs } = pending;
+    if (deadlineStamp === undefined) return;
+    const { wallMs, monotonicMs } = this.#core.queue.now;
+    const lagMs = wallMsOf(deadlineStamp) - (wallMs + deadlineMs - monotonicMs);
+    if (lagMs > LAG_MS_MAX) this.#pushes.abandon(deadlineStamp);
   }
 
   #delayMs(id: ReplicaId): number {
@@ -332,6 +359,8 @@ export class Forwards {
     // Ignore refusals of earlier coordinators.
     if (pending.asked.at(-1) !== from) return mark("forwards: second refusal ignored");
     const isUndone = !reply.ok && isDefinite(reply.failure);
+    if (isUndone) pending.deadlineStamp = undefined;
+    else if (!reply.ok) this.#abandon(pending);
     if (isUndone && reply.failure.clock_stamp !== undefined) {
       const { clock_stamp } = reply.failure;
       if (request.deadline_stamp === undefined) return this.#correctDeadline(pending, reply, clock_stamp);
@@ -382,14 +411,19 @@ export class Forwards {
    * ahead of the estimate, so the write is sent again with a deadline from that clock.
    */
   #correctDeadline(pending: Pending, refusal: ForwardedAnswer, clockStamp: number): void {
-    const { monotonicMs } = this.#core.queue.now;
+    const { monotonicMs, wallMs } = this.#core.queue.now;
+    const leftMs = pending.deadlineMs - monotonicMs;
     pending.forward.trace?.onSetAside(refusal, pending.askedMs);
     const coordinator = pending.asked.pop()!;
-    if (pending.deadlineMs - monotonicMs < RESEND_MS_MIN) {
+    if (leftMs < RESEND_MS_MIN) {
       return this.#pass(pending, fail(failures.missedDeadline(coordinator)));
     }
     mark("forwards: write sent again with a corrected deadline");
-    pending.clockOffsetMs = wallMsOf(clockStamp) - monotonicMs;
+    const leadMs = wallMsOf(clockStamp) - (wallMs + this.#core.peers.clockOffsetMs(coordinator));
+    // After a second refusal the clock is evidently moving.
+    const isStanding = this.#pushes.isAhead && leadMs > leftMs && pending.clockOffsetMs === undefined;
+    const aheadMs = isStanding ? Math.min(leftMs, STANDING_DEADLINE_MS) : leftMs;
+    pending.clockOffsetMs = wallMsOf(clockStamp) + aheadMs - pending.deadlineMs;
     this.#ask(pending, coordinator);
   }
 
@@ -453,6 +487,9 @@ export class Forwards {
   #send(pending: Pending, target: ReplicaId): void {
     const { trace } = pending.forward;
     const request = this.#requestFor(pending, target);
+    if (request.op !== "get" && this.#addsDeadline(pending, target)) {
+      pending.deadlineStamp = request.deadline_stamp;
+    }
     this.#release(pending);
     pending.askedMs = this.#core.queue.now.monotonicMs;
     this.#core.counters.add("forwarded", 1);
@@ -539,6 +576,7 @@ export class Forwards {
       return this.#pass(pending, pending.setAside);
     }
     const { id, request } = pending.forward;
+    this.#abandon(pending);
     this.#close(pending);
     this.#core.queue.refuse(id, failures.forwardTimeout(request.op, pending.asked, why));
   }

@@ -17,6 +17,7 @@ import {
 import { isDefinite } from "../../../src/protocol/failure.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
 import type { KeyRequest } from "../../../src/protocol/request.ts";
+import type { ClockPushes } from "../../../src/replica/core/clock_pushes.ts";
 import type { Core } from "../../../src/replica/core/core.ts";
 import { Questions } from "../../../src/replica/core/questions.ts";
 import { Counters } from "../../../src/replica/core/counters.ts";
@@ -421,7 +422,7 @@ function siblingsChoice(id: string, alive: readonly string[]): (op: KeyRequest["
     uncounted: () => [],
     reasonOf: () => undefined,
   };
-  const forwards = new Forwards({ core, coordinate: () => {} });
+  const forwards = new Forwards({ core, pushes: {} as ClockPushes, coordinate: () => {} });
   return (op) => forwards.pick(keyspace, "\u0007" as ByteString, op);
 }
 

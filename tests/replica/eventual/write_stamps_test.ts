@@ -255,3 +255,25 @@ Deno.test("An older coordinator gets no deadline, so its death is reported at on
   stage.lose(to);
   assertEquals(stage.outcome(id), "timeout indefinite");
 });
+
+Deno.test("H35: a forwarded put that has timed out does not undo a later one after the clocks were set back", () => {
+  const cluster = new StagedCluster(PROXIED);
+  const proxy = cluster.stage("r4");
+  proxy.put(7, "new", "ALL");
+  cluster.tick(300);
+  for (const stage of cluster.stages.values()) stage.skewMs = -3_600_000;
+  for (let tick = 0; tick < 10; tick++) cluster.tick(100);
+  // The coordinator refuses the first deadline, which is from its wall clock, and does not read the second.
+  const forwards: Carried[] = [];
+  cluster.isCarried = (carried) => carried.message.type !== "forward" || forwards.push(carried) === 1;
+  const paid = proxy.put(7, "paid", "QUORUM");
+  while (proxy.outcome(paid) === "waiting") cluster.tick(50);
+  assertEquals([proxy.outcome(paid), forwards.length], ["timeout indefinite", 2]);
+  const { to, message } = forwards[1]!;
+  cluster.isCarried = () => true;
+  cluster.stage(to === "r1" ? "r2" : "r1").put(7, "shipped", "QUORUM");
+  cluster.tick(50);
+  cluster.stage(to).deliver("r4", message);
+  cluster.tick(50);
+  assertEquals(cluster.values(7), ["r1=shipped", "r2=shipped", "r3=shipped", "r4="]);
+});

@@ -100,6 +100,7 @@ function verdict({ shown: { health, move } }) {
     {},
     h("p", { role: "status" }, h("b", {}, `${title}:`), rest.join(":"), move && `; ${move}`),
     causes.length > 0 && h("ul.causes", {}, causes),
+    (health.notes ?? []).map((note) => h("p.note", {}, note)),
   );
 }
 

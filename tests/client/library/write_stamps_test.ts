@@ -1,0 +1,38 @@
+/** The stamps that a client adds to its writes. @module */
+import { assert, assertEquals } from "@std/assert";
+import { WriteStamps } from "../../../src/client/library/write_stamps.ts";
+import type { KeyRequest } from "../../../src/protocol/request.ts";
+import type { Status } from "../../../src/protocol/status.ts";
+import { stampOf } from "../../../src/versions/stamp.ts";
+
+const CLOCK_MS = 1_800_000_000_000;
+const DAY_MS = 86_400_000;
+
+function statusOf(fields: { readonly alive: boolean; readonly stamps_ahead_ms?: number }): Status {
+  const { alive, stamps_ahead_ms } = fields;
+  return { clock_stamp: stampOf(CLOCK_MS), stamps_ahead_ms, peers: [{ alive }] } as unknown as Status;
+}
+
+Deno.test("H35 a client forgets its stamps only if no member knows of them, as after a wipe", () => {
+  const ahead = stampOf(CLOCK_MS + DAY_MS);
+  const cases = [
+    [{ alive: true }, undefined],
+    [{ alive: false }, ahead],
+    [{ alive: true, stamps_ahead_ms: DAY_MS }, ahead],
+  ] as const;
+  for (const [fields, after] of cases) {
+    const stamps = new WriteStamps();
+    stamps.observe(ahead);
+    stamps.onStatus(statusOf(fields), 0, 1);
+    const put = stamps.stamped({ op: "put", key: "k", value: "v" }, undefined) as KeyRequest;
+    assertEquals(put.after_stamp, after);
+  }
+});
+
+Deno.test("H35 after a long freeze a write waits for the replicas' clock, unless it is short of time", () => {
+  const stamps = new WriteStamps();
+  stamps.onStatus(statusOf({ alive: true }), 0, 1);
+  assert(!stamps.needsStatus(3000, 8000));
+  assert(stamps.needsStatus(60_000, 65_000));
+  assert(!stamps.needsStatus(60_000, 60_020));
+});
