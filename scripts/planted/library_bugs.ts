@@ -2,6 +2,8 @@
 import type { Bug } from "./bug.ts";
 
 const ORDER_TEST = "tests/client/library/order_test.ts";
+const CLOCK_TEST = "tests/sim/clock_steps_test.ts";
+const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
 const OWN_WRITES = "client/library/own_writes.ts";
 
@@ -34,6 +36,25 @@ export const LIBRARY_BUGS = {
     test: ORDER_TEST,
     testName: "has timed out at a frozen replica",
     changes: [{ file: "client/library/write_stamps.ts", find: ", deadline_stamp: deadline?.stamp", put: "" }],
+  },
+  push_ignored_while_stamps_are_ahead: {
+    test: CLOCK_TEST,
+    testName: "set back by a day",
+    changes: [{
+      file: PUSHES,
+      find: "if (!this.isAhead) return clock.furthest",
+      put: "return clock.furthest",
+    }],
+  },
+  push_limit_not_shared: {
+    test: CLOCK_TEST,
+    testName: "all pushes together",
+    changes: [{ file: PUSHES, find: "if (push_limit !== undefined) {", put: "if (false) {" }],
+  },
+  forwarded_deadline_not_pushed: {
+    test: "tests/replica/eventual/write_stamps_test.ts",
+    testName: "after the clocks were set back",
+    changes: [{ file: PUSHES, find: "if (abandoned !== undefined) this.#pass(abandoned);", put: "" }],
   },
   fence_lifted_without_stamp: {
     test: ORDER_TEST,

@@ -9,6 +9,7 @@ import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts"
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
+import { withClockSteps } from "./draw_clock_steps.ts";
 import { withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
@@ -185,7 +186,8 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const near = isOpen ? withWander(withBandwidth(unlimited)) : unlimited;
   const plain = regions ? withRegions(near) : near;
   if (hasFounder) return withFounder(plain);
-  const scenario = library ? withPrograms(moves || given.faults ? plain : withSickness(plain)) : plain;
+  const stepped = hasExpiry || given.faults ? plain : withClockSteps(plain);
+  const scenario = library ? withPrograms(moves || given.faults ? stepped : withSickness(stepped)) : stepped;
   return hasExpiry ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
 }
 
