@@ -43,6 +43,12 @@ export const MOVE_BUGS = {
     test: "tests/replica/configuration/audit_test.ts",
     testName: "when a member leaves",
   },
+  /** A former replica offers versions from before a collection that it has missed. */
+  outdated_keys_offered: {
+    changes: [{ file: "replica/repair/offers.ts", find: "stamp > missed", put: "stamp > 0 * missed" }],
+    test: "tests/replica/configuration/audit_test.ts",
+    testName: "brings no deleted key back",
+  },
   /** The audit relies on what a directory has confirmed before it was replaced. */
   audit_outlasts_directory: {
     changes: [{

@@ -207,7 +207,7 @@ export class Floors {
     if (isDue && !queue.isDiskFull && peerIds.every(isAlive)) {
       this.#raisedMs = nowMs;
       this.#findForeign();
-      this.#raiseLowest();
+      if (!this.#hasOutdatedKeys(reports)) this.#raiseLowest();
     }
     this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
@@ -215,6 +215,17 @@ export class Floors {
       const isMoving = space.keyspace.config.also !== undefined;
       if (!isMoving && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }
+  }
+
+  /**
+   * Whether this directory has keys of other replicas from before a collection that it has missed. Its lowest position
+   * is the only evidence of that (`Collecting.missedUntil`), and so stays until these keys are gone.
+   */
+  #hasOutdatedKeys(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
+    const { lowest } = this.#options.kept;
+    return this.#foreign.some((name) =>
+      [...reports.values()].some(({ floors }) => floorIn(floors, name) > lowest)
+    );
   }
 
   /** Whether a removed member may still come back with writes, which higher floors would reject. */

@@ -12,6 +12,7 @@ import { mark } from "../../base/mark.ts";
 import { ANSWER_TIMEOUT_MS } from "../../config/staleness.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { GiveMessage, GivenMessage, ListedMessage, ListMessage } from "../../messages/anti_entropy.ts";
+import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
@@ -107,7 +108,8 @@ class PeerOffers {
 
   #give(keyspace: Keyspace, keys: ByteString[]): void {
     const bytesMax = Math.min(this.#repair.pageBytesMax, this.#transfer.window.pageBytes);
-    const { entries, count } = this.#repair.readEntries(keyspace, keys, bytesMax);
+    const { entries: all, count } = this.#repair.readEntries(keyspace, keys, bytesMax);
+    const entries = this.#undeleted(keyspace, all);
     if (count < keys.length) this.unsent.unshift({ kind: "give", keyspace, keys: keys.slice(count) });
     if (entries.length === 0) return;
     mark("offers: a holder gets records that differ");
@@ -121,6 +123,19 @@ class PeerOffers {
     this.#ask<GivenMessage>(retried, question, ({ changed = entries.length }) => {
       this.#repair.core.counters.add("moved_keys_resent", changed);
     });
+  }
+
+  /**
+   * Omits the versions that may have been deleted while this directory was away (HAZARD H14). Why: a replica that no
+   * longer holds the keyspace is not left out, and a holder with new keys or a new directory has no floor to stop them.
+   */
+  #undeleted(keyspace: Keyspace, entries: readonly Entry[]): Entry[] {
+    const missed = this.#repair.core.collecting.missedUntil(keyspace.name);
+    return entries.map(({ key, versions }) => ({
+      key,
+      versions: versions.filter(({ stamp }) => stamp > missed),
+    }))
+      .filter(({ versions }) => versions.length > 0);
   }
 
   /** Sends a request until it is answered. If it fails, `page` is sent after a pause. */

@@ -94,6 +94,12 @@ export class Collecting {
       spaces.some(({ name, isHeld }) => isHeld && (this.#most.get(name) ?? 0) > kept.lowest);
   }
 
+  /** The stamp up to which the local versions may be deleted ones, because of a missed collection; otherwise 0. */
+  missedUntil(keyspace: string): Stamp {
+    const most = this.#most.get(keyspace) ?? 0;
+    return most > this.#options.kept.lowest ? most : 0;
+  }
+
   /** Whether a peer may have missed a tombstone collection. */
   isPeerLeftOut(peer: ReplicaId): boolean {
     const heard = this.#heard.get(peer);

@@ -12,7 +12,8 @@ const [DELETED, KEPT] = [KEYS.slice(0, 8), KEYS.slice(8)];
 
 function ring(ids: string, replication: number, more = {}): ClusterTable {
   const main = { keys: "text", partitioner: "consistent-hash", replication, read_repair: "off", ...more };
-  return { ...table(ids, main), settings: { tombstone_grace_ms: 200, anti_entropy_interval_ms: 200 } };
+  const settings = { tombstone_grace_ms: 200, anti_entropy_interval_ms: 200 };
+  return { ...table(ids, main, { other: { keys: "text", replication: 1 } }), settings };
 }
 
 /** A cluster with the keys `KEPT`, which has removed the tombstones of `DELETED`. */
@@ -115,4 +116,58 @@ Deno.test("H36: a former replica that has restarted deletes an old key only when
   cluster.tick(5000);
   assert(moving.length > 0);
   assertEquals(moving.map((key) => holders(changing, key).join()), moving.map(() => "r1"));
+});
+
+/** Puts back a copy of r4's directory from before r4 gave its keys away, and before `DELETED` were deleted. */
+function withOldCopy(meanwhile: (changing: ChangingCluster) => void): ChangingCluster {
+  const changing = new ChangingCluster(ring("r1 r2 r3 r4", 4, { partitioner: "all" }));
+  const { cluster } = changing;
+  for (const key of KEYS) changing.ask("r1", { op: "put", key, value: "a", level: "ALL" });
+  const { disk } = cluster.stage("r4");
+  const [entries, configuration] = [new Map(disk.entries), disk.configuration];
+  changing.change(ring("r1 r2 r3 r4", 2, { partitioner: "all" }));
+  for (const key of DELETED) changing.ask("r1", { op: "delete", key, level: "ALL" });
+  changing.until(() => DELETED.every((key) => holders(changing, key).length === 0));
+  meanwhile(changing);
+  cluster.tick(3000);
+  cluster.crash("r4");
+  disk.entries.clear();
+  for (const [key, value] of entries) disk.entries.set(key, value);
+  disk.configuration = configuration;
+  cluster.stage("r4").restart();
+  return changing;
+}
+
+/** Events after which a holder no longer knows that its missing keys were deleted. */
+const FORGETTING: Readonly<Record<string, (changing: ChangingCluster) => void>> = {
+  "another move": (changing) => changing.change(ring("r1 r2 r3 r4", 3, { partitioner: "all" })),
+  "the loss of a holder's directory": ({ cluster }) => {
+    cluster.crash("r2");
+    cluster.start("r2", { epoch: "f2" });
+  },
+};
+
+for (const [name, meanwhile] of Object.entries(FORGETTING)) {
+  Deno.test(`H14: an old copy of a former replica brings no deleted key back after ${name}`, () => {
+    const changing = withOldCopy(meanwhile);
+    changing.cluster.start("r4");
+    changing.until(() => KEYS.every((key) => !holders(changing, key).includes("r4")));
+    assertEquals(DELETED.flatMap((key) => holders(changing, key)), []);
+    assertEquals(missing(changing), []);
+  });
+}
+
+Deno.test("H14: an old copy of a former replica knows that it has missed deletes until its keys are gone", () => {
+  const changing = withOldCopy(FORGETTING["another move"]!);
+  const { cluster } = changing;
+  changing.isCarried = ({ from, message }) => from !== "r4" || message.type !== "list";
+  cluster.start("r4");
+  // A new tombstone makes the members raise their lowest positions.
+  cluster.tick(1000);
+  changing.ask("r1", { op: "delete", keyspace: "other", key: "k", level: "ALL" });
+  cluster.tick(3000);
+  cluster.restart("r4");
+  changing.isCarried = () => true;
+  changing.until(() => KEYS.every((key) => !holders(changing, key).includes("r4")));
+  assertEquals(DELETED.flatMap((key) => holders(changing, key)), []);
 });
