@@ -51,3 +51,22 @@ for (const mode of ["eventual", "strong"]) {
     assert(ms < 2000, `${ms} ms`);
   });
 }
+
+Deno.test("A distant replica outside a group follows the first hint to the leader, although it has asked again", async () => {
+  const keyspace = { main: { mode: "strong", keys: "text", replication: 4 } };
+  const cluster = await SimCluster.start({ replicas: 5, keyspace });
+  await cluster.until(() => cluster.leader !== undefined);
+  assert((await cluster.request({ op: "put", key: "a", value: "b" }, { through: cluster.leader })).ok);
+  const ids = ["r1", "r2", "r3", "r4", "r5"];
+  for (const id of ids) cluster.fault({ kind: "slow_link", replicas: [id], delayMs: 150 });
+  await cluster.advance(1000);
+  const beganMs = cluster.nowMs;
+  // The replica outside the group guesses another member for each of its gets.
+  const gets = ids.flatMap((through) =>
+    [1, 2, 3, 4].map(() => cluster.request({ op: "get", key: "a" }, { through }))
+  );
+  assert((await Promise.all(gets)).every(({ ok }) => ok));
+  // One round trip for the hint, one to the leader, and one in which the leader confirms the read.
+  assert(cluster.nowMs - beganMs < 1000, `${cluster.nowMs - beganMs} ms`);
+  await cluster.stop();
+});

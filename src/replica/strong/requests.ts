@@ -263,7 +263,9 @@ export class StrongRequests {
     const isLast = !pending.isLocal && pending.sent?.round === round;
     if (failure.code === "no_leader") {
       pending.open = pending.open.filter((sent) => sent.round !== round);
-      if (!isLast) return;
+      // On a long link the answer comes after the next attempt. Its hint is still better than a second guess.
+      const isHinted = failure.leader !== undefined && failure.leader !== from;
+      if (!isLast && !(isHinted && hasGuessedWrong(pending, failure.leader))) return;
       pending.sent = undefined;
       pending.hint = failure.leader === from ? undefined : failure.leader;
       const { monotonicMs: nowMs } = queue.now;
@@ -542,4 +544,10 @@ export class StrongRequests {
     named?.window.end(named.sequence);
     return true;
   }
+}
+
+/** Whether the current attempt went to a replica that was picked without a hint, and that is not `leader`. */
+function hasGuessedWrong({ isLocal, sent, hint }: Pending, leader: ReplicaId): boolean {
+  return !isLocal && hint === undefined && sent !== undefined && sent.leader === undefined &&
+    sent.to !== leader;
 }
