@@ -15,6 +15,7 @@ import type { GiveMessage, GivenMessage, ListedMessage, ListMessage } from "../.
 import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
+import { probeLink } from "../core/link_probe.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
 import { bytesOf, listedDigest, type RepairCore } from "./exchange.ts";
 import { listBytesOf } from "./page.ts";
@@ -148,7 +149,7 @@ class PeerOffers {
       deadlineMs: Infinity,
       onAnswer: (_from, answer) => {
         this.#transfer.onArrived(question, this.#nowMs);
-        this.#transfer.remove(question);
+        this.#transfer.onConfirmed(question, this.#nowMs);
         this.hasFailed = false;
         onAnswer(answer as Answer);
         this.#onAnswered();
@@ -161,6 +162,9 @@ class PeerOffers {
     const question = { ...unnumbered, round };
     this.#transfer.add(question, bytesOf(question), this.#nowMs);
     this.#repair.send(this.#peer, question);
+    if (question.type !== "give") return;
+    const { keyspace } = question;
+    probeLink(this.#repair.core, { peer: this.#peer, keyspace, transfer: this.#transfer, page: question });
   }
 
   #retry(page: Page): void {
