@@ -392,6 +392,8 @@ export class SimRun {
     if (readsMs > 0) {
       // The reads all start at once, and their answers would time out in the queue of a slow link.
       this.network.liftBandwidth();
+      // Each must succeed, but at the peak of a delay its round trips may not fit into `request_timeout_ms`.
+      world.isWandering = false;
       this.readAll();
       programs?.callAgain();
       await world.runUntil(calmEndMs + readsMs);

@@ -212,11 +212,12 @@ export class SimNetwork {
     const line = joinMessages(encoded, this.#lineBytesMax);
     const lives = { source: this.#endpoints.get(from)!.life, target: this.#endpoints.get(to)!.life };
     const queuedMs = this.#enqueue(way, line);
+    const wanderMs = this.#world.isWandering ? way.wander.at(this.#world.queue.nowMs) : 0;
     for (let i = 0; i < copies; i++) {
       const isLate = !this.#isCalm && random.chance(profile.stragglerPerMille);
       const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax - way.delayMsMin;
       const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.delayMsMin + way.slowMs +
-        way.wander.at(this.#world.queue.nowMs) + queuedMs;
+        wanderMs + queuedMs;
       const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
       const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {

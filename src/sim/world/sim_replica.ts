@@ -743,7 +743,7 @@ export class SimReplica implements SimEndpoint {
       queue.needsSettling = true;
     };
     const delay = new WanderingDelay(this.#world.draw(`wander of ${this.id}`), this.#options.disk.wanderMs);
-    const wander = { maxMs: delay.maxMs, ms: () => delay.at(queue.nowMs) };
+    const wander = { maxMs: delay.maxMs, ms: () => this.#world.isWandering ? delay.at(queue.nowMs) : 0 };
     const disk = new SimDisk({ random, after, wander, onUse, onSync: () => this.#options.onSync(this) });
     this.mend(disk);
     return disk;

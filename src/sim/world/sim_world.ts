@@ -26,6 +26,8 @@ export class SimWorld {
   readonly queue = new EventQueue();
   readonly seed: number;
   readonly complaints: Complaint[] = [];
+  /** Whether the wandering delays of disks and links apply. */
+  isWandering = true;
   readonly #hash = new TraceHash();
   #settledMs = 0;
   readonly #onTrace: ((atMs: number, line: string) => void) | undefined;
