@@ -141,10 +141,10 @@ export class Floors {
     this.#hasNews = true;
   }
 
-  /** The report for heartbeats; undefined if no keyspace collects tombstones, or the directory is too new. */
+  /** The report for heartbeats; undefined if no keyspace has ever collected tombstones, or the directory is too new. */
   report(): FloorReport | undefined {
     const { kept, spaces, isRecovering } = this.#options;
-    if (spaces.length === 0 || !kept.isKnown) return undefined;
+    if (spaces.length === 0 && kept.lowest === 0 || !kept.isKnown) return undefined;
     const { floors, own } = this.#tables();
     return {
       layout: this.#view,

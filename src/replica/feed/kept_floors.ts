@@ -223,6 +223,11 @@ export class KeptFloors {
     });
   }
 
+  /** Notes that no peer has floors. There is nothing to store. */
+  adoptNone(): void {
+    this.#isNew = false;
+  }
+
   /**
    * Whether all received versions may be stored. The check is separate from `sift`. Why: the check runs for
    * every replicated write, and nearly always succeeds.

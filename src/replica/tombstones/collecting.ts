@@ -136,7 +136,6 @@ export class Collecting {
   /** Handles the report in a peer's heartbeat. */
   onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
     const { clock, kept, floors, spaces } = this.#options;
-    if (spaces.length === 0) return;
     const { epoch, known_epochs, recovering, collection } = heartbeat;
     floors.onHeartbeat(peer, heartbeat);
     const lowest = collection?.promise ?? 0;
@@ -161,7 +160,19 @@ export class Collecting {
       // A floor above the lowest position is adopted only when that position has risen.
       this.#hasNews = this.#greatest > kept.lowest;
     }
-    if (!kept.isKnown && this.#hasHeardHolders) this.#adopt(() => {});
+    if (kept.isKnown) return;
+    if (spaces.length === 0) this.#adoptWithoutSpaces(lowest);
+    else if (this.#hasHeardHolders) this.#adopt(() => {});
+  }
+
+  /**
+   * A new directory needs the lowest position of its peers even while no keyspace collects tombstones. Why: when
+   * anti-entropy is turned on again, or a dropped keyspace returns, the directory would be below their old floors.
+   */
+  #adoptWithoutSpaces(lowest: Stamp): void {
+    const { kept, peerIds } = this.#options;
+    if (lowest > 0) this.#adopt(() => {});
+    else if (!this.#isAdopting && peerIds.every((id) => this.#heard.get(id)?.lowest === 0)) kept.adoptNone();
   }
 
   #raiseMost(keyspace: string, floor: Stamp): void {
