@@ -110,3 +110,11 @@ Deno.test("H36: byte keys get on or off the ring only when every member is known
   }
   assertEquals(refusal(ordered, { gone: ring }, "new"), "");
 });
+
+Deno.test("H36: a purge leaves no index behind, even if the byte keys have changed their cells", () => {
+  const ring = { ring: { partitioner: "consistent-hash", replication: 2, read_repair: "off" } };
+  const changing = filled(placed("all", ring), "ring");
+  assertEquals(changing.propose({ content: placed("all"), purge: ["ring"] }), undefined);
+  changing.end();
+  assertEquals([...changing.cluster.stages.values()].flatMap(({ disk }) => disk.keys("i")), []);
+});

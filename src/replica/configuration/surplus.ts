@@ -16,7 +16,7 @@ import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { kindRemoval } from "../../placement/key_kinds.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
-import { dataRange, groupKey, groupRange, KEYS_KEY } from "../../placement/store_keys.ts";
+import { dataRange, groupKey, groupRange, indexRange, KEYS_KEY } from "../../placement/store_keys.ts";
 import { endOf } from "../../placement/store_pages.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
@@ -280,6 +280,16 @@ function dropsOf(keys: readonly Foreign[]): StoreWrite[] {
 function stretchesOf(keyspace: string, { isStrong }: { readonly isStrong: boolean }): Stretch[] {
   // The range ends before "x", which is the last kind of Raft state and must be kept.
   const state = { begin: groupRange(keyspace, "").begin, end: groupKey(keyspace, "x") };
-  const ranges = isStrong ? [state, dataRange(keyspace)] : [dataRange(keyspace)];
-  return ranges.map((range) => ({ ...range, keyspace, value: isStrong ? NOTHING : DROP, next: range.begin }));
+  const stretchOf = (range: KeyRange, value: Uint8Array): Stretch => ({
+    ...range,
+    keyspace,
+    value,
+    next: range.begin,
+  });
+  if (isStrong) return [state, dataRange(keyspace)].map((range) => stretchOf(range, NOTHING));
+  // Deleting a record misses its index entries if the key has changed its cell, or the keyspace has no leaves any more.
+  return [
+    stretchOf(dataRange(keyspace), DROP),
+    ...indexRange(keyspace).map((range) => stretchOf(range, NOTHING)),
+  ];
 }
