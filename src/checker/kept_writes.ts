@@ -31,12 +31,14 @@ import type { Judgement, Violation } from "./verdict.ts";
 
 /**
  * Checks the acknowledged writes of a history. `finals` are the final states of the replicas. With
- * `onlyWrites`, a version may be lost if its write was never acknowledged, even if a get returned it.
+ * `onlyWrites`, a version may be lost if its write was never acknowledged, even if a get returned it. With
+ * `anywhere`, it is enough that one replica has a version, even one that does not hold its key.
  */
 export function judgeKeptWrites(
   history: History,
   finals: ReadonlyMap<string, FinalState>,
-  { onlyWrites }: { readonly onlyWrites: boolean } = { onlyWrites: false },
+  { onlyWrites = false, anywhere = false }: { readonly onlyWrites?: boolean; readonly anywhere?: boolean } =
+    {},
 ): Violation[] {
   const violations: Violation[] = [];
   const touches = new Touches(history.operations);
@@ -55,7 +57,8 @@ export function judgeKeptWrites(
         key,
         descent,
         deletions,
-        finals: statesOf(key, finals, history.holders),
+        anywhere,
+        finals: statesOf(key, finals, anywhere ? undefined : history.holders),
       }),
       // With contexts, concurrent writes become siblings, so the order of their versions does not matter.
       ...(descent.hasContexts ? [] : misorderedWrites(writes, history)),
@@ -107,7 +110,8 @@ function exemptIn(history: History, writes: readonly Operation[]): string[] {
 function lostWrites(
   operations: readonly Operation[],
   history: History,
-  { key, descent, deletions, finals }: {
+  { key, descent, deletions, finals, anywhere }: {
+    readonly anywhere: boolean;
     readonly key: string;
     readonly descent: Descent;
     readonly deletions: Deletions;
@@ -124,10 +128,14 @@ function lostWrites(
   for (const operation of operations) {
     const versions = touchedVersions(operation);
     if (versions.length === 0 || isLostWithDisks(operation, history)) continue;
-    for (const { replica, held, covers } of ends) {
+    const losses = ends.map(({ replica, held, covers }) => {
       const lost = versions.find((version) =>
         !covers(version) && !(held.length === 0 && deletions.explain(version, Infinity))
       );
+      return { replica, held, lost };
+    });
+    if (anywhere && losses.some(({ lost }) => !lost)) continue;
+    for (const { replica, held, lost } of losses) {
       if (!lost) continue;
       // Without causal contexts, the order of the versions is enough to show that the write was not replaced.
       const isPlain = held.length === 0 || !descent.hasContexts && !operation.siblings;

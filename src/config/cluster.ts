@@ -20,7 +20,7 @@ import { TOKEN_ORIGINS_MAX } from "../protocol/tokens.ts";
 import { type KeyspaceConfig, NAME, parseKeyspace } from "./keyspace.ts";
 import type { LocalMark, Sender } from "./local.ts";
 import { stalenessProblem } from "./staleness.ts";
-import { type ConfigProblem, type Range, Table } from "./table.ts";
+import { type ConfigProblem, type Domain, type Range, Table } from "./table.ts";
 
 /** An address to listen on. */
 export interface Place {
@@ -261,6 +261,14 @@ const SETTINGS: Readonly<Record<Exclude<keyof Settings, "tls">, Range>> = {
   scrubIntervalMs: { fallback: 7 * 86_400_000, min: 1000, max: 365 * 86_400_000 },
 };
 
+const TLS = { fallback: "off", allowed: TLS_MODES } as const;
+
+/** The keys under `[settings]`, with their values. The simulator draws its settings from this table. */
+export const SETTING_KEYS: Readonly<Record<string, Domain>> = {
+  ...Object.fromEntries(Object.entries(SETTINGS).map(([name, range]) => [snakeCase(name), range])),
+  tls: TLS,
+};
+
 /** Smallest memory limit that can be configured. A replica without data uses about 100 MiB. */
 const MEMORY_BYTES_MIN = 256 * 1024 * 1024;
 
@@ -494,7 +502,7 @@ export function placeText({ host, port }: Place): string {
 
 /** The keys allowed under `[settings]`. */
 export function settingNames(): string[] {
-  return [...Object.keys(SETTINGS).map(snakeCase), "tls"];
+  return Object.keys(SETTING_KEYS);
 }
 
 function parseSettings(table: Table): Settings {
@@ -502,7 +510,7 @@ function parseSettings(table: Table): Settings {
   const names = Object.keys(SETTINGS) as (keyof typeof SETTINGS)[];
   for (const name of names) values[name] = table.integer(snakeCase(name), SETTINGS[name]);
   table.refuseUnknown(settingNames());
-  const settings = { ...values, tls: table.choice("tls", TLS_MODES, "off") } as Settings;
+  const settings = { ...values, tls: table.choice("tls", TLS) } as Settings;
   const lineMin = lineBytesMin(settings.valueBytesMax);
   const { valueBytesMax, segmentBytes, merkleBuckets, memoryBytesMax, failureTimeoutMs } = settings;
   const lineBytesMax = table.has("line_bytes_max") ? settings.lineBytesMax : lineMin;

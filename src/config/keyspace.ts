@@ -1,9 +1,16 @@
 /** The configuration of one keyspace: how its keys are placed and replicated. @module */
 import { advised } from "../base/problem.ts";
 import { type Partitioner, PARTITIONERS } from "../membership/partitioner.ts";
-import { EVENTUAL_LEVELS, type Level, parseLevel, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
-import { SIBLINGS_CEILING } from "../protocol/limits.ts";
-import type { Table } from "./table.ts";
+import {
+  EVENTUAL_LEVELS,
+  type Level,
+  LEVELS,
+  parseLevel,
+  requiredCount,
+  STRONG_LEVELS,
+} from "../protocol/level.ts";
+import { MEMBERS_MAX, SIBLINGS_CEILING } from "../protocol/limits.ts";
+import type { Domain, Table } from "./table.ts";
 
 /**
  * The modes of a keyspace. `eventual`: copies become equal eventually. `strong`: replicas agree on each write
@@ -30,8 +37,23 @@ const COORDINATIONS = ["asked", "spread"] as const;
 /** One of `COORDINATIONS`. */
 export type Coordination = typeof COORDINATIONS[number];
 
-/** Range of `siblings_max`. */
-const SIBLINGS = { fallback: 64, min: 1, max: SIBLINGS_CEILING };
+/**
+ * The keys of `[keyspace.NAME]`, with their values. The members narrow `replication`, and the mode narrows
+ * `default_level`. The simulator draws its keyspaces from this table.
+ */
+export const KEYSPACE_KEYS = {
+  mode: { fallback: "eventual", allowed: MODES },
+  keys: { fallback: "byte", allowed: ["byte", "text"] },
+  partitioner: { fallback: "all", allowed: PARTITIONERS },
+  replication: { fallback: MEMBERS_MAX, min: 1, max: MEMBERS_MAX },
+  default_level: { fallback: "QUORUM", allowed: LEVELS },
+  read_repair: { fallback: "background", allowed: ["background", "blocking", "off"] },
+  hinted_handoff: { fallback: true, allowed: [true, false] },
+  anti_entropy: { fallback: true, allowed: [true, false] },
+  siblings: { fallback: false, allowed: [true, false] },
+  siblings_max: { fallback: 64, min: 1, max: SIBLINGS_CEILING },
+  coordination: { fallback: "asked", allowed: COORDINATIONS },
+} as const satisfies Readonly<Record<string, Domain>>;
 
 /** The placement of the keys of one keyspace. */
 export interface Placed {
@@ -84,10 +106,10 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
       ),
     );
   }
-  const mode = table.choice("mode", MODES, "eventual");
+  const mode = table.choice("mode", KEYSPACE_KEYS.mode);
   const isStrong = mode === "strong";
-  const keys = table.choice("keys", ["byte", "text"], "byte");
-  const partitioner = table.choice("partitioner", PARTITIONERS, "all");
+  const keys = table.choice("keys", KEYSPACE_KEYS.keys);
+  const partitioner = table.choice("partitioner", KEYSPACE_KEYS.partitioner);
   if (partitioner === "byte-ordered" && keys !== "byte") {
     table.problem(
       "partitioner",
@@ -97,9 +119,13 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
   // The maximum is at least 1. Why: a file without replicas should get only one problem, which is reported
   // elsewhere.
   const countMax = Math.max(1, memberCount);
-  const replication = table.integer("replication", { fallback: countMax, min: 1, max: countMax });
+  const replication = table.integer("replication", {
+    ...KEYSPACE_KEYS.replication,
+    fallback: countMax,
+    max: countMax,
+  });
   const levels = isStrong ? STRONG_LEVELS : EVENTUAL_LEVELS;
-  const fallback = isStrong ? "LINEARIZABLE" : "QUORUM";
+  const fallback = isStrong ? "LINEARIZABLE" : KEYSPACE_KEYS.default_level.fallback;
   const levelText = table.has("default_level")
     ? table.word("default_level", /./, levels.join(", "))
     : fallback;
@@ -122,26 +148,19 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
     );
   }
   if (isStrong) checkStrong(table, partitioner);
-  const readRepair = table.choice("read_repair", ["background", "blocking", "off"], "background");
-  const hintedHandoff = table.boolean("hinted_handoff", { fallback: true });
-  const antiEntropy = table.boolean("anti_entropy", { fallback: true });
-  const coordination = table.choice("coordination", COORDINATIONS, "asked");
-  const siblings = table.boolean("siblings", { fallback: false });
+  const readRepair = table.choice("read_repair", KEYSPACE_KEYS.read_repair);
+  const hintedHandoff = table.boolean("hinted_handoff", KEYSPACE_KEYS.hinted_handoff);
+  const antiEntropy = table.boolean("anti_entropy", KEYSPACE_KEYS.anti_entropy);
+  const coordination = table.choice("coordination", KEYSPACE_KEYS.coordination);
+  const siblings = table.boolean("siblings", KEYSPACE_KEYS.siblings);
   if (table.has("siblings_max") && !siblings && !isStrong) {
     table.problem(
       "siblings_max",
       advised("has no effect without siblings", "set siblings = true, or remove it"),
     );
   }
-  const siblingsMax = table.integer("siblings_max", SIBLINGS);
-  table.refuseUnknown([
-    "mode",
-    "keys",
-    "partitioner",
-    "replication",
-    "default_level",
-    ...EVENTUAL_FIELDS,
-  ]);
+  const siblingsMax = table.integer("siblings_max", KEYSPACE_KEYS.siblings_max);
+  table.refuseUnknown(Object.keys(KEYSPACE_KEYS));
   return {
     name,
     mode,

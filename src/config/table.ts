@@ -19,6 +19,15 @@ export interface Range {
   readonly max: number;
 }
 
+/** The allowed values of a word or a flag, and its default. */
+export interface Choice<T = string | boolean> {
+  readonly fallback: T;
+  readonly allowed: readonly T[];
+}
+
+/** The values that a key may have. */
+export type Domain = Range | Choice;
+
 /** One TOML table. */
 export class Table {
   readonly #fields: Readonly<Record<string, unknown>>;
@@ -95,7 +104,7 @@ export class Table {
     return "";
   }
 
-  choice<T extends string>(name: string, allowed: readonly T[], fallback: T): T {
+  choice<T extends string>(name: string, { allowed, fallback }: Choice<T>): T {
     const value = this.#get(name);
     if (value === undefined) return fallback;
     const choice = allowed.find((candidate) =>

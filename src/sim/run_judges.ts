@@ -9,6 +9,7 @@ import { judgeKeptWrites } from "../checker/kept_writes.ts";
 import { judgeLinearizability } from "../checker/register/linearizability.ts";
 import { type Judgement, type JudgeName, JUDGES, type Verdict, type Violation } from "../checker/verdict.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
+import { collectsTombstones, type KeyspaceConfig } from "../config/keyspace.ts";
 import { judgeCarriedSessions } from "./clients/carried_sessions.ts";
 import type { Nemesis } from "./faults/nemesis.ts";
 import type { FaultKind, Scenario } from "./scenario/scenario.ts";
@@ -52,8 +53,10 @@ export interface RunResult {
 export interface JudgedRun {
   readonly scenario: Scenario;
   readonly config: ClusterConfig;
+  /** Every configuration that a replica may have run. */
+  readonly configs: readonly ClusterConfig[];
   readonly nemesis: Pick<Nemesis, "diskLosses">;
-  readonly replicas: readonly Pick<SimReplica, "hintsDropped">[];
+  readonly replicas: readonly Pick<SimReplica, "hintsDropped" | "isMember" | "config">[];
   histories(): ReadonlyMap<string, History>;
 }
 
@@ -63,16 +66,56 @@ const OPERATIONS_MIN = 100;
 /** The kind of a finding that reports too few successful requests. */
 export const PROVES_NOTHING = "proves_nothing";
 
+/** The judges, and the kinds of the simulator's findings, which demand that something happens in time. */
+const OF_TIME = [
+  "availability",
+  "limits",
+  "progress",
+  "not_ready",
+  "move",
+  "surplus",
+  "calm_read",
+  "calm_call",
+  PROVES_NOTHING,
+];
+
+/** Whether a finding counts in a scenario. */
+export function counts({ phases }: Scenario, { judge, kind }: Finding): boolean {
+  return !phases.safetyOnly || !OF_TIME.includes(judge === "simulator" ? kind : judge);
+}
+
+/** Whether a keyspace has had a property in all configurations that declare it. */
+export function isAlways(
+  { configs }: Pick<JudgedRun, "configs">,
+  keyspace: string,
+  has: (config: KeyspaceConfig) => boolean,
+): boolean {
+  return configs.every(({ keyspaces }) => !keyspaces.has(keyspace) || has(keyspaces.get(keyspace)!));
+}
+
+/** Whether a keyspace has a property now, and on every member. A member keeps the edits of its file to itself. */
+function isEverywhere(run: JudgedRun, keyspace: string, has: (config: KeyspaceConfig) => boolean): boolean {
+  const running = run.replicas.filter(({ isMember }) => isMember).map(({ config }) => config);
+  return isAlways({ configs: [run.config, ...running] }, keyspace, has);
+}
+
+/** Whether the tombstones of a keyspace may have been collected at some time. */
+export function hasCollected(run: Pick<JudgedRun, "configs">, keyspace: string): boolean {
+  return !isAlways(run, keyspace, (config) => !collectsTombstones(config));
+}
+
 /**
  * Checks the replicas' data before the final reads. With anti-entropy, all copies must be equal and contain
  * the acknowledged writes. Without anti-entropy, hints must have delivered these writes, unless hints were
- * lost. The check is skipped if both anti-entropy and hinted handoff are off, or if values expire.
+ * lost. The check is skipped if anti-entropy is off and hinted handoff ever was, or if values expire.
  */
 export function judgeBeforeReads(run: JudgedRun): Finding[] {
+  if (run.scenario.phases.safetyOnly) return [];
   const hasLostHints = run.nemesis.diskLosses.length > 0 ||
     run.replicas.some((each) => each.hintsDropped > 0);
   return [...run.histories()].flatMap(([keyspace, history]) => {
-    const { antiEntropy, hintedHandoff } = run.config.keyspaces.get(keyspace) ?? {};
+    const antiEntropy = isEverywhere(run, keyspace, (config) => config.antiEntropy);
+    const hintedHandoff = isAlways(run, keyspace, (config) => config.hintedHandoff);
     if (!antiEntropy && (!hintedHandoff || hasLostHints) || ttlsIn(run, keyspace).size > 0) return [];
     const finals = finalStates(history);
     const violations = antiEntropy
@@ -88,23 +131,28 @@ export function judgeBeforeReads(run: JudgedRun): Finding[] {
 }
 
 /**
- * Selects the checkers for a keyspace. Copies may differ if read repair and anti-entropy are both off.
- * Without sessions, reads are monotonic only if read repair is blocking and no disk was lost. Causality holds
+ * Selects the checkers for a keyspace. Copies may differ if read repair and anti-entropy are both off in the end.
+ * Without sessions, reads are monotonic only if read repair was always blocking and no disk was lost. Causality holds
  * for clients with sessions. Where values expire, most checkers would take them for lost.
  */
 export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[] {
   const { scenario, config } = run;
-  const { mode, readRepair, antiEntropy } = config.keyspaces.get(keyspace) ?? {};
+  const { mode } = config.keyspaces.get(keyspace) ?? {};
+  const antiEntropy = isEverywhere(run, keyspace, (config) => config.antiEntropy);
+  const hasReadRepair = isEverywhere(run, keyspace, ({ readRepair }) => readRepair !== "off");
   if (ttlsIn(run, keyspace).size > 0) return ["expiry", "read_values"];
-  if (mode === "strong") return ["linearizability", "convergence", "read_values"];
-  const isMended = antiEntropy === true || scenario.phases.readsMs > 0 && readRepair !== "off";
+  const { safetyOnly, readsMs } = scenario.phases;
+  const isMended = !safetyOnly && (mode === "strong" || antiEntropy || readsMs > 0 && hasReadRepair);
+  const convergence = isMended ? ["convergence"] as const : [];
+  if (mode === "strong") return ["linearizability", ...convergence, "read_values"];
   const { sessions } = scenario.clients;
   return [
-    ...(isMended ? ["kept_writes", "convergence"] as const : []),
+    "kept_writes",
+    ...convergence,
     ...(sessions || isMonotonic(run, keyspace) ? ["sessions"] as const : []),
     ...(sessions ? ["causality"] as const : []),
     "read_values",
-    "availability",
+    ...(safetyOnly ? [] : ["availability"] as const),
   ];
 }
 
@@ -113,7 +161,12 @@ export interface Promises extends Lifetimes {
   readonly judges: readonly JudgeName[];
   /** Whether reads never go back, even without sessions. */
   readonly isMonotonic: boolean;
+  /** Whether copies may still differ in the end. */
+  readonly mayDiffer?: boolean;
 }
+
+/** Where copies may differ, one replica must have each acknowledged write. */
+const ANYWHERE = { onlyWrites: true, anywhere: true };
 
 type Judged = Pick<RunResult, "findings" | "overBudgetCount">;
 
@@ -122,7 +175,9 @@ function judgeKeyspace(judge: JudgeName, history: History, promises: Promises): 
     case "linearizability":
       return judgeLinearizability(history);
     case "kept_writes":
-      return { violations: judgeKeptWrites(history, finalStates(history)) };
+      return {
+        violations: judgeKeptWrites(history, finalStates(history), promises.mayDiffer ? ANYWHERE : {}),
+      };
     case "convergence":
       return { violations: judgeConvergence(finalStates(history), history) };
     case "sessions":
@@ -172,8 +227,9 @@ export function judgeRun(
   const { findings: [...findings], overBudgetCount } = judgeHistories(histories, (keyspace) => ({
     judges: judgesOf(run, keyspace),
     isMonotonic: isMonotonic(run, keyspace),
+    mayDiffer: !judgesOf(run, keyspace).includes("convergence"),
     ttls: ttlsIn(run, keyspace),
-    earlyMsMax: run.config.settings.clockSkewMaxMs,
+    earlyMsMax: Math.max(...run.configs.map(({ settings }) => settings.clockSkewMaxMs)),
   }));
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
@@ -191,8 +247,9 @@ function ttlsIn({ scenario }: JudgedRun, keyspace: string): Map<string, number> 
   return new Map(steps.map(({ key, ttlMs }) => [String(key), ttlMs]));
 }
 
-function isMonotonic({ config, nemesis }: JudgedRun, keyspace: string): boolean {
-  return config.keyspaces.get(keyspace)?.readRepair === "blocking" && nemesis.diskLosses.length === 0;
+function isMonotonic(run: JudgedRun, keyspace: string): boolean {
+  return isAlways(run, keyspace, ({ readRepair }) => readRepair === "blocking") &&
+    run.nemesis.diskLosses.length === 0;
 }
 
 /**

@@ -8,7 +8,6 @@ import type { History, Operation, Snapshot } from "../checker/history/history.ts
 import { hasLost } from "../checker/register/register.ts";
 import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
-import { collectsTombstones } from "../config/keyspace.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import type { Message } from "../messages/envelope.ts";
 import type { Command } from "../messages/command.ts";
@@ -22,7 +21,15 @@ import { holdersIn } from "./holders.ts";
 import { CALL_JUDGES, judgeCalls } from "./programs/call_judges.ts";
 import { Programs } from "./programs/programs.ts";
 import { StoredWrites } from "./programs/stored_writes.ts";
-import { type Finding, judgeBeforeReads, judgeRun, judgesOf, type RunResult } from "./run_judges.ts";
+import {
+  counts,
+  type Finding,
+  hasCollected,
+  judgeBeforeReads,
+  judgeRun,
+  judgesOf,
+  type RunResult,
+} from "./run_judges.ts";
 import { configOf, contentOf, replicaName, type Scenario } from "./scenario/scenario.ts";
 import { settle } from "./world/settle.ts";
 import { SimClock } from "./world/sim_clock.ts";
@@ -60,6 +67,8 @@ export class SimRun {
   readonly disturbances: Disturbances;
   readonly workload: Workload;
   readonly scenario: Scenario;
+  /** Every configuration so far that was agreed, or written to the files. */
+  readonly configs: ClusterConfig[] = [];
   /** Set if the clients use the library. */
   readonly #library: { readonly programs: Programs; readonly stored: StoredWrites } | undefined;
   readonly #marks: MarkCounts | undefined;
@@ -75,8 +84,6 @@ export class SimRun {
   readonly #purged = new Set<string>();
   /** The highest replication factor so far, by keyspace. */
   readonly #copies = new Map<string, number>();
-  /** The request timeouts of all configurations so far. */
-  readonly #requestTimeoutsMs: number[];
   readonly #watches = new Map<string, GroupWatch<Command>>();
 
   /** Throws `TypeError` if the initial configuration of the scenario is invalid. */
@@ -121,7 +128,6 @@ export class SimRun {
       config,
       (sentence) => world.violate("configuration", sentence),
     );
-    this.#requestTimeoutsMs = [];
     this.#onConfig(config);
     this.#moves = new Moves(world, replicas, this.#configurations);
     this.disturbances = new Disturbances({ world, network, replicas });
@@ -133,7 +139,7 @@ export class SimRun {
       disturbances: this.disturbances,
       fileAfter: (change) => {
         const file = configAfter(scenario, change);
-        this.#requestTimeoutsMs.push(file.settings.requestTimeoutMs);
+        this.configs.push(file);
         return file;
       },
       move: (change, gone) => {
@@ -198,7 +204,7 @@ export class SimRun {
     const isStable = this.#configurations.newest.value.step === undefined;
     const keyspaces = this.#keyspaces = keyspacesOf(config);
     this.#placements.push({ fromMs: this.#changedMs, ...isStable && { keyspaces } });
-    this.#requestTimeoutsMs.push(config.settings.requestTimeoutMs);
+    this.configs.push(config);
     for (const { name, replication } of config.keyspaces.values()) {
       this.#copies.set(name, Math.max(replication, this.#copies.get(name) ?? 0));
     }
@@ -272,7 +278,7 @@ export class SimRun {
         clockSpreadMs: this.nemesis.clockSpreadMs,
         faults: this.nemesis.struck,
         snapshots,
-        collectsTombstones: collectsTombstones(this.#config.keyspaces.get(keyspace)!) ? true : undefined,
+        collectsTombstones: hasCollected(this, keyspace) ? true : undefined,
         holders,
       });
     }
@@ -312,7 +318,7 @@ export class SimRun {
     // reads check their availability instead.
     if (this.workload.traced.has(operation) || placed.config.mode === "strong") return operation;
     return this.disturbances.withLive(operation, placed, {
-      requestTimeoutsMs: this.#requestTimeoutsMs,
+      requestTimeoutsMs: this.configs.map(({ settings }) => settings.requestTimeoutMs),
       patienceMs: this.scenario.clients.timeoutMs,
     });
   }
@@ -330,7 +336,10 @@ export class SimRun {
       const config = this.#config.keyspaces.get(keyspace);
       const isStrong = config?.mode === "strong";
       if (config === undefined || config.readRepair === "off" && !isStrong) continue;
+      const placed = this.placedIn(keyspace);
       for (const key of new Set(operations.map((operation) => operation.key))) {
+        // After a purge, the name may belong to a keyspace with another kind of keys.
+        if (!placed.parseKey(key).ok) continue;
         client++;
         workload.turnTo(client, random.pick(replicas).id, { stays: true });
         const request = {
@@ -414,7 +423,7 @@ export class SimRun {
           operations: [],
         })),
         ...findings,
-      ],
+      ].filter((finding) => counts(scenario, finding)),
       trace: world.traceHash,
       operationCount: operations.length,
       okCount: operations.filter(({ outcome }) => outcome === "ok").length,
@@ -429,8 +438,18 @@ export class SimRun {
   #judgeCalls(histories: ReadonlyMap<string, History>): Finding[] {
     if (this.#library === undefined) return [];
     const { programs: { calls, watched }, stored } = this.#library;
-    const { scenario, config, nemesis, disturbances } = this;
-    return judgeCalls({ calls, watched, stored, histories, scenario, config, nemesis, disturbances });
+    const { scenario, config, configs, nemesis, disturbances } = this;
+    return judgeCalls({
+      calls,
+      watched,
+      stored,
+      histories,
+      scenario,
+      config,
+      configs,
+      nemesis,
+      disturbances,
+    });
   }
 
   /** The number of checked keyspaces, by checker. The simulator's own checks and those of calls are counted once. */

@@ -319,3 +319,10 @@ Deno.test("A tombstone in one snapshot equals the same version without a known v
   assertEquals(judgeConvergence(finals(null), options), []);
   assertEquals(judgeConvergence(finals(null, "x"), options).length, 1);
 });
+
+Deno.test("Where copies may differ, a write is lost only if no replica has it", () => {
+  const history = { operations: [put(5)], copies: COPIES, diskLosses: [], clockSpreadMs: 0 };
+  const kindsWith = (r4: HistoryVersion | undefined): unknown[] =>
+    judgeKeptWrites(history, finalsOf({ r1: undefined, r4 }), { anywhere: true }).map(({ kind }) => kind);
+  assertEquals([kindsWith(FIVE), kindsWith(undefined)], [[], ["lost"]]);
+});

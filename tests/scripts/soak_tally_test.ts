@@ -80,7 +80,7 @@ Deno.test("All marks in the sources are listed, and a run reaches no others", as
 
 Deno.test("The summary of a run counts its operations, faults and judges", async () => {
   const marks: MarkCounts = new Map();
-  const result = await simulate(7, { marks });
+  const result = await simulate(7, { marks, readRepair: "background" });
   const summary = summariseRun(result, marks);
   assertEquals(summary.marks, [...marks.keys()]);
   assertEquals([summary.seed, summary.trace, summary.wrong], [7, result.trace, undefined]);

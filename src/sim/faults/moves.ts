@@ -108,12 +108,23 @@ export class Moves {
       onLost: retry,
       onReply: (result) => {
         this.#world.trace(`change: ${result.ok ? "made" : result.failure.message}`);
-        // A lost machine must be removed, even if a move has to end first.
-        const isRefused = !result.ok && result.failure.code === "malformed_request" && !change.gone?.length;
-        if (!result.ok && !isRefused) retry();
-        else if (change === this.#open) this.#open = undefined;
+        if (change !== this.#open) return;
+        const refusal = !result.ok && result.failure.code === "malformed_request"
+          ? result.failure
+          : undefined;
+        if (result.ok || refusal && !change.gone?.length) return void (this.#open = undefined);
+        // A lost machine must be removed, even if a move has to end first, or a keyspace cannot be created.
+        const next = this.#open = refusal ? withoutRefused(change, refusal.message) : change;
+        this.#world.queue.after(RETRY_MS, () => this.#ask(next));
       },
     });
     if (!isSent) retry();
   }
+}
+
+/** The change without the keyspaces that a refusal names, because their old data is in the way. */
+function withoutRefused(change: Change, message: string): Change {
+  const tables = Object.entries(change.content.keyspace as ClusterTable);
+  const keyspace = Object.fromEntries(tables.filter(([name]) => !message.includes(`keyspace "${name}"`)));
+  return { ...change, content: { ...change.content, keyspace } };
 }

@@ -10,7 +10,7 @@ import type { History } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Disturbances } from "../faults/disturbances.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
-import type { Finding } from "../run_judges.ts";
+import { type Finding, isAlways } from "../run_judges.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import type { StoredWrites } from "./stored_writes.ts";
 
@@ -31,6 +31,7 @@ export interface JudgedCalls {
   readonly stored: StoredWrites;
   readonly scenario: Scenario;
   readonly config: ClusterConfig;
+  readonly configs: readonly ClusterConfig[];
   readonly nemesis: Pick<Nemesis, "diskLosses" | "rollbacks">;
   readonly disturbances: Pick<Disturbances, "wasAway">;
 }
@@ -54,14 +55,15 @@ export function judgeCalls(run: JudgedCalls): Finding[] {
 function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
   const { scenario, config, nemesis, disturbances } = run;
   const { keyspace, operation } = calls[0]!;
-  const { mode, siblings, replication, coordination } = config.keyspaces.get(keyspace)!;
+  const { mode, siblings, replication } = config.keyspaces.get(keyspace)!;
   const key = { calls, stored: run.stored.of(keyspace, operation.key) };
   if (mode === "strong" && hasForked(run)) return [];
   const findings = findingsOf("at_most_once", judgeAtMostOnce(key, { siblings }));
   if (siblings) return findings;
   findings.push(...findingsOf("write_order", judgeWriteOrder(key)));
   // With `spread`, even a write that its first replica coordinates may have been offered to another one before.
-  if (mode === "strong" || coordination === "spread") return findings;
+  const isAsked = isAlways(run, keyspace, ({ coordination }) => coordination === "asked");
+  if (mode === "strong" || !isAsked) return findings;
   findings.push(...findingsOf("write_order", judgeCallOrder(key)));
   const isEverywhere = replication === config.members.length &&
     !scenario.faults.some(({ kind }) => kind === "move");

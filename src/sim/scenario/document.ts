@@ -22,6 +22,7 @@ import {
   type ClockProfile,
   type ClusterPlan,
   configOf,
+  configsOf,
   DEFAULT_GOALS,
   type DiskProfile,
   type Fault,
@@ -111,8 +112,14 @@ const TABLES: FieldKind<readonly Table[]> = {
 };
 
 const PHASES: Shape<Phases> = {
-  kinds: { faultsMs: DURATION, calmMs: DURATION, readsMs: DURATION, okPerMilleMin: PER_MILLE },
-  defaults: { faultsMs: 35_000, calmMs: 15_000, readsMs: 10_000, okPerMilleMin: 0 },
+  kinds: {
+    faultsMs: DURATION,
+    calmMs: DURATION,
+    readsMs: DURATION,
+    okPerMilleMin: PER_MILLE,
+    safetyOnly: FLAG,
+  },
+  defaults: { faultsMs: 35_000, calmMs: 15_000, readsMs: 10_000, okPerMilleMin: 0, ...absent("safetyOnly") },
 };
 
 const CLUSTER: Shape<ClusterPlan> = {
@@ -377,7 +384,8 @@ function problemIn(scenario: Scenario): string | undefined {
   }
   const led = roles.find((role) => role !== "some");
   if (led !== undefined && !isLed) return `a scenario without a strong keyspace has no ${led}`;
-  const step = steps.find(({ keyspace }) => !last.value.keyspaces.has(keyspace));
+  const declared = new Set(configsOf(scenario).flatMap(({ keyspaces }) => [...keyspaces.keys()]));
+  const step = steps.find(({ keyspace }) => !declared.has(keyspace));
   if (step) return `[[step]] or [load]: there is no keyspace ${step.keyspace}`;
   const needsLibrary = scenario.clients.balancer || scenario.clients.defaultLimits ||
     steps.some((each) => CALL_FIELDS.some((name) => each[name]));

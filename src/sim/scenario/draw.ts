@@ -5,14 +5,15 @@
  */
 import { Random } from "../../base/random.ts";
 import type { Coordination, KeyspaceConfig } from "../../config/keyspace.ts";
-import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts";
+import type { Partitioner } from "../../membership/partitioner.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
 import { withClockSteps } from "./draw_clock_steps.ts";
-import { withExpiry } from "./draw_expiry.ts";
+import { ConfigDraw, editsOf, type Tables, type Values } from "./draw_config.ts";
+import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS, withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
-import { drawMoves } from "./draw_moves.ts";
+import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
 import { withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
@@ -20,7 +21,7 @@ import { withWander } from "./draw_wander.ts";
 import {
   type ClientProfile,
   type ClockProfile,
-  type ClusterPlan,
+  configsOf,
   DEFAULT_GOALS,
   type DiskProfile,
   type NetworkProfile,
@@ -63,6 +64,10 @@ export interface DrawOptions {
   readonly hasDeletes?: boolean;
   /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
   readonly expiry?: boolean;
+  /** Whether settings come from their whole ranges. Only safety is judged then. */
+  readonly extremes?: boolean;
+  /** The fewest copies of a key. By default all members but one, unless no option but `moves` is given. */
+  readonly copiesMin?: number;
   /** The grace period of tombstones. */
   readonly graceMs?: number;
 }
@@ -71,11 +76,6 @@ const PHASES = { faultsMs: 35_000, calmMs: 15_000, readsMs: 10_000, okPerMilleMi
 
 /** Time after which clients start. Most replicas are connected by then. */
 const FIRST_STEP_MS = 500;
-
-/** A low value of `clock_skew_max_ms`, which the clock skew exceeds in some scenarios. */
-const CLOCK_SKEW_STRICT_MS = 5000;
-
-const VALUE_BYTES_MAX = 4096;
 
 /**
  * Share of seeds that use sessions. The other seeds run without sessions. Why: a request in a session may
@@ -124,8 +124,17 @@ const BANDWIDTH_PER_MILLE = 150;
 /** Share of the seeds without the library, a founder or `withoutFile` that have regions. */
 const REGIONS_PER_MILLE = 250;
 
-/** Share of keyspaces with siblings. */
-const SIBLINGS_PER_MILLE = 250;
+/** Share of the seeds without expiry, a founder or `withoutFile` whose settings come from their whole ranges. */
+const EXTREMES_PER_MILLE = 120;
+
+/** The values of `copiesMin` in seeds with moves, and in other seeds. */
+const COPIES_MIN = {
+  moves: [1, 2, 2, undefined],
+  others: [1, 2, ...Array<undefined>(10).fill(undefined)],
+} as const;
+
+/** The largest error of a clock. */
+const SKEW_MS_MAX = 20_000;
 
 /**
  * Pairs of write and read levels. With many of these pairs, read and write quorums overlap, so reads must see
@@ -144,15 +153,14 @@ export const LEVEL_PAIRS: readonly LevelPair[] = [
 /** Text keys, some with characters that sort differently in UTF-8 and UTF-16, or that JSON escapes. */
 const TEXT_KEYS = ["a", "z".repeat(200), "é", "😀", "\uffee", 'say "hi"', "tab\there", "0", "ключ", " "];
 
-const TEXT_PARTITIONERS: readonly Partitioner[] = ["all", "consistent-hash"];
+/** The distance of two byte keys. It is odd, so that a few keys already lie in the ranges of all replicas. */
+const BYTE_STRIDE = 67;
 
-/** A keyspace that clients use. */
+/** The name of the additional strong keyspace. */
+const LEDGER = "ledger";
+
+/** A keyspace that clients use from `fromMs` on, until another one has its name. */
 interface DrawnKeyspace extends StepKeyspace {
-  readonly copies: number;
-  /**
-   * The time from which clients use the keyspace. In the result of `drawCluster`, the field instead holds the
-   * number of the change that adds the keyspace, or 0.
-   */
   readonly fromMs: number;
 }
 
@@ -173,7 +181,12 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const mayHaveRegions = isOpen && !library && !hasFounder && !withoutFile;
   const regions = given.regions ??
     (mayHaveRegions && Random.of(seed, "has regions").chance(REGIONS_PER_MILLE));
+  const isPlain = isOpen && !withoutFile && !hasFounder;
   const options = {
+    extremes: isPlain && !hasExpiry && Random.of(seed, "extremes").chance(EXTREMES_PER_MILLE),
+    copiesMin: isPlain && !regions
+      ? Random.of(seed, "copies min").pick(COPIES_MIN[moves ? "moves" : "others"])
+      : undefined,
     ...withoutFile && WITHOUT_FILE,
     ...hasFounder && FOUNDER,
     ...given,
@@ -181,6 +194,7 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
     withoutFile,
     library,
     regions,
+    expiry: hasExpiry,
   };
   const unlimited = drawWithoutExpiry(seed, options);
   const near = isOpen ? withWander(withBandwidth(unlimited)) : unlimited;
@@ -201,33 +215,20 @@ function withBandwidth(scenario: Scenario): Scenario {
 function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
   const random = Random.of(seed, "scenario");
   const sessions = options.sessions ?? Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
-  const drawn = drawCluster(Random.of(seed, "cluster"), seed, options);
-  const { replicas: count } = drawn.cluster;
-  const { keyspaces } = drawn;
-  const added = {
-    ...keyspaces.at(-1)!,
-    table: (drawn.changes.at(-1)!.keyspace as Record<string, unknown>).added,
-  };
-  const moves = options.moves
-    ? drawMoves(Random.of(seed, "moves"), {
-      count,
-      keyspaces: keyspaces.slice(0, -1),
-      added,
-      withoutFile: options.withoutFile,
-    })
-    : { spares: 0, changes: drawn.changes, faults: [], addedMs: Infinity };
-  const { changes } = moves;
-  const cluster = { ...drawn.cluster, spares: moves.spares, withoutFile: options.withoutFile === true };
-  const names = Array.from({ length: count + moves.spares }, (_, index) => replicaName(index));
+  const { cluster, keyspaces, ...drawn } = drawCluster(seed, options);
+  const { changes } = drawn;
+  const configs = configsOf({ cluster, changes });
+  const names = Array.from({ length: cluster.replicas + cluster.spares }, (_, index) => replicaName(index));
+  // A key with a single copy, or a Raft group of two, does not survive the loss of a disk.
+  const mayLose = options.copiesMin !== 1;
   const kinds = DRAWN_FAULTS.filter((kind) =>
-    random.chance(400) && !(options.moves && kind === "reconfigure")
+    random.chance(400) && !(options.moves && kind === "reconfigure") &&
+    (mayLose || kind !== "wipe" && kind !== "rot")
   );
-  const skewMsMax = random.pick([
-    0,
-    5,
-    500,
-    cluster.settings["clock_skew_max_ms"] === CLOCK_SKEW_STRICT_MS ? 3000 : 20_000,
-  ]);
+  // In some scenarios, two clocks differ by more than `clock_skew_max_ms`.
+  const limitMs = Math.min(...configs.map(({ settings }) => settings.clockSkewMaxMs));
+  const wideMs = Math.min(SKEW_MS_MAX, Math.floor(limitMs * random.pick([0.3, 0.3, 0.6])));
+  const skewMsMax = random.pick([0, 5, 500, wideMs]);
   const faults = drawFaults(seed, {
     kinds: options.faults ?? kinds,
     replicas: names,
@@ -235,171 +236,128 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     skewMsMax,
     endMs: PHASES.faultsMs,
     changeCount: changes.length,
-    moveTimesMs: moves.faults.filter(({ kind }) => kind !== "edit").map(({ atMs }) => atMs),
+    moveTimesMs: drawn.faults.filter(({ kind }) => kind !== "edit").map(({ atMs }) => atMs),
   });
-  const mayRestore = options.faults === undefined && !options.moves &&
+  const mayRestore = options.faults === undefined && !options.moves && mayLose &&
     Random.of(seed, "restores").chance(RESTORES_PER_MILLE);
   if (options.restores ?? mayRestore) {
     faults.push(...drawRestore(seed, { replicas: names, endMs: PHASES.faultsMs }));
   }
+  // Clients use a keyspace only after the change that adds it.
+  const timeOf = (change: number): number => {
+    const fault = [...drawn.faults, ...faults].find((each) => each.change === change);
+    return change === 0 ? 0 : (fault?.atMs ?? Infinity) + (options.moves ? 200 : 4000);
+  };
+  const eventual = configs.flatMap((config) => [...config.keyspaces.values()])
+    .filter(({ mode }) => mode === "eventual");
   return {
     name: `seed ${seed}`,
     seed,
-    phases: PHASES,
+    phases: { ...PHASES, ...options.extremes && { safetyOnly: true } },
     cluster,
     changes,
     network: drawNetwork(Random.of(seed, "network"), names),
     disk: drawDisk(random),
     clients: drawClients(random, { sessions }),
     clocks: drawClocks(Random.of(seed, "clocks"), names, skewMsMax),
-    faults: [...moves.faults, ...faults],
+    faults: [...drawn.faults, ...faults],
     steps: drawSteps(
       seed,
       names,
-      keyspaces.map((keyspace) => ({
-        ...keyspace,
-        // Clients use a keyspace only after the change that adds it.
-        fromMs: keyspace.fromMs === 0
-          ? 0
-          : options.moves
-          ? moves.addedMs + 200
-          : (faults.find(({ kind, change }) => kind === "reconfigure" && change === keyspace.fromMs)?.atMs ??
-            Infinity) + 4000,
-      })),
-      { levels: options.levels, sessions, hasDeletes: options.hasDeletes },
+      keyspaces.map(({ change, ...keyspace }) => ({ ...keyspace, fromMs: timeOf(change) })),
+      {
+        levels: options.levels,
+        sessions,
+        hasDeletes: options.hasDeletes,
+        copies: Math.min(cluster.replicas, ...eventual.map(({ replication }) => replication)),
+      },
     ),
     goals: DEFAULT_GOALS,
   };
 }
 
-function drawCluster(
-  random: Random,
-  seed: number,
-  options: DrawOptions,
-): { cluster: ClusterPlan; changes: Readonly<Record<string, unknown>>[]; keyspaces: DrawnKeyspace[] } {
+/** A cluster with its changes, and the keyspaces of its clients, each with the change that creates it, or 0. */
+interface DrawnCluster extends Pick<Scenario, "cluster" | "changes" | "faults"> {
+  readonly keyspaces: readonly (StepKeyspace & { readonly change: number })[];
+}
+
+function drawCluster(seed: number, options: DrawOptions): DrawnCluster {
+  const random = Random.of(seed, "cluster");
   const replicas = random.pick([4, 4, 4, 3, 5]);
-  const drawnRepair = random.pick(["background", "background", "blocking", "off"] as const);
-  const readRepair = options.readRepair ?? drawnRepair;
-  const drawnHandoff = readRepair === "off" || random.chance(700);
-  const { isOn, hasHints, ...pace } = drawAntiEntropy(Random.of(seed, "anti-entropy"));
-  const antiEntropy = options.antiEntropy ?? isOn;
-  // With anti-entropy, hints are not needed to repair copies.
-  const hintedHandoff = options.hintedHandoff ?? (drawnHandoff && (!antiEntropy || hasHints));
-  const placement = Random.of(seed, "placement");
-  const spreading = Random.of(seed, "coordination");
-  const standing = Random.of(seed, "siblings");
-  const logged = Random.of(seed, "strong");
-  const keyspaces: DrawnKeyspace[] = [];
-  const tables: Record<string, unknown> = {};
-  const declareStrong = (
-    name: string,
-    keys: StepKeyspace["keys"],
-    fromMs: number,
-  ): Record<string, unknown> => {
-    const copies = logged.pick([replicas, 3, 3]);
-    keyspaces.push({ name, keys, siblings: false, isStrong: true, copies, fromMs });
-    return { mode: "strong", keys: typeof keys[0] === "string" ? "text" : "byte", replication: copies };
+  const draw = new ConfigDraw(Random.of(seed, "configuration"), {
+    extremes: options.extremes === true,
+    copiesMin: options.copiesMin ?? replicas - 1,
+    fixed: fixedBy(options),
+  });
+  const withKeyspace = (tables: Tables, name: string): Tables => {
+    const suitsLibrary = options.library === true && random.chance(SUITS_LIBRARY_PER_MILLE);
+    const suited = { keys: "text", partitioner: "all", coordination: "asked", replication: replicas };
+    const given = options.mode === "strong" || !suitsLibrary ? {} : suited;
+    return draw.withKeyspace(tables, name, { mode: options.mode ?? "eventual", ...given });
   };
-  const declare = (name: string, fromChange: number): Record<string, unknown> => {
-    const suitsLibrary = options.library === true && placement.chance(SUITS_LIBRARY_PER_MILLE);
-    const isText = random.chance(300) || suitsLibrary;
-    const drawnCopies = random.pick([replicas, replicas, suitsLibrary ? replicas : replicas - 1]);
-    const partitioner = options.partitioner ??
-      (suitsLibrary ? "all" : placement.pick(isText ? TEXT_PARTITIONERS : PARTITIONERS));
-    // A partitioned keyspace has a replication factor below the cluster size. Why: if every replica holds
-    // every key, the placement of keys makes no difference.
-    const copies = partitioner === "all" ? drawnCopies : replicas - 1;
-    const drawnCoordination = spreading.chance(400) && !suitsLibrary ? "spread" : "asked";
-    const coordination = options.coordination ?? drawnCoordination;
-    const isDrawnSiblings = standing.chance(SIBLINGS_PER_MILLE);
-    const siblings = options.siblings ?? isDrawnSiblings;
-    const drawnCount = random.pick([1, 2, 4, 8, 60, 250]);
-    // A keyspace with siblings has few keys. Why: clients must often write keys after reading them.
-    const count = siblings ? Math.min(drawnCount, 8) : drawnCount;
-    const keys = isText
-      ? Array.from({ length: count }, (_, index) => TEXT_KEYS[index] ?? `key ${index}`)
-      : Array.from({ length: count }, (_, index) => index);
-    if (options.mode === "strong") return declareStrong(name, keys, fromChange);
-    keyspaces.push({ name, keys, siblings, isStrong: false, copies, fromMs: fromChange });
-    return {
-      keys: isText ? "text" : "byte",
-      partitioner,
-      replication: copies,
-      read_repair: readRepair,
-      hinted_handoff: hintedHandoff,
-      anti_entropy: antiEntropy,
-      default_level: "ONE",
-      coordination,
-      ...(siblings ? { siblings, siblings_max: standing.pick([64, 64, 12]) } : {}),
-    };
-  };
-  tables["main"] = declare("main", 0);
-  if (random.chance(300)) tables["items"] = declare("items", 0);
-  const isStrongDrawn = logged.chance(options.library ? STRONG_WITH_LIBRARY_PER_MILLE : STRONG_PER_MILLE);
-  if (options.mode === undefined && (isStrongDrawn || options.regions)) {
-    // The strong keyspace has few keys. Why: a log orders the writes to all of its keys, and the checker
-    // finds most violations on keys that are often requested.
-    const count = logged.pick([1, 2, 4, 8]);
-    tables["ledger"] = declareStrong("ledger", TEXT_KEYS.slice(0, count), 0);
+  let first = withKeyspace(draw.first(replicas), "main");
+  if (random.chance(300)) first = withKeyspace(first, "items");
+  const hasLedger = random.chance(options.library ? STRONG_WITH_LIBRARY_PER_MILLE : STRONG_PER_MILLE);
+  if (options.mode === undefined && (hasLedger || options.regions)) {
+    first = draw.withKeyspace(first, LEDGER, { mode: "strong", keys: "text" });
   }
-  const changes: Record<string, unknown>[] = [
-    {
-      settings: {
-        request_timeout_ms: random.pick([500, 2000]),
-        read_repair_interval_ms: random.pick([0, 1000]),
-        hints_per_second: random.pick([50, 5000]),
-        segment_bytes: random.pick([65_536, 131_072]),
-        store_memory_bytes: random.pick([65_536, 1_048_576]),
-        scrub_interval_ms: 10_000,
-        heartbeat_interval_ms: random.pick([100, 250]),
-      },
-    },
-    { keyspace: { added: declare("added", 2) } },
-  ];
+  const isAddedStrong = options.moves && options.mode === undefined && random.chance(300);
+  const all = isAddedStrong
+    ? draw.withKeyspace(first, "added", { mode: "strong" })
+    : withKeyspace(first, "added");
+  const { spares, changes, faults, created } = options.moves
+    ? drawMoves(Random.of(seed, "moves"), { ...options, draw, tables: all, added: "added" })
+    : drawEdits(draw, all);
+  const { keyspace, settings } = first;
+  const declared = Object.entries(keyspace).map(([name, table]) => ({ name, table, change: 0 }));
   return {
-    cluster: {
-      replicas,
-      spares: 0,
-      keyspace: tables,
-      settings: {
-        request_timeout_ms: random.pick([500, 2000]),
-        read_repair_interval_ms: random.pick([0, 200, 1000]),
-        value_bytes_max: VALUE_BYTES_MAX,
-        segment_bytes: 65_536,
-        store_memory_bytes: 65_536,
-        scrub_interval_ms: 10_000,
-        hints_per_second: random.pick([10, 50, 5000, 5000]),
-        hint_count_max: random.pick([100_000, 100_000, 3]),
-        hint_bytes_max: random.pick([10_000_000, 10_000_000, 2000]),
-        // Without a cluster file, this also limits the time in which a removed member can hand over its writes.
-        hint_age_max_ms: random.pick([3_600_000, 3_600_000, options.withoutFile ? 3_600_000 : 3000]),
-        election_timeout_ms: logged.pick([500, 1000]),
-        clock_skew_max_ms: random.pick([60_000, 60_000, CLOCK_SKEW_STRICT_MS]),
-        ...pace,
-        ...(options.graceMs === undefined ? {} : { tombstone_grace_ms: options.graceMs }),
-      },
-    },
+    cluster: { replicas, spares, withoutFile: options.withoutFile === true, keyspace, settings },
     changes,
-    keyspaces,
+    faults,
+    keyspaces: [...declared, ...created].map(({ name, table, change }) => ({
+      ...drawKeys(random, name, table, options),
+      change,
+    })),
   };
 }
 
-/**
- * Picks random anti-entropy settings. Some seeds turn anti-entropy off; the others vary its interval, rate
- * and number of buckets.
- */
-function drawAntiEntropy(random: Random): Record<string, unknown> & { isOn: boolean; hasHints: boolean } {
+/** The values that the options give to keys of keyspaces and to settings, for the whole run. */
+function fixedBy(options: DrawOptions): Record<string, unknown> {
   return {
-    isOn: random.chance(650),
-    hasHints: random.chance(500),
-    anti_entropy_interval_ms: random.pick([200, 500, 2000]),
-    anti_entropy_keys_per_second: random.pick([20_000, 20_000, 100]),
-    merkle_buckets: random.pick([16, 64, 4096, 65_536]),
-    // The bound is longer than the default. Why: the slow settings above cannot meet the default bound. The
-    // simulator has its own convergence check.
-    staleness_bound_ms: 3_600_000,
-    tombstone_grace_ms: random.pick([200, 1000, 5000]),
+    partitioner: options.partitioner,
+    read_repair: options.readRepair,
+    hinted_handoff: options.hintedHandoff,
+    anti_entropy: options.antiEntropy,
+    coordination: options.coordination,
+    siblings: options.siblings,
+    tombstone_grace_ms: options.graceMs,
+    // Without a cluster file, this also limits the time in which a removed member can hand over its writes.
+    hint_age_max_ms: options.withoutFile ? 3_600_000 : undefined,
+    clock_skew_max_ms: options.expiry ? EXPIRY_SKEW_MAX_MS : undefined,
   };
+}
+
+/** The changes of a cluster without moves, which `reconfigure` faults apply: other settings, and then a keyspace. */
+function drawEdits(draw: ConfigDraw, tables: Tables): DrawnChanges {
+  const table = tables.keyspace["added"]!;
+  return {
+    spares: 0,
+    changes: [{ settings: editsOf(tables, draw.withOtherSettings(tables)) }, { keyspace: { added: table } }],
+    faults: [],
+    created: [{ name: "added", table, change: 2 }],
+  };
+}
+
+function drawKeys(random: Random, name: string, table: Values, { moves }: DrawOptions): StepKeyspace {
+  const siblings = table["siblings"] === true;
+  // A move goes wrong most easily with many keys. But clients must often write keys after reading them if there are
+  // siblings, and the checker of a log finds most violations on keys that are often requested.
+  const many = siblings || name === LEDGER ? [] : moves ? [60, 60, 60, 250, 250, 250] : [60, 250];
+  const keys = Array.from(
+    { length: random.pick([1, 2, 4, 8, ...many]) },
+    (_, index) => table["keys"] === "text" ? TEXT_KEYS[index] ?? `key ${index}` : index * BYTE_STRIDE % 256,
+  );
+  return { name, keys, siblings, isStrong: table["mode"] === "strong" };
 }
 
 export function drawNetwork(random: Random, names: readonly string[]): NetworkProfile {
@@ -455,7 +413,9 @@ function drawSteps(
   seed: number,
   replicas: readonly string[],
   keyspaces: readonly DrawnKeyspace[],
-  { levels, sessions, hasDeletes }: {
+  { levels, sessions, hasDeletes, copies }: {
+    /** The fewest copies that an eventual keyspace ever has. */
+    readonly copies: number;
     readonly levels: LevelPair | undefined;
     readonly sessions: boolean;
     readonly hasDeletes: boolean | undefined;
@@ -466,8 +426,6 @@ function drawSteps(
   // All clients with sessions sometimes change their coordinator, because sessions must work across
   // coordinators.
   const wanderPerMille = sessions ? Math.max(profile.wanderPerMille, 100) : profile.wanderPerMille;
-  const eventual = keyspaces.filter(({ isStrong }) => !isStrong);
-  const copies = Math.min(...eventual.map((keyspace) => keyspace.copies), replicas.length);
   const drawn = random.pick(
     LEVEL_PAIRS.filter(([writes, reads]) =>
       [...writes, ...reads].every((level) => requiredCount(level, copies) <= copies)
@@ -486,7 +444,12 @@ function drawSteps(
       client,
       replicas,
       levelsOf: (op) => op === "get" ? readLevels : writeLevels,
-      keyspacesAt: (atMs) => keyspaces.filter(({ fromMs }) => fromMs <= atMs),
+      keyspacesAt: (
+        atMs,
+      ) => [
+        ...new Map(keyspaces.filter(({ fromMs }) => fromMs <= atMs).map((each) => [each.name, each]))
+          .values(),
+      ],
       nextValue: () => `v${steps.length + 1}`,
       firstMs: FIRST_STEP_MS,
       meanMs,

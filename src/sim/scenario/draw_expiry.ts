@@ -9,7 +9,7 @@ import type { Drawn } from "../faults/draw.ts";
 import { configOf, type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
 
 /** The `clock_skew_max_ms` of these scenarios. Values must outlive it within a run to show anything. */
-const SKEW_MAX_MS = 5000;
+export const SKEW_MAX_MS = 5000;
 
 /** Limit on the error of a right clock. The rest of `SKEW_MAX_MS` is left for late heartbeats. */
 const RIGHT_MS_MAX = 500;
@@ -67,7 +67,6 @@ export function withExpiry(scenario: Scenario, kinds: readonly Drawn[]): Scenari
         ...cluster.keyspace,
         ...Object.fromEntries(keyspaces.map((each) => [each.name, each.table])),
       },
-      settings: { ...cluster.settings, clock_skew_max_ms: SKEW_MAX_MS },
     },
     clocks: scenario.clocks.map(nearlyRight),
     faults: [...scenario.faults.map(nearlyRight), ...jumps, ...alone.faults],

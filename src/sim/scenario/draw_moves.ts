@@ -1,20 +1,21 @@
 /**
- * Generates random changes of a cluster. Replicas join, leave, are replaced or lost, replication factors change, and
- * a keyspace comes and goes. Most changes are requests, some are edited files, and many are cancelled or overtaken soon
- * after their start.
+ * Generates random changes of a cluster. Replicas join, leave, are replaced or lost, keyspaces and settings get other
+ * values, and a keyspace comes and goes. Most changes are requests, some are edited files, and many are cancelled or
+ * overtaken soon after their start.
  * @module
  */
 import type { Random } from "../../base/random.ts";
+import { type ConfigDraw, editsOf, KIND_KEYS, type Tables, type Values } from "./draw_config.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /** The changes, and the faults that apply them. */
-export interface DrawnMoves {
+export interface DrawnChanges {
   /** The number of replicas that are not members at first. */
   readonly spares: number;
   readonly changes: Scenario["changes"];
   readonly faults: readonly Fault[];
-  /** The time at which the keyspace `added` is first created; `Infinity` if it is not. */
-  readonly addedMs: number;
+  /** The keyspaces that begin without data, each with the number of the change that creates it. */
+  readonly created: readonly { readonly name: string; readonly table: Values; readonly change: number }[];
 }
 
 /** Shortest time between two changes, not counting a change that interrupts another change. */
@@ -32,75 +33,126 @@ const SINGLE_PER_MILLE = 500;
 /** Chance that a seed has a keyspace that comes and goes. */
 const ADDED_PER_MILLE = 500;
 
-/** A change of the members and replication factors, in the form of `Scenario.changes`. */
-interface Content extends Readonly<Record<string, unknown>> {
-  readonly members: readonly string[];
-  readonly keyspace: Readonly<Record<string, unknown>>;
+/** Chance that a change keeps the members. */
+const SAME_MEMBERS_PER_MILLE = 300;
+
+/** Chance that a change includes settings. */
+const SETTINGS_PER_MILLE = 500;
+
+/** What `drawMoves` starts from. */
+interface MovePlan {
+  readonly draw: ConfigDraw;
+  /** The first configuration, and in addition the keyspace `added`, which comes and goes. */
+  readonly tables: Tables;
+  readonly added: string;
+  readonly withoutFile?: boolean | undefined;
+  readonly copiesMin?: number | undefined;
+  /** The mode of all keyspaces, if it is given. */
+  readonly mode?: string | undefined;
 }
 
-/** A keyspace that clients use, with its initial replication factor. */
-interface Used {
-  readonly name: string;
-  readonly copies: number;
-}
-
-/** Generates the changes for a cluster that starts with `count` replicas. `added` declares a further keyspace. */
-export function drawMoves(
-  random: Random,
-  { count, keyspaces, added, withoutFile }: {
-    readonly withoutFile?: boolean | undefined;
-    readonly count: number;
-    readonly keyspaces: readonly Used[];
-    readonly added: Used & { readonly table: unknown };
-  },
-): DrawnMoves {
+/** Generates the changes of a cluster. */
+export function drawMoves(random: Random, plan: MovePlan): DrawnChanges {
+  const { draw, withoutFile } = plan;
   const spares = random.between(1, 2);
-  const all = Array.from({ length: count + spares }, (_, index) => replicaName(index));
-  const hasAdded = random.chance(ADDED_PER_MILLE) && !withoutFile;
-  const membersMin = Math.max(...keyspaces.map(({ copies }) => copies), hasAdded ? added.copies : 0);
-  const contentWith = (members: readonly string[], morePerMille: number): Content => ({
-    members,
-    // A replication factor never falls below its initial value, because the levels of the clients need that many.
-    keyspace: Object.fromEntries(keyspaces.map(({ name, copies }) => {
-      const isMore = copies < members.length && random.chance(morePerMille);
-      return [name, { replication: isMore ? copies + 1 : copies }];
-    })),
-  });
-  const changes: Content[] = [];
-  const faults: Fault[] = [];
-  let addedMs = Infinity;
-  let isAdded = false;
-  const change = (atMs: number, content: Content, fault: Partial<Fault> = {}): Content => {
-    const turns = hasAdded && random.chance(isAdded ? 250 : 600);
-    if (turns) isAdded = !isAdded;
-    if (isAdded) addedMs = Math.min(addedMs, atMs);
-    const purge = turns && !isAdded && random.chance(400) ? { purge: [added.name] } : {};
-    const keyspace = { ...content.keyspace, ...(turns && { [added.name]: isAdded && added.table }) };
-    changes.push({ ...content, keyspace, ...purge });
-    faults.push({ ...NO_FAULT, kind: "move", atMs, change: changes.length, ...fault });
-    return content;
+  const all = Array.from({ length: plan.tables.members.length + spares }, (_, index) => replicaName(index));
+  const log = new ChangeLog(random, plan);
+  const drawNext = (present: Tables): Tables => {
+    const members = random.chance(SAME_MEMBERS_PER_MILLE) && !withoutFile
+      ? present.members
+      : nextMembers(random, { all, members: present.members, membersMin: draw.membersMin(present) });
+    if (withoutFile) return draw.withOtherKeys(draw.withMembers(present, members), ["replication"]);
+    const next = draw.withOtherKeys(draw.withMembers(present, members));
+    return random.chance(SETTINGS_PER_MILLE) ? draw.withOtherSettings(next) : next;
   };
-  let content = contentWith(all.slice(0, count), 0);
-  const draw = (): Content =>
-    contentWith(nextMembers(random, { all, members: content.members, membersMin }), 500);
   const moveCount = random.between(1, 3);
   let atMs = 0;
   for (let index = 0; index < moveCount; index++) {
     atMs += PAUSE_MS + random.below(PAUSE_MS / 2);
-    const next = draw();
-    const lost = content.members.filter((id) => !next.members.includes(id)).slice(0, 1);
+    const present = log.tables;
+    const next = drawNext(present);
+    const leaving = present.members.filter((id) => !next.members.includes(id));
+    const lost = { replicas: leaving.slice(0, plan.copiesMin === 1 ? 0 : 1) };
     const byFiles = { kind: "reconfigure", forMs: 200 + random.below(1000) } as const;
-    change(atMs, next, withoutFile ? {} : random.pick([{}, {}, {}, byFiles, { replicas: lost }]));
+    log.add(next, { atMs, ...!withoutFile && random.pick([{}, {}, {}, byFiles, lost]) });
     // The second change cancels the first, keeps its target, or has another one.
-    content = random.chance(INTERRUPTED_PER_MILLE)
-      ? change(atMs + random.below(INTERRUPTED_MS_MAX), random.pick([content, next, draw()]))
-      : next;
+    if (random.chance(INTERRUPTED_PER_MILLE)) {
+      const second = random.pick([present, next, drawNext(present)]);
+      log.add(second, { atMs: atMs + random.below(INTERRUPTED_MS_MAX) });
+    }
     if (random.chance(400) && !withoutFile) {
       const replicas = [random.pick(all)];
-      faults.push({ ...NO_FAULT, kind: "edit", atMs: atMs + random.below(PAUSE_MS), replicas, forMs: 200 });
+      log.faults.push({
+        ...NO_FAULT,
+        kind: "edit",
+        atMs: atMs + random.below(PAUSE_MS),
+        replicas,
+        forMs: 200,
+      });
     }
   }
-  return { spares, changes, faults, addedMs };
+  return { spares, changes: log.changes, faults: log.faults, created: log.created };
+}
+
+/** Writes down each change, and lets it create, drop or purge the keyspace `added`. */
+class ChangeLog {
+  readonly changes: Values[] = [];
+  readonly faults: Fault[] = [];
+  readonly created: DrawnChanges["created"][number][] = [];
+  /** The configuration after the last change. It has the keyspace `added` even while that is dropped. */
+  tables: Tables;
+  readonly #random: Random;
+  readonly #plan: MovePlan;
+  readonly #hasAdded: boolean;
+  #state: "new" | "declared" | "dropped" | "purged" = "new";
+
+  constructor(random: Random, plan: MovePlan) {
+    this.#random = random;
+    this.#plan = plan;
+    this.#hasAdded = random.chance(ADDED_PER_MILLE) && !plan.withoutFile;
+    this.tables = plan.tables;
+  }
+
+  add(target: Tables, fault: Partial<Fault>): void {
+    const { added } = this.#plan;
+    const before = this.#state;
+    const state = this.#state = this.#nextState();
+    const isCreated = state === "declared" && before !== "declared";
+    const next = this.#withAdded(target, { isCreated, isPurged: before === "purged" });
+    const table = next.keyspace[added]!;
+    const { [added]: _, ...others } = next.keyspace;
+    this.changes.push({
+      members: next.members,
+      keyspace: { ...others, [added]: state === "declared" && table },
+      settings: editsOf(this.tables, next),
+      ...state === "purged" && before !== "purged" && { purge: [added] },
+    });
+    const change = this.changes.length;
+    if (isCreated && before !== "dropped") this.created.push({ name: added, table, change });
+    // A file cannot purge, and a replica refuses to start with a file that has another kind than its data.
+    const hasPurged = this.changes.some(({ purge }) => purge !== undefined);
+    this.faults.push({ ...NO_FAULT, kind: "move", change, ...fault, ...hasPurged && { kind: "move" } });
+    this.tables = next;
+  }
+
+  #nextState(): "new" | "declared" | "dropped" | "purged" {
+    const isDeclared = this.#state === "declared";
+    if (!this.#hasAdded || !this.#random.chance(isDeclared ? 450 : 750)) return this.#state;
+    return !isDeclared ? "declared" : this.#random.chance(400) ? "purged" : "dropped";
+  }
+
+  /** A keyspace comes back with other values. Only after a purge may it be of another kind. */
+  #withAdded(
+    target: Tables,
+    { isCreated, isPurged }: { readonly isCreated: boolean; readonly isPurged: boolean },
+  ): Tables {
+    const { draw, added, mode } = this.#plan;
+    const [present, wanted] = [this.tables.keyspace[added]!, target.keyspace[added]!];
+    const isKept = KIND_KEYS.every((key) => present[key] === wanted[key]);
+    if (!isCreated && isKept) return target;
+    const kind = Object.fromEntries(KIND_KEYS.map((key) => [key, present[key]]));
+    return draw.withKeyspace(target, added, isCreated && isPurged ? { mode } : kind);
+  }
 }
 
 /**

@@ -74,6 +74,8 @@ export interface Phases {
    * configuration change (HAZARD H24). A conflict counts as a success.
    */
   readonly okPerMilleMin: number;
+  /** Whether the settings may be too slow or too strict for these phases, so that only safety is judged. */
+  readonly safetyOnly?: boolean;
 }
 
 /** The initial cluster: replicas r1, r2, …, and tables as in `cluster.toml`. */
@@ -317,6 +319,12 @@ export function configOf(
   const parsed = parseClusterConfig(contentOf(cluster, changes));
   if (parsed.ok) return ok({ ...parsed.value, ...(cluster.withoutFile && { isFromEnvironment: true }) });
   return fail(parsed.failure.map(({ path, message }) => `${path}: ${message}`).join("; "));
+}
+
+/** The valid configurations of a scenario: the first one, and the one after each change. */
+export function configsOf({ cluster, changes }: Pick<Scenario, "cluster" | "changes">): ClusterConfig[] {
+  return Array.from({ length: changes.length + 1 }, (_, count) => configOf(cluster, changes.slice(0, count)))
+    .flatMap((config) => config.ok ? [config.value] : []);
 }
 
 /** The content of the cluster file after these changes. */

@@ -151,8 +151,10 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
  * order, and exactly one step must say whether the request succeeded.
  */
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
-  // Before the trace begins, a replica may refuse a keyspace that it does not know yet, or a token if its clock is wrong.
-  const isParsed = result.ok || !["malformed_request", "unknown_keyspace"].includes(result.failure.code);
+  // Before the trace begins, a replica may refuse a keyspace that it does not know yet, a value that is too large, or a
+  // token if its clock is wrong.
+  const isParsed = result.ok ||
+    !["malformed_request", "unknown_keyspace", "too_large"].includes(result.failure.code);
   const steps = receiptOf(result).trace;
   const isTraced = (isParsed || steps !== undefined) && "trace" in request && request.trace === true;
   const ends = steps?.filter(({ what }) => what === "level_met" || what === "failed");

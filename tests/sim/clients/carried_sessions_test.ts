@@ -36,7 +36,7 @@ Deno.test("After a lost disk nothing is checked, but everything before it is", (
 });
 
 Deno.test("H12: clients with sessions use them in every step, change coordinators, and are judged causally", async () => {
-  const run = await simulate(0, { sessions: true, faults: [] });
+  const run = await simulate(0, { sessions: true, mode: "eventual", faults: [] });
   assertEquals(run.findings, []);
   assertEquals(run.judgedCounts.get("causality"), run.histories.size);
   const steps = [...run.histories.values()].flatMap(({ operations }) => operations)
