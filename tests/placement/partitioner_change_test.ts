@@ -118,3 +118,29 @@ Deno.test("H36: a purge leaves no index behind, even if the byte keys have chang
   changing.end();
   assertEquals([...changing.cluster.stages.values()].flatMap(({ disk }) => disk.keys("i")), []);
 });
+
+/** A move off the ring that an earlier release has proposed, while r4 runs that release. */
+function besideOldMember(): ChangingCluster {
+  const changing = filled(placed("consistent-hash"));
+  assertEquals(changing.begin(placed("byte-ordered")), undefined);
+  changing.cluster.stage("r2").linkUp("r4", BYTE_CELLS_VERSION - 1);
+  changing.cluster.tick(1000);
+  changing.release();
+  changing.cluster.tick(3000);
+  assertEquals(changing.phase, "copy");
+  return changing;
+}
+
+Deno.test("H36: one upgraded member holds up a move off the ring until the others are upgraded too", () => {
+  const changing = besideOldMember();
+  assertMatch(changing.status("r1").waits_for!, /main.* r4 .*0\.6\.0/);
+  changing.cluster.restart("r4");
+  changing.until(() => changing.phase === undefined);
+});
+
+Deno.test("H36: a move off the ring that waits for an upgrade can be cancelled", () => {
+  const changing = besideOldMember();
+  assertEquals(changing.propose({ content: changing.agreed.former! }, "r2"), undefined);
+  changing.release();
+  changing.until(() => changing.phase === undefined);
+});

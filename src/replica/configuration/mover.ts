@@ -30,7 +30,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { afterStep, beforeJoint } from "../../placement/changes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
-import { HAND_OVER_VERSION } from "../../protocol/limits.ts";
+import { BYTE_CELLS_VERSION, HAND_OVER_VERSION } from "../../protocol/limits.ts";
 import { forgetMachine, type Remedy } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
@@ -104,7 +104,7 @@ export class Mover {
   /** Does this replica's part. */
   tick(): void {
     this.#isDrained ||= !this.#options.hasWritesBefore(this.#round);
-    this.#waits = this.#ownProblem() ?? this.#closingProblem();
+    this.#waits = this.#ringProblem() ?? this.#ownProblem() ?? this.#closingProblem();
   }
 
   /** Called when another configuration follows. */
@@ -177,6 +177,18 @@ export class Mover {
     return this.#isLeaving(id)
       ? `${problem}; if it never returns: quartet client member forget ${id}`
       : `${problem}; start it, or remove it if it never returns`;
+  }
+
+  /** An earlier release proposes the moves that `placement/guards.ts` refuses, and would lose keys in them (HAZARD H36). */
+  #ringProblem(): string | undefined {
+    const [old] = this.#options.core.peers.olderThan(BYTE_CELLS_VERSION);
+    if (old === undefined || this.#running.value.step !== "copy") return undefined;
+    const keyspace = this.#moving.find(({ config: { keys, partitioner, also } }) =>
+      keys === "byte" && (partitioner === "consistent-hash") !== (also!.partitioner === "consistent-hash")
+    );
+    return keyspace &&
+      `keyspace ${keyspace.name} could lose keys, because ${old} runs a release before 0.6.0; ` +
+        "upgrade it, or run quartet client apply --cancel";
   }
 
   #ownProblem(): string | undefined {
