@@ -16,17 +16,22 @@ const PROBE_TIMEOUT_MS = 5000;
 /** Sends a probe behind a page that was just sent. */
 export function probeLink<Page>(
   { peers, questions, queue }: Pick<Core, "peers" | "questions" | "queue">,
-  { peer, keyspace, transfer, page }: {
+  { peer, keyspace, transfer, page, onRoom }: {
     readonly peer: ReplicaId;
     readonly keyspace: string;
     readonly transfer: Transfer<Page>;
     readonly page: Page;
+    /** Called when the page has left the link, for a transfer that does not wait for the next tick. */
+    readonly onRoom?: () => void;
   },
 ): void {
   if (!peers.speaks(peer, READ_MANY_VERSION)) return;
   questions.ask([peer], { type: "read_many", keyspace, keys: [], digests: [] }, {
     deadlineMs: queue.now.monotonicMs + PROBE_TIMEOUT_MS,
-    onAnswer: () => transfer.onProbed(page, queue.now.monotonicMs),
+    onAnswer: () => {
+      transfer.onProbed(page, queue.now.monotonicMs);
+      onRoom?.();
+    },
     onFailure: () => {},
   });
 }

@@ -475,6 +475,7 @@ export class RepairPass {
       keyspace: keyspace.name,
       transfer: this.#transfer,
       page,
+      onRoom: () => this.#advance(),
     });
   }
 
