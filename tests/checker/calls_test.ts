@@ -53,6 +53,14 @@ Deno.test("A call is late after its limit, unless its program was paused or it w
     kinds(judgeLimits([call("put", 0, 500), call("put", 1, 1500, { sentMs: 500, ...fields })]));
   assertEquals([behindPut({}), behindPut({ hasDefaultLimit: true })], ["late", ""]);
   assertEquals(behindPut({ hasDefaultLimit: true, sentMs: 1 }), "late");
+  const behindTimeout = (fields: Fields): string =>
+    kinds(
+      judgeLimits([
+        unknown("delete", 0, 900, fields),
+        call("delete", 1, 1500, { ...fields, hasDefaultLimit: true }),
+      ]),
+    );
+  assertEquals([behindTimeout({}), behindTimeout({ hasSteps: true })], ["late", ""]);
 });
 
 Deno.test("A put is stored once at most, and not after a definite failure", () => {

@@ -11,6 +11,8 @@ export interface Call {
   readonly operation: Operation;
   readonly limitMs: number;
   readonly hasDefaultLimit?: boolean;
+  /** Whether the call is a delete of siblings, which takes several requests. */
+  readonly hasSteps?: boolean;
   /** For how long the program was paused during the call. */
   readonly pausedMs: number;
   readonly abortedMs?: number | undefined;

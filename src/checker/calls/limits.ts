@@ -28,10 +28,12 @@ function beginOf(call: Call, calls: readonly Call[]): number {
     isWriting(other) && other.operation.invokedMs < invokedMs && isAnswered(other)
   ).map(endOf);
   // The library sends the next write before the program learns that the last one has ended.
-  const releasedMs = Math.min(sentMs, endOf(call)) + AT_ONCE_MS;
+  // The requests of overlapping deletes cannot be told apart, so `sentMs` may belong to an earlier one.
+  const releasedMs = Math.min(call.hasSteps ? Infinity : sentMs, endOf(call)) + AT_ONCE_MS;
   return Math.max(invokedMs, ...answeredMs.filter((ms) => ms <= releasedMs));
 }
 
-function isAnswered({ operation }: Call): boolean {
-  return operation.outcome === "ok" || operation.code === "conflict";
+/** A call with steps may fail although its first request was answered. */
+function isAnswered({ operation, hasSteps = false }: Call): boolean {
+  return hasSteps || operation.outcome === "ok" || operation.code === "conflict";
 }

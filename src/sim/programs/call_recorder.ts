@@ -80,9 +80,10 @@ export class CallRecorder {
       const operation = this.#withVersion(keyspace, recordOperation(asked, answer));
       if (named !== undefined) this.#contexts.onAnswer(named, operation, answer);
       else if (mode === "strong") this.#values.onAnswer(request, operation);
-      this.calls.push({ program, keyspace, operation, isQueued, ...observed, ...circumstances() });
+      const hasSteps = siblings && op === "delete";
+      this.calls.push({ program, keyspace, operation, isQueued, hasSteps, ...observed, ...circumstances() });
       const isUntold = mode === "eventual" && this.#mayHideTombstone(step, operation);
-      if (!isUntold && !(siblings && op === "delete")) record(keyspace, operation);
+      if (!isUntold && !hasSteps) record(keyspace, operation);
       done(operation);
     });
     return { request, end };
