@@ -52,9 +52,9 @@ export class ConfigurationWatch {
    * Falls back to the newest configuration that a member still has, if a later one was forced. Why: no majority has
    * stored a forced change, so it is gone if its members lose their directories before the others hear of it.
    */
-  dropLostBranch(): void {
+  dropLostBranch(holders: readonly ReplicaId[] = membersOf(this.#newest.value)): void {
     const { value } = this.#newest;
-    const number = Math.max(...membersOf(value).map((id) => this.#stored.get(id)?.number ?? 0));
+    const number = Math.max(...holders.map((id) => this.#stored.get(id)?.number ?? 0));
     if (number < (value.forced?.number ?? 0)) this.skipTo({ number, value: this.#chosen.get(number)! });
   }
 

@@ -109,6 +109,10 @@ export class Moves {
       onReply: (result) => {
         this.#world.trace(`change: ${result.ok ? "made" : result.failure.message}`);
         if (change !== this.#open) return;
+        // An operator would read the configuration again, and so not insist on one that no directory has any more.
+        if (!result.ok && result.failure.code === "conflict") {
+          this.#watch.dropLostBranch(this.#replicas.map(({ id }) => id));
+        }
         const refusal = !result.ok && result.failure.code === "malformed_request"
           ? result.failure
           : undefined;
