@@ -60,11 +60,16 @@ function unclaimedTombstones({ calls, stored }: KeyCalls): StoredWrite[] {
 }
 
 /** An acknowledged write wins over each write of its program that had ended before it began, with any outcome. */
-export function judgeWriteOrder(key: KeyCalls): BrokenPromise[] {
+export function judgeWriteOrder(
+  key: KeyCalls,
+  isExcused: (later: Call, write: StoredWrite) => boolean = () => false,
+): BrokenPromise[] {
   const unclaimed = new Set(unclaimedTombstones(key));
   return key.stored.flatMap((write) => {
     const writers = key.calls.filter((call) => mayHaveWritten(call, write, unclaimed));
-    const losers = writers.map((writer) => key.calls.find((later) => losesTo(later, writer, write)));
+    const losers = writers.map((writer) =>
+      key.calls.find((later) => losesTo(later, writer, write) && !isExcused(later, write))
+    );
     if (writers.length === 0 || losers.includes(undefined)) return [];
     const writer = writers.at(-1)!;
     const kind = writer.operation.outcome === "ok" ? "after_acknowledged" : "after_unknown";

@@ -73,6 +73,11 @@ export class Disturbances {
     return this.#isBetween(`${id} away`, firstMs - LOOK_MS, lastMs + LOOK_MS);
   }
 
+  /** Whether `to` may have heard nothing recent from `from` at this time. */
+  wasCutOff(from: string, to: string, atMs: number): boolean {
+    return this.#isBetween(`${from}>${to}`, atMs - GRACE_MS, atMs + LOOK_MS);
+  }
+
   /** Adds the number of replicas that could have served an operation in an eventual keyspace, if it is known. */
   withLive(
     operation: Operation,

@@ -1,6 +1,6 @@
 /** Applies the judges of `checker/calls/` to a run whose clients use the library. @module */
 import { groupBy } from "../../base/group_by.ts";
-import type { BrokenPromise, Call } from "../../checker/calls/call.ts";
+import type { BrokenPromise, Call, StoredWrite } from "../../checker/calls/call.ts";
 import { judgeLimits } from "../../checker/calls/limits.ts";
 import { judgeProgress } from "../../checker/calls/progress.ts";
 import { judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
@@ -8,6 +8,8 @@ import { judgeWatch, type Watched } from "../../checker/calls/watches.ts";
 import { judgeAtMostOnce, judgeCallOrder, judgeWriteOrder } from "../../checker/calls/writes.ts";
 import type { History } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { PUSH_RESERVE_MS } from "../../protocol/limits.ts";
+import { wallMsOf } from "../../versions/stamp.ts";
 import type { Disturbances } from "../faults/disturbances.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import { type Finding, isAlways } from "../run_judges.ts";
@@ -33,7 +35,7 @@ export interface JudgedCalls {
   readonly config: ClusterConfig;
   readonly configs: readonly ClusterConfig[];
   readonly nemesis: Pick<Nemesis, "diskLosses" | "rollbacks">;
-  readonly disturbances: Pick<Disturbances, "wasAway">;
+  readonly disturbances: Pick<Disturbances, "wasAway" | "wasCutOff">;
 }
 
 export function judgeCalls(run: JudgedCalls): Finding[] {
@@ -60,7 +62,9 @@ function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
   if (mode === "strong" && hasForked(run)) return [];
   const findings = findingsOf("at_most_once", judgeAtMostOnce(key, { siblings }));
   if (siblings) return findings;
-  findings.push(...findingsOf("write_order", judgeWriteOrder(key)));
+  findings.push(
+    ...findingsOf("write_order", judgeWriteOrder(key, (later, write) => isOutOfReach(later, write, run))),
+  );
   // With `spread`, even a write that its first replica coordinates may have been offered to another one before.
   const isAsked = isAlways(run, keyspace, ({ coordination }) => coordination === "asked");
   if (mode === "strong" || !isAsked) return findings;
@@ -75,6 +79,13 @@ function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
     wasAway: (id, firstMs, lastMs) => scenario.clients.balancer || disturbances.wasAway(id, firstMs, lastMs),
   });
   return [...findings, ...findingsOf("read_your_writes", stale)];
+}
+
+/** Whether a write's stamp is further ahead than a client can push a coordinator that has not heard of it. */
+function isOutOfReach({ operation }: Call, write: StoredWrite, { disturbances }: JudgedCalls): boolean {
+  const { version, coordinator, invokedMs } = operation;
+  return wallMsOf(write.stamp) - wallMsOf(version!.stamp) > PUSH_RESERVE_MS &&
+    disturbances.wasCutOff(write.origin.split(".")[0]!, coordinator, invokedMs);
 }
 
 /** Whether several directories went back together, so that a strong keyspace may have two histories. */
