@@ -2,6 +2,9 @@
 import { print, printError } from "./print.ts";
 import { runDeno } from "./repository.ts";
 import { answerWords } from "./task.ts";
+import { GATE_FOLDERS } from "./test/selection.ts";
+
+const REPEAT = "each failure above ends with the command that repeats it";
 
 const STEPS = [
   {
@@ -25,26 +28,23 @@ const STEPS = [
     args: ["run", "-A", "scripts/tidy.ts"],
     advice: "each line above names a problem and its fix",
   },
+  { name: "quick tests", args: ["task", "--quiet", "test"], advice: REPEAT },
+  { name: "simulated and smoke tests", args: ["task", "--quiet", "test", ...GATE_FOLDERS], advice: REPEAT },
   {
-    name: "quick and dear tests",
-    args: ["run", "-A", "scripts/test.ts", "--dear"],
-    advice: '`deno task test "part of the test\'s name"` runs a failing test alone',
-  },
-  {
-    name: "200 simulated clusters",
-    args: ["run", "-A", "scripts/soak.ts", "--seeds", "200"],
+    name: "20 simulated clusters",
+    args: ["task", "--quiet", "soak", "--seeds", "20"],
     advice: "`deno task sim SEED` runs a failing seed again, with its full trace",
   },
   {
-    name: "10 simulated operators",
-    args: ["run", "-A", "scripts/operator.ts", "0-9"],
+    name: "4 simulated operators",
+    args: ["task", "--quiet", "operator", "0-3"],
     advice: "`deno task operator SEED` prints what happens in a failing seed",
   },
 ];
 
 const HELP = `deno task ok: runs all checks before a change is pushed, in this order
 
-${STEPS.map(({ name, args }) => `  ${name.padEnd(22)}  deno ${args.join(" ")}`).join("\n")}
+${STEPS.map(({ name, args }) => `  ${name.padEnd(25)}  deno ${args.join(" ")}`).join("\n")}
 
 It stops at the first check that fails, and says how to continue.`;
 

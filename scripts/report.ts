@@ -24,7 +24,7 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   const beganMs = performance.now();
   Deno.env.set("QUARTET_FULL", "1");
   const texts = readTestFiles();
-  const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), texts, { shipped });
+  const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), { shipped });
   const testSeconds = (performance.now() - beganMs) / 1000;
   print(`report 2/${stepCount}  ${seeds} simulated clusters`);
   const soak = await runSoak(seeds);

@@ -16,6 +16,12 @@ export function commitName(except: readonly string[] = []): string {
     "unknown";
 }
 
+/** The first of the seeds that belong to this commit; 0 without git. It has at most nine digits, and room to count on. */
+export function freshSeed(): number {
+  const hash = Number.parseInt(commitOf(ROOT) ?? "0", 16);
+  return hash % 900_000 * 1000;
+}
+
 /**
  * Runs the current Deno executable in the repository, with the terminal of this process. Resolves to the exit
  * code.

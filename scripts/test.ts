@@ -7,29 +7,16 @@ import { parseArgs } from "@std/cli/parse-args";
 import { typedDeno } from "../src/cli/local/program.ts";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { print, printError } from "./print.ts";
-import { budgetLines, COSTS_FILE, writeCosts } from "./test/costs.ts";
-import { AFTER_FILE } from "./test/registration.ts";
-import { plainName, type TestResult } from "./test/results.ts";
 import { summaryLines, timeLines } from "./test/output.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
-import {
-  DEAR_LIST,
-  pickListed,
-  pickTests,
-  readList,
-  readTestFiles,
-  SHIPPED_LIST,
-  SLOW_LIST,
-} from "./test/selection.ts";
-import { testsOfUnchangedTools } from "./test/tools.ts";
+import { pickTests, readTestFiles, runOf, SHIPPED_LIST } from "./test/selection.ts";
 
 const HELP =
   `deno task test [FILTER…] [flags] [-- DENO_TEST_FLAG…]: runs the quick tests, or the tests that match
 
 A filter is a part of a test file's path, or a part of a test's name.
 
-  --dear           also run the tests in ${DEAR_LIST}, and compare the quick ones with their budget
-  --all            also run those and the files in ${SLOW_LIST}, except those of tools that are unchanged since the last report
+  --all            the long run: all folders, and random tests with all their cases
   --shipped FILE   child processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
   --times          print the seconds of each file
   --slowest N      print the seconds of the N slowest files
@@ -41,14 +28,13 @@ A filter is a part of a test file's path, or a part of a test's name.
   deno task test "a receipt is one line"
   deno task test hints -- --trace-leaks
 
-Some tests use random cases. A failure is printed with the command that repeats the same cases.
-UPDATE_COSTS=1 with --dear or --all renews ${COSTS_FILE}, by which the files are dealt to processes.`;
+Some tests use random cases. A failure is printed with the command that repeats the same cases.`;
 
 /** Resolves to the exit code. Throws `UsageError` and `InterruptedError`. */
 async function run(args: readonly string[]): Promise<number> {
   const flags: string[] = [];
   const given = parseArgs(args, {
-    boolean: ["all", "dear", "times", "verbose", "help"],
+    boolean: ["all", "times", "verbose", "help"],
     string: ["_", "shipped", "slowest"],
     alias: { h: "help" },
     "--": true,
@@ -61,15 +47,13 @@ async function run(args: readonly string[]): Promise<number> {
   if (Number.isNaN(timesMax)) throw new UsageError(`--slowest ${given.slowest}: must be a number of files`);
   const filters = given._.map(String);
   const texts = readTestFiles();
-  const isListed = filters.length === 0 && !given.all;
-  const isQuick = isListed && !given.dear;
-  const unchanged = filters.length === 0 && given.all ? testsOfUnchangedTools(readList(SLOW_LIST)) : [];
-  for (const path of unchanged) texts.delete(path);
-  const selection = isListed
-    ? pickListed([...texts.keys()], { isDear: !isQuick })
+  const isQuick = filters.length === 0 && !given.all;
+  const selection = isQuick
+    ? { paths: [...texts.keys()].filter((path) => runOf(path) === "quick") }
     : pickTests(filters, texts);
+  if (given.all) Deno.env.set("QUARTET_FULL", "1");
   const beganMs = performance.now();
-  const results = await runTests(selection, texts, {
+  const results = await runTests(selection, {
     shipped: given.shipped as string | undefined,
     flags: [...flags, ...given["--"] ?? []],
     isVerbose: given.verbose === true,
@@ -80,32 +64,9 @@ async function run(args: readonly string[]): Promise<number> {
     );
   }
   if (timesMax > 0) print(timeLines(results).slice(0, timesMax).join("\n"));
-  if (filters.length === 0 && !isQuick) reportCosts(results, { isAll: given.all === true });
-  for (const path of unchanged) print(`${path} did not run: its tool is unchanged since tests/REPORT.md`);
-  if (isListed) {
-    const left = isQuick ? "The slow files and the dear tests" : "The other tests of the slow files";
-    print(`${left} did not run; ${typedDeno()} task test --all runs them too`);
-  }
+  if (isQuick) print(`These were the quick tests; ${typedDeno()} task ok runs more, and test --all runs all`);
   print(summaryLines(results, (performance.now() - beganMs) / 1000).join("\n"));
   return results.some(({ outcome }) => outcome === "failed") ? 1 : 0;
-}
-
-/** Requires: the quick and the dear tests have run. */
-function reportCosts(results: readonly TestResult[], { isAll }: { readonly isAll: boolean }): void {
-  const dear = readList(DEAR_LIST);
-  const slow = readList(SLOW_LIST);
-  const listed = new Set([...dear, ...slow]);
-  const namesOf = (
-    result: TestResult,
-  ): string[] => [result.file, result.file + AFTER_FILE + plainName(result)];
-  const isQuick = (result: TestResult): boolean => !namesOf(result).some((name) => listed.has(name));
-  for (const line of new Set(dear).difference(new Set(results.flatMap(namesOf)))) {
-    print(`${DEAR_LIST} names no test with: ${line}`);
-  }
-  print(budgetLines(results.filter(isQuick)).join("\n"));
-  if (!Deno.env.get("UPDATE_COSTS")) return;
-  const ofWholeFiles = results.filter(({ file }) => isAll || !slow.includes(file));
-  writeCosts(ofWholeFiles, isQuick, [...readTestFiles().keys()]);
 }
 
 try {

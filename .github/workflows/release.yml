@@ -1,8 +1,9 @@
-# Makes a release when a tag vVERSION is pushed. This workflow passes actionlint, but has not been run yet.
+# Makes a release when a tag vVERSION is pushed. Started by hand, it tests and builds, and publishes nothing.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 permissions: {}
 env:
   # Before 2.9.4, a binary for Windows may not start.
@@ -12,9 +13,15 @@ defaults:
     shell: bash
 
 jobs:
+  long:
+    uses: ./.github/workflows/long.yml
+    permissions:
+      contents: read
+
   # Each binary is built and tried on its own system. On Linux, Deno would not sign the one for Intel Macs.
   build:
     strategy:
+      fail-fast: false
       matrix:
         include:
           - { system: linux-x64, runner: ubuntu-24.04 }
@@ -27,13 +34,14 @@ jobs:
     permissions:
       contents: read
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
           deno-version: ${{ env.DENO_VERSION }}
       - name: Refuse a tag that differs from the version
+        if: github.event_name == 'push'
         run: |
           version=$(jq -j .version deno.json)
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "the tag must be v$version, as in deno.json"; exit 1; }
@@ -41,7 +49,7 @@ jobs:
       - run: deno task smoke dist/quartet-*-${{ matrix.system }}*
       - if: matrix.system == 'linux-x64'
         run: deno task package
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.system }}
           # One job also uploads the notices, the playground and the two tarballs.
@@ -49,12 +57,13 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: build
+    needs: [long, build]
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: sha256sum -- * >"$RUNNER_TEMP/SHA256SUMS"

@@ -1,6 +1,6 @@
 /** Runs the simulations of a test report, each in a separate process, and parses their results. @module */
 import type { PlantedRow } from "../planted/search.ts";
-import { ROOT } from "../repository.ts";
+import { freshSeed, ROOT } from "../repository.ts";
 import type { OperatorSummary } from "../soak/operator_summary.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { InterruptedError } from "../test/run.ts";
@@ -9,14 +9,26 @@ import type { Ended, Scores } from "./report_data.ts";
 /** The exit codes after Ctrl-C and SIGTERM. */
 const INTERRUPTED = [130, 143];
 
+/** The tests in `tests/soak/` have run the fresh seeds before this one. */
+function firstSeed(): number {
+  return freshSeed() + 1000;
+}
+
 /** Runs simulated clusters. */
 export function runSoak(seeds: number): Promise<Ended<SoakSummary>> {
-  return asData<SoakSummary>("scripts/soak.ts", ["--seeds", String(seeds), "--json"]);
+  return asData<SoakSummary>("scripts/soak.ts", [
+    "--from",
+    String(firstSeed()),
+    "--seeds",
+    String(seeds),
+    "--json",
+  ]);
 }
 
 /** Runs simulated clusters with the reckless operator. */
 export function runOperators(seeds: number): Promise<Ended<OperatorSummary>> {
-  return asData<OperatorSummary>("scripts/operator.ts", [`0-${seeds - 1}`, "--json"]);
+  const first = firstSeed();
+  return asData<OperatorSummary>("scripts/operator.ts", [`${first}-${first + seeds - 1}`, "--json"]);
 }
 
 /** Searches for each planted bug that random runs can find. */

@@ -105,9 +105,7 @@ function testLines({ tests: results, testSeconds }: ReportData): string[] {
     return [`- ignored: ${name(result)}: ${plainText(whyIgnored(result) ?? "no reason given")}`];
   });
   return [
-    `${plural(results.length, "test")} in ${
-      testSeconds.toFixed(0)
-    } s. [README.md](README.md) describes the kinds.`,
+    `${plural(results.length, "test")} in ${testSeconds.toFixed(0)} s.`,
     "",
     ...table(["kind", "files", "passed", "failed", "ignored"], [
       ...TEST_KINDS.map((kind) => row(kind, results.filter((result) => result.kind === kind))),

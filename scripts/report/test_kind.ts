@@ -1,6 +1,6 @@
 /** Classifies test files into the kinds of tests that a report lists. @module */
 
-/** The kinds of tests that `deno task test` runs, in the order of `tests/README.md`. */
+/** The kinds of tests. */
 export const TEST_KINDS = ["unit", "transcript", "property", "simulation", "cluster", "structure"] as const;
 
 /** The name of a kind of tests. */
@@ -8,9 +8,9 @@ export type TestKind = typeof TEST_KINDS[number];
 
 /** The kind of a test file, from its path and text. Transcript tests import `harness/transcript.ts`. */
 export function testKindOf(path: string, text: string): TestKind {
-  if (path.startsWith("tests/cluster/")) return "cluster";
-  if (path.startsWith("tests/sim/")) return "simulation";
-  if (path.startsWith("tests/scripts/")) return "structure";
+  if (/^tests\/(cluster|smoke|browser)\//.test(path)) return "cluster";
+  if (/^tests\/(sim|soak)\//.test(path)) return "simulation";
+  if (/^tests\/(scripts|structure)\//.test(path)) return "structure";
   if (path.endsWith("_property_test.ts")) return "property";
   return text.includes("/harness/transcript.ts") ? "transcript" : "unit";
 }

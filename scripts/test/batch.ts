@@ -2,7 +2,7 @@
 import { join, toFileUrl } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { ROOT } from "../repository.ts";
-import { type Account, AFTER_FILE, type Registration } from "./registration.ts";
+import type { Account, Registration } from "./registration.ts";
 import { parseTestResults, type TestResult } from "./results.ts";
 
 /** The files of one process, and how to run them. */
@@ -10,9 +10,6 @@ export interface Batch {
   readonly paths: readonly string[];
   /** Only tests whose names contain this text run. */
   readonly name: string | undefined;
-  /** See `Registration`. */
-  readonly except?: readonly string[] | undefined;
-  readonly only?: readonly string[] | undefined;
   /** More flags for `deno test`. */
   readonly flags: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -28,7 +25,7 @@ export interface BatchResult {
 }
 
 /** These tests have packages of their own, which nobody else should have to download. */
-export const BROWSER_TESTS = "tests/browser/";
+const BROWSER_TESTS = "tests/browser/";
 
 /**
  * Tests and their processes are over before V8's last compiler pays off, and no core is free for its threads. A
@@ -59,10 +56,8 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
     }).output();
     const decoder = new TextDecoder();
     const output = batch.isVerbose ? "" : decoder.decode(ended.stdout) + decoder.decode(ended.stderr);
-    const { counts, costs }: Account = attempt(() => JSON.parse(Deno.readTextFileSync(accountFile))) ??
-      { counts: {}, costs: {} };
-    const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "")
-      .map((each): TestResult => ({ ...each, ...costs[each.file + AFTER_FILE + each.name] }));
+    const counts: Account = attempt(() => JSON.parse(Deno.readTextFileSync(accountFile))) ?? {};
+    const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "");
     if (results.every(({ outcome }) => outcome !== "failed")) {
       const file = ended.success ? incompleteFile(batch, counts, results) : batch.paths[0];
       if (file !== undefined) results.push({ file, name: "", outcome: "failed", seconds: 0 });
@@ -76,7 +71,7 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
 /** The first file that was not loaded, or that has fewer results than it has registered tests. */
 export function incompleteFile(
   { paths, flags }: Pick<Batch, "paths" | "flags">,
-  counts: Account["counts"],
+  counts: Account,
   results: readonly TestResult[],
 ): string | undefined {
   // With this flag, Deno itself leaves tests out.
@@ -88,11 +83,11 @@ export function incompleteFile(
   });
 }
 
-function moduleOf({ paths, name = "", except = [], only = [] }: Batch, accountFile: string): string {
+function moduleOf({ paths, name = "" }: Batch, accountFile: string): string {
   const url = (path: string): string => JSON.stringify(toFileUrl(join(ROOT, path)).href);
   return `import { register } from ${url("scripts/test/registration.ts")};
 await register({
 ${paths.map((path) => `  ${JSON.stringify(path)}: () => import(${url(path)}),`).join("\n")}
-}, ${JSON.stringify({ part: name, except, only, accountFile } satisfies Registration)});
+}, ${JSON.stringify({ part: name, accountFile } satisfies Registration)});
 `;
 }

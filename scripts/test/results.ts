@@ -8,9 +8,6 @@ export interface TestResult {
   readonly name: string;
   readonly outcome: "passed" | "failed" | "ignored";
   readonly seconds: number;
-  /** See `CpuTime`. Both are absent if the test has not run to its end. */
-  readonly cpuSeconds?: number;
-  readonly childSeconds?: number;
   /** The errors of a failed test and of its steps. Absent if an uncaught error ended the process first. */
   readonly error?: string;
 }

@@ -2,12 +2,11 @@
 import { resolve } from "@std/path";
 import { print } from "../print.ts";
 import { ROOT } from "../repository.ts";
-import { type Batch, BROWSER_TESTS, runBatch } from "./batch.ts";
-import { costsOfFiles, deal } from "./costs.ts";
+import { type Batch, runBatch } from "./batch.ts";
 import { describeFailures } from "./output.ts";
-import { runPool } from "./pool.ts";
+import { JOB_COUNT, runPool } from "./pool.ts";
 import type { TestResult } from "./results.ts";
-import { readList, type Selection, SHIPPED_LIST, SLOW_LIST } from "./selection.ts";
+import { GATE_FOLDERS, LONG_FOLDERS, readShippedList, runOf, type Selection } from "./selection.ts";
 
 export interface RunOptions {
   /** The program for all child processes, and for all commands of the files in `SHIPPED_LIST`. */
@@ -28,28 +27,15 @@ export class InterruptedError extends Error {
   }
 }
 
-/**
- * Loading the sources and warming them up takes longer than most test files do, so files share a process. With fewer
- * processes, more cores would be idle at the end. The quick tests are even enough for one process on each core.
- */
-const SHARED_PER_CORE = 4;
-
-/** A file with this text lets its tests end with timers or requests pending, which would fail later tests. */
-const LEAVES_WORK = "sanitizeOps: false";
-
-/** A slow file that imports these mostly waits for processes, which other files can do meanwhile. */
-const WAITS = /(harness|testing)\/(processes|real_cluster|namespaces|view_members|lone_machine)\.ts/;
-
-/** With `QUARTET_FULL=1`, a file that imports this takes many times what the table of costs says. */
-const GROWS = "harness/sized.ts";
+/** The simulated tests differ widely in their cost. With fewer processes, more cores would be idle at the end. */
+const SIMULATED_PER_JOB = 6;
 
 const PROGRESS_LINES = 8;
 const PROGRESS_MS = 90_000;
 
-/** Runs the selected tests. `texts` has the text of each file. Throws `InterruptedError`. */
+/** Runs the selected tests. Throws `InterruptedError`. */
 export async function runTests(
   selection: Selection,
-  texts: ReadonlyMap<string, string>,
   options: RunOptions = {},
 ): Promise<TestResult[]> {
   const results: TestResult[] = [];
@@ -58,7 +44,7 @@ export async function runTests(
   using interrupt = new Interrupt(() => [...running].flatMap(({ paths }) => paths.length === 1 ? paths : []));
   if (options.shipped) Deno.copyFileSync(options.shipped, copyOf(options.shipped));
   await runPool(
-    batchesOf(selection, texts, options).map((batch) => async () => {
+    batchesOf(selection, options).map((batch) => async () => {
       if (interrupt.signal.aborted) return;
       running.add(batch);
       const ended = await runBatch(batch, interrupt.signal);
@@ -81,36 +67,34 @@ function copyOf(shipped: string): string {
   return `${resolve(ROOT, shipped)}-for-tests`;
 }
 
-/** The files that grow or wait come first and the cheap ones last, so that all cores have work until the end. */
+/**
+ * Divides files among processes, the long ones first. Quick and simulated tests share theirs, because loading the
+ * sources and warming them up takes longer than most of these files do.
+ */
+export function processesOf(paths: readonly string[], jobCount = JOB_COUNT): string[][] {
+  const dealt = (some: readonly string[], count: number): string[][] => [
+    ...Map.groupBy(some, (_, index) => index % count).values(),
+  ];
+  const others = [...LONG_FOLDERS, ...GATE_FOLDERS].flatMap((folder) => {
+    const own = paths.filter((path) => path.startsWith(folder));
+    return dealt(own, folder === "tests/sim/" ? SIMULATED_PER_JOB * jobCount : Infinity);
+  });
+  return [...others, ...dealt(paths.filter((path) => runOf(path) === "quick"), jobCount)];
+}
+
 function batchesOf(
-  { paths, name, except, only }: Selection,
-  texts: ReadonlyMap<string, string>,
+  { paths, name }: Selection,
   { shipped, flags = [], isVerbose = false }: RunOptions,
 ): Batch[] {
-  const shippedPaths = shipped === undefined ? [] : readList(SHIPPED_LIST);
-  const leavingWork = paths.filter((path) => texts.get(path)!.includes(LEAVES_WORK));
-  const costOf = costsOfFiles({ isQuickOnly: except !== undefined });
-  const slow = readList(SLOW_LIST);
-  const waiting = slow.filter((path) => WAITS.test(texts.get(path) ?? ""));
-  const growing = Deno.env.get("QUARTET_FULL")
-    ? paths.filter((path) => texts.get(path)!.includes(GROWS)).sort((a, b) => costOf(b) - costOf(a))
-    : [];
-  const inBrowser = paths.filter((path) => path.startsWith(BROWSER_TESTS));
-  const alone = new Set(
-    [...growing, ...waiting, ...inBrowser, ...shippedPaths, ...leavingWork].filter((path) =>
-      paths.includes(path)
-    ),
-  );
-  const shared = paths.filter((path) => !alone.has(path));
-  const count = navigator.hardwareConcurrency * (except === undefined ? SHARED_PER_CORE : 1);
-  const groups = deal(shared, count, costOf);
+  const shippedPaths = shipped === undefined ? [] : readShippedList();
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
-  return [...[...alone].map((path) => [path]), ...groups].map((own) => {
+  return processesOf(paths).map((own) => {
     const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
     const env: Record<string, string> = { QUARTET_SEED: seed };
+    if (Deno.env.get("QUARTET_FULL")) env.QUARTET_FULL = "1";
     if (binary) env.QUARTET_BINARY = binary;
     else if (shipped) env.QUARTET_BUNDLE = copyOf(shipped);
-    return { paths: own, name, except, only, flags, env, isVerbose };
+    return { paths: own, name, flags, env, isVerbose };
   });
 }
 

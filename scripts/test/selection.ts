@@ -2,25 +2,26 @@
 import { join, relative } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import { ROOT } from "../repository.ts";
-import { AFTER_FILE } from "./registration.ts";
-
-/** The files that run only with `--all` or a filter. */
-export const SLOW_LIST = "tests/slow.txt";
-
-/** The files and single tests that run only with `--dear`, `--all` or a filter. A test may be in a slow file. */
-export const DEAR_LIST = "tests/dear.txt";
 
 /** The files that test the program of `--shipped`. */
 export const SHIPPED_LIST = "tests/shipped.txt";
+
+/** The folders in `tests/` that `deno task ok` runs after the quick tests. */
+export const GATE_FOLDERS = ["tests/smoke/", "tests/sim/"];
+
+/** The folders that only `deno task test --all` and `deno task report` run. */
+export const LONG_FOLDERS = ["tests/soak/", "tests/scripts/", "tests/cluster/", "tests/browser/"];
 
 export interface Selection {
   readonly paths: readonly string[];
   /** Part of a test's name. */
   readonly name?: string;
-  /** In a run of the quick tests: the lines of `DEAR_LIST`. */
-  readonly except?: readonly string[];
-  /** In a run of the dear tests: the lines of `DEAR_LIST` that name tests of slow files. */
-  readonly only?: readonly string[];
+}
+
+/** The shortest run that has this file. */
+export function runOf(path: string): "quick" | "gate" | "long" {
+  const isIn = (folders: readonly string[]): boolean => folders.some((folder) => path.startsWith(folder));
+  return isIn(LONG_FOLDERS) ? "long" : isIn(GATE_FOLDERS) ? "gate" : "quick";
 }
 
 /** The text of each test file, by its `/`-separated path in the repository, in the order of the paths. */
@@ -37,23 +38,9 @@ function* testFilesIn(directory: string): Generator<string> {
   }
 }
 
-/** The paths in a list such as `SLOW_LIST`. */
-export function readList(list: string): string[] {
-  const lines = Deno.readTextFileSync(join(ROOT, list)).split("\n").map((line) => line.trim());
+export function readShippedList(): string[] {
+  const lines = Deno.readTextFileSync(join(ROOT, SHIPPED_LIST)).split("\n").map((line) => line.trim());
   return lines.filter((line) => line !== "" && !line.startsWith("#"));
-}
-
-/** Selects the quick tests, or those and the dear ones, from all `paths`. */
-export function pickListed(paths: readonly string[], { isDear }: { readonly isDear: boolean }): Selection {
-  const slow = readList(SLOW_LIST);
-  const dear = readList(DEAR_LIST);
-  if (!isDear) {
-    return { paths: paths.filter((path) => !slow.includes(path) && !dear.includes(path)), except: dear };
-  }
-  const fileOf = (line: string): string => line.split(AFTER_FILE)[0]!;
-  const only = dear.filter((line) => slow.includes(fileOf(line)));
-  const partly = only.map(fileOf);
-  return { paths: paths.filter((path) => !slow.includes(path) || partly.includes(path)), only };
 }
 
 /**

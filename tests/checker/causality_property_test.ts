@@ -10,6 +10,9 @@ import { judgeSessions } from "../../src/checker/causal/sessions.ts";
 import { type HistoryVersion, type Operation, touchedVersions } from "../../src/checker/history/history.ts";
 import { nameVersion } from "../../src/checker/history/operation_text.ts";
 import { causalRun } from "./causal_store.ts";
+import { sized } from "../harness/sized.ts";
+
+const SCALE = sized(1, 10);
 
 /** The result: consistent, not causally consistent (CC), or not convergent (CCv). */
 type Answer = "fine" | "not_causal" | "not_convergent";
@@ -141,7 +144,7 @@ const DIVIDED = { count: 16, clientCount: 5, keyCount: 3, keeping: "last", hasVe
 
 Deno.test("Random histories of puts and gets get the same verdict as from the definitions of the paper", () => {
   const counts = { fine: 0, not_causal: 0, not_convergent: 0, sessions: 0 };
-  for (let seed = 0; seed < 20_000; seed++) {
+  for (let seed = 0; seed < 2000 * SCALE; seed++) {
     const random = new Random(seed);
     const operations = seed % 3 > 0 ? draw(random, { deletesPerMille: 0 }) : causalRun(random, DIVIDED);
     const expected = bestAnswer(operations);
@@ -154,12 +157,15 @@ Deno.test("Random histories of puts and gets get the same verdict as from the de
     assertEquals(answerBy(pattern), expected, `seed ${seed}`);
     counts[expected]++;
   }
-  assert(counts.fine > 1000 && counts.not_causal > 300 && counts.not_convergent > 20, JSON.stringify(counts));
+  assert(
+    counts.fine > 100 * SCALE && counts.not_causal > 30 * SCALE && counts.not_convergent > 2 * SCALE,
+    JSON.stringify(counts),
+  );
 });
 
 Deno.test("With deletions a violation is reported only if no possible sources explain the gets, and usually then", () => {
   const counts = { accused: 0, spared: 0 };
-  for (let seed = 0; seed < 10_000; seed++) {
+  for (let seed = 0; seed < 1000 * SCALE; seed++) {
     const operations = draw(new Random(seed), { deletesPerMille: 300 });
     const { pattern } = findPattern(operations);
     const isAccused = pattern !== undefined || judgeSessions({ operations }).violations.length > 0;
@@ -168,11 +174,11 @@ Deno.test("With deletions a violation is reported only if no possible sources ex
     if (isAccused) counts.accused++;
     else if (expected !== "fine") counts.spared++;
   }
-  assert(counts.accused > 500 && counts.spared < counts.accused / 10, JSON.stringify(counts));
+  assert(counts.accused > 50 * SCALE && counts.spared < counts.accused / 10, JSON.stringify(counts));
 });
 
 Deno.test("Histories of a causal store pass, whichever concurrent write each replica keeps", () => {
-  for (let seed = 0; seed < 300; seed++) {
+  for (let seed = 0; seed < 30 * SCALE; seed++) {
     const random = new Random(seed);
     const operations = causalRun(random, {
       count: 150,
@@ -194,7 +200,7 @@ Deno.test("Histories of a causal store pass, whichever concurrent write each rep
 for (const keeping of ["greatest", "siblings"] as const) {
   const rule = keeping === "greatest" ? "the greatest of concurrent writes" : "all that nobody replaced";
   Deno.test(`Histories of a causal store that keeps ${rule} pass the judges of sessions and causality`, () => {
-    for (let seed = 0; seed < 300; seed++) {
+    for (let seed = 0; seed < 30 * SCALE; seed++) {
       const random = new Random(seed);
       const operations = causalRun(random, {
         count: 150,
@@ -214,7 +220,7 @@ for (const keeping of ["greatest", "siblings"] as const) {
 
 Deno.test("A changed value of a get is reported exactly if the definitions report it", () => {
   let noticed = 0;
-  const seedCount = 300;
+  const seedCount = 30 * SCALE;
   for (let seed = 0; seed < seedCount; seed++) {
     const random = new Random(seed);
     const operations = causalRun(random, {
@@ -276,7 +282,7 @@ function isComplete(operations: readonly Operation[]): boolean {
 
 Deno.test("Changed siblings of a get are reported exactly if they violate causality", () => {
   const counts = { wrong: 0, right: 0 };
-  for (let seed = 0; seed < 1_000; seed++) {
+  for (let seed = 0; seed < 100 * SCALE; seed++) {
     const random = new Random(seed);
     const operations = causalRun(random, {
       count: 40,
@@ -312,12 +318,12 @@ Deno.test("Changed siblings of a get are reported exactly if they violate causal
     assertEquals(isNoticed, !isComplete(wrong), `seed ${seed}`);
     counts[isNoticed ? "wrong" : "right"]++;
   }
-  assert(counts.wrong > 300 && counts.right > 100, JSON.stringify(counts));
+  assert(counts.wrong > 30 * SCALE && counts.right > 10 * SCALE, JSON.stringify(counts));
 });
 
 Deno.test("The operations of a violation show it alone, and none can be removed", () => {
   let count = 0;
-  for (let seed = 0; seed < 3_000; seed++) {
+  for (let seed = 0; seed < 300 * SCALE; seed++) {
     const operations = draw(new Random(seed), { deletesPerMille: 100 });
     const [violation] = judgeCausality({ operations }).violations;
     if (!violation) continue;
@@ -328,5 +334,5 @@ Deno.test("The operations of a violation show it alone, and none can be removed"
       `seed ${seed}`,
     );
   }
-  assert(count > 100, String(count));
+  assert(count > 10 * SCALE, String(count));
 });

@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { BugName } from "../../scripts/planted/bugs.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { RaftStage } from "./raft_stage.ts";
+import { sized } from "../harness/sized.ts";
 
 const FAULTS_MS = 12_000;
 const CALM_MS = 4000;
@@ -93,23 +94,25 @@ function check(
   return { violations: [...violations, ...stage.violations.slice(violations.length)], stage };
 }
 
+const SEEDS = sized(100, 300);
+
 Deno.test("Members of a group never disagree, and make progress when the faults end", () => {
   let committedCount = 0;
   let readCount = 0;
-  for (let seed = 0; seed < 300; seed++) {
+  for (let seed = 0; seed < SEEDS; seed++) {
     const { violations, stage } = check(seed);
     assertEquals(violations, [], `seed ${seed}`);
     committedCount += stage.watch.lastCommitted;
     readCount += stage.readableCount;
   }
   assert(
-    committedCount > 5000 && readCount > 5000,
+    committedCount > 17 * SEEDS && readCount > 17 * SEEDS,
     `${committedCount} entries, ${readCount} reads: too little happened`,
   );
 });
 
 Deno.test("A group whose members change never disagrees, and has a leader when the faults end", () => {
-  for (let seed = 0; seed < 300; seed++) {
+  for (let seed = 0; seed < SEEDS; seed++) {
     assertEquals(check(seed, { hasChanges: true }).violations, [], `seed ${seed}`);
   }
 });

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import * as fc from "fast-check";
 import { ERRORS } from "../../src/protocol/error_codes.ts";
 import { StagedApi } from "./staged_api.ts";
+import { sized } from "../harness/sized.ts";
 
 const KEY = "/v1/keyspaces/main/keys/7";
 
@@ -403,7 +404,7 @@ Deno.test("Random requests are always answered and cause no exception", async ()
         if (answer.type === "application/json") JSON.parse(answer.body);
       },
     ),
-    { numRuns: 1000 },
+    { numRuns: sized(200, 1000) },
   );
 });
 

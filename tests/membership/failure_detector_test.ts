@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { FailureDetector } from "../../src/membership/failure_detector.ts";
 import { type Change, Detectors, TIMEOUT_MS } from "../harness/failure_detectors.ts";
+import { sized } from "../harness/sized.ts";
 
 function detector(): FailureDetector {
   return new FailureDetector({
@@ -66,7 +67,7 @@ function lateOf(changes: readonly Change[], ids: readonly string[], dead: string
   ];
 }
 
-for (const count of [5, 16, 64]) {
+for (const count of sized([5, 16], [5, 16, 64])) {
   Deno.test(`${count} members send at most 20 messages a second each, and notice each death within 1.1 s`, () => {
     const cluster = new Detectors({ seed: count, count, lossPerMille: 50 });
     const sentBefore = cluster.sentCount;

@@ -8,12 +8,10 @@ import { guardsOf, parseHazards } from "../../scripts/report/hazard.ts";
 import { parseReportOptions } from "../../scripts/report/options.ts";
 import { renderReport } from "../../scripts/report/page.ts";
 import { bugsFoundBy, omissionsOf, problemsOf } from "../../scripts/report/report_data.ts";
-import { TEST_KINDS, testKindOf } from "../../scripts/report/test_kind.ts";
+import { testKindOf } from "../../scripts/report/test_kind.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import { plainName, type TestResult, whyIgnored } from "../../scripts/test/results.ts";
-import { readTestFiles } from "../../scripts/test/selection.ts";
+import type { TestResult } from "../../scripts/test/results.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
-import { unless } from "../harness/abilities.ts";
 import { RED, shapeOf, WELL } from "./report_sample.ts";
 
 function golden(name: string): URL {
@@ -94,33 +92,7 @@ Deno.test("The tests of a hazard are those with its number in their names", () =
   assertEquals(guardsOf("H6", results), [results[0]!]);
 });
 
-Deno.test("Every hazard of src/README.md has tests in this repository", async () => {
-  const texts = readTestFiles();
-  const hazards = parseHazards(await Deno.readTextFile(join(ROOT, "src/README.md")));
-  assert(hazards.length > 10);
-  const lines = [...texts.values()].join("\n").split("\n");
-  for (const number of hazards) {
-    const isNamed = lines.some((line) => new RegExp(`["\x60].*\\b${number}\\b.*["\x60]`).test(line));
-    assert(isNamed, `no test names ${number}`);
-  }
-});
-
-Deno.test("The name of an ignored test contains the reason, and the report finds it there", () => {
-  for (const [path, text] of readTestFiles()) {
-    assertEquals(
-      /^ *ignore: .*|Deno\.test\.ignore.*/m.exec(text)?.[0],
-      undefined,
-      `${path}: write ...unless(why, name)`,
-    );
-  }
-  assertEquals(unless(undefined, "a test"), { name: "a test", ignore: false });
-  const { name, ignore } = unless("there is no nc here", "a test");
-  assert(ignore);
-  const result = { file: "", name, outcome: "ignored", seconds: 0 } as const;
-  assertEquals([plainName(result), whyIgnored(result)], ["a test", "there is no nc here"]);
-});
-
-Deno.test("Test files have the kinds that tests/README.md describes", async () => {
+Deno.test("The kind of a test file follows from its path and text", () => {
   assertEquals(testKindOf("tests/cluster/upgrade_test.ts", ""), "cluster");
   assertEquals(testKindOf("tests/storage/engine_property_test.ts", ""), "property");
   assertEquals(
@@ -128,8 +100,6 @@ Deno.test("Test files have the kinds that tests/README.md describes", async () =
     "transcript",
   );
   assertEquals(testKindOf("tests/base/hash_test.ts", ""), "unit");
-  const page = await Deno.readTextFile(join(ROOT, "tests/README.md"));
-  for (const kind of TEST_KINDS) assertMatch(page, new RegExp(`^\\| ${kind} \\|`, "m"));
 });
 
 Deno.test("Wrong flags of the report task are refused with the allowed values", () => {

@@ -1,7 +1,6 @@
-/** Tests of `deno task tidy`, and a check of this repository. @module */
+/** Tests of `deno task tidy`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { fromFileUrl } from "@std/path";
-import { checkRepository, checkTree } from "../../scripts/tidy.ts";
+import { checkTree } from "../../scripts/tidy.ts";
 import { checkTopLevel } from "../../scripts/tidy/file_rules.ts";
 import { checkEntries } from "../../scripts/tidy/import_rules.ts";
 import { describeProblem } from "../../scripts/tidy/problem.ts";
@@ -13,11 +12,6 @@ const HEAD = "/** A noun. @module */\n";
 function broken(path: string, code: string): string[] {
   return checkTree([{ path, text: HEAD + code }]).map(describeProblem);
 }
-
-Deno.test("Tidy finds no problem in this repository", async () => {
-  const problems = await checkRepository(fromFileUrl(new URL("../..", import.meta.url)));
-  assertEquals(problems.map(describeProblem), []);
-});
 
 Deno.test("Tidy keeps all that is published inside src", () => {
   const entries = { ".": "./src/client/library/exports.ts", "./testing": "./tests/exports.ts" };

@@ -4,6 +4,7 @@ import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { Random } from "../../src/base/random.ts";
 import type { StoreWrite } from "../../src/ports.ts";
 import { appendMerge, StoreUnderTest, write } from "./tested_store.ts";
+import { sized } from "../harness/sized.ts";
 
 type Outcome = { result: { readonly kind: string } | undefined };
 
@@ -132,7 +133,7 @@ async function crash(store: StoreUnderTest, random: Random): Promise<void> {
 }
 
 /** Histories to check. 10,000 take a few minutes. */
-const HISTORIES = Number(Deno.env.get("HISTORIES") ?? 300);
+const HISTORIES = Number(Deno.env.get("HISTORIES") ?? sized(60, 300));
 
 Deno.test("Engine equals a map under any operations, crashes and faults", async () => {
   let acknowledgedCount = 0;
@@ -146,7 +147,8 @@ Deno.test("Engine equals a map under any operations, crashes and faults", async 
   }
   const counts = `${acknowledgedCount} acknowledged, ${refusedCount} refused, ${mergeCount} compactions`;
   assert(
-    acknowledgedCount > 10 * HISTORIES && refusedCount > HISTORIES && mergeCount > HISTORIES / 2,
+    acknowledgedCount > 10 * HISTORIES && refusedCount > HISTORIES * sized(0.25, 1) &&
+      mergeCount > HISTORIES / 2,
     counts,
   );
 });

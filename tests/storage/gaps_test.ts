@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import { Gaps } from "../../src/storage/gaps.ts";
 import { key, StoreUnderTest, write } from "./tested_store.ts";
+import { sized } from "../harness/sized.ts";
 
 const KEY_COUNT = 2000;
 
@@ -95,7 +96,7 @@ Deno.test("overlapping gaps skip all of a new range, and never a value", () => {
 });
 
 Deno.test("scans find all entries, whatever was removed and added again", async () => {
-  for (let seed = 0; seed < 30; seed++) {
+  for (let seed = 0; seed < sized(5, 30); seed++) {
     const random = new Random(seed);
     const store = await StoreUnderTest.opened({ seed, segmentBytes: 64 * 1024, memoryBytes: 128 * 1024 });
     const held = new Set<string>();

@@ -206,7 +206,7 @@ Deno.test({
   ...unless(await whyNoProgram("tar"), "dump reads directories of format 1"),
   fn: async () => {
     await using directory = await StoredDirectory.empty();
-    const archive = fromFileUrl(new URL("../../cluster/testdata/data-v1.tar.gz", import.meta.url));
+    const archive = fromFileUrl(new URL("../../smoke/testdata/data-v1.tar.gz", import.meta.url));
     assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
     const data = join(directory.path, "data-v1", "r1");
     const overview = await runQuartet(["replica", "dump", "--data", data]);

@@ -9,6 +9,7 @@ import { mergeStored } from "../../../src/replica/merge.ts";
 import { type CellSpace, digestOf, Leaves } from "../../../src/replica/merkle/leaves.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { StoreUnderTest } from "../../storage/tested_store.ts";
+import { sized } from "../../harness/sized.ts";
 
 const BYTES: CellSpace = { name: "main", cellCount: 256, cellOf: (key) => key.charCodeAt(0) };
 const TEXTS: CellSpace = { name: "items", cellCount: 65_536, cellOf: (key) => hash64(key).high >>> 16 };
@@ -98,7 +99,7 @@ async function check(seed: number): Promise<void> {
 }
 
 Deno.test("Leaves match the records after any writes and power cuts, and no restart rebuilds them", async () => {
-  for (let seed = 0; seed < 60; seed++) await check(seed);
+  for (let seed = 0; seed < sized(15, 60); seed++) await check(seed);
 });
 
 async function filled(options = {}): Promise<Stand> {

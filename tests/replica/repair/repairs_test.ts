@@ -6,6 +6,7 @@ import { stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import { sized } from "../../harness/sized.ts";
 
 /** Only anti-entropy repairs copies. */
 const ALONE = { read_repair: "off", hinted_handoff: false };
@@ -143,7 +144,7 @@ Deno.test("A peer that returns is compared at once, not after the interval", () 
 });
 
 Deno.test("Lost messages are repeated, and so is an interrupted pass", () => {
-  for (let seed = 0; seed < 8; seed++) {
+  for (let seed = 0; seed < sized(2, 8); seed++) {
     const cluster = new StagedCluster({ memberCount: 2, main: TEXT });
     plantAll(cluster, ["r1"], names(0, 1500));
     plantAll(cluster, ["r2"], names(1000, 2500), 2);

@@ -204,7 +204,7 @@ class Ordeal {
   }
 }
 
-const SEEDS = sized(10, 30);
+const SEEDS = sized(3, 30);
 
 Deno.test("H14: with repeated messages and crashes no acknowledged write is lost and no deleted value returns", () => {
   let collectedCount = 0;

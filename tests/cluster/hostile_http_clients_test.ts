@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { InvariantError } from "../../src/base/assert.ts";
 import { errorResponse } from "../../src/http/server/exchange.ts";
-import { EchoServer, type RawHttp } from "./raw_http.ts";
+import { EchoServer, type RawHttp } from "../http/raw_http.ts";
 
 const GET = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n";
 const CLOSING_GET = "GET /a HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";

@@ -1,8 +1,8 @@
 /** The verdicts on stores as students write them, from `workload --servers` to the checker. @module */
 import { assertEquals, assertMatch } from "@std/assert";
-import { judge } from "../../../src/checker/judge.ts";
-import { askStore } from "../../../src/cli/workload/http_store.ts";
-import { runQuartet } from "../../harness/processes.ts";
+import { judge } from "../../src/checker/judge.ts";
+import { askStore } from "../../src/cli/workload/http_store.ts";
+import { runQuartet } from "../harness/processes.ts";
 
 const LOOPBACK = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
 

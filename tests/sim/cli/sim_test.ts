@@ -4,7 +4,7 @@ import { fromFileUrl, join } from "@std/path";
 import { simulate } from "../../../src/sim/simulation.ts";
 import { runQuartet } from "../../harness/processes.ts";
 
-const SCENARIO = fromFileUrl(new URL("../../sim/scenarios/missed_write.toml", import.meta.url));
+const SCENARIO = fromFileUrl(new URL("../scenarios/missed_write.toml", import.meta.url));
 
 // The seeds in this file are those of short runs.
 Deno.test("A seed gives the same trace as within the test process; --trace prints every event", async () => {

@@ -1,6 +1,6 @@
 /** Tests of `src/cli/verbs/compact.ts`. @module */
 import { assertEquals, assertMatch } from "@std/assert";
-import { clusterTest } from "../../harness/processes.ts";
+import { clusterTest } from "../harness/processes.ts";
 
 clusterTest("compact prints the sizes of each replica, and names those that fail", {
   replicas: 2,

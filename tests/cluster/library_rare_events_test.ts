@@ -1,16 +1,16 @@
 /** Tests of rare events in the client: silent connections, upgrades, replicas that fail. @module */
 import { assert, assertEquals } from "@std/assert";
-import { ok } from "../../../src/base/failure.ts";
-import { pause } from "../../../src/cli/local/os_process.ts";
-import { Caller } from "../../../src/client/caller.ts";
-import { Client } from "../../../src/client/client.ts";
-import { Connection } from "../../../src/client/connection.ts";
-import { connect } from "../../../src/client/library/connect.ts";
-import { TcpLink } from "../../../src/client/tcp_link.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
-import { eventually } from "../../../src/testing/eventually.ts";
-import { LocalCluster } from "../../harness/processes.ts";
-import { errorOf, RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
+import { ok } from "../../src/base/failure.ts";
+import { pause } from "../../src/cli/local/os_process.ts";
+import { Caller } from "../../src/client/caller.ts";
+import { Client } from "../../src/client/client.ts";
+import { Connection } from "../../src/client/connection.ts";
+import { connect } from "../../src/client/library/connect.ts";
+import { TcpLink } from "../../src/client/tcp_link.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
+import { LocalCluster } from "../harness/processes.ts";
+import { errorOf, RECEIPT, ScriptedReplica } from "../client/library/scripted_replica.ts";
 
 Deno.test("A late answer does not bring the client back to a replica that it has left", () => {
   let answer = (): void => {};

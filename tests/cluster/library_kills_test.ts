@@ -1,11 +1,11 @@
 /** The client library while replicas are killed and restarted. @module */
 import { assert, assertEquals } from "@std/assert";
-import { print } from "../../../scripts/print.ts";
-import { connect } from "../../../src/client/library/connect.ts";
-import type { KvClient } from "../../../src/client/library/kv_client.ts";
-import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import { runFaults } from "../../harness/fault_run.ts";
-import { RealCluster } from "../../../src/testing/real_cluster.ts";
+import { print } from "../../scripts/print.ts";
+import { connect } from "../../src/client/library/connect.ts";
+import type { KvClient } from "../../src/client/library/kv_client.ts";
+import { QuartetError } from "../../src/client/library/quartet_error.ts";
+import { runFaults } from "../harness/fault_run.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
 
 const CLIENTS = 6;
 const STRONG = { keys: "text", mode: "strong", replication: 3 } as const;

@@ -6,8 +6,8 @@ import { encodeMessage } from "../../src/transport/codec/message.ts";
 import type { Message } from "../../src/messages/envelope.ts";
 import type { ForwardedMessage } from "../../src/messages/copies.ts";
 import { eventually } from "../../src/testing/eventually.ts";
-import { SlowLine } from "./connection/slow_line.ts";
-import { configOf, FakeReplica, freePorts, RawClient } from "./fake_replica.ts";
+import { SlowLine } from "../transport/connection/slow_line.ts";
+import { configOf, FakeReplica, freePorts, RawClient } from "../transport/fake_replica.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,8 +1,8 @@
 /** `workload --servers --converge` and `check --model convergent`, on a small store with byte keys. @module */
 import { assertMatch } from "@std/assert";
-import { headlineOf } from "../../../src/checker/headline.ts";
-import { judge, type Model } from "../../../src/checker/judge.ts";
-import { runQuartet } from "../../harness/processes.ts";
+import { headlineOf } from "../../src/checker/headline.ts";
+import { judge, type Model } from "../../src/checker/judge.ts";
+import { runQuartet } from "../harness/processes.ts";
 
 const LOOPBACK = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
 

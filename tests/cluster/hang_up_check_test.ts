@@ -4,7 +4,7 @@ import { createSecureContext } from "node:tls";
 import { jsonResponse } from "../../src/http/server/exchange.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
-import { EchoServer, RawHttp } from "./raw_http.ts";
+import { EchoServer, RawHttp } from "../http/raw_http.ts";
 
 const GET = "GET /get HTTP/1.1\r\nHost: a\r\n\r\n";
 const SECRET = "the secret of the tests of hang-ups";

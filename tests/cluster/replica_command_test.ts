@@ -1,10 +1,10 @@
 /** Tests of `quartet replica` as a separate process: its start, its errors and its end. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { quartetCommand } from "../../../src/testing/quartet_command.ts";
-import { writeClusterToml } from "../../../src/testing/cluster_toml.ts";
-import { eventually } from "../../../src/testing/eventually.ts";
-import { binaryUnderTest, type CommandResult, runQuartet } from "../../harness/processes.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
+import { binaryUnderTest, type CommandResult, runQuartet } from "../harness/processes.ts";
 
 /** A directory with the configuration of one replica, and a function that runs `quartet replica` with it. */
 interface Ground {

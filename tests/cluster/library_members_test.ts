@@ -1,9 +1,9 @@
 /** Tests of how the client library follows the members of its cluster. @module */
 import { assertEquals, assertRejects } from "@std/assert";
-import { connect } from "../../../src/client/library/connect.ts";
-import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import { eventually } from "../../../src/testing/eventually.ts";
-import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
+import { connect } from "../../src/client/library/connect.ts";
+import { QuartetError } from "../../src/client/library/quartet_error.ts";
+import { eventually } from "../../src/testing/eventually.ts";
+import { RECEIPT, ScriptedReplica } from "../client/library/scripted_replica.ts";
 
 function replica(id: string, cluster = "lab"): ScriptedReplica {
   const changes = { ok: true, replica: id, keyspace: "items", changes: [{ key: id }], next: "1.a" };

@@ -1,7 +1,7 @@
 /** Random runs of strong keyspaces under faults (H17, H18, H19): `tests/harness/strong_play.ts`. @module */
 import { assert } from "@std/assert";
-import { StrongPlay } from "../../harness/strong_play.ts";
-import { sized } from "../../harness/sized.ts";
+import { StrongPlay } from "../harness/strong_play.ts";
+import { sized } from "../harness/sized.ts";
 
 /** `QUARTET_PLAYS=10000` makes a long run, and `QUARTET_PLAYS_FROM` sets its first seed. */
 const PLAYS = Number(Deno.env.get("QUARTET_PLAYS") ?? sized(12, 60));

@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { CONNECTIONS_BEYOND_MAX } from "../../src/protocol/limits.ts";
 import { eventually } from "../../src/testing/eventually.ts";
-import { configOf, FakeReplica, freePorts, RawClient, valueReply } from "./fake_replica.ts";
+import { configOf, FakeReplica, freePorts, RawClient, valueReply } from "../transport/fake_replica.ts";
 
 const MIB = 1024 * 1024;
 

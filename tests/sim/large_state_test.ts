@@ -1,6 +1,6 @@
 /** Tests of strong keyspaces that are larger than the memory of the store, on a simulated cluster. @module */
 import { assert, assertEquals } from "@std/assert";
-import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
 
 const SETTINGS = { store_memory_bytes: 65_536, value_bytes_max: 8192, segment_bytes: 65_536 };
 const KEYS = 400;

@@ -1,0 +1,21 @@
+# The gate: `deno task ok` for each push and pull request.
+name: ok
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: ok-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  ok:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: .ci/run
