@@ -69,14 +69,19 @@ export function kindRemoval(stored: Uint8Array | undefined, name: string): Store
  * The keyspaces, with their kinds, that were purged after this directory had last run. Their data must be deleted
  * before the directory serves, because the name may belong to a new keyspace.
  */
-export function purgedIn(store: Pick<StoreReader, "get">, { agreement }: ClusterConfig): Kinds {
+export function purgedIn(store: Pick<StoreReader, "get">, { agreement, keyspaces }: ClusterConfig): Kinds {
   const purged = agreement?.purged ?? {};
-  const layout = Object.keys(purged).length === 0 ? undefined : store.get(FILLED_KEY);
-  // A directory that has never been complete has got its keys from the members.
-  if (layout === undefined) return {};
-  const number = highestRun(decodeLayout(layout));
-  const kinds = Object.entries(decodeKinds(store.get(KEYS_KEY)));
-  return Object.fromEntries(kinds.filter(([name]) => Object.hasOwn(purged, name) && number < purged[name]!));
+  if (Object.keys(purged).length === 0) return {};
+  const layout = store.get(FILLED_KEY);
+  const kinds = Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(([name]) =>
+    Object.hasOwn(purged, name)
+  );
+  // A directory that has never been complete has got its keys from the members, but its kinds perhaps from an old file.
+  const isOld = ([name, kind]: [string, string]): boolean =>
+    layout === undefined
+      ? keyspaces.has(name) && kind !== kindOf(keyspaces.get(name)!)
+      : highestRun(decodeLayout(layout)) < purged[name]!;
+  return Object.fromEntries(kinds.filter(isOld));
 }
 
 /** The names that were purged lately, and have not been used again. */

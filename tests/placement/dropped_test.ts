@@ -137,6 +137,19 @@ Deno.test("A purged keyspace leaves no data, and can be created again with other
   }
 });
 
+Deno.test("A wiped replica whose file has a keyspace from before its purge takes the new one", () => {
+  const changing = new ChangingCluster(table("r1 r2 r3", STRONG));
+  assertEquals(changing.propose({ content: table("r1 r2 r3"), purge: ["carts"] }), undefined);
+  changing.end();
+  changing.change(table("r1 r2 r3", { keys: "byte" }));
+  changing.ask("r1", { op: "put", keyspace: "carts", key: 7, value: "b", level: "ALL" });
+  changing.cluster.crash("r3");
+  changing.cluster.start("r3", { epoch: "e3b" });
+  changing.cluster.tick(5000);
+  const answer = changing.ask("r3", { op: "get", keyspace: "carts", key: 7, level: "ALL" });
+  assertEquals(answer, "value b answered=r1,r2,r3");
+});
+
 Deno.test("A member without data of a dropped keyspace can leave", () => {
   const dropped = afterChange({ content: table("r1 r2 r3 r4", { ...STRONG, replication: 1 }) }, {
     content: table("r1 r2 r3 r4"),
