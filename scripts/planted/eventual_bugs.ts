@@ -445,6 +445,16 @@ import { decodeRecord } from "../../versions/record.ts";`,
     }],
     draw: JOINED_GETS,
   },
+  /** A peer confirms by its leaf that a key is missing, and so does not send its floor. */
+  leaf_answers_for_missing_key: {
+    changes: [{
+      file: "replica/eventual/joined_reads.ts",
+      find: "record === undefined ? 0 : leafDigest(",
+      put: "leafDigest(",
+    }],
+    test: "tests/replica/eventual/joined_reads_test.ts",
+    testName: "never for a key that the coordinator lacks",
+  },
   /** A coordinator gives a write a stamp after its deadline. */
   deadline_ignored: {
     changes: [{ file: WRITES, find: "return deadlineStamp !== undefined &&", put: "return false &&" }],

@@ -150,6 +150,15 @@ export const FEED_BUGS = {
     }],
     ...foundBy("feed/kept_floors", "up to the lower position"),
   },
+  /** A pass ends, and may close a gap, before its pages are on disk. */
+  pass_ends_before_sync: {
+    changes: [{
+      file: "replica/repair/pass.ts",
+      find: " || this.#storingBytes > 0) return",
+      put: ") return",
+    }],
+    ...foundBy("repair/repairs", "before its pages are on disk"),
+  },
 
   // Floors and tombstones
   /** A floor no longer waits for the feed of a lost directory. */

@@ -2,6 +2,7 @@
 import type { Bug } from "./bug.ts";
 
 const ORDER_TEST = "tests/client/library/order_test.ts";
+const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
 const CLOCK_TEST = "tests/sim/clock_steps_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
@@ -69,6 +70,16 @@ export const LIBRARY_BUGS = {
       find: " && execution!.route === route && execution!.deadline === deadline",
       put: "",
     }],
+  },
+  write_follows_other_deadline: {
+    test: KEY_ORDER_TEST,
+    testName: "the same deadline",
+    changes: [{ file: KEY_ORDER, find: " && execution!.deadline === deadline", put: "" }],
+  },
+  refused_write_passes_later_one: {
+    test: KEY_ORDER_TEST,
+    testName: "a refused put",
+    changes: [{ file: KEY_ORDER, find: "&& hasLaterInFlight(position)", put: "&& false" }],
   },
   overtaken_write_sent_again: {
     test: ORDER_TEST,

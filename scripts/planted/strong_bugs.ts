@@ -162,6 +162,12 @@ export const STRONG_BUGS = {
     }],
     draw: { ...STRONG, faults: ["wipe"] },
   },
+  /** A follower whose copy differs gets no more heartbeats, so nobody notices the difference. */
+  quiet_with_other_hash: {
+    changes: [{ file: "replica/strong/quiet.ts", find: " && own.hash === copy.hash", put: "" }],
+    test: "tests/replica/strong/beats_test.ts",
+    testName: "whose hash differs",
+  },
   check_one_condition: {
     changes: [{
       file: "replica/strong/state/transaction.ts",

@@ -379,6 +379,24 @@ Deno.test("While pages are being stored, further ones are requested, but only up
   assert(wire.bytes < 2_300_000, `${wire.bytes} bytes for 2 MB`);
 });
 
+Deno.test("H14: a pass does not end before its pages are on disk", () => {
+  const cluster = new StagedCluster({ memberCount: 2, main: TEXT });
+  cluster.tick(100);
+  plantAll(cluster, ["r2"], ["key"]);
+  const wire = new Wire(cluster);
+  const stage = cluster.stage("r1");
+  stage.disk.isHeld = true;
+  const repair = stage.request({ op: "repair" });
+  cluster.tick(300);
+  assert(wire.sent.includes("r2>r1 listed"), wire.sent.join());
+  assertEquals([stage.outcome(repair), wire.sent.includes("r1>r2 passed")], ["waiting", false]);
+  stage.disk.isHeld = false;
+  stage.disk.sync();
+  cluster.tick(300);
+  assert(stage.reply(repair)?.ok);
+  assertEquals(stage.values("key"), ["key at 1"]);
+});
+
 Deno.test("A wiped replica is filled, and writes during that time become equal too", () => {
   const cluster = new StagedCluster({ memberCount: 3, main: TEXT });
   plantAll(cluster, ["r1", "r2", "r3"], names(0, 600));
