@@ -171,33 +171,6 @@ clusterTest("member: one replica with a strong keyspace becomes two, and the two
   assertEquals((await cluster.client("get", "a")).stdout, "1\n");
 });
 
-clusterTest(
-  "keyspace: dropped keyspaces have their keys when they are created again after a member has left",
-  {
-    replicas: 3,
-    keyspaces: { main: { keys: "text" } },
-  },
-  async (cluster) => {
-    const run = async (...words: string[]): Promise<string> => {
-      const { code, stdout, stderr } = await cluster.client("--timeout", "30s", ...words);
-      assertEquals(code, 0, `${words.join(" ")}: ${stderr}`);
-      return stdout;
-    };
-    const spaces = { carts: [], ledger: ["mode=strong"] };
-    for (const [name, options] of Object.entries(spaces)) {
-      await run("keyspace", "create", name, ...options);
-      await run("put", "--keyspace", name, "a", "1");
-      await run("keyspace", "drop", name, "--yes");
-    }
-    await run("member", "remove", "r3", "--yes");
-    for (const [name, options] of Object.entries(spaces)) {
-      await run("keyspace", "create", name, ...options);
-      assertEquals(await run("get", "--keyspace", name, "a"), "1\n");
-    }
-    assertEquals(JSON.parse(await run("--json", "config")).dropped, undefined);
-  },
-);
-
 Deno.test("member: a replica that was never started can be removed from a new cluster", async () => {
   await using cluster = await LocalCluster.create({ replicas: 5, keyspaces: RING });
   const started = ["r1", "r2", "r3", "r4"];

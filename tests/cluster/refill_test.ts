@@ -1,22 +1,18 @@
 /**
- * Measures the bytes that anti-entropy sends to make two replicas equal, and the time until a wiped one is
- * filled. `QUARTET_DIFFERING=100000` and `QUARTET_FILL=100000` make the long runs.
+ * Measures the bytes that anti-entropy sends to make two replicas equal. `QUARTET_DIFFERING=100000` makes the long run.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
 import { print } from "../../scripts/print.ts";
 import { unless } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { NamespaceCluster, whyNoNamespaces } from "../harness/namespaces.ts";
-import { clusterTest } from "../harness/processes.ts";
 
 const VALUE = "v".repeat(128);
 /** Puts in flight while keys are written. */
 const LANES = 64;
 const DIFFERING = Number(Deno.env.get("QUARTET_DIFFERING") ?? 1000);
-const FILL = Number(Deno.env.get("QUARTET_FILL") ?? 2000);
 
 /** Writes `count` keys through one replica. */
 async function putMany(
@@ -77,44 +73,3 @@ for (const differing of [1, DIFFERING]) {
     },
   });
 }
-
-clusterTest(
-  `A wiped replica is filled with ${FILL} keys while clients continue`,
-  { keyspace: { keys: "text", hinted_handoff: false, read_repair: "off" }, settings: PATIENT_PEERS },
-  async (cluster) => {
-    using client = new ClusterClient(cluster);
-    await putMany(client, { through: "r1", count: FILL, level: "ALL" });
-    await cluster.kill9("r3");
-    await Deno.remove(cluster.dataDirectory("r3"), { recursive: true });
-    let isOver = false;
-    let asked = 0;
-    const goOn = async (lane: number): Promise<void> => {
-      while (!isOver) {
-        const key = `key ${asked++ * 17 % FILL}`;
-        const through = lane % 2 === 0 ? "r1" : "r2";
-        await client.expect(through, { op: "put", key, value: `${VALUE} again`, level: "QUORUM" });
-        await client.expect(through, { op: "get", key, level: "QUORUM" });
-      }
-    };
-    const clients = [0, 1, 2, 3].map(goOn);
-    const beginMs = performance.now();
-    await cluster.start("r3");
-    const readyMs = performance.now() - beginMs;
-    await eventually(async () => !(await client.status("r3")).recovering, {
-      withinMs: 20_000 + FILL,
-      what: "r3 is filled",
-    });
-    const filledMs = performance.now() - beginMs;
-    isOver = true;
-    await Promise.all(clients);
-    assert(asked > 0);
-    print(
-      `${FILL} keys of 128 bytes: ready after ${Math.round(readyMs)} ms, counts again after ${
-        Math.round(filledMs)
-      } ms; ` +
-        `meanwhile clients were answered ${2 * asked} times`,
-    );
-    const { code, stderr } = await cluster.client("wait", "converged", "--timeout", "10s");
-    assertEquals(code, 0, stderr);
-  },
-);

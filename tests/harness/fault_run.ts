@@ -75,7 +75,7 @@ export async function runFaults(cluster: RealCluster, { loops, served }: FaultRu
 }
 
 /** The replica that leads the first strong keyspace; empty if there is none at the moment. */
-export async function leaderOf(cluster: RealCluster): Promise<string[]> {
+async function leaderOf(cluster: RealCluster): Promise<string[]> {
   const statuses = await Promise.all(cluster.ids.map((id) => cluster.status(id)));
   return cluster.ids.filter((_, index) => statuses[index]?.groups?.[0]?.role === "leader").slice(0, 1);
 }
