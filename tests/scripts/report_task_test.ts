@@ -2,11 +2,23 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
 import { renderReport } from "../../scripts/report/page.ts";
+import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { runCommand } from "../harness/processes.ts";
 import { shapeOf, WELL } from "./report_sample.ts";
 
+/** A copy of the code whose ladder has a single scenario. `ladder_test.ts` scores all of them. */
+async function withShortLadder(): Promise<PlantedCopy> {
+  const copy = await PlantedCopy.make([]);
+  const ladder = join(copy.root, "tests/sim/ladder");
+  for (const { name } of Array.from(Deno.readDirSync(ladder))) {
+    if (name !== "simple_3.toml") Deno.removeSync(join(ladder, name));
+  }
+  return copy;
+}
+
 Deno.test("The report task writes a page about a small run, and prints its path", async () => {
+  await using copy = await withShortLadder();
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
     const output = join(directory, "report.md");
@@ -15,7 +27,9 @@ Deno.test("The report task writes a page about a small run, and prints its path"
       "run",
       "-A",
       "--no-check",
-      "scripts/report.ts",
+      "--config",
+      join(copy.root, "deno.json"),
+      join(copy.root, "scripts/report.ts"),
       ...flags,
     ]);
     assertEquals(code, 0, stdout);
@@ -24,7 +38,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
     assertEquals(shapeOf(page), shapeOf(renderReport(WELL)));
     assertMatch(
       page,
-      /^\*\*Passed:\*\* [1-9]\d* tests, 1 simulated run, \d+ scored scenarios, 0 planted bugs\.$/m,
+      /^\*\*Passed:\*\* [1-9]\d* tests, 1 simulated run, 1 scored scenario, 0 planted bugs\.$/m,
     );
     assertMatch(
       page,
@@ -39,7 +53,7 @@ Deno.test("A report that is interrupted ends with its first part, and leaves no 
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
     const output = join(directory, "report.md");
-    const flags = ["--tests", "tests/storage", "--seeds", "1", "--no-planted", "--output", output];
+    const flags = ["--tests", "tests/base/", "--seeds", "1", "--no-planted", "--output", output];
     const child = new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "--no-check", "scripts/report.ts", ...flags],
       cwd: ROOT,

@@ -5,7 +5,7 @@ import { DRAWN_FAULTS } from "../../src/sim/faults/draw.ts";
 import type { RunResult } from "../../src/sim/run_judges.ts";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
-import type { Fault } from "../../src/sim/scenario/scenario.ts";
+import type { Fault, Scenario } from "../../src/sim/scenario/scenario.ts";
 import { runScenario, simulate } from "../../src/sim/simulation.ts";
 import { sized } from "../harness/sized.ts";
 
@@ -37,6 +37,26 @@ async function story(
   const result = await runScenario(parsed.value, { onTrace: (_, line) => lines.push(line) });
   const all = result.histories.get("main")!.operations;
   return { result, operations: all.filter(({ client }) => client === 1), lines };
+}
+
+/** Drawn scenarios have faults and requests for 35 s. The long run keeps all of that. */
+const FAULTS_MS = sized(10_000, Infinity);
+
+/** The judges reject a run with too few requests. */
+const STEPS_MIN = 130;
+
+/** A drawn scenario that becomes calm after `FAULTS_MS`, or as soon as it has had a fault and `STEPS_MIN` requests. */
+function shortened(scenario: Scenario): Scenario {
+  const faultMs = (scenario.faults[0]?.atMs ?? 0) + 1000;
+  const stepMs = scenario.steps.map(({ atMs }) => atMs).sort((a, b) => a - b)[STEPS_MIN] ?? Infinity;
+  const faultsMs = Math.min(scenario.phases.faultsMs, Math.max(FAULTS_MS, faultMs, stepMs));
+  if (faultsMs === scenario.phases.faultsMs) return scenario;
+  return {
+    ...scenario,
+    phases: { ...scenario.phases, faultsMs },
+    faults: scenario.faults.filter(({ atMs }) => atMs < faultsMs),
+    steps: scenario.steps.filter(({ atMs }) => atMs < faultsMs),
+  };
 }
 
 Deno.test("Without faults every request succeeds, and all replicas are live all the time", async () => {
@@ -142,7 +162,7 @@ Deno.test("A fault that waits for an acknowledgement or a sync does not start ei
 
 Deno.test("Each kind of fault strikes, and no judge finds a violation", async () => {
   for (const kind of DRAWN_FAULTS) {
-    const scenario = drawScenario(DRAWN_FAULTS.indexOf(kind), { faults: [kind] });
+    const scenario = shortened(drawScenario(DRAWN_FAULTS.indexOf(kind), { faults: [kind] }));
     const lines: string[] = [];
     const { findings } = await runScenario(scenario, { onTrace: (_, line) => lines.push(line) });
     assertEquals(findings, [], kind);
@@ -188,9 +208,10 @@ Deno.test("A change of the configuration adds a keyspace, and no data is lost", 
 
 Deno.test("Equal seeds reach equal marks, and counting them changes nothing", async () => {
   const runs = [new Map<string, number>(), new Map<string, number>()];
+  const scenario = shortened(drawScenario(11));
   const traces = [];
-  for (const marks of runs) traces.push((await simulate(11, { marks })).trace);
-  traces.push((await simulate(11)).trace);
+  for (const marks of runs) traces.push((await runScenario(scenario, { marks })).trace);
+  traces.push((await runScenario(scenario)).trace);
   assert(runs[0]!.size > 10, `only ${runs[0]!.size} marks`);
   assertEquals([...runs[0]!], [...runs[1]!]);
   assertEquals(new Set(traces).size, 1);
