@@ -7,8 +7,7 @@ import { parse } from "smol-toml";
 import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
 import { runInProcess } from "../harness/command_line.ts";
 import { eventually } from "../../src/testing/eventually.ts";
-import { clusterTest } from "../harness/processes.ts";
-import type { ReplicaSet } from "../../src/testing/replica_set.ts";
+import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const KEYSPACES = {
   main: { keys: "text", replication: 3, default_level: "QUORUM" },
@@ -17,10 +16,22 @@ const KEYSPACES = {
 };
 
 /** Runs a command line that must end with this exit code, and returns all that it has printed. */
-async function run(cluster: ReplicaSet, line: string, exit = 0): Promise<string> {
-  const { code, stdout, stderr } = await cluster.client(...line.split(" "));
-  assertEquals(code, exit, `${line}: ${stdout}${stderr}`);
+async function run(cluster: LocalCluster, line: string, exit = 0): Promise<string> {
+  const { stdout, stderr } = await cluster.expectExit(line, exit);
   return stdout + stderr;
+}
+
+/** Repeats a command until it prints these words. Its short timeout may pass before the live replicas answer. */
+async function runUntilItSays(
+  cluster: LocalCluster,
+  line: string,
+  exit: number,
+  words: string,
+): Promise<void> {
+  await eventually(async () => {
+    assertStringIncludes(await run(cluster, line, exit), words);
+    return true;
+  }, { withinMs: 60_000, what: `${line} says "${words}"` });
 }
 
 async function withDirectory(use: (directory: string) => Promise<void>): Promise<void> {
@@ -139,11 +150,10 @@ clusterTest(
         await run(cluster, line);
       }
       await cluster.stop("r3");
-      assertStringIncludes(await run(cluster, `backup ${file} --timeout 500ms`, 5), "add --allow-doubt");
+      await runUntilItSays(cluster, `backup ${file} --timeout 500ms`, 5, "add --allow-doubt");
       // Only the siblings of carts need r3.
-      const restore = `restore ${file} --timeout 1s`;
-      assertStringIncludes(await run(cluster, restore, 6), "run the same command again");
-      assertStringIncludes(await run(cluster, "status"), "the restore of main, carts, ledger is incomplete");
+      await runUntilItSays(cluster, `restore ${file} --timeout 1s`, 6, "run the same command again");
+      await runUntilItSays(cluster, "status", 0, "the restore of main, carts, ledger is incomplete");
       await cluster.start("r3");
       await cluster.waitUp();
       await run(cluster, `restore ${file} --keyspace main --prefix a --merge`);

@@ -89,6 +89,23 @@ function isWaiting({ set, accepted }: Server): boolean {
   return set.refusal === undefined ? !accepted.some(Boolean) : accepted.length === 0;
 }
 
+/** On a busy machine some handshakes time out. Dials those servers again for as long as that makes progress. */
+async function dialAll(
+  servers: readonly Server[],
+  dial: (waiting: readonly Server[]) => Promise<void>,
+): Promise<void> {
+  while (servers.some(isWaiting)) {
+    const waiting = servers.filter(isWaiting);
+    await eventually(async () => {
+      await dial(waiting);
+      return !waiting.every(isWaiting);
+    }, {
+      withinMs: PATIENCE_MS,
+      what: `one of these is dialled or accepted: ${waiting.map(({ set }) => set.name)}`,
+    });
+  }
+}
+
 function optionsOf({ address, credentials }: Server): Parameters<typeof connect>[0] {
   return { addresses: address, ...credentials, timeout_ms: 5000 };
 }
@@ -127,13 +144,14 @@ Deno.test(
         assertEquals(wrong.map(({ set }) => set.name), []);
       });
 
-    await judge("the command line", servers, async () => {
-      for (const { address, credentials: { secret, authority } } of servers) {
-        const flags = authority === undefined ? [] : ["--authority", openssl.file(authority)];
-        const env = { [authority === undefined ? "QUARTET_TOKEN" : "QUARTET_SECRET"]: secret };
-        await runQuartet(["client", "--connect", address, ...flags, "get", "k"], "", env);
-      }
-    });
+    await judge("the command line", servers, () =>
+      dialAll(servers, async (waiting) => {
+        for (const { address, credentials: { secret, authority } } of waiting) {
+          const flags = authority === undefined ? [] : ["--authority", openssl.file(authority)];
+          const env = { [authority === undefined ? "QUARTET_TOKEN" : "QUARTET_SECRET"]: secret };
+          await runQuartet(["client", "--connect", address, ...flags, "get", "k"], "", env);
+        }
+      }));
 
     await writeModules(cluster.directory);
     await Deno.writeTextFile(join(cluster.directory, "package.json"), '{ "type": "module" }');
@@ -145,15 +163,16 @@ Deno.test(
     );
     const env = { NODE_TLS_REJECT_UNAUTHORIZED: "0" };
     for (const [command, ...words] of [["node"], [Deno.execPath(), "run", "-A", "--no-config"]]) {
-      await judge(`the library on ${words.length > 0 ? "Deno" : "Node"}`, servers, async () => {
-        // On a slow machine some of so many handshakes time out, and those servers are dialled again.
-        await eventually(async () => {
-          const OPTIONS = JSON.stringify(servers.filter(isWaiting).map(optionsOf));
-          const { code, stderr } = await runCommand(command!, [...words, program], "", { ...env, OPTIONS });
-          assertEquals(code, 0, stderr);
-          return !servers.some(isWaiting);
-        }, { withinMs: PATIENCE_MS, what: "the library has dialled all" });
-      });
+      await judge(
+        `the library on ${words.length > 0 ? "Deno" : "Node"}`,
+        servers,
+        () =>
+          dialAll(servers, async (waiting) => {
+            const OPTIONS = JSON.stringify(waiting.map(optionsOf));
+            const { code, stderr } = await runCommand(command!, [...words, program], "", { ...env, OPTIONS });
+            assertEquals(code, 0, stderr);
+          }),
+      );
     }
 
     const peers = servers.filter(({ credentials }) => credentials.authority !== undefined);
@@ -222,13 +241,14 @@ Deno.test(
       await openssl.issue("next", { extensions: AUTHORITY, days: 60 }),
     ];
     const trust = (text: string) => Deno.writeTextFile(join(cluster.directory, "ca.pem"), text);
-    const run = async (line: string): Promise<string> => {
-      const { code, stdout, stderr } = await cluster.client(...line.split(" "));
-      assertEquals(code, 0, `${line}: ${stdout}${stderr}`);
-      return stdout.trim();
-    };
+    const run = async (line: string): Promise<string> => (await cluster.expectExit(line)).stdout.trim();
+    // `status` waits only briefly for each replica, and one that is missing shows no warning.
+    const isComplete = (status: string): boolean => status.split('"security":').length === 4;
     const until = (what: string, holds: (status: string) => boolean) =>
-      eventually(async () => holds(await run("status --json")), { withinMs: PATIENCE_MS, what });
+      eventually(async () => {
+        const status = await run("status --json");
+        return isComplete(status) && holds(status);
+      }, { withinMs: PATIENCE_MS, what });
     const untilAllTrust = (names: readonly string[]) =>
       until(
         `all trust ${names}`,
@@ -266,7 +286,7 @@ Deno.test(
           withinMs: PATIENCE_MS,
           what: "calls go on",
         });
-      assertStringIncludes(await run("status --json"), "the certificate of r1 expires");
+      await until("r1 warns", (status) => status.includes("the certificate of r1 expires"));
 
       await trust(former.pem + next.pem);
       await untilAllTrust(["former", "next"]);

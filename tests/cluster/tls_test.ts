@@ -11,7 +11,14 @@ import { authorityCertificate, replicaCertificate } from "../../src/transport/tl
 import { requiredInCi, whyNoProgram } from "../harness/abilities.ts";
 import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
-import { clusterTest, LocalCluster, runCommand, runQuartet, withLogs } from "../harness/processes.ts";
+import {
+  answered,
+  clusterTest,
+  LocalCluster,
+  runCommand,
+  runQuartet,
+  withLogs,
+} from "../harness/processes.ts";
 
 const SECRET = generateSecret();
 const KEYSPACES = {
@@ -21,13 +28,16 @@ const KEYSPACES = {
 
 /** Runs a command line that must end with this exit code. Returns its output, or else its error. */
 async function run(cluster: LocalCluster, line: string, exit = 0): Promise<string> {
-  const { code, stdout, stderr } = await cluster.client(...line.split(" "));
-  assertEquals(code, exit, `${line}: ${stdout}${stderr}`);
+  const { stdout, stderr } = await cluster.expectExit(line, exit);
   return (exit === 0 ? stdout : stderr).trim();
 }
 
-async function securityOf(cluster: LocalCluster): Promise<SecurityStatus[]> {
-  return JSON.parse(`[${(await run(cluster, "status --json")).match(/(?<="security":)\{[^}]*\}/g)}]`);
+/** Asks until all replicas have answered, because `status` waits only briefly for each. */
+function securityOf(cluster: LocalCluster): Promise<SecurityStatus[]> {
+  return eventually(async () => {
+    const all = (await run(cluster, "status --json")).match(/(?<="security":)\{[^}]*\}/g) ?? [];
+    return all.length === cluster.ids.length && all.map((text): SecurityStatus => JSON.parse(text));
+  }, { withinMs: 30_000, what: "all replicas report their status" });
 }
 
 async function plainCount(cluster: LocalCluster): Promise<number> {
@@ -45,16 +55,27 @@ async function edit({ config }: LocalCluster, change: (text: string) => string):
   await Deno.writeTextFile(config, change(await Deno.readTextFile(config)));
 }
 
-/** Writes and reads until `signal`, and tries each call twice. Returns the number of rounds. */
-async function work(kv: KvClient, signal: AbortSignal): Promise<number> {
-  let round = 0;
-  for (; !signal.aborted; round++) {
-    const [put, get] = [() => kv.put(`k${round}`, `v${round}`), () => kv.get(`k${round}`)];
-    await put().catch(put);
-    assertEquals(await get().catch(get), `v${round}`);
+/** The failures that a restart or a busy machine can cause. A failure of TLS or of the token is `unauthorized`. */
+const PASSING = ["unavailable", "timeout", "no_leader", "connection_lost"];
+
+/** Repeats a call until it has an answer. */
+async function answerTo<T>(call: () => Promise<T>): Promise<T> {
+  const attempt = await eventually(async () => {
+    const [attempt] = await Promise.allSettled([call()]);
+    if (attempt.status === "rejected" && PASSING.includes(attempt.reason.code)) throw attempt.reason;
+    return attempt;
+  }, { withinMs: 30_000, what: "a call of the application gets an answer" });
+  if (attempt.status === "rejected") throw attempt.reason;
+  return attempt.value;
+}
+
+/** Writes and reads until `signal`, and for more than ten rounds. */
+async function work(kv: KvClient, signal: AbortSignal): Promise<void> {
+  for (let round = 0; !signal.aborted || round <= 10; round++) {
+    await answerTo(() => kv.put(`k${round}`, `v${round}`));
+    assertEquals(await answerTo(() => kv.get(`k${round}`)), `v${round}`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
-  return round;
 }
 
 clusterTest(
@@ -83,8 +104,8 @@ clusterTest(
       await response.body?.cancel();
       return response.status;
     };
-    await using main = await connect({ addresses, token });
-    await using ledger = await connect({ addresses, token, keyspace: "ledger" });
+    await using main = await answerTo(() => connect({ addresses, token }));
+    await using ledger = await answerTo(() => connect({ addresses, token, keyspace: "ledger" }));
     const ending = new AbortController();
     using _ending = { [Symbol.dispose]: () => ending.abort() };
     const working = Promise.allSettled([work(main, ending.signal), work(ledger, ending.signal)]);
@@ -109,14 +130,14 @@ clusterTest(
     await edit(cluster, (text) => text.replace("secret =", `secret = "${next}"\nold_secret =`));
     await restartAll();
     const withOld = () =>
-      runQuartet(["client", "--connect", addresses[0]!, "get", "k0"], "", { QUARTET_SECRET: SECRET });
+      answered(["client", "--connect", addresses[0]!, "get", "k0"], { QUARTET_SECRET: SECRET });
     assertEquals((await withOld()).stdout, "v0\n");
     assert((await securityOf(cluster))[0]!.old_secret!.some((user) => user.startsWith("127.")));
     await edit(cluster, (text) => text.replace(/old_secret.*\n/, ""));
     await restartAll();
     assertEquals((await withOld()).code, 8);
     for (let unused = 0; unused < 5; unused++) await run(cluster, "secret");
-    const asHolder = await runQuartet(["client", "--config", cluster.config, "secret"], "", {
+    const asHolder = await answered(["client", "--config", cluster.config, "secret"], {
       QUARTET_TOKEN: token,
     });
     assertEquals([asHolder.code, asHolder.stdout], [8, ""]);
@@ -126,7 +147,6 @@ clusterTest(
     ending.abort();
     for (const result of await working) {
       if (result.status === "rejected") throw result.reason;
-      assert(result.value > 10, `${result.value} rounds`);
     }
   },
 );
@@ -224,7 +244,7 @@ Deno.test(
     await withLogs(cluster, async () => {
       await run(cluster, "put 1 one ALL");
       const get = (env: Record<string, string>, ...flags: string[]) =>
-        runQuartet(["client", "--connect", `${host}:${port}`, ...flags, "get", "1"], "", env);
+        answered(["client", "--connect", `${host}:${port}`, ...flags, "get", "1"], env);
       assertStringIncludes(
         (await get({ QUARTET_SECRET: top.secret })).stderr,
         "its authority is unknown here",
@@ -234,9 +254,16 @@ Deno.test(
         (await get({ QUARTET_TOKEN: await run(cluster, "token create shop --read main") })).stdout,
         "one\n",
       );
-      const warns = async () =>
-        (await run(cluster, "status --json")).includes("the certificate of r1 expires");
-      assert(await warns());
+      const warns = async () => {
+        const status = await run(cluster, "status --json");
+        assertEquals(
+          status.split('"security":').length - 1,
+          cluster.ids.length,
+          "all replicas have answered",
+        );
+        return status.includes("the certificate of r1 expires");
+      };
+      await eventually(warns, { withinMs: 20_000, what: "r1 warns" });
       await issue("r1", host);
       await eventually(async () => !await warns(), { withinMs: 20_000, what: "r1 takes the new files" });
     });

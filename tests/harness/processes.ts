@@ -4,6 +4,8 @@
  * program only for the replicas and commands that are processes anyway.
  * @module
  */
+import { assert, assertEquals } from "@std/assert";
+import { ERRORS } from "../../src/protocol/error_codes.ts";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import type { ClusterOptions } from "../../src/testing/cluster_toml.ts";
@@ -70,6 +72,24 @@ export async function runCommand(
   return { code, stdout: decoder.decode(stdout), stderr: decoder.decode(stderr) };
 }
 
+const EXITS_WHEN_BUSY: readonly number[] = [ERRORS.unavailable.exit, ERRORS.timeout.exit];
+
+/**
+ * Runs `quartet` like `runQuartet`. Unless that is `expected`, repeats it after `unavailable` or `timeout`, which a busy
+ * machine can cause at any time.
+ */
+export function answered(
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+  expected = 0,
+): Promise<CommandResult> {
+  return eventually(async () => {
+    const result = await runQuartet(args, "", env);
+    assert(result.code === expected || !EXITS_WHEN_BUSY.includes(result.code), result.stderr);
+    return result;
+  }, { withinMs: 60_000, what: `${args.join(" ")} gets an answer` });
+}
+
 const makeHosted: MakeReplica = (id, launch, onDeath) => new HostedReplica(id, launch, onDeath);
 
 /** A `ReplicaSet` whose commands, and with `inProcess` also its replicas, run in the process of the test. */
@@ -95,6 +115,13 @@ export class LocalCluster extends ReplicaSet {
   /** Runs `quartet client --config … ARGS` with `input` on stdin. */
   async clientWithInput(input: string, ...args: string[]): Promise<CommandResult> {
     return await runQuartet(["client", "--config", this.config, ...args], input);
+  }
+
+  /** Runs a command line that must end with the exit code `expected`; see `answered`. */
+  async expectExit(line: string, expected = 0): Promise<CommandResult> {
+    const result = await answered(["client", "--config", this.config, ...line.split(" ")], {}, expected);
+    assertEquals(result.code, expected, `${line}: ${result.stdout}${result.stderr}`);
+    return result;
   }
 
   /** Runs `wait` until the replicas answer before its timeout. Why: without answers it cannot give a reason. */

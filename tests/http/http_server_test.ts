@@ -6,9 +6,35 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { encodeHead } from "../../src/http/server/response_head.ts";
 import { AnswerTurns } from "../../src/transport/connection/answer_turns.ts";
+import type { Repeat } from "../../src/transport/repeat.ts";
 import { EchoServer, type RawHttp } from "./raw_http.ts";
 
 const GET = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n";
+
+/** Moves the clock forward. A server that is given `repeat` checks its timeouts only then, however slow the machine is. */
+class Clock implements Disposable {
+  readonly #now = performance.now;
+  #aheadMs = 0;
+  #sweep = (): void => {};
+
+  constructor() {
+    performance.now = () => this.#now.call(performance) + this.#aheadMs;
+  }
+
+  readonly repeat: Repeat = (_intervalMs, sweep) => {
+    this.#sweep = sweep;
+    return () => {};
+  };
+
+  advance(ms: number): void {
+    this.#aheadMs += ms;
+    this.#sweep();
+  }
+
+  [Symbol.dispose](): void {
+    performance.now = this.#now;
+  }
+}
 
 Deno.test("Requests of one connection are answered in order, however their bytes are split", async () => {
   await using echo = await EchoServer.start();
@@ -97,7 +123,8 @@ Deno.test("HEAD of a response in parts has no length, like GET", async () => {
 });
 
 Deno.test("An error for HEAD has no body either", async () => {
-  await using echo = await EchoServer.start({ timeouts: { headMs: 300 } });
+  using clock = new Clock();
+  await using echo = await EchoServer.start({ timeouts: { headMs: 300 }, repeat: clock.repeat });
   for (
     const [text, status] of [
       ["HEAD /a HTTP/1.1\r\n\r\n", 400],
@@ -109,6 +136,13 @@ Deno.test("An error for HEAD has no body either", async () => {
   ) {
     using client = await echo.open();
     await client.send(text);
+    if (status === 408) {
+      await echo.until(
+        () => echo.server.connectionCount === 1 && echo.server.heldBytes > 0,
+        "the head has begun",
+      );
+      clock.advance(301);
+    }
     assertEquals((await client.answer({ isHead: true })).status, status);
     assertEquals(await client.ended(), "");
   }
@@ -179,31 +213,51 @@ Deno.test("A head with a bare line feed is rejected at once", async () => {
 });
 
 Deno.test("A client that is too slow with a head or a body gets an error and is disconnected", async () => {
+  using clock = new Clock();
   await using echo = await EchoServer.start({
+    repeat: clock.repeat,
     timeouts: { headMs: 100, bodyMs: 100, bodyBytesPerSecond: 1e9, idleMs: 400, lingerMs: 100 },
   });
+  const expectNoneLeft = (): Promise<void> =>
+    echo.until(() => {
+      clock.advance(101);
+      return echo.server.connectionCount === 0;
+    }, "none is left");
   for (const text of ["GET /a HT", "PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nabc"]) {
     using client = await echo.open();
     await client.send(text);
+    await echo.until(
+      () => echo.server.connectionCount === 1 && echo.server.heldBytes > 0,
+      "the request has begun",
+    );
+    clock.advance(101);
     const { status, body } = await client.answer();
     assertEquals(status, 408);
     assertMatch(JSON.parse(body).error.message, /did not arrive within/);
     assertEquals(await client.ended(), "");
+    await expectNoneLeft();
   }
   using silent = await echo.open();
+  await echo.until(() => echo.server.connectionCount === 1, "the silent client is there");
+  clock.advance(101);
   assertEquals(await silent.ended(), "");
+  await expectNoneLeft();
   using polite = await echo.open();
   await polite.send(GET);
   assertEquals((await polite.answer()).status, 200);
+  await echo.until(() => echo.server.heldBytes === 0, "the response is sent");
+  clock.advance(401);
   assertEquals(await polite.ended(), "", "it was idle for long enough");
-  await echo.until(() => echo.server.connectionCount === 0, "none is left");
+  await expectNoneLeft();
 });
 
 Deno.test("A client that never reads its responses is disconnected", async () => {
   const body = "x".repeat(4 * 1024 * 1024);
   const heldBytes: number[] = [];
+  using clock = new Clock();
   await using echo = await EchoServer.start({
-    timeouts: { stallMs: 1800 },
+    repeat: clock.repeat,
+    timeouts: { stallMs: 300 },
     answer: () => {
       heldBytes.push(echo.server.heldBytes);
       return Promise.resolve({ status: 200, type: "text/plain", body });
@@ -213,7 +267,10 @@ Deno.test("A client that never reads its responses is disconnected", async () =>
   await client.send(GET.repeat(8));
   assertEquals((await client.answer()).body.length, body.length);
   await echo.until(() => echo.server.heldBytes > 0, "an answer waits");
-  await echo.until(() => echo.server.connectionCount === 0, "the connection is closed");
+  await echo.until(() => {
+    clock.advance(301);
+    return echo.server.connectionCount === 0;
+  }, "the connection is closed");
   assert(heldBytes.length > 1 && heldBytes.length < 8, `${heldBytes.length} were answered`);
   assert(
     Math.max(...heldBytes) < 128 * 1024,
@@ -270,7 +327,8 @@ Deno.test("Memory for clients is limited: the connection that uses the most is c
 });
 
 Deno.test("A paused server reads nothing, closes no connection, and then continues", async () => {
-  await using echo = await EchoServer.start({ timeouts: { headMs: 400, idleMs: 500 } });
+  using clock = new Clock();
+  await using echo = await EchoServer.start({ timeouts: { headMs: 400, idleMs: 500 }, repeat: clock.repeat });
   using client = await echo.open();
   using other = await echo.open();
   await other.send(GET);
@@ -282,10 +340,11 @@ Deno.test("A paused server reads nothing, closes no connection, and then continu
   using late = await echo.open();
   await late.send("GET /a HT");
   await echo.until(() => echo.server.connectionCount === 3, "all are there");
-  const sinceMs = performance.now();
-  await echo.until(() => performance.now() - sinceMs > 600, "a slow client would be disconnected");
-  assertEquals(echo.asked.length, 1);
+  await echo.until(() => echo.server.heldBytes >= 2 * GET.length + 9, "all requests have arrived");
+  clock.advance(501);
+  assertEquals([echo.asked.length, echo.server.connectionCount], [1, 3]);
   echo.server.resume();
+  clock.advance(0);
   await late.send("TP/1.1\r\nHost: a\r\n\r\n");
   assertEquals((await late.answer()).status, 200);
   assertEquals((await client.answer()).status, 200);

@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { byteString, encodeText } from "../../src/base/bytes.ts";
 import { parseRequestHead } from "../../src/http/server/request_head.ts";
 import { heapBytes, ownText } from "../harness/heap.ts";
+import { cpuMs } from "../harness/cpu_time.ts";
 
 const HOST = "\r\nHost: a";
 
@@ -131,11 +132,11 @@ Deno.test("An unknown Transfer-Encoding is 501", () => {
 Deno.test("A head of blanks is parsed in linear time", () => {
   // Quadratic time would be more than 10^11 steps: minutes, not seconds.
   const blanks = " ".repeat(640_000);
-  const beganMs = performance.now();
+  const beganMs = cpuMs();
   const head = parseRequestHead(`GET / HTTP/1.1${HOST}\r\nX: \t a${blanks}b \t`);
   assert(head.ok);
   assertEquals(head.value.headers.get("x"), `a${blanks}b`);
-  assert(performance.now() - beganMs < 10_000, "the time is not quadratic");
+  assert(cpuMs() - beganMs < 10_000, "the time is not quadratic");
 });
 
 Deno.test("HTTP/1.0 clients get no 100 Continue", () => {

@@ -10,6 +10,7 @@ import { FrameEncoder } from "../../src/storage/log/frame.ts";
 import { Table } from "../../src/storage/table/table.ts";
 import { configOf } from "../harness/replica_stage.ts";
 import { key, StoreUnderTest } from "./tested_store.ts";
+import { cpuMs } from "../harness/cpu_time.ts";
 
 /** Text in the form of empty frames of these segments. All bytes are ASCII, so that clients can store it. */
 function textLikeFrames(from: number, to: number): string {
@@ -56,11 +57,11 @@ Deno.test("After a kill, old values in the form of frame headers do not delay a 
   const text = segments.map((segment) => `\0\0\0${segment}\0\x1f\0\0`.repeat(30_000)).join("");
   for (let i = 0; i < 6; i++) await store.apply({ key: key("k"), value: encodeText(`.${text}`) });
   store.disk.kill();
-  const beginMs = performance.now();
+  const beginMs = cpuMs();
   await store.open();
   assertEquals(store.get("k")?.length, text.length + 1);
   // The checksums of all these frames take much longer.
-  assert(performance.now() - beginMs < 5000, `${performance.now() - beginMs} ms`);
+  assert(cpuMs() - beginMs < 5000, `${cpuMs() - beginMs} ms`);
 });
 
 Deno.test("A damaged block with keys of one keyspace is replaced, wherever it is in its table", async () => {

@@ -3,7 +3,7 @@ import { assertEquals, assertMatch, assertRejects, assertStringIncludes, assertT
 import { linesOf } from "../../../src/cli/console/script.ts";
 import { parseArguments, UsageError } from "../../../src/cli/text/arguments.ts";
 import { placeText } from "../../../src/config/cluster.ts";
-import { clusterTest, runQuartet } from "../../harness/processes.ts";
+import { answered, clusterTest, runQuartet } from "../../harness/processes.ts";
 
 const OPTIONS = {
   inProcess: true,
@@ -159,9 +159,10 @@ clusterTest("listed keys and the flag for the next page can be typed back", OPTI
 
 clusterTest(
   "a failure names its cause and the command to use instead",
-  // Only this test has a strong keyspace, for whose first election the start waits.
+  // With a strong keyspace, a lone replica waits twice `redial_cap_ms` for unknown peers before it is ready.
   {
     ...OPTIONS,
+    settings: { redial_cap_ms: 50 },
     keyspaces: {
       ...OPTIONS.keyspaces,
       ledger: { keys: "text", mode: "strong", partitioner: "all", replication: 1 },
@@ -194,7 +195,7 @@ clusterTest(
     const { host, port, httpPort } = cluster.places[0]!;
     const direct = await runQuartet(["client", "--connect", placeText({ host, port }), "put", "ann", "x"]);
     assertStringIncludes(direct.stderr, "for text keys: --keyspace items\n");
-    const http = await runQuartet(["client", "--connect", placeText({ host, port: httpPort }), "get", "7"]);
+    const http = await answered(["client", "--connect", placeText({ host, port: httpPort }), "get", "7"]);
     assertEquals(http.code, 8, http.stderr);
     assertMatch(http.stderr, /speaks HTTP; use the replica's address/);
     assertEquals(

@@ -58,11 +58,7 @@ export async function eventsOf(cluster: LocalCluster, secret: string, kv: KvClie
     await client.delete(key);
   }
 
-  async function run(...words: string[]): Promise<string> {
-    const { code, stdout, stderr } = await cluster.client(...words);
-    assertEquals(code, 0, `${words.join(" ")}: ${stdout}${stderr}`);
-    return stdout;
-  }
+  const run = (...words: string[]): Promise<unknown> => cluster.expectExit(words.join(" "));
 
   const leader = (): Promise<string> =>
     eventually(async () => (await ledger.put("leader", "", { timeout_ms: 2000 })).coordinator, {
@@ -151,8 +147,7 @@ export async function eventsOf(cluster: LocalCluster, secret: string, kv: KvClie
       },
       "restart of a peer": async (key) => {
         await cluster.stop("r3");
-        await kv.put(key, key, { ttl_ms: 1 });
-        await cluster.startAll();
+        await kv.put(key, key, { ttl_ms: 1 }).finally(() => cluster.startAll());
       },
       "election": async () => {
         const former = await leader();
@@ -160,8 +155,7 @@ export async function eventsOf(cluster: LocalCluster, secret: string, kv: KvClie
         await eventually(async () => await leader() !== former, {
           withinMs: WITHIN_MS,
           what: "another leader",
-        });
-        await run("fault", "heal");
+        }).finally(() => run("fault", "heal"));
         await cluster.waitUp();
       },
       // Comes last, so that the disk is measured without garbage.

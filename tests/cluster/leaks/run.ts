@@ -20,6 +20,9 @@ const REPEATS = 8;
 /** A suspect is a leak after this many rounds. A run without leaks ends much sooner. */
 const ROUNDS_MAX = 10;
 
+/** An event that fails halfway leaves live data behind, so up to this many rounds with a failure do not count. */
+const SPARE_ROUNDS = 20;
+
 /** The least growth in one round that counts. */
 const GROWTH_BYTES_MIN = 400;
 const COUNTED = ["descriptors", "files"];
@@ -28,16 +31,22 @@ const COUNTED = ["descriptors", "files"];
 const BUFFERS = /^(LineChannel\.#(output|buffer|received)|Memtable\.#\w+|Reclaimer\.#last)$/;
 
 let keyCount = 0;
+let failureCount = 0;
 
 /** An event is tried until it succeeds, because requests may time out on a busy machine. */
 function perform([what, event]: [string, (key: string) => Promise<unknown>]): Promise<unknown> {
   // All keys have the same length.
-  return eventually(() => event(`k${1e6 + keyCount++}`).then(() => true), { withinMs: WITHIN_MS, what });
+  const attempt = (): Promise<boolean> =>
+    event(`k${1e6 + keyCount++}`).then(() => true, (cause) => {
+      failureCount++;
+      throw cause;
+    });
+  return eventually(attempt, { withinMs: WITHIN_MS, what });
 }
 
 async function playRound(cluster: LocalCluster, { frequent, rare }: Events): Promise<Census> {
-  const repeated = Object.entries(frequent).flatMap((event) => Array.from({ length: REPEATS }, () => event));
-  await Promise.all(repeated.map(perform));
+  // One event of each kind at a time: all at once would wait for each other until they time out.
+  for (let repeat = 0; repeat < REPEATS; repeat++) await Promise.all(Object.entries(frequent).map(perform));
   for (const event of Object.entries(rare)) await perform(event);
   return takeCensus(cluster.ids.map((id) => cluster.dataDirectory(id)));
 }
@@ -48,15 +57,22 @@ async function findLeaks(cluster: LocalCluster, events: Events): Promise<string[
   const suspects = new Map(
     Array.from(await playRound(cluster, events), ([name, amount]) => [name, [amount]]),
   );
-  for (let round = 2; round <= ROUNDS_MAX && suspects.size > 0; round++) {
+  let lastRound = ROUNDS_MAX;
+  for (let round = 2; round <= lastRound && suspects.size > 0; round++) {
+    failureCount = 0;
     const census = await playRound(cluster, events);
+    if (failureCount > 0) lastRound = Math.min(lastRound + 1, ROUNDS_MAX + SPARE_ROUNDS);
     for (const [name, amounts] of suspects) {
       const amount = census.get(name) ?? 0;
       const growthMin = COUNTED.includes(name) ? 1 : GROWTH_BYTES_MIN;
       if (amount - amounts.at(-1)! >= growthMin && !BUFFERS.test(name)) amounts.push(amount);
       else suspects.delete(name);
     }
-    print(`suspects after round ${round}: ${[...suspects.keys()].join(", ") || "none"}`);
+    print(
+      `suspects after round ${round} (${failureCount} events failed): ${
+        [...suspects.keys()].join(", ") || "none"
+      }`,
+    );
   }
   return Array.from(suspects, ([name, amounts]) => `${name} grows in every round: ${amounts.join(", ")}`);
 }

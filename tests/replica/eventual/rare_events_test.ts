@@ -7,6 +7,7 @@ import { ReadRepair } from "../../../src/replica/eventual/read_repair.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import { cpuMs } from "../../harness/cpu_time.ts";
 
 const HOUR = 3_600_000;
 const YEAR = 365 * 24 * HOUR;
@@ -178,9 +179,9 @@ Deno.test("A get with a session does not look at every unfinished put", () => {
   assert(reply?.ok && reply.value.kind === "written");
   const session = reply.value.receipt.session!;
   const tookMs = (): number => {
-    const beginMs = performance.now();
+    const beginMs = cpuMs();
     for (let i = 0; i < 300; i++) stage.request({ op: "get", key: 1, level: "ONE", session });
-    return performance.now() - beginMs;
+    return cpuMs() - beginMs;
   };
   tookMs();
   const beforeMs = tookMs();

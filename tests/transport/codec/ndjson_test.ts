@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { encodeText } from "../../../src/base/bytes.ts";
 import { type Line, LineSplitter } from "../../../src/transport/codec/ndjson.ts";
+import { cpuMs } from "../../harness/cpu_time.ts";
 
 function split(bytes: Uint8Array, cuts: readonly number[], lineBytesMax = 1000): [Line[], boolean] {
   const splitter = new LineSplitter(lineBytesMax);
@@ -66,9 +67,9 @@ Deno.test("Splitter stops at a line over the limit and returns the lines before 
 Deno.test("Splitter scans each byte of a long line once, even in small pieces", () => {
   const splitter = new LineSplitter(200_000_000);
   const piece = new Uint8Array(16 * 1024).fill(0x78);
-  const startedMs = performance.now();
+  const startedMs = cpuMs();
   for (let i = 0; i < 6400; i++) splitter.feed(piece);
   // Scanning the incomplete line again for each piece would be 3 × 10^11 bytes: minutes, not seconds.
-  assert(performance.now() - startedMs < 5000);
+  assert(cpuMs() - startedMs < 5000);
   assertEquals(splitter.feed(encodeText("\n")).lines[0]!.length, 6400 * 16 * 1024);
 });
