@@ -1,12 +1,12 @@
 /** Tests that drawn scenarios use every key of a keyspace, and every setting. @module */
 import { assert, assertEquals } from "@std/assert";
-import { SETTING_KEYS } from "../../../src/config/cluster.ts";
-import { KEYSPACE_KEYS } from "../../../src/config/keyspace.ts";
-import type { Domain } from "../../../src/config/table.ts";
-import { PARTITIONERS } from "../../../src/membership/partitioner.ts";
-import { drawScenario } from "../../../src/sim/scenario/draw.ts";
-import type { Values } from "../../../src/sim/scenario/draw_config.ts";
-import { configOf, contentOf, type Scenario } from "../../../src/sim/scenario/scenario.ts";
+import { SETTING_KEYS } from "../../src/config/cluster.ts";
+import { KEYSPACE_KEYS } from "../../src/config/keyspace.ts";
+import type { Domain } from "../../src/config/table.ts";
+import { PARTITIONERS } from "../../src/membership/partitioner.ts";
+import { drawScenario } from "../../src/sim/scenario/draw.ts";
+import type { Values } from "../../src/sim/scenario/draw_config.ts";
+import { configOf, contentOf, type Scenario } from "../../src/sim/scenario/scenario.ts";
 
 const DOMAINS: Readonly<Record<string, Domain>> = { ...KEYSPACE_KEYS, ...SETTING_KEYS };
 
@@ -47,7 +47,7 @@ function isDrawn(key: string, tables: readonly Values[]): boolean {
 
 /** The keys that EXEMPTIONS.md lists as not drawn, with a reason. */
 function exemptKeys(): string[] {
-  const page = Deno.readTextFileSync(new URL("../../EXEMPTIONS.md", import.meta.url));
+  const page = Deno.readTextFileSync(new URL("../EXEMPTIONS.md", import.meta.url));
   const [table] = page.split("| never drawn | reason |")[1]!.split("\n\n");
   return Array.from(table!.matchAll(/^\| `(\w+)` \| \w.+ \|$/gm), ([, key]) => key!);
 }
