@@ -103,6 +103,7 @@ const IMPORTS: ImportTable = {
     "client/caller.ts",
     "client/client.ts",
     "client/clock.ts",
+    "client/freezes.ts",
     "client/library/kv_client.ts",
     "client/library/open_client.ts",
     "client/watch.ts",

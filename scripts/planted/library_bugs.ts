@@ -3,6 +3,7 @@ import type { Bug } from "./bug.ts";
 
 const ORDER_TEST = "tests/client/library/order_test.ts";
 const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
+const BACKLOG_TEST = "tests/client/library/backlog_test.ts";
 const CLOCK_TEST = "tests/sim/clock_steps_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
@@ -94,6 +95,16 @@ export const LIBRARY_BUGS = {
       find: "if (readsSiblings(earlier) || readsSiblings(later)) return false;",
       put: "",
     }],
+  },
+  renewal_waits_for_its_key: {
+    test: BACKLOG_TEST,
+    testName: "renewed behind",
+    changes: [{ file: "client/library/lease.ts", find: ', order: "none"', put: "" }],
+  },
+  held_write_ignores_answers: {
+    test: BACKLOG_TEST,
+    testName: "writes of few keys",
+    changes: [{ file: "client/library/call.ts", find: "if (!this.isUntried) return;", put: "return;" }],
   },
   unknown_write_sent_again: {
     test: "tests/client/library/kv_client_test.ts",

@@ -6,9 +6,9 @@ import type { Failure } from "../protocol/failure.ts";
 import type { Status } from "../protocol/status.ts";
 import type { Request } from "../protocol/request.ts";
 import { answerTo } from "./ask.ts";
-import { Client, type ConnectHandlers, type Link, type Outcome } from "./client.ts";
+import { Client, type ConnectHandlers, type Limit, type Link, type Outcome } from "./client.ts";
 import type { Clock } from "./clock.ts";
-import { STRETCH_MAX, TICK_MS, TICK_MS_MAX } from "./patience.ts";
+import { TICK_MS, TICK_MS_MAX } from "./patience.ts";
 import { REAL_CLOCK } from "./real_clock.ts";
 import type { ReplicaAddress } from "./tcp_link.ts";
 
@@ -25,10 +25,10 @@ export interface CallerLink extends Link {
   /** Undefined if no connection to this replica is open. */
   connectionTo?(replica: string): OpenConnection | undefined;
   /**
-   * If the address may be that of a load balancer, lets later requests use a new connection. Requests in flight still get
-   * their answers.
+   * Lets later requests use a new connection, by default only if the address may be that of a load balancer. Requests in
+   * flight still get their answers.
    */
-  retire?(replica: string): void;
+  retire?(replica: string, options?: { readonly evenIfDirect: boolean }): void;
   onLost: (replica: string) => void;
   learn(replicas: readonly ReplicaAddress[]): void;
   another(): CallerLink;
@@ -191,16 +191,11 @@ export class Caller {
 
   /** Sends a request to the coordinator. If the coordinator is down, other replicas may be tried. */
   request(request: Request, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => this.send(request, timeoutMs, resolve, STRETCH_MAX));
-  }
-
-  /**
-   * Sends a request like `request`, and calls `done` once, possibly before returning. For `stretch`, see `Client.request`.
-   */
-  send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void, stretch = 1): void {
-    this.#followShared();
-    this.#client.request(this.clock.nowMs(), request, done, timeoutMs, stretch);
-    this.#shared.deadlines.watch(this.#client);
+    return new Promise((resolve) => {
+      this.#followShared();
+      this.#client.request(this.clock.nowMs(), request, resolve, timeoutMs);
+      this.#shared.deadlines.watch(this.#client);
+    });
   }
 
   /** Sends a request to this replica only. */
@@ -214,16 +209,16 @@ export class Caller {
     request: Request,
     timeoutMs: number | undefined,
     done: (outcome: Outcome) => void,
-    stretch?: number,
+    limit?: Limit,
   ): void {
-    this.#client.ask(this.clock.nowMs(), replica, request, done, timeoutMs, stretch);
+    this.#client.ask(this.clock.nowMs(), replica, request, done, timeoutMs, limit);
     this.#shared.deadlines.watch(this.#client);
   }
 
   /** See `Client.connect`. */
-  connect(request: Request, timeoutMs: number, stretch: number, handlers: ConnectHandlers): void {
+  connect(request: Request, timeoutMs: number, limit: Limit, handlers: ConnectHandlers): void {
     this.#followShared();
-    this.#client.connect(this.clock.nowMs(), request, timeoutMs, stretch, handlers);
+    this.#client.connect(this.clock.nowMs(), request, timeoutMs, limit, handlers);
     this.#shared.deadlines.watch(this.#client);
   }
 
@@ -233,8 +228,8 @@ export class Caller {
   }
 
   /** See `CallerLink`. */
-  retire(replica: string): void {
-    this.#link.retire?.(replica);
+  retire(replica: string, options?: { readonly evenIfDirect: boolean }): void {
+    this.#link.retire?.(replica, options);
   }
 
   /** Takes over the members that any caller with the same connections has learned. */

@@ -27,7 +27,6 @@ export interface Attempt {
   readonly request: Request;
   /** Deadline for connecting. A replica that is not connected by then usually counts as unreachable. */
   readonly connectByMs: number;
-  readonly deadlineMs: number;
   /** The time from the beginning of the request to its deadline. */
   readonly timeoutMs: number;
 }
@@ -72,6 +71,15 @@ export interface Link {
    * time, which is ignored after a success.
    */
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void;
+  /** Called when the time of an attempt is over. A link has no deadlines of its own. */
+  expire?(attempt: Attempt): void;
+}
+
+/** The call of the library that a request belongs to. When its deadline moves, so does that of the request. */
+export interface Limit {
+  leftMs(nowMs: number): number;
+  /** Whether the request may outlast the call's deadline while long answers keep arriving. */
+  readonly isElastic: boolean;
 }
 
 /** Options of a client. */
@@ -94,8 +102,7 @@ export interface Outcome {
 
 /** The end of `Client.connect`. */
 export interface ConnectHandlers {
-  /** `delayMs` is the part of the wait that the client has caused itself. */
-  onOpen(replica: string, delayMs: number): void;
+  onOpen(replica: string): void;
   onFailed(outcome: Outcome): void;
 }
 
@@ -122,14 +129,15 @@ interface Pending {
   readonly request: Request;
   deadlineMs: number;
   /** The client's own delays while it connects, and answers that keep arriving, move the deadline up to this time. */
-  readonly deadlineMsMax: number;
+  deadlineMsMax: number;
+  readonly limit: Limit | undefined;
   readonly timeoutMs: number;
   /** Replicas that may be asked, in this order, and the index of the last one that was tried. */
   readonly candidates: readonly string[];
   at: number;
-  /** The replica to which the request is in flight. */
-  sentTo: string | undefined;
-  /** Invariant: not empty while `sentTo` is undefined. */
+  /** The attempt that is in flight. */
+  sent: Attempt | undefined;
+  /** Invariant: not empty while `sent` is undefined. */
   dials: readonly Dial[];
   misses: readonly Miss[];
   /** The answer of the first replica that was out of service. */
@@ -137,7 +145,7 @@ interface Pending {
   readonly isSticky: boolean;
   readonly done: (outcome: Outcome) => void;
   /** If set, it is called instead of sending the request. */
-  readonly onOpen: ((replica: string, deadlineMs: number) => void) | undefined;
+  readonly onOpen: ((replica: string) => void) | undefined;
 }
 
 /** Sends the requests of one caller to a cluster. */
@@ -208,16 +216,16 @@ export class Client {
 
   /**
    * Sends `request` to the coordinator. If the coordinator is down, other replicas may be tried. Calls `done`
-   * once. The client's own delays and a slow link may stretch the time limit by the factor `stretch`.
+   * once. The client's own delays and a slow link may stretch the time limit by `STRETCH_MAX`, or up to `limit`.
    */
   request(
     nowMs: number,
     request: Request,
     done: (outcome: Outcome) => void,
-    timeoutMs: number = this.#timeoutMs,
-    stretch: number = STRETCH_MAX,
+    timeoutMs?: number,
+    limit?: Limit,
   ): void {
-    this.#begin(nowMs, request, this.#candidates, timeoutMs, stretch, done);
+    this.#begin(nowMs, request, this.#candidates, timeoutMs, limit, done);
   }
 
   /** Sends `request` to this replica only. The coordinator stays the same. */
@@ -226,10 +234,10 @@ export class Client {
     replica: string,
     request: Request,
     done: (outcome: Outcome) => void,
-    timeoutMs: number = this.#timeoutMs,
-    stretch: number = STRETCH_MAX,
+    timeoutMs?: number,
+    limit?: Limit,
   ): void {
-    this.#begin(nowMs, request, [replica], timeoutMs, stretch, done);
+    this.#begin(nowMs, request, [replica], timeoutMs, limit, done);
   }
 
   /**
@@ -240,32 +248,35 @@ export class Client {
     nowMs: number,
     request: Request,
     timeoutMs: number,
-    stretch: number,
+    limit: Limit,
     handlers: ConnectHandlers,
   ): void {
     const at = this.#isPinned ? -1 : this.#replicas.indexOf(this.#coordinator);
     const candidates = at < 0
       ? this.#candidates
       : [...this.#replicas.slice(at), ...this.#replicas.slice(0, at)];
-    const onOpen = (replica: string, deadlineMs: number): void =>
-      handlers.onOpen(replica, deadlineMs - nowMs - timeoutMs);
-    this.#begin(nowMs, request, candidates, timeoutMs, stretch, handlers.onFailed, onOpen);
+    this.#begin(nowMs, request, candidates, timeoutMs, limit, handlers.onFailed, handlers.onOpen);
   }
 
   /** Ends the requests whose deadline has passed. Answers that arrived after `readMs` may still be unread. */
   onTick(nowMs: number, readMs: number = nowMs): void {
     for (const [pending] of this.#pending) {
+      followLimit(nowMs, pending);
       if (pending.dials.length > 0) countDelay(nowMs, pending);
-      if (pending.sentTo === undefined) this.#advance(nowMs, pending);
+      const { sent } = pending;
+      if (sent === undefined) this.#advance(nowMs, pending);
       else if (readMs >= pending.deadlineMs && !this.#isQueued(readMs, pending)) {
         mark("client: no answer in time");
-        this.#end(pending, { result: fail(timedOut(pending)), replica: pending.sentTo });
+        this.#remove(pending);
+        this.#link.expire?.(sent);
+        pending.done({ result: fail(timedOut(sent)), replica: sent.replica });
       }
     }
   }
 
-  #isQueued(nowMs: number, { sentTo, deadlineMsMax }: Pending): boolean {
-    return nowMs < deadlineMsMax && nowMs - (this.#link.flowedMs?.(sentTo!) ?? -Infinity) < FLOW_MS;
+  #isQueued(nowMs: number, { sent, deadlineMsMax, limit }: Pending): boolean {
+    return (nowMs < deadlineMsMax || limit?.isElastic === true) &&
+      nowMs - (this.#link.flowedMs?.(sent!.replica) ?? -Infinity) < FLOW_MS;
   }
 
   #order(): readonly string[] {
@@ -277,22 +288,22 @@ export class Client {
     nowMs: number,
     request: Request,
     candidates: readonly string[],
-    givenMs: number,
-    stretch: number,
+    givenMs: number | undefined,
+    limit: Limit | undefined,
     done: (outcome: Outcome) => void,
     onOpen?: Pending["onOpen"],
   ): void {
-    // A replica holds a watch request until changes arrive, so the wait time is added to the timeout.
-    const waitMs = request.op === "watch" && onOpen === undefined ? request.wait_ms ?? WATCH_MS_DEFAULT : 0;
-    const timeoutMs = givenMs + waitMs;
+    const waitMs = waitMsOf({ request, onOpen });
+    const timeoutMs = (givenMs ?? this.#timeoutMs) + waitMs;
     const pending: Pending = {
       request,
       deadlineMs: nowMs + timeoutMs,
-      deadlineMsMax: nowMs + stretch * timeoutMs,
+      deadlineMsMax: nowMs + (limit === undefined ? STRETCH_MAX * timeoutMs : limit.leftMs(nowMs) + waitMs),
+      limit,
       timeoutMs,
       candidates,
       at: 0,
-      sentTo: undefined,
+      sent: undefined,
       dials: NO_DIALS,
       misses: NO_MISSES,
       isSticky: candidates.length > 1,
@@ -319,26 +330,27 @@ export class Client {
   #dial(pending: Pending, dialer: Dialer, patience: Patience): void {
     const replica = pending.candidates[pending.at]!;
     const opening = dialer.open(replica, pending.timeoutMs, (nowMs, failed) => {
+      followLimit(nowMs, pending);
       countDelay(nowMs, pending);
       if (failed === undefined) dial.isOpen = true;
       else {
         pending.dials = pending.dials.filter((other) => other !== dial);
         addMiss(pending, replica, failed);
       }
-      if (pending.sentTo === undefined) this.#advance(nowMs, pending);
+      if (pending.sent === undefined) this.#advance(nowMs, pending);
     });
     const dial: Dial = { replica, opening, patience, isOpen: false };
     pending.dials = [...pending.dials, dial];
   }
 
   #send(pending: Pending, replica: string, connectByMs: number): void {
-    const { request, deadlineMs, timeoutMs } = pending;
+    const { request, timeoutMs } = pending;
     if (pending.onOpen !== undefined) {
       this.#remove(pending);
-      return pending.onOpen(replica, deadlineMs);
+      return pending.onOpen(replica);
     }
-    pending.sentTo = replica;
-    this.#link.attempt({ replica, request, connectByMs, deadlineMs, timeoutMs }, (nowMs, end) => {
+    pending.sent = { replica, request, connectByMs, timeoutMs };
+    this.#link.attempt(pending.sent, (nowMs, end) => {
       if (!this.#pending.has(pending)) return mark("client: answer after the deadline ignored");
       if (end.kind === "answered" && (end.result.ok || !end.result.failure.elsewhere)) {
         if (replica !== pending.candidates[0] && replica !== this.#coordinator) {
@@ -346,7 +358,8 @@ export class Client {
         }
         return this.#end(pending, { result: end.result, replica });
       }
-      pending.sentTo = undefined;
+      pending.sent = undefined;
+      followLimit(nowMs, pending);
       addMiss(pending, replica, end);
       this.#advance(nowMs, pending);
     });
@@ -396,10 +409,22 @@ export class Client {
   }
 }
 
+/** A replica holds a watch request until changes arrive, so this time is added to the limits. */
+function waitMsOf({ request, onOpen }: Pick<Pending, "request" | "onOpen">): number {
+  return request.op === "watch" && onOpen === undefined ? request.wait_ms ?? WATCH_MS_DEFAULT : 0;
+}
+
+function followLimit(nowMs: number, pending: Pending): void {
+  if (pending.limit?.isElastic !== true) return;
+  const movedMs = nowMs + pending.limit.leftMs(nowMs) + waitMsOf(pending) - pending.deadlineMsMax;
+  pending.deadlineMs += movedMs;
+  pending.deadlineMsMax += movedMs;
+}
+
 /** Moves the deadline of an unsent request by the client's own delay since the last call. */
 function countDelay(nowMs: number, pending: Pending): void {
   const delayMs = Math.max(...pending.dials.map(({ patience }) => patience.onTick(nowMs)));
-  if (pending.sentTo !== undefined) return;
+  if (pending.sent !== undefined) return;
   pending.deadlineMs = Math.min(pending.deadlineMs + delayMs, pending.deadlineMsMax);
 }
 
@@ -458,10 +483,10 @@ function unreachable({ request, candidates, at, misses, isSticky }: Pending, way
   };
 }
 
-function timedOut({ request, timeoutMs, sentTo }: Pending): Failure {
+function timedOut({ request, timeoutMs, replica }: Attempt): Failure {
   return {
     code: "timeout",
-    message: `no answer from ${sentTo} within ${timeoutMs} ms (paused?)` +
+    message: `no answer from ${replica} within ${timeoutMs} ms (paused?)` +
       (isWrite(request) ? `; the ${request.op} may have happened, or may still happen` : ""),
     definite: !isWrite(request),
   };

@@ -1,6 +1,6 @@
 /**
- * One TCP connection of a client to a replica: many requests in flight, batched writes, one timer for all
- * deadlines. A connection never retries a request.
+ * One TCP connection of a client to a replica: many requests in flight, and batched writes. A connection never retries a
+ * request, and waits for its answer until the sender calls `expire`.
  * @module
  */
 import { clearInterval, Date, nextTick, performance, setInterval } from "../base/real_time.ts";
@@ -35,8 +35,9 @@ import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from ".
 import { drawNonce, keysOf } from "../transport/secret_proof.ts";
 import { secure } from "../transport/tls/dial.ts";
 import { sendEachPut } from "./each_put.ts";
-import { FREEZES } from "./freezes.ts";
-import { FLOW_MS, Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
+import { Freezes } from "./freezes.ts";
+import { Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
+import { REAL_CLOCK } from "./real_clock.ts";
 import { afterTurns } from "./turns.ts";
 
 /** The address of a replica, and the options of the connection. */
@@ -53,12 +54,9 @@ export interface ConnectOptions extends Credentials {
   readonly serverProblem?: (hello: ServerHello) => Failure | undefined;
 }
 
-/** The time limits of one request. */
+/** The time limit of one request. The object also names the request in `expire`. */
 export interface RequestOptions {
-  /** The time limit. If `deadlineMs` is set, this number is only shown in the error message. */
   readonly timeoutMs: number;
-  /** The deadline on the monotonic clock; by default `timeoutMs` from now. */
-  readonly deadlineMs?: number;
 }
 
 /** Thrown if no connection could be made. No request was sent. */
@@ -86,8 +84,7 @@ interface Dialled extends Greeting {
 interface InFlight {
   readonly op: Request["op"];
   readonly isWrite: boolean;
-  readonly timeoutMs: number;
-  readonly deadlineMs: number;
+  readonly options: RequestOptions;
   readonly done: (result: Result<Reply, Failure>) => void;
 }
 
@@ -97,8 +94,7 @@ const SILENT_MS = 1000;
 const UNHEARD_MS = 3000;
 /** A newer connection is not retired, so that a series of failing requests does not open a connection for each. */
 const RETIRE_MS_MIN = 500;
-/** Interval between checks of the deadlines. */
-const SWEEP_INTERVAL_MS = 10;
+const FREEZES = Freezes.of(REAL_CLOCK);
 /** Maximum size of one read from the socket. A replica writes no more than this at once. */
 const READ_BYTES_MAX = 128 * 1024;
 /** The longest answer that any configuration allows. */
@@ -161,7 +157,7 @@ export class Connection {
   readonly #channel: LineChannel;
   readonly #socket: Dialled["socket"];
   /**
-   * Invariant: `done` is called exactly once for each entry: with the answer, at the deadline, or when the
+   * Invariant: `done` is called exactly once for each entry: with the answer, by `expire`, or when the
    * connection ends.
    */
   readonly #inFlight = new PassingMap<number, InFlight>();
@@ -186,8 +182,6 @@ export class Connection {
   /** The encoded requests for the next line, and their total length. */
   #shared: string[] = [];
   #sharedChars = 0;
-  #sweptMs = 0;
-  #sweepTimer: ReturnType<typeof setInterval> | undefined;
   /**
    * The last connection-level failure: an error from the replica without a request id, or an invalid answer.
    */
@@ -258,16 +252,43 @@ export class Connection {
     return this.#closed;
   }
 
-  /** Sends a request; resolves with the answer or a failure. Never rejects. */
-  request(request: Request, options: RequestOptions): Promise<Result<Reply, Failure>> {
-    return new Promise((resolve) => this.send(request, options, resolve));
+  /** Sends a request, and resolves with the answer or a failure within its time limit. Never rejects. */
+  async request(request: Request, { timeoutMs }: RequestOptions): Promise<Result<Reply, Failure>> {
+    const options = { timeoutMs };
+    // After a stall, timers run before sockets are read. An answer that is waiting there gets one more tick.
+    let cancel = REAL_CLOCK.after(
+      timeoutMs,
+      () => cancel = REAL_CLOCK.after(TICK_MS, () => this.expire(options)),
+    );
+    const result = await new Promise<Result<Reply, Failure>>((resolve) =>
+      this.send(request, options, resolve)
+    );
+    cancel();
+    return result;
   }
 
-  /** Like `request`, but passes the result to `done`, which is called once, possibly synchronously. */
+  /** Sends a request. `done` is called once, possibly synchronously. */
   send(request: Request, options: RequestOptions, done: InFlight["done"]): void {
     if (this.#unchecked !== undefined) this.#unchecked.push([request, options, done]);
     else if (isWrite(request) && this.#mayHaveEnded) this.#check([request, options, done]);
     else this.#send(request, options, done);
+  }
+
+  /** Ends the requests that were sent with these options as timed out. */
+  expire(options: RequestOptions): void {
+    const message =
+      `no answer from replica ${this.hello.id} at ${this.#address} within ${options.timeoutMs} ms`;
+    for (const [, , done] of this.#unchecked?.filter(([, own]) => own === options) ?? []) {
+      this.#unchecked = this.#unchecked?.filter(([, , other]) => other !== done);
+      done(fail({ code: "timeout", message, definite: true }));
+    }
+    for (const [id, entry] of this.#inFlight) {
+      if (entry.options !== options) continue;
+      this.#inFlight.delete(id);
+      this.#isReplaced ||= performance.now() - this.#heardMs >= Math.max(options.timeoutMs, SILENT_MS);
+      entry.done(fail({ code: "timeout", ...advised(message, advice(entry)), ...certainty(entry) }));
+    }
+    this.#closeIfReplaced();
   }
 
   get #mayHaveEnded(): boolean {
@@ -276,9 +297,10 @@ export class Connection {
 
   /** A write into a connection that has ended would have an unknown outcome. So a read goes first. */
   #check(first: Parameters<Connection["send"]>): void {
-    const waiting = this.#unchecked = [first];
+    this.#unchecked = [first];
     this.#checkedFreezes = FREEZES.count();
     this.#send({ op: "status", brief: true }, first[1], (result) => {
+      const waiting = this.#unchecked!;
       this.#unchecked = undefined;
       const isLost = !result.ok && ["timeout", "connection_lost"].includes(result.failure.code);
       for (const [request, options, done] of waiting) {
@@ -288,7 +310,7 @@ export class Connection {
     });
   }
 
-  #send(request: Request, { timeoutMs, deadlineMs }: RequestOptions, done: InFlight["done"]): void {
+  #send(request: Request, options: RequestOptions, done: InFlight["done"]): void {
     if (this.#channel.isClosed) {
       const refusal = refusalIn(this.#closeReason);
       if (refusal !== undefined) return done(fail(refusal));
@@ -298,7 +320,7 @@ export class Connection {
     const { replicas } = this.hello;
     const isTooOld = (replicas ?? Infinity) < BATCH_TTL_VERSION;
     if (isTooOld && request.op === "put_many" && request.entries.some((entry) => entry.length > 2)) {
-      return sendEachPut(request, (put, then) => this.#send(put, { timeoutMs, deadlineMs }, then), done);
+      return sendEachPut(request, (put, then) => this.#send(put, options, then), done);
     }
     if (
       request.op === "put" && request.ttl_ms !== undefined && (replicas ?? Infinity) < TRANSACTIONS_VERSION
@@ -326,13 +348,7 @@ export class Connection {
       this.retire();
       return done(fail({ code: "too_large", message }));
     }
-    this.#inFlight.set(id, {
-      op: request.op,
-      isWrite: isWrite(request),
-      timeoutMs,
-      deadlineMs: deadlineMs ?? performance.now() + timeoutMs,
-      done,
-    });
+    this.#inFlight.set(id, { op: request.op, isWrite: isWrite(request), options, done });
     const isShared = request.op === "put" || request.op === "get" || request.op === "delete";
     if (!isShared || this.#sharedChars + line.length > SHARED_CHARS_MAX) this.#endLine();
     this.#shared.push(line);
@@ -346,12 +362,16 @@ export class Connection {
         this.#channel.flush();
       });
     }
-    this.#sweepTimer ??= setInterval(() => this.#sweep(performance.now()), SWEEP_INTERVAL_MS);
   }
 
   /** Takes no new requests, and closes after the last answer. Does nothing if the connection is new. */
   retire(): void {
     this.#isReplaced ||= performance.now() - this.openedMs >= RETIRE_MS_MIN;
+    this.#closeIfReplaced();
+  }
+
+  /** Closing also drops the requests that wait to be written. */
+  #closeIfReplaced(): void {
     if (this.#isReplaced && this.#inFlight.size === 0) this.close();
   }
 
@@ -384,13 +404,13 @@ export class Connection {
         wasRead = this.#onLine(lines[i]!);
       }
       if (input.state !== "open") break;
+      this.#closeIfReplaced();
       input = await this.#channel.read();
       this.#heardMs = performance.now();
       this.#heardWallMs = Date.now();
       if (input.lines.length === 0 || input.lines.some(isLong)) this.flowedMs = this.#heardMs;
     }
     this.#channel.close("closed by the replica");
-    clearInterval(this.#sweepTimer);
     this.#stopWatching();
     for (const [, entry] of this.#inFlight) entry.done(this.#lost(entry));
     this.#inFlight.clear();
@@ -411,26 +431,6 @@ export class Connection {
     this.#inFlight.delete(reply.id as number);
     entry.done(reply.result);
     return !entry.isWrite;
-  }
-
-  #sweep(nowMs: number): void {
-    // After a stall, timers run before sockets are read. So a deadline must have passed at the previous sweep.
-    const readMs = this.#sweptMs;
-    this.#sweptMs = nowMs;
-    for (const [id, entry] of this.#inFlight) {
-      if (readMs < entry.deadlineMs || readMs - this.flowedMs < FLOW_MS) continue;
-      this.#inFlight.delete(id);
-      if (nowMs - this.#heardMs >= Math.max(entry.timeoutMs, SILENT_MS)) this.#isReplaced = true;
-      const message =
-        `no answer from replica ${this.hello.id} at ${this.#address} within ${entry.timeoutMs} ms`;
-      entry.done(fail({ code: "timeout", ...advised(message, advice(entry)), ...certainty(entry) }));
-    }
-    if (this.#inFlight.size === 0) {
-      // Closing also drops the requests that wait to be written.
-      if (this.#isReplaced) this.close();
-      clearInterval(this.#sweepTimer);
-      this.#sweepTimer = undefined;
-    }
   }
 
   #lost(entry: InFlight): Result<Reply, Failure> {

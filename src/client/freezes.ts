@@ -1,37 +1,80 @@
-/** Notices when this process has not run for a while: it was suspended, its machine slept, or its program was busy. @module */
-import { REAL_CLOCK } from "./real_clock.ts";
+/**
+ * Notices freezes: times of more than `FREEZE_MS_MIN` in which this process did not get to its timers, because it was
+ * suspended, its machine slept, or its program was busy. Shorter delays are ordinary running time.
+ * @module
+ */
+import type { Clock } from "./clock.ts";
+
+export const FREEZE_MS_MIN = 300;
 
 const TICK_MS = 100;
-const FROZEN_MS_MIN = 300;
+const REMEMBERED_MAX = 8;
 
-/** One timer serves all connections, and runs only while there are any. */
-class Freezes {
+const byClock = new WeakMap<Clock, Freezes>();
+
+/** One timer serves all users of a clock, and runs only while there are any. */
+export class Freezes {
+  readonly #clock: Clock;
   readonly #users = new Set<object>();
+  /** The recent freezes that no later one has exceeded, the longest first. */
+  #longest: readonly { readonly endMs: number; readonly ms: number }[] = [];
   #count = 0;
-  #tickedWallMs = 0;
+  #ranMs = Infinity;
+  #ranWallMs = Infinity;
   #stop = (): void => {};
 
-  /** The number of freezes so far. After a freeze, the program may run before the timer does. */
+  private constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  static of(clock: Clock): Freezes {
+    if (!byClock.has(clock)) byClock.set(clock, new Freezes(clock));
+    return byClock.get(clock)!;
+  }
+
+  /** The number of possible freezes so far, by the wall clock, which goes on while the machine sleeps. */
   count(): number {
-    const wallMs = REAL_CLOCK.wallMs();
-    if (wallMs - this.#tickedWallMs > FROZEN_MS_MIN) this.#count++;
-    this.#tickedWallMs = wallMs;
+    const wallMs = this.#clock.wallMs();
+    if (wallMs - this.#ranWallMs > FREEZE_MS_MIN) this.#count++;
+    this.#ranWallMs = wallMs;
     return this.#count;
   }
 
-  /** Counts freezes until the returned function is called. */
+  /** The length of the longest freeze after `sinceMs`, by the monotonic clock. */
+  longestSince(sinceMs: number, nowMs: number): number {
+    this.#onRunning(nowMs);
+    let longestMs = 0;
+    for (const { endMs, ms } of this.#longest) longestMs = Math.max(longestMs, Math.min(ms, endMs - sinceMs));
+    return longestMs;
+  }
+
+  /** Notices freezes until the returned function is called. */
   watch(): () => void {
     const user = {};
-    if (this.#users.add(user).size === 1) this.#tick();
+    if (this.#users.add(user).size === 1) {
+      this.#ranMs = this.#clock.nowMs();
+      this.#tick();
+    }
     return () => {
       if (this.#users.delete(user) && this.#users.size === 0) this.#stop();
     };
   }
 
+  /** After a freeze, the program may run before the timer does. */
+  #onRunning(nowMs: number): void {
+    if (nowMs <= this.#ranMs) return;
+    // The process may have been running for up to a tick after it was last seen.
+    const ms = nowMs - this.#ranMs - TICK_MS;
+    this.#ranMs = nowMs;
+    if (ms <= FREEZE_MS_MIN) return;
+    this.#longest = [...this.#longest.filter((each) => each.ms > ms), { endMs: nowMs, ms }].slice(
+      -REMEMBERED_MAX,
+    );
+  }
+
   #tick(): void {
     this.count();
-    this.#stop = REAL_CLOCK.after(TICK_MS, () => this.#tick(), { isIdle: true });
+    this.#onRunning(this.#clock.nowMs());
+    this.#stop = this.#clock.after(TICK_MS, () => this.#tick(), { isIdle: true });
   }
 }
-
-export const FREEZES = new Freezes();

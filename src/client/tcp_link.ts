@@ -14,7 +14,7 @@ import type { Reply } from "../protocol/reply.ts";
 import { connectTcp } from "../transport/connection/tcp_connect.ts";
 import { unlessAborted } from "./abort.ts";
 import { type Attempt, type AttemptEnd, type Dialer, type Link, type Opening, tooSlow } from "./client.ts";
-import { ConnectError, Connection, type RequestOptions } from "./connection.ts";
+import { ConnectError, Connection } from "./connection.ts";
 import { KnownCluster } from "./known_cluster.ts";
 
 /** The address of a replica. */
@@ -43,8 +43,8 @@ export interface TcpLinkOptions extends Credentials {
 }
 
 /**
- * A connection waits this much longer than the client, so that the client's deadline passes first. The same
- * value is the time limit for checking whether an address speaks HTTP.
+ * A connection may take this much longer to open than the client waits, so that the client's deadline passes first. The
+ * same value is the time limit for checking whether an address speaks HTTP.
  */
 const GRACE_MS = 1000;
 
@@ -120,9 +120,14 @@ export class TcpLink implements Link {
     return open?.isClosed === false ? open : undefined;
   }
 
-  retire(replica: string): void {
+  retire(replica: string, { evenIfDirect = false } = {}): void {
     const open = this.connectionTo(replica);
-    if (open !== undefined && open.hello.address !== placeText(this.#addresses.get(replica)!)) open.retire();
+    if (open === undefined) return;
+    if (evenIfDirect || open.hello.address !== placeText(this.#addresses.get(replica)!)) open.retire();
+  }
+
+  expire(attempt: Attempt): void {
+    for (const [connection, id] of this.#all) if (id === attempt.replica) connection.expire(attempt);
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
@@ -137,7 +142,7 @@ export class TcpLink implements Link {
         if (!result.ok && result.failure.code === "too_large" && open.isClosed) this.#begin(attempt, done);
         else done(result.ok ? 0 : performance.now(), { kind: "answered", result });
       };
-      return open.send(attempt.request, optionsOf(attempt), onAnswer);
+      return open.send(attempt.request, attempt, onAnswer);
     }
     this.#begin(attempt, done);
   }
@@ -155,7 +160,7 @@ export class TcpLink implements Link {
       // If a new connection is closed already, its requests fail with the reason that the replica gave.
       opened.send(
         attempt.request,
-        optionsOf(attempt),
+        attempt,
         (result) => done(performance.now(), { kind: "answered", result }),
       );
     });
@@ -277,10 +282,6 @@ export class TcpLink implements Link {
     }
     return this.#known?.problem(at, hello);
   }
-}
-
-function optionsOf({ timeoutMs, deadlineMs }: Attempt): RequestOptions {
-  return { timeoutMs, deadlineMs: deadlineMs + GRACE_MS };
 }
 
 function internalEnd(cause: unknown): AttemptEnd {

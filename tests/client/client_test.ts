@@ -194,7 +194,7 @@ Deno.test("each replica gets its share of the time to connect, and time is left 
   link.end(250, REFUSED);
   link.end(500, REFUSED);
   assertEquals(link.attempts.map(({ attempt }) => attempt.connectByMs), [250, 500, 750]);
-  assertEquals(link.attempts.map(({ attempt }) => attempt.deadlineMs), [1000, 1000, 1000]);
+  assertEquals(link.attempts.map(({ attempt }) => attempt.timeoutMs), [1000, 1000, 1000]);
 });
 
 Deno.test("a link may answer during the call", () => {
@@ -247,12 +247,15 @@ Deno.test("a token that is revoked during a request is not tried on a replica th
   assertEquals(resultAfter({ kind: "answered", result: revoked }), revoked);
 });
 
-Deno.test("A request waits beyond its time limit while long answers keep arriving, up to its stretch", () => {
+Deno.test("A request waits beyond its time limit while long answers keep arriving, up to the limit of its call", () => {
   for (const [flowsUntilMs, endsAtMs] of [[-Infinity, 1000], [4000, 6000], [Infinity, 9000]]) {
     let [nowMs, isOver] = [0, false];
     const link = { attempt(): void {}, flowedMs: () => Math.min(nowMs, flowsUntilMs!) };
     const client = new Client({ replicas: ["r1"], timeoutMs: 1000, link });
-    client.request(0, { op: "get", key: 1 }, () => isOver = true, 1000, 9);
+    client.request(0, { op: "get", key: 1 }, () => isOver = true, 1000, {
+      leftMs: (atMs) => 9000 - atMs,
+      isElastic: false,
+    });
     while (!isOver) client.onTick(nowMs += 100);
     assertEquals(nowMs, endsAtMs);
   }

@@ -120,10 +120,11 @@ Deno.test("A busy client gives up on a silent replica as soon as an idle client 
 });
 
 Deno.test("Own delays stretch the timeout of a command at most five times, and never that of the library", async () => {
+  const limit = { leftMs: (nowMs: number) => 1000 - nowMs, isElastic: false };
   const cases: [(caller: Caller) => Promise<Outcome>, number, number][] = [
     [(caller) => caller.request(PUT), 20, 1000],
     [(caller) => caller.request(PUT), 500, 5000],
-    [(caller) => new Promise((done) => caller.send(PUT, undefined, done)), 500, 1000],
+    [(caller) => new Promise((done) => caller.sendTo("r1", PUT, undefined, done, limit)), 500, 1000],
   ];
   for (const [begin, tickMs, endMs] of cases) {
     const stage = new Stage();

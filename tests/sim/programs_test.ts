@@ -40,9 +40,9 @@ async function connected(): Promise<{
   const pass = (ms: number): Promise<void> => world.runUntil(world.queue.nowMs + ms);
   const ends: string[] = [];
   const put = (replica: string, value: string): void => {
-    const deadlineMs = world.queue.nowMs + 100;
     const request = { op: "put", key: "k", value, level: "ONE" } as const;
-    const attempt = { replica, request, connectByMs: deadlineMs, deadlineMs, timeoutMs: 100 };
+    const attempt = { replica, request, connectByMs: world.queue.nowMs + 100, timeoutMs: 100 };
+    world.queue.after(100, () => sockets.expire(attempt));
     sockets.attempt(attempt, (_, end) => ends.push(`${value} ${codeOf(end)}`));
   };
   for (const replica of replicas) replica.start();

@@ -44,12 +44,12 @@ export class Batch {
   }
 
   /** The calls of a request have one level and one time limit, and a transaction must not write a key twice. */
-  accepts(call: Call, op: BatchOp | undefined): boolean {
+  accepts(nowMs: number, call: Call, op: BatchOp | undefined): boolean {
     if (op === undefined || op !== this.op) return false;
     const first = this.calls[0]!;
     const { timeoutMs, isElastic } = first.limits;
     const hasSameLimit = call.limits.timeoutMs === timeoutMs && call.limits.isElastic === isElastic &&
-      Math.abs(call.endMs - first.endMs) <= DEADLINE_PART * timeoutMs;
+      Math.abs(call.leftMs(nowMs) - first.leftMs(nowMs)) <= DEADLINE_PART * timeoutMs;
     const hasSameLevel = op === "txn" ||
       (levelOf(call) === levelOf(first) && call.isWithoutAddition === first.isWithoutAddition);
     return hasSameLimit && hasSameLevel && this.#chars + charsOf(call) <= SMALL_VALUE_BYTES &&

@@ -1,6 +1,10 @@
 /**
  * One call of a program, from the moment when it is made until it ends. The call owns its deadline, its signal and what
  * its attempts have shown. Every way of ending goes through `finish`.
+ *
+ * Whoever has the call asks `leftMs`: the queue while it waits, and `Client` while it is in flight. The time limit starts
+ * again when the call has only waited for others that were answered (`restart`). The default limit also starts again
+ * after large answers (`extend`), and leaves out the longest freeze of the process.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -14,6 +18,7 @@ import { isWrite, type Request } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import { onAbort } from "../abort.ts";
 import type { Clock } from "../clock.ts";
+import type { Freezes } from "../freezes.ts";
 import type { Route } from "./coordinator.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
 import type { Deadline } from "./write_stamps.ts";
@@ -32,7 +37,7 @@ export interface Limits {
   /** The time limit of one attempt, if the request can be repeated and there is time for another attempt. */
   readonly attemptMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** Set if the program has not chosen `timeoutMs`. The call then waits for as long as answers keep arriving. */
+  /** Set if the program has not chosen `timeoutMs`. */
   readonly isElastic?: boolean;
   /** Set if a definite failure ends the call, although a later attempt may succeed. */
   readonly isRefusalFinal?: boolean;
@@ -99,8 +104,6 @@ export interface Execution {
   readonly isRepeatable: boolean;
   readonly sentMs: number;
   readonly timeoutMs: number;
-  /** See `Call.stretchedMs`. */
-  readonly stretchedMs: number;
   readonly deadline: Deadline | undefined;
   /** Becomes known when the replica answers, even if the call was aborted before. */
   readonly outcome: { isKnown: boolean };
@@ -127,6 +130,7 @@ export interface NumberedWrite {
 
 /** The queue of a call. */
 export interface CallOwner {
+  readonly freezes: Freezes;
   /** Lets a call send its next request. */
   resume(call: Call): void;
   /** Lets a write that is held try again, and ignores other calls. */
@@ -160,15 +164,11 @@ export class Call {
   hasSteps = false;
   /** Whether the call is a delete that will read its siblings first, if the keyspace has any. */
   readsSiblings = false;
-  /** Whether the call goes past the window, as the renewal of a lease does. */
+  /** Whether the call goes past the window, as the requests of leases and watches do. */
   isUrgent = false;
 
-  /** When the program first yielded after it had made the call. */
-  queuedMs = 0;
-  /** When the call last entered the window. */
-  enteredMs = 0;
-  /** The deadline; infinite until the call leaves the queue. */
-  endMs = Infinity;
+  /** When the call last entered the window; infinite if it never has. */
+  enteredMs = Infinity;
   /** The length of the values for which the window has made room; undefined while the call has no room there. */
   windowChars: number | undefined;
   /** Where a write stands in the order of each of its keys. */
@@ -197,6 +197,9 @@ export class Call {
   hasAskedFormer = false;
 
   #state: CallState = "queued";
+  /** When the time limit last started, and its end without freezes. */
+  #startMs = -Infinity;
+  #endMs = -Infinity;
   #done: (answer: Answer) => void;
   #stopListening: (() => void) | undefined;
 
@@ -220,6 +223,15 @@ export class Call {
   /** Whether the request may be sent again after an attempt with an unknown outcome. */
   get isRepeatable(): boolean {
     return !this.isWrite || this.numbered !== undefined;
+  }
+
+  /** Whether the call waits for other calls, and not for the cluster. Then their answers restart its time limit. */
+  get isUntried(): boolean {
+    return this.failedCount === 0 && !this.isUrgent;
+  }
+
+  get isElastic(): boolean {
+    return this.limits.isElastic === true;
   }
 
   get mayHaveHappened(): boolean {
@@ -247,19 +259,34 @@ export class Call {
    */
   attemptMs(nowMs: number, { isRepeatable }: { readonly isRepeatable: boolean }): number {
     const { request, limits } = this;
-    const leftMs = Math.max(1, Math.round(this.endMs - nowMs));
+    const leftMs = Math.max(1, Math.round(this.leftMs(nowMs)));
     const usualMs = limits.attemptMs + (request.op === "put" ? largeWriteMs(request.value?.length ?? 0) : 0);
     return isRepeatable && leftMs >= 2 * usualMs ? usualMs : leftMs;
   }
 
-  /** The longest that an attempt may take while answers keep arriving; see `Client.request`. */
-  stretchedMs(nowMs: number): number {
-    return this.limits.isElastic ? TIMEOUT_MS_MAX : this.endMs - nowMs;
+  /** The time until the deadline. */
+  leftMs(nowMs: number): number {
+    const frozenMs = this.limits.isElastic ? this.owner.freezes.longestSince(this.#startMs, nowMs) : 0;
+    return this.#endMs + frozenMs - nowMs;
   }
 
-  /** Gives a call with the default time limit at least this much more time. */
-  extend(nowMs: number, ms: number = this.limits.timeoutMs): void {
-    if (this.limits.isElastic) this.endMs = Math.max(this.endMs, nowMs + ms);
+  /** Starts the time limit at this time, unless it has started later. */
+  restart(startMs: number, limitMs: number = this.limits.timeoutMs): void {
+    if (startMs <= this.#startMs) return;
+    this.#startMs = startMs;
+    this.#endMs = Math.max(this.#endMs, startMs + limitMs);
+  }
+
+  /** Like `restart`, but only for the default limit. */
+  extend(startMs: number, limitMs?: number): void {
+    if (this.limits.isElastic) this.restart(startMs, limitMs);
+  }
+
+  /** Restarts the time limit of an untried write whenever that of an earlier write of its key has restarted. */
+  waitFor(earlier: Call): void {
+    if (!this.isUntried) return;
+    const limitMs = this.isElastic && earlier.isElastic ? earlier.#endMs - earlier.#startMs : undefined;
+    this.restart(earlier.#startMs, limitMs);
   }
 
   /** Notes the failure of an attempt. */

@@ -17,6 +17,9 @@ type Whole = Result<Reply, Failure>;
 /** Sends one request of a call that has several. */
 export type Ask = (request: KeyRequest) => Promise<Whole>;
 
+/** Whether a write keeps its place among the writes of its keys. One that does not needs a condition that protects it. */
+export type Order = "by key" | "none";
+
 /** The limits of a call without options. */
 export interface DefaultLimits extends Omit<Limits, "signal"> {
   /** Set for the calls of a program, which are hedged, and whose connection has heartbeats. */
@@ -132,19 +135,20 @@ export class Calls {
     }
   }
 
-  /** Sends a request that does not queue behind the program's calls, such as a watch or the renewal of a lease. */
-  async send(request: Request, limits: Limits = this.#defaults): Promise<Whole> {
-    return (await this.sendUrgent(request, limits)).result;
+  /** Sends a request that does not queue behind the program's calls, such as a watch or the write of a lease. */
+  async send(request: Request, limits: Limits = this.#defaults, order: Order = "by key"): Promise<Whole> {
+    return (await this.sendUrgent(request, limits, order)).result;
   }
 
   /** Like `send`, and also tells which replica was asked last. */
-  sendUrgent(request: Request, limits: Limits): Promise<Outcome> {
+  sendUrgent(request: Request, limits: Limits, order: Order = "by key"): Promise<Outcome> {
     return new Promise((resolve) => {
       const queue = this.#queueOf(request);
       const call: Call = new Call(queue, request, limits, (answer) => {
         resolve({ result: answer as Whole, replica: call.execution?.route.replica ?? this.coordinator });
       });
       call.isUrgent = true;
+      if (order === "none") call.positions = [];
       queue.add(call);
     });
   }

@@ -19,7 +19,7 @@ export interface Route {
 }
 
 /** More than the pause between two heartbeats and the time limit of one. */
-const FROZEN_MS = 5000;
+const UNUSED_MS_MAX = 5000;
 
 export class Coordinator {
   readonly #caller: Caller;
@@ -57,12 +57,12 @@ export class Coordinator {
 
   /**
    * Called before requests are sent, which with heartbeats is every few seconds. After a longer gap the process was frozen,
-   * and a load balancer may have dropped the connection without a word.
+   * and a load balancer or a NAT may have dropped the connection without a word.
    */
   onUse(): void {
     const wallMs = this.#caller.clock.wallMs();
-    if (this.#hasHeartbeats && wallMs - this.#usedWallMs > FROZEN_MS) {
-      this.#caller.retire(this.#caller.coordinator);
+    if (this.#hasHeartbeats && wallMs - this.#usedWallMs > UNUSED_MS_MAX) {
+      for (const replica of this.#caller.candidates) this.#caller.retire(replica, { evenIfDirect: true });
     }
     this.#usedWallMs = wallMs;
   }

@@ -12,7 +12,6 @@ import type { KeyRequest, Request } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import { type Clock, pause } from "../clock.ts";
-import { TICK_MS_MAX } from "../patience.ts";
 import { answersIn, type Batch, type BatchOp, batchOpOf, requestOf } from "./batch.ts";
 import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } from "./call.ts";
 import { Coordinator, type Route } from "./coordinator.ts";
@@ -43,6 +42,8 @@ export interface BatchSource {
 /** An execution, and what the client has added to its request. The program's call must not fail because of that. */
 interface Sent extends Execution, BatchSource {
   readonly addition: "level" | "session" | "former route" | undefined;
+  /** The length of the values that the client was uploading then. */
+  readonly uploadChars: number;
 }
 
 /** What a batch needs before it can be sent: a connection, the replicas' clock, or a registration under these numbers. */
@@ -114,7 +115,12 @@ export class Dispatcher {
     route: Route | undefined,
   ): Deadline | undefined {
     if (!call.isWrite || keyspace.mode !== "eventual" || call.numbered !== undefined) return undefined;
-    return this.#stamps.deadlineFor(nowMs, call.endMs, this.upload.chars, route);
+    const wasLate = call.lastFailure !== undefined && isPastDeadline(call.lastFailure);
+    return this.#stamps.deadlineFor(
+      nowMs,
+      { leftMs: call.leftMs(nowMs), chars: this.upload.chars, wasLate },
+      route,
+    );
   }
 
   send(nowMs: number, { calls, op }: Batch, source: BatchSource): void {
@@ -132,35 +138,31 @@ export class Dispatcher {
     } else this.#write(nowMs, calls, op, route, source);
   }
 
-  #needsClock(nowMs: number, { endMs }: Call): boolean {
-    return this.#needsStatus || (this.#options.hasHeartbeats && this.#stamps.needsStatus(nowMs, endMs));
+  #needsClock(nowMs: number, call: Call): boolean {
+    return this.#needsStatus ||
+      (this.#options.hasHeartbeats && this.#stamps.needsStatus(nowMs, call.leftMs(nowMs)));
   }
 
   /** Races connections to the replicas, beginning with the coordinator. */
   #connect(nowMs: number, calls: readonly Call[]): void {
     const first = calls[0]!;
-    const timeoutMs = first.attemptMs(nowMs, first);
     this.#await(calls, "connection");
     const onFailed = ({ result, replica }: Outcome): void => {
       if (!this.#preparing.delete(calls)) return;
       if (this.coordinator.route === undefined) this.#caller.turnAway(replica);
       if (!result.ok) this.#onUnsent(calls, result.failure);
     };
-    const onOpen = (replica: string, delayMs: number): void => {
+    const onOpen = (replica: string): void => {
       if (!this.#preparing.has(calls)) return;
       if (this.coordinator.route === undefined) this.coordinator.switchTo(replica);
       if (this.coordinator.route === undefined) {
         const message = `${replica} has closed the connection at once`;
         return onFailed({ result: fail({ code: "connection_lost", message }), replica });
       }
-      for (const call of calls) call.extend(call.endMs, delayMs);
       this.#preparing.delete(calls);
       resumeAll(calls, "preparing");
     };
-    this.#caller.connect(first.request, timeoutMs, first.stretchedMs(nowMs) / timeoutMs, {
-      onOpen,
-      onFailed,
-    });
+    this.#caller.connect(first.request, first.attemptMs(nowMs, first), first, { onOpen, onFailed });
   }
 
   #await(calls: readonly Call[], prerequisite: Prerequisite): void {
@@ -206,7 +208,6 @@ export class Dispatcher {
       isRepeatable: true,
       sentMs: nowMs,
       timeoutMs: first.attemptMs(nowMs, { isRepeatable: true }),
-      stretchedMs: first.stretchedMs(nowMs),
       deadline: undefined,
       outcome: { isKnown: false },
     };
@@ -297,12 +298,12 @@ export class Dispatcher {
       isRepeatable,
       sentMs: nowMs,
       timeoutMs,
-      stretchedMs: first.stretchedMs(nowMs),
       deadline,
       outcome: { isKnown: false },
       keyspace,
       lane,
       addition,
+      uploadChars: this.upload.chars,
     };
     for (const call of calls) {
       if (!call.isOpen) continue;
@@ -340,6 +341,10 @@ export class Dispatcher {
     const isBatch = calls.length > 1;
     const answers = isBatch && result.ok ? answersIn(result.value, calls) : undefined;
     sent.outcome.isKnown = result.ok ? !isBatch : isDefinite(result.failure);
+    // The answer has waited behind large ones.
+    if (nowMs - sent.sentMs > sent.timeoutMs) {
+      for (const call of calls) call.extend(this.#caller.flowedMs(sent.route.replica));
+    }
     if (result.ok && !sent.isWrite) this.#learnFromRead(nowMs, sent, result.value, answered);
     if (result.ok && sent.isWrite) this.#learnFromWrite(nowMs, sent, answers ?? [result], replica);
     if (!result.ok && isBatch) lane.onBatchFailed(result.failure, request.op, calls.length);
@@ -382,7 +387,7 @@ export class Dispatcher {
     if (replica !== route.replica || route !== this.coordinator.route) this.#own.onSwitch(nowMs);
     if (keyspace.mode === "strong" || stamp === 0) return;
     this.#stamps.observe(stamp);
-    this.#stamps.onClock(stamp, sentMs, nowMs);
+    this.#stamps.onClock(stamp, sentMs, nowMs, sent.uploadChars);
     // Where keys are forwarded, each write may meet another coordinator.
     if (sent.addition === "session" && keyspace.copies >= this.#caller.candidates.length) {
       this.#orderedMs = sentMs;
@@ -407,7 +412,9 @@ export class Dispatcher {
     }
     const backoff = new Backoff();
     for (const [call, failure] of failed) {
-      if (failure.clock_stamp !== undefined) this.#stamps.onClock(failure.clock_stamp, sent.sentMs, nowMs);
+      if (failure.clock_stamp !== undefined) {
+        this.#stamps.onClock(failure.clock_stamp, sent.sentMs, nowMs, sent.uploadChars);
+      }
       if (call.execution !== sent || call.state !== "sent") continue;
       const isShared = calls.length > 1 && (isWhole || (!sent.isWrite && failure.code === "too_large"));
       this.#adapt(nowMs, call, failure, sent, { isWhole });
@@ -441,8 +448,8 @@ export class Dispatcher {
     call.hasAskedFormer ||= addition === "former route";
     if (isPastDeadline(failure)) {
       mark("dispatcher: a write was past its deadline");
-      // The write has waited behind large answers, or this process was suspended.
-      const isDelayed = nowMs >= call.endMs || this.#caller.flowedMs(sent.route.replica) > sent.sentMs;
+      // The write has waited behind large answers, and may have to again.
+      const isDelayed = this.#caller.flowedMs(sent.route.replica) > sent.sentMs;
       if (isDelayed) call.extend(nowMs, Math.max(call.limits.timeoutMs, 2 * (nowMs - sent.sentMs)));
     } else if (calls.length > 1) {
       // One call can make a transaction fail or wait, for example during an upgrade.
@@ -452,7 +459,7 @@ export class Dispatcher {
     }
     // A raised read falls back when it has tried a majority of the replicas, or has little time left.
     const hasTriedEnough = 2 * (call.failedCount + 1) > this.#caller.candidates.length ||
-      call.endMs - nowMs <= (1 - RAISED_PART) * call.limits.timeoutMs;
+      call.leftMs(nowMs) <= (1 - RAISED_PART) * call.limits.timeoutMs;
     call.isWithoutAddition = isRefusedAddition(sent, failure) || (addition === "level" && hasTriedEnough);
   }
 
@@ -478,7 +485,7 @@ export class Dispatcher {
     const decision = decideRetry({
       failure,
       failedCount: call.failedCount,
-      leftMs: call.endMs - nowMs,
+      leftMs: call.leftMs(nowMs),
       isUnknown: call.unknown !== undefined,
       isRepeatable: call.isRepeatable,
       isShared,
@@ -511,13 +518,7 @@ class Backoff {
   start(clock: Clock, closed: AbortSignal): void {
     if (this.#calls.length === 0) return;
     if (this.#ms === 0) return resumeAll(this.#calls, "backoff");
-    const dueMs = clock.nowMs() + this.#ms;
-    void pause(clock, this.#ms, closed).then(() => {
-      // The default limit does not count a freeze of this process.
-      const frozenMs = clock.nowMs() - dueMs;
-      for (const call of this.#calls) if (frozenMs > TICK_MS_MAX) call.extend(call.endMs, frozenMs);
-      resumeAll(this.#calls, "backoff");
-    });
+    void pause(clock, this.#ms, closed).then(() => resumeAll(this.#calls, "backoff"));
   }
 }
 

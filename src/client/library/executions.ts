@@ -62,7 +62,7 @@ export class Executions {
 
   /** Calls `done` once, possibly before returning. */
   start(execution: Execution, { mayHedge }: { readonly mayHedge: boolean }, done: OnExecuted): void {
-    const { request, route, sentMs, timeoutMs, stretchedMs, calls } = execution;
+    const { request, route, sentMs, timeoutMs, calls } = execution;
     const isHedged = mayHedge && HEDGED.has(request.op);
     const entry: InFlight = { execution, done, hedgedTo: NONE, isStranded: false };
     if (isHedged) {
@@ -74,7 +74,7 @@ export class Executions {
       const nowMs = this.#caller.clock.nowMs();
       if (isHedged) this.#onOutcome(nowMs, entry, outcome);
       else done(nowMs, outcome, request);
-    }, stretchedMs / timeoutMs);
+    }, calls[0]);
   }
 
   /** Stops the timer for good. */
@@ -201,7 +201,7 @@ export class Executions {
         onRaced?.(nowMs, hasWon);
         if (hasWon && hedged !== STATUS) this.#end(nowMs, entry, outcome, hedged);
       },
-      1,
+      calls[0],
     );
   }
 

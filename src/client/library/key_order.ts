@@ -58,10 +58,14 @@ export class KeyOrder {
       const before = neighbourOf(position, "before");
       if (before !== undefined && !mayFollow(position, before, route, deadline)) return false;
       // If a later write succeeds, this one must not be sent again.
-      if (call.failedCount > 0 && canUndo(position) && hasLaterInFlight(position)) return false;
-      if (this.#fences.size > 0 && this.#isFenced(nowMs, position)) return false;
+      if (call.failedCount > 0 && isLastWriteWins(position) && hasLaterInFlight(position)) return false;
     }
-    return true;
+    return !this.isFenced(nowMs, call);
+  }
+
+  /** Whether an earlier write with an unknown outcome could still undo this one. */
+  isFenced(nowMs: number, call: Call): boolean {
+    return this.#fences.size > 0 && call.positions!.some((position) => this.#isFenced(nowMs, position));
   }
 
   /** The writes directly before or after this one. */
@@ -78,7 +82,7 @@ export class KeyOrder {
   onAnswer(nowMs: number, call: Call, answer: Answer): void {
     if (!answer.ok && isDefinite(answer.failure)) return;
     for (const position of call.positions!) {
-      if (position.before !== undefined && canUndo(position)) markOvertaken(position);
+      if (position.before !== undefined && isLastWriteWins(position)) markOvertaken(position);
       const fence = answer.ok ? undefined : fenceAfter(position);
       if (fence === undefined) continue;
       if (nowMs - this.#prunedMs >= PRUNE_MS) this.#prune(nowMs);
@@ -114,7 +118,7 @@ export class KeyOrder {
    */
   #isFenced(nowMs: number, { call, key, keyspace }: KeyPosition): boolean {
     if (!this.#fences.has(key)) return false;
-    const mustGo = call.endMs - nowMs <= call.limits.timeoutMs / 2;
+    const mustGo = call.leftMs(nowMs) <= call.limits.timeoutMs / 2;
     const mayPass = (fence: Fence): boolean =>
       mustGo && nowMs >= fence.passableMs && fence.keyspace.mayBe(keyspace);
     this.#lift(key, (fence) => fence.isOver(nowMs) || mayPass(fence));
@@ -194,8 +198,8 @@ function readsSiblings({ call, keyspace }: KeyPosition): boolean {
   return call.readsSiblings && keyspace.hasSiblings !== false;
 }
 
-/** Whether the write that gets its stamp last wins, although a retry has made it the last. */
-function canUndo({ keyspace }: KeyPosition): boolean {
+/** Whether a retry can overwrite a later write. */
+function isLastWriteWins({ keyspace }: KeyPosition): boolean {
   return keyspace.mode === "eventual" && keyspace.hasSiblings !== true;
 }
 

@@ -208,7 +208,8 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Reads the concurrent values of a key, newest first, and replaces them with the result of `merge`; null deletes
-   * them. A value that is written meanwhile stays as a sibling. Needs a keyspace with siblings.
+   * them. A value that is written meanwhile stays as a sibling. Needs a keyspace with siblings; in a session it
+   * also works in other eventual keyspaces, where the last write wins.
    */
   async resolve(
     key: WireKey,
@@ -221,14 +222,8 @@ export class KvClient implements AsyncDisposable {
     if ((options as PutOptions | null)?.context !== undefined) {
       refuse("resolve reads its own context; use put");
     }
-    const reading = await this.#reading("resolve", key, options);
-    const { value, siblings = [{ value }], context } = reading;
-    // In a session, a get has a context in any eventual keyspace.
-    const isUnclear = context !== undefined && this.#session !== undefined && reading.siblings === undefined;
-    const shown = isUnclear
-      ? await new KvClient(this.#calls, this.#defaults).#reading("resolve", key, options)
-      : reading;
-    if (shown.context === undefined) {
+    const { value, siblings = [{ value }], context } = await this.#reading("resolve", key, options);
+    if (context === undefined) {
       refuse("this keyspace has no siblings (siblings = true is not set); use put or cas");
     }
     const merged = await merge(siblings.flatMap((sibling) => sibling.value ?? []));
@@ -593,7 +588,7 @@ export class KvClient implements AsyncDisposable {
     }
     return await acquire(this.#leasePlace, name, {
       ttlMs: leaseTtlMs(ttlMsOf(options)),
-      timeout_ms,
+      timeout_ms: timeout_ms && Number(timeout_ms),
       signal,
       isTry,
     });

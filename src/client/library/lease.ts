@@ -6,7 +6,7 @@ import { wrongField } from "../../protocol/fields.ts";
 import { onAbort } from "../abort.ts";
 import { pause } from "../clock.ts";
 import { type CallOptions, TIMEOUT_MS_MAX } from "./call.ts";
-import type { Calls } from "./calls.ts";
+import type { Calls, Order } from "./calls.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { isTemporary } from "./retry_policy.ts";
 
@@ -55,6 +55,8 @@ export interface LeasePlace {
   readonly keyspace: string | undefined;
 }
 
+type WriteOptions = CallOptions & { readonly order?: Order };
+
 /** What a lease stores, and for how long. */
 export interface LeaseTerms {
   readonly key: WireKey;
@@ -71,7 +73,7 @@ export interface LeaseTerms {
 export async function transact(
   { calls, keyspace }: LeasePlace,
   transaction: Partial<Transaction>,
-  { ttlMs, timeout_ms = calls.timeoutOf({}), signal }: CallOptions & { readonly ttlMs: number },
+  { ttlMs, timeout_ms = calls.timeoutOf({}), signal, order }: WriteOptions & { readonly ttlMs: number },
 ): Promise<Result<number, Failure>> {
   const limits = calls.limitsOf({
     timeout_ms: Math.max(1, Math.min(timeout_ms, ttlMs, TIMEOUT_MS_MAX)),
@@ -79,7 +81,7 @@ export async function transact(
   });
   const attemptMs = Math.min(limits.attemptMs, Math.ceil(ATTEMPT_PART * ttlMs));
   const request = { op: "txn", keyspace, if: [], then: [], else: [], ...transaction } as const;
-  const result = await calls.send(request, { ...limits, attemptMs });
+  const result = await calls.send(request, { ...limits, attemptMs }, order);
   if (!result.ok) return result;
   const reply = result.value;
   if (reply.kind === "transacted" && reply.succeeded) return ok(reply.results[0]?.version?.stamp ?? 0);
@@ -129,7 +131,8 @@ export class RenewedKey implements Lease {
     while (!this.signal.aborted) {
       // One write gets all the time, because only its repetitions learn the outcome of an unanswered attempt.
       const limits = { timeout_ms: this.#leftMs, signal: this.#silence.signal };
-      const result = await this.#write({ if: [this.#guard] }, limits);
+      // A renewal must not wait behind the transactions that have the lease as their condition.
+      const result = await this.#write({ if: [this.#guard] }, { ...limits, order: "none" });
       if (result.ok) return this.signal.aborted ? undefined : result.value;
       if (!mayPass(result.failure)) this.#lose(result.failure.message);
       await pause(this.#place.calls.clock, RETRY_MS, this.signal);
@@ -175,7 +178,7 @@ export class RenewedKey implements Lease {
     return this.terms.ttlMs - Math.max(clock.nowMs() - this.#last.nowMs, clock.wallMs() - this.#last.wallMs);
   }
 
-  async #write(more: Partial<Transaction>, options: CallOptions): Promise<Result<number, Failure>> {
+  async #write(more: Partial<Transaction>, options: WriteOptions): Promise<Result<number, Failure>> {
     const { clock } = this.#place.calls;
     const { key, value, ttlMs } = this.terms;
     const sent = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };

@@ -3,6 +3,7 @@ import type { Level } from "../../protocol/level.ts";
 import { onAbort } from "../abort.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
+import { Freezes } from "../freezes.ts";
 import { Calls } from "./calls.ts";
 import { STATUS } from "./executions.ts";
 import { KvClient } from "./kv_client.ts";
@@ -32,11 +33,12 @@ export async function openClient(
 ): Promise<KvClient> {
   const calls = new Calls(caller, {
     attemptMs: caller.timeoutMs,
-    timeoutMs: timeout_ms ?? 2 * caller.timeoutMs,
+    timeoutMs: Number(timeout_ms ?? 2 * caller.timeoutMs),
     isElastic: timeout_ms === undefined,
     isApplication: true,
   });
   const limits = calls.limitsOf({ timeout_ms });
+  onAbort(calls.closed, Freezes.of(caller.clock).watch());
   const first = lazy ? undefined : await calls.sendUrgent(STATUS, limits);
   if (first?.result.ok === false) {
     calls.close();

@@ -2,15 +2,17 @@
  * The calls of one keyspace that are not in flight: they wait for room in the window, for another write of their key, or
  * for calls to share a request with.
  *
- * The time of a queued call runs only while no other call is answered. So a long queue makes no call fail, and a cluster
- * that is down fails them all at once. Each keyspace has its own queue, so that one without a leader delays no other.
+ * Each answer restarts the time limits of the calls that wait for the window, and of the writes that wait for its key. So
+ * a long queue makes no call fail, and a cluster that is down fails them all at once. Each keyspace has its own queue, so
+ * that one without a leader delays no other.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import type { Failure } from "../../protocol/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
 import type { Clock } from "../clock.ts";
+import { Freezes } from "../freezes.ts";
 import { TICK_MS } from "../patience.ts";
 import { afterTurns } from "../turns.ts";
 import { Batch, batchOpOf } from "./batch.ts";
@@ -26,33 +28,26 @@ import type { Deadline } from "./write_stamps.ts";
 /** After this part of the time for one attempt without any answer, the replica may have stopped. */
 const STALLED_PART = 1 / 2;
 
-/** A shorter wait in the queue is ignored, so that calls which begin together have equal limits. */
-const WAIT_MS_MIN = 50;
-
-const HELD: Failure = {
-  code: "timeout",
-  message: "the write was not sent, because an earlier write of its key has not ended in time",
-  definite: true,
-};
-
-const NO_TIME: Failure = { code: "timeout", message: "the call has run out of time", definite: true };
-
 export class SendQueue implements CallOwner {
+  readonly freezes: Freezes;
   readonly #name: string | undefined;
   readonly #dispatcher: Dispatcher;
   readonly #order: KeyOrder;
   readonly #clock: Clock;
   readonly #window: Window;
   readonly #lanes: Readonly<Record<"writes" | "gets" | "getsAtLevel" | "otherReads", Lane>>;
-  /** The calls from `#first` on wait for the window, unless they have ended. Those from `#timed` on have no `queuedMs` yet. */
+  /** The calls from `#first` on wait for the window, unless they have ended. The time of those from `#timed` on has not started. */
   #queued: (Call | undefined)[] = [];
   #first = 0;
   #timed = 0;
   /** No queued call has a shorter time limit. */
   #shortestMs = Infinity;
-  /** The writes that wait for their key, and those that have had their turn there and need room in the window again. */
+  /** The writes that wait for their key. */
   readonly #held = new Set<Call>();
+  /** Unblocked writes that wait for the window. */
   readonly #released = new Set<Call>();
+  /** Why the calls in flight are being retried, until one is answered. */
+  #outage: Failure | undefined;
   #admittedMs = -Infinity;
   /** Whether the last call that was admitted was a probe. */
   #hasProbed = false;
@@ -64,6 +59,7 @@ export class SendQueue implements CallOwner {
     this.#dispatcher = dispatcher;
     this.#order = dispatcher.order;
     this.#clock = dispatcher.clock;
+    this.freezes = Freezes.of(this.#clock);
     this.#window = new Window(dispatcher.upload);
     const lane = (): Lane => new Lane(this.#clock, (each, calls) => this.#send(each, calls));
     this.#lanes = { writes: lane(), gets: lane(), getsAtLevel: lane(), otherReads: lane() };
@@ -73,11 +69,11 @@ export class SendQueue implements CallOwner {
   add(call: Call): void {
     call.listen(this.#clock);
     if (!call.isOpen) return;
-    if (call.isWrite) this.#order.enter(call, this.#keyspace);
     if (call.isUrgent) {
-      call.endMs = this.#clock.nowMs() + call.limits.timeoutMs;
+      call.restart(this.#clock.nowMs());
       return this.resume(call);
     }
+    if (call.isWrite) this.#order.enter(call, this.#keyspace);
     this.#queued.push(call);
     this.#shortestMs = Math.min(this.#shortestMs, call.limits.timeoutMs);
     this.#admitSoon();
@@ -86,6 +82,7 @@ export class SendQueue implements CallOwner {
   /** See `CallOwner`. */
   resume(call: Call): void {
     call.moveTo("ready");
+    if (call.lastFailure !== undefined) this.#outage = call.lastFailure;
     const keyspace = this.#keyspace;
     const isJoinable = batchOpOf(call, keyspace) !== undefined;
     if (call.isWrite && call.positions === undefined) this.#order.enter(call, keyspace);
@@ -95,10 +92,10 @@ export class SendQueue implements CallOwner {
   /** See `CallOwner`. */
   release(call: Call): void {
     if (!this.#held.has(call)) return;
-    outlast(call, this.#order.neighboursOf(call, "before"));
+    for (const earlier of this.#order.neighboursOf(call, "before")) call.waitFor(earlier);
     const nowMs = this.#clock.nowMs();
     // The sweep ends it. Ending it here would release the next write in a recursion without a limit.
-    if (nowMs >= call.endMs) return;
+    if (call.leftMs(nowMs) <= 0) return;
     this.#held.delete(call);
     if (call.isUrgent) return this.resume(call);
     if (this.#released.size === 0 && this.#window.hasRoomFor(call)) {
@@ -112,6 +109,7 @@ export class SendQueue implements CallOwner {
   /** See `CallOwner`. */
   onFinished(nowMs: number, call: Call, answer: Answer | undefined): void {
     const isAnswered = answer !== undefined && (answer.ok || !isTemporary(answer.failure));
+    if (isAnswered) this.#outage = undefined;
     if (isAnswered && call.windowChars !== undefined) this.#window.onAnswered(nowMs, call);
     if (call.state === "ended") this.#window.leave(call);
     if (this.#held.size > 0) this.#held.delete(call);
@@ -147,10 +145,7 @@ export class SendQueue implements CallOwner {
   ): void {
     if (answer !== undefined && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
     const next = this.#order.neighboursOf(call, "after");
-    // Like a queued call, an unsent write with the default limit does not time out while those before it are answered.
-    for (const each of next) {
-      if (isAnswered && each.state === "held" && each.failedCount === 0) each.extend(nowMs);
-    }
+    for (const each of next) if (isAnswered && each.state === "held" && each.isUntried) each.restart(nowMs);
     if (call.state === "paused" && call.readsSiblings) return;
     this.#order.leave(call);
     for (const each of next) each.owner.release(each);
@@ -166,18 +161,20 @@ export class SendQueue implements CallOwner {
     const nowMs = this.#clock.nowMs();
     const queued = this.#queued;
     this.#isDue = false;
-    while (this.#timed < queued.length) queued[this.#timed++]!.queuedMs = nowMs;
+    while (this.#timed < queued.length) queued[this.#timed++]!.restart(nowMs);
     for (const call of this.#released) {
       if (call.isOpen && !this.#window.hasRoomFor(call)) break;
       this.#released.delete(call);
-      if (call.isOpen) this.#enter(call, nowMs);
+      if (call.state === "queued" && this.#hasTime(nowMs, call)) this.#enter(call, nowMs);
     }
     const hasRoom = this.#window.hasRoomForGroup(nowMs, queued.length - this.#first);
     while (hasRoom && this.#first < this.#timed) {
       const call = queued[this.#first]!;
       if (call.state === "queued" && !this.#window.hasRoomFor(call)) break;
       queued[this.#first++] = undefined;
-      if (isNew(call)) this.#begin(call, nowMs);
+      if (!isNew(call) || !this.#hasTime(nowMs, call)) continue;
+      this.#hasProbed = false;
+      this.#enter(call, nowMs);
     }
     if (2 * this.#first >= queued.length) {
       this.#queued = queued.slice(this.#first);
@@ -185,27 +182,27 @@ export class SendQueue implements CallOwner {
       this.#first = 0;
     }
     if (this.#queued.length === 0) this.#shortestMs = Infinity;
-    this.#sweepLater(nowMs);
+    this.#sweepLater();
   }
 
-  /** Starts the time limit of a queued call. */
-  #begin(call: Call, nowMs: number): void {
-    const leftMs = this.#leftMs(call, nowMs);
-    if (leftMs <= 0) return call.giveUp(nowMs, neverSent(call));
-    call.endMs = nowMs + leftMs;
-    this.#hasProbed = false;
-    this.#enter(call, nowMs);
+  /** Ends a call that waits for the window if its time is over. */
+  #hasTime(nowMs: number, call: Call): boolean {
+    if (call.isUntried) call.restart(this.#window.answeredMs);
+    if (call.leftMs(nowMs) > 0) return true;
+    this.#expire(nowMs, call, "the cluster has answered none of the calls before it");
+    return false;
+  }
+
+  #expire(nowMs: number, call: Call, reason: string): void {
+    const cause = this.#outage !== undefined && isDefinite(this.#outage) ? this.#outage.message : reason;
+    const message = `the call was not sent within ${call.limits.timeoutMs} ms: ${cause}`;
+    call.giveUp(nowMs, call.lastFailure ?? { code: "timeout", message, definite: true });
   }
 
   #enter(call: Call, nowMs: number): void {
     this.#admittedMs = call.enteredMs = nowMs;
     this.#window.enter(call);
     this.resume(call);
-  }
-
-  #leftMs({ limits: { timeoutMs }, queuedMs }: Call, nowMs: number): number {
-    const waitedMs = nowMs - Math.max(queuedMs, this.#window.answeredMs);
-    return waitedMs < WAIT_MS_MIN ? timeoutMs : Math.round(timeoutMs - waitedMs);
   }
 
   /** Sends the calls of a lane in their order, in as few requests as possible. */
@@ -222,7 +219,7 @@ export class SendQueue implements CallOwner {
       const call = calls[at]!;
       if (call.state === "ready" && this.#mayGoOn(nowMs, call)) {
         const op = dispatcher.batchOpFor(nowMs, call, keyspace, lane);
-        if (batch !== undefined && (batch.calls.length >= lane.batchMax || !batch.accepts(call, op))) {
+        if (batch !== undefined && (batch.calls.length >= lane.batchMax || !batch.accepts(nowMs, call, op))) {
           dispatcher.send(nowMs, batch, { keyspace, lane, deadline });
           batch = undefined;
         }
@@ -243,11 +240,9 @@ export class SendQueue implements CallOwner {
 
   /** Ends a call that must not be sent. */
   #mayGoOn(nowMs: number, call: Call): boolean {
-    // Only a stretched attempt, or a freeze of this process, lets a call become so overdue.
-    if (nowMs - call.endMs > WAIT_MS_MIN) call.extend(nowMs);
     if (this.#dispatcher.isClosed) call.giveUp(nowMs, CLOSED);
-    else if (call.isOvertaken) call.giveUp(nowMs, overtaken(call.lastFailure ?? NO_TIME));
-    else if (nowMs >= call.endMs) call.giveUp(nowMs, call.lastFailure ?? NO_TIME);
+    else if (call.isOvertaken) call.giveUp(nowMs, overtaken(call.lastFailure));
+    else if (call.leftMs(nowMs) <= 0) this.#expire(nowMs, call, "it has waited for earlier calls");
     return call.isOpen;
   }
 
@@ -290,9 +285,9 @@ export class SendQueue implements CallOwner {
     this.#admitSoon();
   }
 
-  #sweepLater(nowMs: number): void {
+  #sweepLater(): void {
     if (this.#queued.length + this.#held.size + this.#released.size > 0) {
-      this.#stopSweep ??= this.#clock.after(TICK_MS, () => this.#sweep(nowMs + TICK_MS));
+      this.#stopSweep ??= this.#clock.after(TICK_MS, () => this.#sweep());
     } else {
       this.#stopSweep?.();
       this.#stopSweep = undefined;
@@ -300,16 +295,12 @@ export class SendQueue implements CallOwner {
   }
 
   /** Ends the waiting calls whose time is over. */
-  #sweep(dueMs: number): void {
+  #sweep(): void {
     const nowMs = this.#clock.nowMs();
     this.invariants();
     this.#stopSweep = undefined;
-    // The default limit does not count a freeze of this process.
-    if (nowMs - dueMs > WAIT_MS_MIN) {
-      for (const call of [...this.#held, ...this.#released]) call.extend(call.endMs, nowMs - dueMs);
-    }
     if (nowMs - this.#window.answeredMs >= this.#shortestMs) this.#sweepQueued(nowMs);
-    for (const call of this.#released) if (nowMs >= call.endMs) call.giveUp(nowMs, call.lastFailure ?? HELD);
+    for (const call of this.#released) if (call.state === "queued") this.#hasTime(nowMs, call);
     for (const call of [...this.#held]) this.#sweepHeld(nowMs, call);
     this.#probe(nowMs);
     this.#admit();
@@ -318,55 +309,43 @@ export class SendQueue implements CallOwner {
   #sweepQueued(nowMs: number): void {
     this.#shortestMs = Infinity;
     for (const call of this.#queued.slice(this.#first, this.#timed)) {
-      if (!isNew(call!)) continue;
-      if (this.#leftMs(call!, nowMs) <= 0) call!.giveUp(nowMs, neverSent(call!));
-      else this.#shortestMs = Math.min(this.#shortestMs, call!.limits.timeoutMs);
+      if (!isNew(call!) || !this.#hasTime(nowMs, call!)) continue;
+      this.#shortestMs = Math.min(this.#shortestMs, call!.limits.timeoutMs);
     }
   }
 
   #sweepHeld(nowMs: number, call: Call): void {
     if (call.state !== "held") return;
     const before = this.#order.neighboursOf(call, "before");
-    outlast(call, before);
-    const isElastic = ({ state, limits }: Call): boolean => state === "held" && limits.isElastic === true;
-    // The write before it decides whether this one gets more time.
-    const mayBeExtended = isElastic(call) && before.length > 0 && before.every(isElastic);
-    if (this.#dispatcher.isClosed) call.giveUp(nowMs, CLOSED);
-    else if (nowMs >= call.endMs && !mayBeExtended) call.giveUp(nowMs, call.lastFailure ?? HELD);
+    for (const earlier of before) call.waitFor(earlier);
     // No other write will release one that waits for a fence, or for a later write.
-    else if (before.length === 0 || call.failedCount > 0) this.release(call);
+    const mayBeFree = call.failedCount > 0 || (before.length === 0 && !this.#order.isFenced(nowMs, call));
+    if (this.#dispatcher.isClosed) call.giveUp(nowMs, CLOSED);
+    else if (call.leftMs(nowMs) <= 0) this.#expire(nowMs, call, "an earlier write of its key has not ended");
+    else if (mayBeFree) this.release(call);
   }
 
-  /** If the calls in flight get no answers, sends one more, to another replica. Its answer keeps the others waiting. */
+  /** If the calls in flight get no answers, sends one more, to another replica. Its answer restarts the queued calls' limits. */
   #probe(nowMs: number): void {
     const { answeredMs } = this.#window;
     const stalledMs = nowMs - Math.max(this.#admittedMs, answeredMs);
     if (stalledMs < STALLED_PART * this.#dispatcher.attemptMs) return;
     const call = this.#queued.find((each, at) => at < this.#timed && each !== undefined && isNew(each));
-    if (call === undefined) return;
+    if (call === undefined || !this.#hasTime(nowMs, call)) return;
     if (answeredMs < this.#admittedMs || !this.#hasProbed) this.#dispatcher.coordinator.leave();
-    this.#begin(call, nowMs);
+    this.#enter(call, nowMs);
     this.#hasProbed = true;
   }
 }
 
-/** With the default limit, a write also gets the extra time that the writes before it have got. */
-function outlast(call: Call, before: readonly Call[]): void {
-  for (const { limits, endMs } of before) if (limits.isElastic && endMs < Infinity) call.extend(endMs, 0);
-}
-
 /** Whether a call has never been in the window. */
-function isNew({ state, endMs }: Call): boolean {
-  return state === "queued" && endMs === Infinity;
+function isNew({ state, enteredMs }: Call): boolean {
+  return state === "queued" && enteredMs === Infinity;
 }
 
-function neverSent({ limits: { timeoutMs } }: Call): Failure {
-  const message =
-    `the call was not sent: for ${timeoutMs} ms the cluster has answered none of the calls before it`;
-  return { code: "timeout", message, definite: true };
-}
-
-function overtaken(refusal: Failure): Failure {
+function overtaken(
+  refusal: Failure = { code: "timeout", message: "the write was delayed", definite: true },
+): Failure {
   mark("send queue: a refused write was overtaken");
   return {
     ...refusal,

@@ -27,9 +27,12 @@ import { SessionToken } from "./session_token.ts";
  * of the key waits for it after a lost connection.
  */
 const DEADLINE_MS = 1000;
-/** A write also gets this many times as long as the last one has taken, and time to upload at this slow rate. */
+/** A write also gets this many times as long as the last one has taken. */
 const LATENCY_FACTOR = 4;
+
+/** It gets time to upload at this slow rate too, but more than `UPLOAD_MS_MAX` only on a link that has proved slow. */
 const CHARS_PER_MS = 10;
+const UPLOAD_MS_MAX = 3500;
 
 /** While the clock stands still, a deadline is this far ahead of it, plus the time that the last write has taken. */
 const STANDING_DEADLINE_MS = 100;
@@ -38,6 +41,9 @@ const STANDING_DEADLINE_MS = 100;
 const STALE_MS = PUSH_RESERVE_MS * 2 / 3;
 const STATUS_MS_MIN = 50;
 
+/** Two computations of one deadline may differ by this much. */
+const ROUNDING_MS = 0.001;
+
 /** An older replica ignores deadlines. The next write of the key gives it this long. */
 const OLD_REPLICA_MS = 2500;
 
@@ -45,6 +51,16 @@ const OLD_REPLICA_MS = 2500;
 export interface Deadline {
   readonly stamp: Stamp;
   readonly atMs: number;
+}
+
+/** What the deadline of a write depends on. */
+interface Wanted {
+  /** The time that its call has left. */
+  readonly leftMs: number;
+  /** The length of the values that are on their way. */
+  readonly chars: number;
+  /** Whether its last attempt was refused as late. It then gets all its time. */
+  readonly wasLate: boolean;
 }
 
 export class WriteStamps {
@@ -58,6 +74,8 @@ export class WriteStamps {
   /** When the wall clocks will have caught up with the replicas' clock, which stands still until then. */
   #standsUntilMs = -Infinity;
   #latencyMs = 0;
+  /** The rate of the last large upload. */
+  #charsPerMs = Infinity;
   #deadline: Deadline | undefined;
 
   /** Makes later writes win over this stamp. */
@@ -66,12 +84,12 @@ export class WriteStamps {
   }
 
   /**
-   * Whether a write that ends at `endMs` should wait for a status. While this process was frozen, the clock may have
+   * Whether a write with `leftMs` should wait for a status. While this process was frozen, the clock may have
    * stood still, and the estimate would be too far ahead for a push. A write that has little time does not wait.
    */
-  needsStatus(nowMs: number, endMs: number): boolean {
+  needsStatus(nowMs: number, leftMs: number): boolean {
     return nowMs - this.#readMs > STALE_MS &&
-      endMs - nowMs > STATUS_MS_MIN + LATENCY_FACTOR * this.#latencyMs;
+      leftMs > STATUS_MS_MIN + LATENCY_FACTOR * this.#latencyMs;
   }
 
   /** Called when a replica has answered a status request, with or without its clock. */
@@ -95,7 +113,8 @@ export class WriteStamps {
   }
 
   /** Called with a stamp that a replica took from its clock at some time between `sentMs` and `nowMs`. */
-  onClock(stamp: Stamp, sentMs: number, nowMs: number): void {
+  onClock(stamp: Stamp, sentMs: number, nowMs: number, uploadChars = 0): void {
+    if (uploadChars > CHARS_PER_MS * UPLOAD_MS_MAX) this.#charsPerMs = uploadChars / (nowMs - sentMs);
     const leastMs = wallMsOf(stamp) - nowMs;
     const greatestMs = wallMsOf(stamp) + 1 - sentMs;
     this.#latencyMs = nowMs - sentMs;
@@ -110,21 +129,25 @@ export class WriteStamps {
   }
 
   /**
-   * The deadline for a write that ends at `endMs`, while values of this length are on their way. Undefined until a
-   * replica has shown its clock.
+   * The deadline for a write; undefined until a replica has shown its clock.
    *
    * Writes share a deadline until half of its time is used up. If one of them is late, so are all that follow it on its
    * route, and they can be sent again in their order.
    */
-  deadlineFor(nowMs: number, endMs: number, chars: number, route: Route | undefined): Deadline | undefined {
+  deadlineFor(
+    nowMs: number,
+    { leftMs, chars, wasLate }: Wanted,
+    route: Route | undefined,
+  ): Deadline | undefined {
     if (this.#offsetMs === undefined) return undefined;
-    const latestMs = route?.ignoresStamps ? Infinity : endMs;
-    const wantedMs = route?.ignoresStamps
-      ? OLD_REPLICA_MS
-      : Math.min(endMs - nowMs, DEADLINE_MS + LATENCY_FACTOR * this.#latencyMs + chars / CHARS_PER_MS);
+    const uploadMs = Math.max(Math.min(chars / CHARS_PER_MS, UPLOAD_MS_MAX), 2 * chars / this.#charsPerMs);
+    const usualMs = wasLate ? Infinity : DEADLINE_MS + LATENCY_FACTOR * this.#latencyMs + uploadMs;
+    const wantedMs = route?.ignoresStamps ? OLD_REPLICA_MS : Math.min(leftMs, usualMs);
+    // A small write takes no distant deadline from a large or late one, because it would block its key for as long.
+    const longestMs = route?.ignoresStamps ? Infinity : Math.min(leftMs, wantedMs + UPLOAD_MS_MAX);
     const shared = this.#deadline;
     const mayShare = shared !== undefined && shared.stamp > this.#after &&
-      shared.atMs <= latestMs && shared.atMs >= nowMs + wantedMs / 2;
+      shared.atMs <= nowMs + longestMs + ROUNDING_MS && shared.atMs >= nowMs + wantedMs / 2;
     if (mayShare) return shared;
     const isStanding = nowMs + wantedMs < this.#standsUntilMs;
     const clockMs = Math.max(isStanding ? this.#clockMs : nowMs + this.#offsetMs, wallMsOf(this.#after));

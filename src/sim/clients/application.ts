@@ -10,7 +10,7 @@ import { encodeRequest, parseRequestLine } from "../../transport/codec/request.t
 import type { SimSockets } from "../world/sim_sockets.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
-type ApplicationLink = Link & Partial<Pick<SimSockets, "connectionTo" | "retire">>;
+type ApplicationLink = Link & Partial<Pick<SimSockets, "connectionTo" | "retire" | "expire" | "abortDials">>;
 
 /** The process of one application: its clock and its connections. */
 export class Application implements Clock, CallerLink {
@@ -38,7 +38,9 @@ export class Application implements Clock, CallerLink {
     this.#name = options.name;
     this.#link = options.link;
     this.#onBusy = options.onBusy;
-    this.dialer = options.link.dialer;
+    const { dialer } = options.link;
+    // Once the client is closed, `attempt` refuses what would otherwise dial.
+    this.dialer = dialer && { ...dialer, isOpen: (address) => this.#isClosed || dialer.isOpen(address) };
   }
 
   /** Whether a real process would keep running. A request in flight has a timer for its deadline. */
@@ -122,8 +124,12 @@ export class Application implements Clock, CallerLink {
     return this.#link.connectionTo?.(address);
   }
 
-  retire(address: string): void {
-    this.#link.retire?.(address);
+  retire(address: string, options?: { readonly evenIfDirect: boolean }): void {
+    this.#link.retire?.(address, options);
+  }
+
+  expire(attempt: Attempt): void {
+    this.#link.expire?.(attempt);
   }
 
   learn(): void {}
@@ -136,6 +142,7 @@ export class Application implements Clock, CallerLink {
     this.#isClosed = true;
     const failure = { code: "connection_lost", message: "this client was closed" } as const;
     for (const onEnd of this.#open) onEnd({ kind: "answered", result: { ok: false, failure } });
+    this.#link.abortDials?.("this client is closed");
   }
 
   #run(kind: "timers" | "input", action: () => void): void {

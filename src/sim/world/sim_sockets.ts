@@ -8,6 +8,7 @@
 import { fail, type Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { Attempt, AttemptEnd, Dialer, Link, Opening } from "../../client/client.ts";
+import { FREEZE_MS_MIN } from "../../client/freezes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
@@ -15,15 +16,11 @@ import { BALANCER, type SimBalancer } from "./sim_balancer.ts";
 import { deliver, drawDelayMs, type LinkOptions } from "./sim_link.ts";
 import type { SimReplica } from "./sim_replica.ts";
 
-/** A connection waits this much longer for an answer than the client, as in `TcpLink`. */
-const GRACE_MS = 1000;
-
 /** A connection is replaced if a request times out after at least this much silence. */
 const SILENT_MS = 1000;
 
-/** A read goes before a write after this much silence, or after the process was paused for `FROZEN_MS_MIN`. */
+/** A read goes before a write after this much silence, or after a freeze. */
 const UNHEARD_MS = 3000;
-const FROZEN_MS_MIN = 300;
 
 /** A newer connection is not retired. */
 const RETIRE_MS_MIN = 500;
@@ -82,7 +79,7 @@ class Socket {
   readonly #idleMsMax: number;
   readonly #out: Pipe;
   readonly #in: Pipe;
-  readonly #inFlight = new Map<OnResult, Request>();
+  readonly #inFlight = new Map<OnResult, { readonly attempt: Attempt; readonly request: Request }>();
   #heardMs: number;
   #usedMs: number;
   /** The value of `pausedMs` at the last check. */
@@ -107,28 +104,38 @@ class Socket {
   }
 
   send(attempt: Attempt, done: OnResult): void {
-    const wasFrozen = this.#options.pausedMs() - this.#checkedPausedMs > FROZEN_MS_MIN;
+    const wasFrozen = this.#options.pausedMs() - this.#checkedPausedMs > FREEZE_MS_MIN;
     const mayHaveEnded = wasFrozen || this.#nowMs - this.#heardMs > UNHEARD_MS;
     if (this.#unchecked !== undefined) this.#unchecked.push([attempt, done]);
     else if (mayHaveEnded && isWrite(attempt.request)) this.#check(attempt, done);
     else this.#send(attempt, done);
   }
 
+  expire(attempt: Attempt): void {
+    this.#unchecked = this.#unchecked?.filter(([own]) => own !== attempt);
+    for (const [end, sent] of this.#inFlight) {
+      if (sent.attempt !== attempt) continue;
+      if (this.#nowMs - this.#heardMs >= Math.max(attempt.timeoutMs, SILENT_MS)) this.isOpen = false;
+      end(unanswered(sent.request, { code: "timeout", message: `no answer from ${this.replica.id}` }));
+    }
+  }
+
   #check(first: Attempt, done: OnResult): void {
-    const waiting: [Attempt, OnResult][] = this.#unchecked = [[first, done]];
+    this.#unchecked = [[first, done]];
     this.#checkedPausedMs = this.#options.pausedMs();
-    this.#send({ ...first, request: { op: "status", brief: true } }, (result) => {
+    this.#send(first, (result) => {
+      const waiting = this.#unchecked!;
       this.#unchecked = undefined;
       const isLost = !result.ok && ["timeout", "connection_lost"].includes(result.failure.code);
       for (const [attempt, done] of waiting) {
         if (isLost) done(result);
         else this.#send(attempt, done);
       }
-    });
+    }, { op: "status", brief: true });
   }
 
-  #send({ request, deadlineMs, timeoutMs }: Attempt, done: OnResult): void {
-    const { world, receive, numbers, onSend } = this.#options;
+  #send(attempt: Attempt, done: OnResult, request: Request = attempt.request): void {
+    const { numbers, onSend } = this.#options;
     const { replica } = this;
     const onResult = onSend?.({ request, replica: replica.id });
     const end = (result: Result<Reply, Failure>): void => {
@@ -136,10 +143,7 @@ class Socket {
       onResult?.(result);
       done(result);
     };
-    this.#inFlight.set(end, request);
-    world.queue.after(Math.max(0, deadlineMs - this.#nowMs) + GRACE_MS, () => {
-      if (this.#inFlight.has(end)) receive(() => this.#onTimeout(end, timeoutMs));
-    });
+    this.#inFlight.set(end, { attempt, request });
     if (!this.#passes()) return;
     this.#out.send(() => {
       if (replica.life !== this.#life) return;
@@ -165,13 +169,6 @@ class Socket {
     );
   }
 
-  #onTimeout(end: OnResult, timeoutMs: number): void {
-    const request = this.#inFlight.get(end);
-    if (request === undefined) return;
-    if (this.#nowMs - this.#heardMs >= Math.max(timeoutMs, SILENT_MS)) this.isOpen = false;
-    end(unanswered(request, { code: "timeout", message: `no answer from ${this.replica.id}` }));
-  }
-
   /** A running client notices at once, so that a test can kill a replica and make its next call without a pause. */
   #onBroken(): void {
     if (!this.#passes()) return;
@@ -181,7 +178,7 @@ class Socket {
 
   #failInFlight(): void {
     const message = `the connection to ${this.replica.id} was lost`;
-    for (const [end, request] of this.#inFlight) {
+    for (const [end, { request }] of this.#inFlight) {
       end(unanswered(request, { code: "connection_lost", message }));
     }
   }
@@ -191,6 +188,8 @@ export class SimSockets implements Link {
   readonly #options: SocketsOptions;
   /** The newest connection to each address. */
   readonly #sockets = new Map<string, Socket>();
+  /** The connection of each attempt, which may have been retired since. */
+  readonly #carriers = new WeakMap<Attempt, Socket>();
   readonly #handshakes = new Map<string, Handshake>();
 
   readonly dialer: Dialer = {
@@ -209,19 +208,30 @@ export class SimSockets implements Link {
     return socket?.isOpen ? socket : undefined;
   }
 
-  /** Behind a balancer, later requests use a new connection. Those in flight still get their answers. */
-  retire(address: string): void {
+  /** See `CallerLink`. */
+  retire(address: string, { evenIfDirect = false } = {}): void {
     const ageMs = this.#options.world.queue.nowMs - (this.#sockets.get(address)?.openedMs ?? 0);
-    if (address === BALANCER && ageMs >= RETIRE_MS_MIN) this.#sockets.delete(address);
+    if ((evenIfDirect || address === BALANCER) && ageMs >= RETIRE_MS_MIN) this.#sockets.delete(address);
+  }
+
+  expire(attempt: Attempt): void {
+    this.#carriers.get(attempt)?.expire(attempt);
+  }
+
+  /** Ends the waits for new connections. */
+  abortDials(reason: string): void {
+    for (const address of [...this.#handshakes.keys()]) {
+      this.#endHandshake(address, { kind: "unreachable", reason });
+    }
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
     const { world: { queue }, receive } = this.#options;
-    const send = (): void =>
-      this.#sockets.get(attempt.replica)!.send(
-        attempt,
-        (result) => done(queue.nowMs, { kind: "answered", result }),
-      );
+    const send = (): void => {
+      const socket = this.#sockets.get(attempt.replica)!;
+      this.#carriers.set(attempt, socket);
+      socket.send(attempt, (result) => done(queue.nowMs, { kind: "answered", result }));
+    };
     if (this.dialer.isOpen(attempt.replica)) return send();
     let isWaiting = true;
     const onOpened: OnOpened = (failed) => {

@@ -2,6 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { Caller, type CallerLink } from "../../../src/client/caller.ts";
 import { Coordinator } from "../../../src/client/library/coordinator.ts";
+import { REAL_CLOCK } from "../../../src/client/real_clock.ts";
 import type { Status } from "../../../src/protocol/status.ts";
 
 const idle = (): void => {};
@@ -26,4 +27,19 @@ Deno.test("A client passes over a silent replica, but not twice in a row, since 
 
 Deno.test("A client passes over a silent replica that it knows by its address", () => {
   assertEquals(visited((number) => `h:${number}`), ["h:3", "h:1", "h:2", "h:3"]);
+});
+
+Deno.test("After a long freeze a client replaces even its direct connections, which a NAT may have dropped", () => {
+  const retired: unknown[] = [];
+  let wallMs = 0;
+  const caller = new Caller({
+    link: { ...LINK, retire: (id, options) => retired.push([id, options]) },
+    clock: { ...REAL_CLOCK, wallMs: () => wallMs },
+    replicas: [{ id: "r1", host: "h", port: 1 }],
+    areAllMembers: true,
+    timeoutMs: 1000,
+  });
+  const coordinator = new Coordinator(caller, { hasHeartbeats: true }, idle);
+  for (wallMs of [0, 4000, 60_000]) coordinator.onUse();
+  assertEquals(retired, [["r1", { evenIfDirect: true }]]);
 });

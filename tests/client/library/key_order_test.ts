@@ -1,5 +1,7 @@
 /** Tests of `src/client/library/key_order.ts`: when a write may be sent beside another one of its key. @module */
 import { assert } from "@std/assert";
+import { Freezes } from "../../../src/client/freezes.ts";
+import { REAL_CLOCK } from "../../../src/client/real_clock.ts";
 import { Call, type Execution } from "../../../src/client/library/call.ts";
 import type { Route } from "../../../src/client/library/coordinator.ts";
 import { KeyOrder } from "../../../src/client/library/key_order.ts";
@@ -8,7 +10,7 @@ import type { Deadline } from "../../../src/client/library/write_stamps.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 
 const idle = (): void => {};
-const OWNER = { resume: idle, release: idle, onFinished: idle };
+const OWNER = { freezes: Freezes.of(REAL_CLOCK), resume: idle, release: idle, onFinished: idle };
 /** The order compares routes only by identity. */
 const ROUTE = {} as Route;
 const DEADLINE: Deadline = { stamp: stampOf(1000), atMs: 1000 };

@@ -182,8 +182,10 @@ story(
   { keyspace: "carts" },
 );
 
-story("resolve refuses a keyspace without siblings, also in a session", async (_, kv) => {
-  await assertRejects(() => kv.session().resolve("k", () => "merged"), QuartetError, "has no siblings");
+story("resolve refuses a keyspace without siblings, except in a session", async (_, kv) => {
+  await assertRejects(() => kv.resolve("k", () => "merged"), QuartetError, "has no siblings");
+  await kv.session().resolve("k", (values) => `${values}?`);
+  assertEquals(await kv.get("k"), "old?");
   const carts = kv.keyspace("carts").session();
   await carts.put("k", "a");
   await carts.resolve("k", (values) => `${values}!`);

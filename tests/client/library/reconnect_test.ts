@@ -37,3 +37,14 @@ Deno.test("After a switch, a replica of 0.4.0 gets the stamp of the earlier writ
     .map(({ session }) => session && parseSession(String(session))?.stamp);
   assertEquals(stamps, [undefined, RECEIPT.version.stamp, undefined]);
 });
+
+Deno.test("timeout_ms of connect may be text", async () => {
+  await using replica = new ScriptedReplica(() => RECEIPT);
+  await using kv = await connect({
+    addresses: replica.address,
+    discover: false,
+    timeout_ms: "20000" as never,
+  });
+  await kv.put("k", "v");
+  assertEquals(replica.received.length, 1);
+});

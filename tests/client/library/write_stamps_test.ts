@@ -32,7 +32,7 @@ Deno.test("H35 a client forgets its stamps only if no member knows of them, as a
 Deno.test("H35 after a long freeze a write waits for the replicas' clock, unless it is short of time", () => {
   const stamps = new WriteStamps();
   stamps.onStatus(statusOf({ alive: true }), 0, 1);
-  assert(!stamps.needsStatus(3000, 8000));
-  assert(stamps.needsStatus(60_000, 65_000));
-  assert(!stamps.needsStatus(60_000, 60_020));
+  assert(!stamps.needsStatus(3000, 5000));
+  assert(stamps.needsStatus(60_000, 5000));
+  assert(!stamps.needsStatus(60_000, 20));
 });

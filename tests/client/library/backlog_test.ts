@@ -1,0 +1,137 @@
+/** When a call ends: behind a backlog, in a busy process, and after a large upload. In simulated time. @module */
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { WriteStamps } from "../../../src/client/library/write_stamps.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { stampOf } from "../../../src/versions/stamp.ts";
+
+const ALL = ["r1", "r2", "r3"];
+const KEYSPACE = {
+  main: { keys: "text" },
+  ledger: { keys: "text", mode: "strong" },
+  carts: { keys: "text", siblings: true },
+};
+
+function start(): Promise<SimCluster> {
+  return SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
+}
+
+function slowDown(cluster: SimCluster, syncMs: number): void {
+  cluster.fault({ kind: "slow_disk", replicas: ALL, firstMs: syncMs, lastMs: syncMs });
+}
+
+function times<T>(count: number, call: (index: number) => Promise<T>): Promise<T[]> {
+  return Promise.all(Array.from({ length: count }, (_, index) => call(index)));
+}
+
+Deno.test("A lock and a kept key are renewed behind the transactions that they guard", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger" });
+  const leases = [
+    await kv.lock("import", { ttl_ms: 3000 }),
+    await kv.keepAlive("me", "up", { ttl_ms: 3000 }),
+  ];
+  slowDown(cluster, 350);
+  const guarded = {
+    if: leases.map(({ condition }) => condition),
+    then: [{ op: "put", key: "k", value: "v" }],
+  } as const;
+  const results = await times(600, () => kv.transaction(guarded));
+  assert(results.every(({ succeeded }) => succeeded));
+  assertEquals(leases.map(({ signal }) => signal.aborted), [false, false]);
+});
+
+Deno.test("With timeout_ms, writes of few keys wait for as long as the earlier ones are answered", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger", timeout_ms: 1000 });
+  slowDown(cluster, 100);
+  assertEquals(Math.max(...await times(800, (index) => kv.increment(`k${index % 2}`))), 400);
+  await times(12, () => kv.keyspace("carts").delete("k"));
+});
+
+Deno.test("A write behind a stuck one keeps its timeout_ms, although other keys are answered", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "main" });
+  const { coordinator } = await kv.put("k", "old");
+  cluster.fault({ kind: "pause", replicas: ALL.filter((id) => id !== coordinator).slice(1), forMs: 1900 });
+  const abort = new AbortController();
+  const stuck = kv.put("k", "stuck", { level: "ALL", signal: abort.signal }).catch(() => {});
+  await cluster.advance(20);
+  abort.abort();
+  await stuck;
+  const beginMs = cluster.nowMs;
+  let endMs = Infinity;
+  const next = kv.put("k", "next", { timeout_ms: 200 }).catch(() => {}).finally(() => endMs = cluster.nowMs);
+  while (endMs === Infinity) await kv.put("other", "v");
+  await next;
+  assert(endMs - beginMs <= 260, `${endMs - beginMs} ms`);
+});
+
+Deno.test("After a crash, a large put holds up its key for seconds, whatever its timeout_ms", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "main" });
+  const { coordinator } = await kv.put("k", "first");
+  const upload = assertRejects(() => kv.put("k", "x".repeat(500_000), { timeout_ms: 60_000 }), QuartetError);
+  await cluster.advance(1);
+  cluster.fault({ kind: "kill", replicas: [coordinator] });
+  assert(!(await upload).definite);
+  await kv.put("k", "small");
+  assertEquals(await kv.get("k"), "small");
+});
+
+Deno.test("A write that was late gets all its time, and later uploads get that of the slow link", () => {
+  const stamps = new WriteStamps();
+  const secondsFor = (nowMs: number, chars: number, { wasLate = false } = {}): number =>
+    Math.round(
+      (stamps.deadlineFor(nowMs, { leftMs: 100_000, chars, wasLate }, undefined)!.atMs - nowMs) / 1000,
+    );
+  stamps.onClock(stampOf(0), 0, 0);
+  assertEquals(secondsFor(0, 500_000), 5);
+  stamps.onClock(stampOf(20_000), 0, 20_000, 500_000);
+  assertEquals(secondsFor(20_000, 500_000, { wasLate: true }), 100);
+  stamps.onClock(stampOf(40_000), 40_000, 40_000);
+  assertEquals([secondsFor(40_000, 10), secondsFor(40_000, 500_000)], [1, 41]);
+});
+
+for (const busyMs of [60, 250, 1000]) {
+  Deno.test(`In a process that keeps working for ${busyMs} ms, an outage ends calls in time, and they name it`, async () => {
+    await using cluster = await start();
+    const kv = await cluster.connect({ keyspace: "main" });
+    await kv.put("k", "old");
+    cluster.fault({ kind: "kill", replicas: ALL });
+    await cluster.advance(10);
+    const beginMs = cluster.nowMs;
+    let errors: QuartetError[] | undefined;
+    const failing = times(100, () => assertRejects(() => kv.put("k", "v"), QuartetError));
+    void failing.then((all) => errors = all);
+    while (errors === undefined && cluster.nowMs < beginMs + 20_000) {
+      await cluster.advance(1);
+      cluster.pauseClient(kv, busyMs);
+      await cluster.advance(busyMs);
+    }
+    assert(cluster.nowMs - beginMs < 5100 + 3 * busyMs, `${cluster.nowMs - beginMs} ms`);
+    for (const { message } of await failing) assertMatch(message, /refused|reached|running/);
+  });
+}
+
+Deno.test("With the default limit, a put that is in flight survives a long freeze, but not with timeout_ms", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "main" });
+  const { coordinator } = await kv.put("k", "old");
+  cluster.fault({ kind: "pause", replicas: [coordinator], forMs: 8500 });
+  const limited = assertRejects(() => kv.put("b", "v", { timeout_ms: 5000 }), QuartetError);
+  const usual = kv.put("a", "v");
+  await cluster.advance(5);
+  cluster.pauseClient(kv, 8000);
+  await Promise.all([limited, usual]);
+});
+
+Deno.test("close ends the calls that wait for a connection", async () => {
+  await using cluster = await start();
+  cluster.fault({ kind: "pause", replicas: ALL });
+  const kv = await cluster.connect({ lazy: true });
+  const call = assertRejects(() => kv.get("k"), QuartetError, "closed");
+  await cluster.advance(100);
+  kv.close();
+  await call;
+});
