@@ -30,7 +30,7 @@ same code. The exit code is 1 when a checker finds a violation. With FIRST..LAST
   deno task sim 4711 --moves         the same seed as in \`deno task soak --moves\`: members and copies change
   deno task sim tests/sim/scenarios/missed_write.toml
   deno task -q sim 1..100 > here.txt to compare with another machine or version of Deno
-  deno task sim 0 --planted skip_read_repair --shrink
+  deno task sim 0 --planted context_ignored --shrink
                                      run code with a planted bug, as an example of a failure
 
 Bugs that can be planted: ${BUG_NAMES.join(", ")}.

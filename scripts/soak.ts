@@ -1,5 +1,5 @@
 /** `deno task soak`: runs many simulated clusters, or with `--planted` searches for known bugs. @module */
-import { FOUND_BUGS } from "./planted/bugs.ts";
+import { SEARCHED_BUGS } from "./planted/bugs.ts";
 import { isPlantedHere, PlantedCopy } from "./planted/planted_copy.ts";
 import { hasEscaped, lookForPlanted, PLANTED_SEEDS_MAX, type PlantedRow } from "./planted/search.ts";
 import { print, printError } from "./print.ts";
@@ -84,15 +84,14 @@ async function soak(options: SoakOptions): Promise<number> {
 async function soakPlanted({ from, isJson }: SoakOptions): Promise<number> {
   const say = isJson ? printError : print;
   const starts = PLANTED_STARTS.map((start) => from + start);
-  say(`planted bug                 seed  median (from ${starts.join(", ")})   checkers`);
+  say(`planted bug                 median (from ${starts.join(", ")})   checkers`);
   const rows: PlantedRow[] = [];
-  for (const bug of FOUND_BUGS) {
+  for (const bug of SEARCHED_BUGS) {
     const row = await lookForPlanted(bug, starts);
     rows.push(row);
     const names = row.counts.map((count) => count === null ? `none of ${PLANTED_SEEDS_MAX}` : String(count));
     const shown = `${row.median ?? "none"} (${names.join(", ")})`;
-    const seed = row.counts[0] === null ? "" : String(from + row.counts[0]! - 1);
-    say(`${bug.padEnd(26)}${seed.padStart(6)}  ${shown.padEnd(28)}${row.judges.join(", ")}`);
+    say(`${bug.padEnd(28)}${shown.padEnd(28)}${row.judges.join(", ")}`);
   }
   const escapedCount = rows.filter(hasEscaped).length;
   say(`${rows.length - escapedCount} passed, ${escapedCount} failed`);

@@ -1,6 +1,6 @@
 /**
  * Lists the planted bugs, which test the checkers and tests and are not part of the product. Each bug is
- * planted in a copy of the code, where a checker must find it or a test must fail.
+ * planted in a copy of the code, where a test must fail.
  * @module
  */
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
@@ -32,11 +32,8 @@ export type BugName = keyof typeof BUGS;
 /** The names of all planted bugs. */
 export const BUG_NAMES = Object.keys(BUGS) as readonly BugName[];
 
-/** The bugs that random runs find. */
-export const FOUND_BUGS = BUG_NAMES.filter((name) => !bugOf(name).isRare && !bugOf(name).test);
-
-/** The bugs that a test file finds. */
-export const TESTED_BUGS = BUG_NAMES.filter((name) => bugOf(name).test);
+/** The bugs that a judge must find in random runs. */
+export const SEARCHED_BUGS = BUG_NAMES.filter((name) => bugOf(name).judge !== undefined);
 
 /** The planted bug with this name. */
 export function bugOf(name: BugName): Bug {

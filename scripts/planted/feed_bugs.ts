@@ -1,7 +1,4 @@
-/**
- * Bugs in feeds, gaps and floors that a test finds. Those that random runs find are in `eventual_bugs.ts`.
- * @module
- */
+/** Bugs in feeds, gaps and floors. @module */
 import type { Bug } from "./bug.ts";
 
 const COLLECTING = "replica/tombstones/collecting.ts";

@@ -4,7 +4,6 @@ import type { Bug } from "./bug.ts";
 const ORDER_TEST = "tests/client/library/order_test.ts";
 const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
 const BACKLOG_TEST = "tests/client/library/backlog_test.ts";
-const CLOCK_TEST = "tests/sim/clock_steps_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
 const OWN_WRITES = "client/library/own_writes.ts";
@@ -40,18 +39,18 @@ export const LIBRARY_BUGS = {
     changes: [{ file: "client/library/write_stamps.ts", find: ", deadline_stamp: deadline?.stamp", put: "" }],
   },
   push_ignored_while_stamps_are_ahead: {
-    test: CLOCK_TEST,
-    testName: "set back by a day",
     changes: [{
       file: PUSHES,
       find: "if (!this.isAhead) return clock.furthest",
       put: "return clock.furthest",
     }],
+    test: "tests/replica/eventual/write_stamps_test.ts",
+    testName: "after the clocks were set back",
   },
   push_limit_not_shared: {
-    test: CLOCK_TEST,
-    testName: "all pushes together",
     changes: [{ file: PUSHES, find: "if (push_limit !== undefined) {", put: "if (false) {" }],
+    test: "tests/replica/eventual/write_stamps_test.ts",
+    testName: "does not refill the reserve",
   },
   forwarded_deadline_not_pushed: {
     test: "tests/replica/eventual/write_stamps_test.ts",
@@ -105,6 +104,15 @@ export const LIBRARY_BUGS = {
     test: BACKLOG_TEST,
     testName: "writes of few keys",
     changes: [{ file: "client/library/call.ts", find: "if (!this.isUntried) return;", put: "return;" }],
+  },
+  hedged_write_called_refused: {
+    test: "tests/client/library/leaving_test.ts",
+    testName: "not called refused",
+    changes: [{
+      file: "client/library/executions.ts",
+      find: "for (const call of writers) call.openHedgeCount++;",
+      put: "",
+    }],
   },
   unknown_write_sent_again: {
     test: "tests/client/library/kv_client_test.ts",

@@ -77,7 +77,6 @@ export const MOVE_BUGS = {
   },
   /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
   deleted_at_once: {
-    seed: 18,
     changes: [{
       file: "replica/configuration/surplus.ts",
       find: "[...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));",
@@ -85,10 +84,11 @@ export const MOVE_BUGS = {
         "[...keyspacesOf({ ...config, keyspaces: new Map([...config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, also: undefined }])) }).values()];",
     }],
     draw: MOVES,
+    test: "tests/replica/configuration/audit_test.ts",
+    testName: "only when its holder really has it",
   },
   /** A replica that restarts with an old file, in which one value was changed, takes all of that file. */
   old_file_counts: {
-    seed: 1,
     changes: [{
       file: STORED,
       find: "  if (chosen.value.identity !== undefined) return",
@@ -98,48 +98,57 @@ export const MOVE_BUGS = {
   if (chosen.value.identity !== undefined) return`,
     }],
     draw: MOVES,
+    judge: "simulator",
+    test: "tests/replica/configuration/stored_test.ts",
+    testName: "undoes no agreed change",
   },
   /** A keyspace that is created during a move begins on the new members, and takes no part in the move. */
   created_not_moved: {
-    seed: 0,
     changes: [{
       file: "placement/changes.ts",
       find: "if (created.length === 0) return former;",
       put: "return former;",
     }],
     draw: MOVES,
+    test: "tests/placement/changes_test.ts",
+    testName: "created with a move",
   },
   /** A new directory votes on the configuration as if it remembered the votes of the lost one. */
   new_disk_votes: {
-    seed: 0,
     changes: [{
       file: STORED,
       find: "value: { content } }, abstains: true },",
       put: "value: { content } } },",
     }],
     draw: { ...MOVES, faults: ["wipe"] },
+    judge: "simulator",
+    test: "tests/replica/configuration/votes_test.ts",
+    testName: "a wiped voter still abstains",
   },
   /** Without a file, a member that was removed while it was silent never hands over its writes. */
   absent_writes_vanish: {
-    seed: 4,
     changes: [{ file: CONFIGURATION, find: "return Object.hasOwn(absent, id) &&", put: "return false &&" }],
     draw: { moves: true, withoutFile: true, hintedHandoff: false, faults: ["partition"] },
+    judge: "kept_writes",
+    test: "tests/replica/configuration/configuration_test.ts",
+    testName: "while it may hand over its keys",
   },
   /** Without a file, the halves of a cluster give their changes the same numbers, and never join again. */
   halves_stay_apart: {
-    seed: 2,
     changes: [{
       file: "placement/changes.ts",
       find: "Math.max(after + BRANCH_NUMBERS * (membersOf(value).indexOf(by) + 2), Math.floor(wallMs));",
       put: "after + 1;",
     }],
     draw: { moves: true, withoutFile: true, faults: ["partition"] },
+    test: "tests/placement/changes_test.ts",
+    testName: "that no other branch has",
   },
   /** Without a file, a server that has data is taken for an empty one. */
   data_taken_for_empty: {
     changes: [{ file: "start/live_members.ts", find: " || held.value.entries.length > 0", put: "" }],
-    test: "tests/cluster/live_members_test.ts",
-    testName: "Only an empty server",
+    test: "tests/start/live_members_test.ts",
+    testName: "does not call itself empty",
   },
   /**
    * A new replica of a key rejects old versions of the key, although the replica does not have these versions
@@ -157,13 +166,14 @@ export const MOVE_BUGS = {
   },
   /** Data that was copied for a move is not deleted when the move is cancelled. */
   cancelled_copies_stay: {
-    seed: 35,
     changes: [{
       file: "placement/changes.ts",
       find: `if (step === undefined && !moves && purge.length === 0) {`,
       put: `if (!moves && purge.length === 0) {`,
     }],
     draw: MOVES,
+    test: "tests/placement/changes_test.ts",
+    testName: "The copies of a cancelled move",
   },
   /** Former replicas of a strong keyspace stop while the Raft group still needs their votes. */
   group_left_early: {
@@ -200,19 +210,20 @@ export const MOVE_BUGS = {
   },
   /** A wiped replica with the file of its first days founds a second Raft group at once. */
   second_cluster_founded: {
-    seed: 3,
     changes: [{
       file: "replica/directory/lineage.ts",
       find: "agreement === undefined || runMs >= 2 * settings.redialCapMs",
       put: "true",
     }],
     draw: { moves: true, founder: true },
+    test: "tests/replica/directory/directory_test.ts",
+    testName: "creates no group before",
   },
   /** A copy from the time when a replica was alone takes its cluster for another one. */
   old_copy_stays_alone: {
     changes: [{ file: "replica/directory/belonging.ts", find: 'knew === "this directory"', put: "false" }],
-    test: "tests/sim/changes_test.ts",
-    testName: "joins the cluster again",
+    test: "tests/replica/directory/belonging_test.ts",
+    testName: "knows this directory",
   },
   /** Nobody completes a change whose proposer has died. */
   accepted_change_forgotten: {
@@ -221,8 +232,8 @@ export const MOVE_BUGS = {
       find: "this.add(accepted.value, () => {});",
       put: "",
     }],
-    test: "tests/sim/changes_test.ts",
-    testName: "its proposer has died",
+    test: "tests/replica/configuration/votes_test.ts",
+    testName: "only its dead proposer",
   },
   /** A replica sends its vote on a change before the vote is on disk. */
   voted_before_disk: {

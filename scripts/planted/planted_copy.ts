@@ -38,6 +38,24 @@ export class PlantedCopy implements AsyncDisposable {
     return copy;
   }
 
+  /**
+   * Plants a bug until the result is disposed. Deno caches compiled modules by their paths, so a process starts
+   * much faster in a copy that is used again than in a new one.
+   */
+  async plant(name: BugName): Promise<Disposable> {
+    const { changes } = bugOf(name);
+    const restore = (): void => {
+      for (const { file } of changes) copyAll(join(ROOT, "src", file), join(this.root, "src", file));
+    };
+    try {
+      for (const change of changes) await this.apply(change);
+    } catch (error) {
+      restore();
+      throw error;
+    }
+    return { [Symbol.dispose]: restore };
+  }
+
   /** Changes a source file of the copy. Throws if the change does not match exactly once. */
   async apply(change: SourceChange): Promise<void> {
     const path = join(this.root, "src", change.file);

@@ -1,13 +1,12 @@
 /** Tests the checkers: plants a bug, and searches for a run in which a checker finds it. @module */
-import type { JudgeName } from "../../src/checker/verdict.ts";
 import { type Finding, PROVES_NOTHING, type RunResult } from "../../src/sim/run_judges.ts";
 import { simulate } from "../../src/sim/simulation.ts";
 import { type OperatorResult, runOperator } from "../../src/testing/operator/run.ts";
-import type { SourceChange } from "./bug.ts";
+import type { Judge, SourceChange } from "./bug.ts";
 import { type BugName, bugOf, drawFor } from "./bugs.ts";
 import { PlantedCopy } from "./planted_copy.ts";
 
-/** A checker must find each bug in `FOUND_BUGS` within this number of seeds. */
+/** A checker must find each bug in `SEARCHED_BUGS` within this number of seeds. */
 export const PLANTED_SEEDS_MAX = 200;
 
 /** The errors of code that is broken. They show no wrong behaviour, so they prove nothing about a test. */
@@ -33,7 +32,7 @@ export interface PlantedRow {
   readonly judges: readonly string[];
 }
 
-/** Plants a bug. From each starting seed, tries consecutive seeds until a checker finds the bug. */
+/** Plants one of `SEARCHED_BUGS`. From each starting seed, tries consecutive seeds until a checker finds the bug. */
 export async function lookForPlanted(bug: BugName, starts: readonly number[]): Promise<PlantedRow> {
   await using copy = await PlantedCopy.make([bug], ["src"]);
   await copy.apply(WITHOUT_INVARIANTS);
@@ -53,8 +52,6 @@ export async function lookForPlanted(bug: BugName, starts: readonly number[]): P
 /** Plants a bug of Raft, and returns the first run of the reckless operator that fails only with it. */
 export async function lookWithOperator(
   bug: BugName,
-  from: number,
-  count = PLANTED_SEEDS_MAX,
 ): Promise<OperatorResult | undefined> {
   await using copy = await PlantedCopy.make([bug], ["deno.json", "src"]);
   await copy.apply(WITHOUT_INVARIANTS);
@@ -62,7 +59,7 @@ export async function lookWithOperator(
     "src/testing/operator/run.ts",
   );
   const options = { raftFaults: drawFor(bug).faults };
-  for (let seed = from; seed < from + count; seed++) {
+  for (let seed = 0; seed < PLANTED_SEEDS_MAX; seed++) {
     const result = await planted.runOperator(seed, options);
     if (result.violation === undefined || CRASH.test(result.violation.sentence)) continue;
     if ((await runOperator(seed, options)).violation === undefined) return result;
@@ -84,7 +81,7 @@ async function firstNoticed(
   from: number,
   simulatePlanted: typeof simulate,
 ): Promise<RunResult | undefined> {
-  const { judge } = bugOf(bug);
+  const judge = bugOf(bug).judge!;
   const draw = drawFor(bug);
   for (let seed = from; seed < from + PLANTED_SEEDS_MAX; seed++) {
     const result = await simulatePlanted(seed, draw);
@@ -99,7 +96,7 @@ async function firstNoticed(
  * Whether the findings of a run show a bug. After a crash they do not: a replica that keeps crashing fails every
  * judge. Nor is it enough that too few requests succeeded.
  */
-export function isNoticed(findings: readonly Finding[], judge: JudgeName | undefined): boolean {
+export function isNoticed(findings: readonly Finding[], judge: Judge): boolean {
   if (findings.some(({ sentence }) => CRASH.test(sentence))) return false;
-  return findings.some((each) => judge === undefined ? each.kind !== PROVES_NOTHING : each.judge === judge);
+  return findings.some((each) => each.judge === judge && each.kind !== PROVES_NOTHING);
 }

@@ -10,16 +10,17 @@ const APPLY = "    await this.#sync();\n    this.#answer(batch, this.#merge(batc
 /** The bugs, by name. */
 export const STORAGE_BUGS = {
   ack_before_sync: {
-    seed: 0,
     changes: [{
       file: ENGINE,
       find: APPLY,
       put: "    this.#answer(batch, this.#merge(batch));\n    await this.#sync();\n",
     }],
     draw: { faults: ["blackout"] },
+    judge: "simulator",
+    test: "tests/storage/engine_property_test.ts",
+    testName: "equals a map",
   },
   merge_unserialised: {
-    seed: 1,
     changes: [
       {
         file: ENGINE,
@@ -44,27 +45,33 @@ export const STORAGE_BUGS = {
       },
     ],
     draw: { faults: [] },
+    judge: "simulator",
+    test: "tests/storage/hazards_test.ts",
+    testName: "two concurrent merges",
   },
   read_before_sync: {
-    seed: 0,
     changes: [{
       file: ENGINE,
       find: APPLY,
       put: "const results = this.#merge(batch);\nawait this.#sync();\nthis.#answer(batch, results);\n",
     }],
     draw: { faults: ["power", "slow_disk"] },
+    judge: "simulator",
+    test: "tests/storage/hazards_test.ts",
+    testName: "a read shows only durable data",
   },
   reuse_dots: {
-    seed: 2,
     changes: [{
       file: "storage/identity.ts",
       find: "const number = entropy.uint32();",
       put: "const number = 1;",
     }],
     draw: { faults: ["wipe"] },
+    judge: "simulator",
+    test: "tests/storage/identity_test.ts",
+    testName: "a new one draws another",
   },
   replay_out_of_order: {
-    seed: 2,
     changes: [
       {
         file: RECOVERY,
@@ -84,18 +91,21 @@ export const STORAGE_BUGS = {
       },
     ],
     draw: { faults: ["blackout", "power"] },
+    test: "tests/storage/hazards_test.ts",
+    testName: "in the order of the log",
   },
   cut_too_far: {
-    seed: 0,
     changes: [{
       file: RECOVERY,
       find: "const next = offset + frame.length;",
       put: "const next = offset + frame.length;\nif (!segment.reader.at(next)) break;",
     }],
     draw: { faults: ["power", "blackout"] },
+    judge: "kept_writes",
+    test: "tests/storage/hazards_test.ts",
+    testName: "truncated anywhere in its last frame",
   },
   replay_recycled: {
-    seed: 2,
     changes: [
       {
         file: FRAME,
@@ -119,6 +129,8 @@ export const STORAGE_BUGS = {
       },
     ],
     draw: { faults: ["blackout", "power"] },
+    test: "tests/storage/engine_test.ts",
+    testName: "none is applied twice",
   },
   trust_torn_frames: {
     changes: [
@@ -140,30 +152,32 @@ export const STORAGE_BUGS = {
     testName: "an unsealed last frame with a flipped bit",
   },
   refuse_torn_tail: {
-    seed: 0,
     changes: [{
       file: RECOVERY,
       find: "if (this.sequence <= syncedUntil) {",
       put: "if (isCut || this.sequence <= syncedUntil) {",
     }],
     draw: { faults: ["tear"] },
+    test: "tests/storage/hazards_test.ts",
+    testName: "truncated anywhere in its last frame",
   },
   cut_damage: {
-    seed: 4,
     changes: [{ file: RECOVERY, find: "if (this.sequence <= syncedUntil) {", put: "if (false) {" }],
     draw: { faults: ["rot"] },
+    test: "tests/storage/hazards_test.ts",
+    testName: "after the log was sealed",
   },
   retry_failed_sync: {
-    seed: 2,
     changes: [{
       file: ENGINE,
       find: "await this.#wal.sync();",
       put: "await this.#wal.sync().catch(() => this.#wal.sync());",
     }],
     draw: { faults: ["failed_sync", "blackout"] },
+    test: "tests/storage/hazards_test.ts",
+    testName: "a failed sync halts",
   },
   replay_without_leaves: {
-    seed: 0,
     changes: [{
       file: RECOVERY,
       find: "void entries.apply({ key, value });",
@@ -175,15 +189,29 @@ export const STORAGE_BUGS = {
         "  apply({ key, value }: StoreWrite): StoreChange {",
     }],
     draw: { faults: ["kill"], antiEntropy: true },
+    judge: "simulator",
+    test: "tests/replica/merkle/leaves_property_test.ts",
+    testName: "no restart rebuilds them",
+  },
+  /** A backup with doubt makes an earlier one without doubt superfluous. */
+  doubt_displaces_backup: {
+    changes: [{
+      file: "backup/files/replacement.ts",
+      find: "hasDoubt(next) && !hasDoubt(old)",
+      put: "false",
+    }],
+    test: "tests/backup/replacement_test.ts",
+    testName: "supersedes no file without doubt",
   },
   /** A directory that was put back from an older copy counts and votes. */
   old_copy_counts: {
-    seed: 30,
     changes: [{
       file: "replica/directory/lineage.ts",
       find: "  return index >= 0 && point.ceiling",
       put: "  return true || point.ceiling",
     }],
     draw: { faults: [], restores: true },
+    test: "tests/replica/directory/directory_test.ts",
+    testName: "neither counts nor votes",
   },
 } satisfies Readonly<Record<string, Bug>>;

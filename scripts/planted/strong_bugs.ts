@@ -9,32 +9,30 @@ const LEADERSHIP = "consensus/leadership.ts";
 /** The bugs, by name. */
 export const STRONG_BUGS = {
   vote_twice: {
-    seed: 35,
     changes: [{
       file: RAFT,
       find: "const isFree = this.#vote === undefined || this.#vote === from;",
       put: "const isFree = true;",
-    }, {
-      // This change is not a bug, but makes concurrent elections frequent enough to expose the bug.
-      file: "consensus/following.ts",
-      find: "if (this.#rival !== undefined && rival >= this.#rival) return false;",
-      put: "if (rival !== undefined) return false;",
     }],
     draw: { ...STRONG, faults: ["kill", "partition"] },
+    test: "tests/consensus/stories_test.ts",
+    testName: "vote_after_restart.txt",
   },
   forget_vote: {
     changes: [{ file: RAFT, find: "this.#vote = state.vote;", put: "this.#vote = undefined;" }],
     draw: { ...STRONG, faults: ["blackout", "kill"] },
-    isRare: true,
+    test: "tests/consensus/stories_test.ts",
+    testName: "vote_after_restart.txt",
   },
   append_before_stored: {
-    seed: 1,
     changes: [{
       file: RAFT,
       find: "this.#following.answer(this.#saves.index)",
       put: "this.#following.answer(this.#log.lastIndex)",
     }],
     draw: { ...STRONG, faults: ["blackout", "power"] },
+    test: "tests/consensus/stories_test.ts",
+    testName: "full_disk.txt",
   },
   commit_old_term: {
     changes: [{
@@ -43,16 +41,18 @@ export const STRONG_BUGS = {
       put: "return reached;",
     }],
     draw: { ...STRONG, faults: ["kill", "partition"] },
-    isRare: true,
+    test: "tests/consensus/stories_test.ts",
+    testName: "figure_8.txt",
   },
   read_without_round: {
-    seed: 19,
     changes: [{
       file: LEADERSHIP,
       find: "this.#options.reads.add(ticket);",
       put: 'this.#options.emit({ kind: "readable", tickets: [ticket] });',
     }],
     draw: { ...STRONG, faults: ["partition"] },
+    test: "tests/consensus/raft_property_test.ts",
+    testName: "never disagree,",
   },
   read_joins_older_round: {
     changes: [
@@ -74,10 +74,10 @@ export const STRONG_BUGS = {
       },
     ],
     draw: { ...STRONG, faults: ["partition", "slow_link"] },
-    isRare: true,
+    test: "tests/consensus/stories_test.ts",
+    testName: "late_answer.txt",
   },
   truncate_committed: {
-    seed: 17,
     changes: [
       {
         file: RAFT,
@@ -90,18 +90,20 @@ export const STRONG_BUGS = {
       { file: RAFT, find: "      index > this.#commit,\n", put: "      true,\n" },
     ],
     draw: { ...STRONG, faults: ["slow_link", "reset"] },
+    test: "tests/consensus/raft_property_test.ts",
+    testName: "never disagree,",
   },
   keep_conflicting_tail: {
-    seed: 18,
     changes: [{
       file: RAFT,
       find: "if (conflict !== undefined) {",
       put: "if (conflict !== undefined) {\n      return;",
     }],
     draw: { ...STRONG, faults: ["partition", "kill"] },
+    test: "tests/consensus/stories_test.ts",
+    testName: "conflict_repair.txt",
   },
   serve_before_first_commit: {
-    seed: 2,
     changes: [
       {
         file: RAFT,
@@ -116,51 +118,61 @@ export const STRONG_BUGS = {
       },
     ],
     draw: { ...STRONG, faults: ["kill", "slow_disk"] },
+    judge: "linearizability",
+    test: "tests/consensus/stories_test.ts",
+    testName: "reads.txt",
   },
   apply_twice: {
-    seed: 2,
     changes: [{
       file: "replica/strong/state/state_machine.ts",
       find: 'if (known !== "new") {',
       put: 'if (known !== "new" && known.kind !== "written") {',
     }],
     draw: { ...STRONG, faults: ["kill", "slow_link"] },
+    judge: "read_values",
+    test: "tests/replica/strong/requests_test.ts",
+    testName: "its answer was lost happens once",
   },
   snapshot_without_clients: {
-    seed: 0,
     changes: [{
       file: "replica/strong/state/state_machine.ts",
       find: "clients: this.#clients.records() };",
       put: "clients: [] };",
     }],
     draw: { ...STRONG, faults: ["kill", "partition"] },
+    test: "tests/replica/strong/state/snapshots_test.ts",
+    testName: "the state at one moment",
   },
   snapshot_of_two_moments: {
-    seed: 65,
     changes: [{
       file: "replica/strong/state/values.ts",
       find: "stored: this.#store.snapshot(),",
       put: "stored: { get: this.#store.get, scan: (range) => this.#store.scan(range), end: () => {} },",
     }],
     draw: { ...STRONG, faults: ["wipe", "kill", "partition"] },
+    test: "tests/replica/strong/state/state_machine_test.ts",
+    testName: "and so have its views",
   },
   snapshot_without_end: {
-    seed: 27,
     changes: [{
       file: "replica/strong/state/raft_store.ts",
       find: "this.#appliedWrite({ ...applied, isTorn: true })",
       put: "this.#appliedWrite(applied)",
     }],
     draw: { ...STRONG, faults: ["wipe", "kill", "partition"] },
+    test: "tests/replica/strong/state/applied_state_test.ts",
+    testName: "never a mixture",
   },
   wiped_votes: {
-    seed: 0,
     changes: [{
       file: "replica/strong/options.ts",
       find: "return id === selfId ? originOf(id, epoch) : peers.originOf(id);",
       put: 'return id === selfId || peers.originOf(id) !== undefined ? originOf(id, "0") : undefined;',
     }],
     draw: { ...STRONG, faults: ["wipe"] },
+    judge: "simulator",
+    test: "tests/replica/strong/founding_test.ts",
+    testName: "returns as a learner",
   },
   /** A follower whose copy differs gets no more heartbeats, so nobody notices the difference. */
   quiet_with_other_hash: {
@@ -175,7 +187,8 @@ export const STRONG_BUGS = {
       put: "command.if.slice(0, 1).every(",
     }],
     draw: STRONG,
-    isRare: true,
+    test: "tests/replica/strong/state/transaction_test.ts",
+    testName: "only if all conditions hold",
   },
   repeat_transaction: {
     changes: [{
@@ -184,6 +197,7 @@ export const STRONG_BUGS = {
       put: 'const once = command.op === "txn" ? undefined : command.once;',
     }],
     draw: STRONG,
-    isRare: true,
+    test: "tests/replica/strong/state/transaction_test.ts",
+    testName: "a repeated transaction",
   },
 } satisfies Readonly<Record<string, Bug>>;

@@ -49,7 +49,7 @@ export function renderReport(data: ReportData): string {
     `The tests found ${
       bugsFoundBy(data.tests).length
     } of the ${data.bugCount} bugs in \`scripts/planted/\`. ` +
-    "Each is planted in a copy of the code, where a checker must find it from a known seed, or a test must fail.",
+    "Each is planted in a copy of the code, where a test must fail. A checker must also find some of them in a range of seeds.",
     "",
     ...searchLines(data),
     "",

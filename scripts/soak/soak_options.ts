@@ -33,7 +33,7 @@ The exit code is 1 after a failure, or when a planted bug was not found, and 130
 
   deno task soak --seeds 200
   deno task soak --seconds 600 --strong
-  deno task soak --seeds 20 --bug skip_read_repair
+  deno task soak --seeds 20 --bug context_ignored
   deno task soak --planted`;
 
 /** The options of a soak test. */

@@ -3,9 +3,8 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { parse } from "smol-toml";
 import type { Entry } from "../../src/backup/entry.ts";
-import { BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
+import { BackupWriter } from "../../src/backup/files/backup_file.ts";
 import { Draft } from "../../src/backup/files/draft.ts";
-import { removeSuperseded, setAside } from "../../src/backup/files/replacement.ts";
 import type { Reading } from "../../src/backup/read.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { runInProcess } from "../harness/command_line.ts";
@@ -147,26 +146,6 @@ guardTest("backup: a damaged file is kept, and takes the place of no intact one"
   assertStringIncludes(JSON.parse(await run("backup @/b --json")).kept_file, "b.kept-3");
   assertEquals(valuesIn(at), { b: "", "b.kept-1": "good", "b.kept-2": "good", "b.kept-3": "flipped" });
 });
-
-guardTest(
-  "backup: doubt displaces no file without doubt, and a stop before the rename loses nothing",
-  async (run, at) => {
-    const setAsideFor = async (main: Reading, keys: Record<string, string[]>) => {
-      await writeBackup(`${at}/next`, { main }, keys);
-      using next = Deno.openSync(`${at}/next`);
-      using old = Deno.openSync(`${at}/b`);
-      using draft = Draft.for(`${at}/b`);
-      return (await setAside(old, draft, await verifyBackup(next)))!;
-    };
-    await writeBackup(`${at}/b`, { main: {} }, { a: ["good"] });
-    assert((await setAsideFor({ doubt: "is one copy" }, {})).isAlarm);
-    await setAsideFor({}, {});
-    assertEquals(valuesIn(at), { b: "good", "b.kept-1": "good", next: "" });
-    await run("backup @/b", "b.kept-2");
-    await writeBackup(`${at}/b`, { main: { doubt: "is one copy" } }, { a: ["stale"] });
-    assertEquals(await removeSuperseded(await setAsideFor({}, {})), []);
-  },
-);
 
 guardTest("restore: --since writes only what is newer than another backup", async (run, at) => {
   for (const index of [1, 2, 3]) {

@@ -1,7 +1,5 @@
 /** Properties of `src/consensus/raft.ts` under random faults: Raft's figure 3, and reads. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { BugName } from "../../scripts/planted/bugs.ts";
-import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { RaftStage } from "./raft_stage.ts";
 import { sized } from "../harness/sized.ts";
 
@@ -25,16 +23,12 @@ function changeMembers(stage: RaftStage): void {
   });
 }
 
-/** Runs one seed, and returns all violations. */
+/** Runs one seed, and returns all violations. With `hasChanges`, the members of the group change. */
 function check(
   seed: number,
-  { Stage = RaftStage, hasChanges = false }: {
-    readonly Stage?: typeof RaftStage;
-    /** Whether the members of the group change. */
-    readonly hasChanges?: boolean;
-  } = {},
+  { hasChanges = false } = {},
 ): { violations: readonly string[]; stage: RaftStage } {
-  const stage = new Stage({
+  const stage = new RaftStage({
     seed,
     memberCount: [3, 3, 5, 4, 1][seed % 5]!,
     lossPerMille: [0, 50, 200][seed % 3]!,
@@ -116,26 +110,3 @@ Deno.test("A group whose members change never disagrees, and has a leader when t
     assertEquals(check(seed, { hasChanges: true }).violations, [], `seed ${seed}`);
   }
 });
-
-/** Bugs that random runs find soon. The transcripts of `stories_test.ts` show the others. */
-const FOUND_BY_CHANCE: readonly BugName[] = [
-  "vote_twice",
-  "append_before_stored",
-  "read_without_round",
-  "truncate_committed",
-  "keep_conflicting_tail",
-  "serve_before_first_commit",
-];
-
-for (const bug of FOUND_BY_CHANCE) {
-  Deno.test(`A group with the planted bug ${bug} is caught`, async () => {
-    await using copy = await PlantedCopy.make([bug]);
-    const planted = await copy.import<{ readonly RaftStage: typeof RaftStage }>(
-      "tests/consensus/raft_stage.ts",
-    );
-    for (let seed = 0; seed < 300; seed++) {
-      if (check(seed, { Stage: planted.RaftStage }).violations.length > 0) return;
-    }
-    throw new Error("300 seeds did not find it");
-  });
-}

@@ -1,8 +1,6 @@
-/** Transcripts of `src/consensus/raft.ts`. Some of them fail with a planted bug. @module */
+/** Transcripts of `src/consensus/raft.ts`. @module */
 import { assertEquals } from "@std/assert";
-import type { BugName } from "../../scripts/planted/bugs.ts";
-import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
-import { commandsOf, playTranscript } from "../harness/transcript.ts";
+import { playTranscript } from "../harness/transcript.ts";
 import { GroupByHand } from "./group_by_hand.ts";
 
 /** What each file in `testdata/` shows. */
@@ -42,32 +40,5 @@ for (const [story, sentence] of Object.entries(STORIES) as [Story, string][]) {
       playTranscript(fileOf(story), (command) => group.run(command));
       assertEquals(group.violations, []);
     }
-  });
-}
-
-/** Violations that a planted bug causes in a transcript that is safe without it. */
-const PLANTED = {
-  forget_vote: { story: "vote_after_restart", violation: "term 1 has two leaders, r1 and r3" },
-  commit_old_term: {
-    story: "figure_8",
-    violation: "entry 2 is committed with term 1, and at r5 with term 2",
-  },
-  read_joins_older_round: {
-    story: "late_answer",
-    violation: "read y misses entry 3, committed before it arrived",
-  },
-} as const satisfies Readonly<
-  Partial<Record<BugName, { readonly story: Story; readonly violation: string }>>
->;
-
-for (const [bug, { story, violation }] of Object.entries(PLANTED)) {
-  Deno.test(`With the planted bug ${bug}, ${violation} (${story}.txt)`, async () => {
-    await using copy = await PlantedCopy.make([bug as BugName]);
-    const planted = await copy.import<{ readonly GroupByHand: typeof GroupByHand }>(
-      "tests/consensus/group_by_hand.ts",
-    );
-    const group = new planted.GroupByHand();
-    for (const command of commandsOf(fileOf(story))) group.run(command);
-    assertEquals(group.violations.at(-1), violation);
   });
 }

@@ -38,6 +38,14 @@ Deno.test("H14: in each step of a move, reports from other steps are no proof fo
   assertEquals(new Set(names).size, names.length);
 });
 
+Deno.test("A keyspace that is created with a move begins on the former members, and moves like the others", () => {
+  const grown = table("r1 r2 r3 r4");
+  const keyspace = { ...grown.keyspace as ClusterTable, carts: { keys: "text", replication: 3 } };
+  const { step, former } = changed(THREE, { content: { ...grown, keyspace } });
+  assertEquals([step, former!.replica], ["copy", THREE.content.replica]);
+  assertEquals(former!.keyspace, keyspace);
+});
+
 Deno.test("A replica that never returns stays forgotten after later changes, and is not copied from", () => {
   const replaced = changed(THREE, { content: table("r1 r2 r4"), gone: ["r3"] });
   assertEquals([replaced.step, replaced.gone], ["copy", ["r3"]]);

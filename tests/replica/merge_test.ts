@@ -6,6 +6,7 @@ import { keysWrite } from "../../src/placement/key_kinds.ts";
 import { dataKey } from "../../src/placement/store_keys.ts";
 import type { Merge } from "../../src/ports.ts";
 import { mergeOf } from "../../src/replica/merge.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { decodeRecord, encodeRecord } from "../../src/versions/record.ts";
 import type { Version } from "../../src/versions/version.ts";
 import { StoreUnderTest } from "../storage/tested_store.ts";
@@ -74,4 +75,17 @@ Deno.test("Siblings in the log stay if their keyspace was recorded after other d
   merge = mergeOf(configOf(MAIN));
   await store.powerCut();
   assertEquals(decodeRecord(store.engine.reader.get(CARTS)!), [TWO, ONE]);
+});
+
+Deno.test("H16: a tombstone in the log survives a restart, and still wins over an older copy", async () => {
+  const main = { keys: "text", anti_entropy: false, hinted_handoff: false };
+  await using cluster = await SimCluster.start({ replicas: 2, keyspace: { main } });
+  await cluster.put("k", "old", { level: "ALL" });
+  cluster.partition(["r2"]);
+  await cluster.request({ op: "delete", key: "k", level: "ONE" }, { through: "r1" });
+  cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 10 });
+  await cluster.advance(100);
+  cluster.heal();
+  await cluster.advance(2000);
+  assertEquals(await cluster.get("k", { level: "ALL" }), undefined);
 });

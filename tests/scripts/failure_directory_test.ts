@@ -50,7 +50,7 @@ Deno.test("The example of a failure in tests/README.md fails, and an unknown bug
     runCommand(Deno.execPath(), ["run", "-A", "--no-check", "scripts/sim.ts", ...args]);
   const { code, stdout } = await sim(...words!.split(" ").slice(1));
   assertEquals(code, 1);
-  assertMatch(stdout, /^violated \(kept_writes\): /m);
+  assertMatch(stdout, /^violated \(causality\): /m);
   const refused = await sim("0", "--planted", "nonsense");
   assertEquals(refused.code, 64);
   assertMatch(refused.stderr, /^error: --planted nonsense: no such bug; known: ack_before_sync, /);

@@ -24,7 +24,7 @@ export const WELL: ReportData = {
       kind: "unit",
     },
     ...["ack_before_sync", "forget_owed"].map((bug) => ({
-      file: "tests/soak/planted_bugs_test.ts",
+      file: "tests/soak/planted_judges_test.ts",
       name: `A judge finds the planted bug ${bug}`,
       outcome: "passed",
       seconds: 1,

@@ -80,7 +80,7 @@ Deno.test("A bug counts as found once, and only if a test that plants it has pas
     result("A judge finds the planted bug vote_twice", "passed"),
     result("With the planted bug vote_twice, a term has two leaders", "passed"),
     result("A judge finds the planted bug forget_owed", "failed"),
-    result("Each planted bug that random runs find has a seed", "passed"),
+    result("Each planted bug names a test that exists", "passed"),
   ];
   assertEquals(bugsFoundBy(tests), ["vote_twice"]);
 });

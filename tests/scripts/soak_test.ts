@@ -29,14 +29,14 @@ Deno.test("A soak with a failure prints the command that runs it again, and exit
     "--seeds",
     "2",
     "--bug",
-    "skip_read_repair",
+    "context_ignored",
     "--keep",
     "0",
     "--cores",
     "1",
   );
   assertEquals(code, 1, stdout);
-  assertMatch(stdout, /^seed \d: .*\. Rerun: deno task sim \d --planted skip_read_repair$/m);
+  assertMatch(stdout, /^seed \d: .*\. Rerun: deno task sim \d --planted context_ignored$/m);
   assertMatch(stdout.trimEnd().split("\n").at(-1)!, /^\d passed, [12] failed$/);
 });
 

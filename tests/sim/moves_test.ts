@@ -5,7 +5,7 @@ import { SimRun } from "../../src/sim/sim_run.ts";
 import { simulate } from "../../src/sim/simulation.ts";
 import { sized } from "../harness/sized.ts";
 
-for (const seed of [1, 5314, 1003490, ...sized([], [2, 3, 4, 5, 6])]) {
+for (let seed = 1; seed <= sized(2, 8); seed++) {
   Deno.test(`H26: keys move under faults without a violation, seed ${seed}`, async () => {
     const { findings } = await simulate(seed, { moves: true });
     assertEquals(findings.map(({ sentence }) => sentence), []);
@@ -76,10 +76,5 @@ Deno.test("New members without keys that hear only each other can receive keys i
   });
   assert(scenario.ok, JSON.stringify(scenario));
   const { findings } = await new SimRun(scenario.value).run();
-  assertEquals(findings.map(({ sentence }) => sentence), []);
-});
-
-Deno.test("A move ends although the member that forced its last step is wiped during a partition", async () => {
-  const { findings } = await simulate(1863);
   assertEquals(findings.map(({ sentence }) => sentence), []);
 });

@@ -40,7 +40,7 @@ function tableOf({ members, keyspaces }: Plan): ClusterTable {
   return { cluster: "stage", default_keyspace: "main", replica, keyspace: keyspaces, settings: {} };
 }
 
-for (const seed of sized([3, 18], [1, 3, 5, 18])) {
+for (let seed = 1; seed <= sized(2, 6); seed++) {
   Deno.test(`H26, H28: no acknowledged write is lost by random changes: seed ${seed}`, () => {
     const random = new Random(seed);
     let plan: Plan = {

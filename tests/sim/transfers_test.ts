@@ -1,6 +1,5 @@
 /** Tests of transactions under faults, in simulated clusters. @module */
 import { assert, assertEquals } from "@std/assert";
-import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { Random } from "../../src/base/random.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { runTransfers } from "../harness/transfers.ts";
@@ -11,18 +10,6 @@ for (let seed = 1; seed <= sized(1, 3); seed++) {
     const { complaints, transferCount, auditCount } = await runTransfers(seed);
     assertEquals(complaints, []);
     assert(transferCount > 100 && auditCount > 20, `${transferCount} transfers, ${auditCount} audits`);
-  });
-}
-
-// The search for each bug begins at a seed that finds it.
-for (const [bug, from] of [["check_one_condition", 1], ["repeat_transaction", 9]] as const) {
-  Deno.test(`Transfers find the planted bug ${bug}`, async () => {
-    await using copy = await PlantedCopy.make([bug]);
-    const { runTransfers } = await copy.import<typeof import("../harness/transfers.ts")>(
-      "tests/harness/transfers.ts",
-    );
-    let seed = from;
-    while ((await runTransfers(seed)).complaints.length === 0) assert(++seed < from + 10, `${bug} escaped`);
   });
 }
 

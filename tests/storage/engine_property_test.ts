@@ -1,6 +1,5 @@
 /** Compares the storage engine with a map, under random operations, crashes and faults. @module */
 import { assert, assertEquals } from "@std/assert";
-import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { Random } from "../../src/base/random.ts";
 import type { StoreWrite } from "../../src/ports.ts";
 import { appendMerge, StoreUnderTest, write } from "./tested_store.ts";
@@ -68,13 +67,13 @@ function byKey([a]: readonly [string, string], [b]: readonly [string, string]): 
 }
 
 /** Runs random operations, crashes and faults; the store must equal a map, apart from unanswered commands. */
-async function check(seed: number, Store: typeof StoreUnderTest = StoreUnderTest): Promise<Model> {
+async function check(seed: number): Promise<Model> {
   const random = new Random(seed);
   const segmentBytes = random.pick([1024, 2048, 4096, 16 * 1024]);
   // Few bytes of memory make a table of nearly every write, so that tables are merged all the time.
   const memoryBytes = random.pick([1024, 8 * 1024, 1024 * 1024]);
   const keyCount = random.pick([6, 40]);
-  const store = await Store.opened({ seed, merge: appendMerge, segmentBytes, memoryBytes });
+  const store = await StoreUnderTest.opened({ seed, merge: appendMerge, segmentBytes, memoryBytes });
   const model = new Model();
   store.disk.shortWritesPerMille = random.pick([0, 300]);
   for (let step = 0; step < 80; step++) {
@@ -152,18 +151,6 @@ Deno.test("Engine equals a map under any operations, crashes and faults", async 
     counts,
   );
 });
-
-for (const bug of ["ack_before_sync", "merge_unserialised"] as const) {
-  Deno.test(`Engine with the planted bug ${bug} is caught`, async () => {
-    await using copy = await PlantedCopy.make([bug]);
-    const planted = await copy.import<{ readonly StoreUnderTest: typeof StoreUnderTest }>(
-      "tests/storage/tested_store.ts",
-    );
-    let caught = 0;
-    for (let seed = 0; seed < 30; seed++) await check(seed, planted.StoreUnderTest).catch(() => caught++);
-    assert(caught > 0, "not caught in 30 seeds");
-  });
-}
 
 Deno.test("Engine runs the same way twice", async () => {
   const run = async (): Promise<string> => {

@@ -1,38 +1,21 @@
-/** Tests of the storage hazards in `src/README.md`, some of them with planted bugs. @module */
+/** Tests of the storage hazards in `src/README.md`. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { BugName } from "../../scripts/planted/bugs.ts";
-import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import type { Merge } from "../../src/ports.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { readManifest, writeManifest } from "../../src/storage/manifest.ts";
 import { appendMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./tested_store.ts";
-
-/** Runs a check on the real code and on a copy with a planted bug, which the check must catch. */
-async function withAndWithout(
-  bug: BugName,
-  isCaughtBy: (Store: typeof StoreUnderTest) => Promise<boolean>,
-): Promise<void> {
-  assert(!await isCaughtBy(StoreUnderTest));
-  await using copy = await PlantedCopy.make([bug]);
-  const planted = await copy.import<{ readonly StoreUnderTest: typeof StoreUnderTest }>(
-    "tests/storage/tested_store.ts",
-  );
-  assert(await isCaughtBy(planted.StoreUnderTest), `the planted bug ${bug} is not caught`);
-}
 
 /** The greater text wins, as later stamps do. */
 const greatestMerge: Merge = (_key, held, incoming) =>
   held && new TextDecoder().decode(held) >= new TextDecoder().decode(incoming) ? held : incoming;
 
 Deno.test("H1: two concurrent merges of one key lose no write", async () => {
-  await withAndWithout("merge_unserialised", async (Store) => {
-    const store = await Store.opened({ merge: greatestMerge });
-    const first = store.submit(write("k", "20"));
-    const second = store.submit(write("k", "10"));
-    await store.time.run();
-    assertEquals([first.result?.kind, second.result?.kind], ["applied", "applied"]);
-    return store.get("k") !== "20";
-  });
+  const store = await StoreUnderTest.opened({ merge: greatestMerge });
+  const first = store.submit(write("k", "20"));
+  const second = store.submit(write("k", "10"));
+  await store.time.run();
+  assertEquals([first.result?.kind, second.result?.kind], ["applied", "applied"]);
+  assertEquals(store.get("k"), "20");
 });
 
 Deno.test("H1: replay merges in the order of the log", async () => {
@@ -44,22 +27,17 @@ Deno.test("H1: replay merges in the order of the log", async () => {
 });
 
 Deno.test("H2: a read shows only durable data", async () => {
-  await withAndWithout("read_before_sync", async (Store) => {
-    const store = await Store.opened({});
-    await store.put("k", "old");
-    store.submit(write("k", "new"));
-    const isCaught = store.get("k") !== "old";
-    await store.time.run();
-    assertEquals(store.get("k"), "new");
-    return isCaught;
-  });
+  const store = await StoreUnderTest.opened({});
+  await store.put("k", "old");
+  store.submit(write("k", "new"));
+  assertEquals(store.get("k"), "old");
+  await store.time.run();
+  assertEquals(store.get("k"), "new");
 });
 
 Deno.test("H2: an acknowledgement comes after the sync", async () => {
-  await withAndWithout("ack_before_sync", async (Store) => {
-    const store = await Store.opened({});
-    return store.submit(write("k", "new")).result !== undefined;
-  });
+  const store = await StoreUnderTest.opened({});
+  assertEquals(store.submit(write("k", "new")).result, undefined);
 });
 
 /** A store with five acknowledged commits, whose log is not sealed by another frame. */

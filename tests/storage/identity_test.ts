@@ -17,7 +17,7 @@ const R1 = { cluster: "lab", id: "r1", entropy: { uint32: (): number => ++drawn 
 /** Opens the identity as a new process would. */
 async function restart(
   store: StoreUnderTest,
-  who: typeof R1 = R1,
+  who: typeof R1 & { readonly isRestored?: true } = R1,
 ): Promise<Identity & { readonly said: string[] }> {
   store.disk.kill();
   const said: string[] = [];
@@ -40,6 +40,16 @@ Deno.test("a directory keeps its epoch, and a new one draws another", async () =
   assertEquals((await restart(store)).epoch, first.epoch);
   const other = await restart(new StoreUnderTest());
   assert(other.epoch !== first.epoch);
+});
+
+Deno.test("a restored directory gets a new epoch, and remembers the former one", async () => {
+  const store = new StoreUnderTest();
+  const { epoch } = await restart(store);
+  await store.open();
+  const restored = await restart(store, { ...R1, isRestored: true });
+  assert(restored.epoch !== epoch);
+  assertEquals([restored.formerEpochs, restored.isNew], [[epoch], false]);
+  assertEquals((await restart(store)).epoch, restored.epoch);
 });
 
 Deno.test("a directory that closes the way back keeps its epoch, even after a crash between the two copies", async () => {

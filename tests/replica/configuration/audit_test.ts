@@ -95,8 +95,15 @@ Deno.test("H36: a move waits while a holder cannot store what it lacks, and a ne
   assert(confirmed.length > 0);
   cluster.crash("r1");
   cluster.start("r1", { epoch: "f1" });
-  changing.isCarried = () => true;
+  // The new directory also fetches the keys itself, so only the offers show that they are checked again.
+  const offered: unknown[] = [];
+  changing.isCarried = ({ from, to, message }) => {
+    const isOffer = from === "r3" && to === "r1" && message.type === "list" && message.offer;
+    if (isOffer) offered.push(...message.digests.map(([key]) => key));
+    return true;
+  };
   changing.until(() => changing.phase === undefined);
+  assertEquals(confirmed.filter((key) => !offered.includes(key)), []);
   assertEquals(confirmed.filter((key) => !holders(changing, key).includes("r1")), []);
 });
 

@@ -318,6 +318,18 @@ Deno.test("A get merges the siblings of all replicas, and repairs the replicas t
   assertEquals(stage.values(7), ["a", "x"]);
 });
 
+Deno.test("Read repair sends a version with its context, so that it replaces what it has seen", () => {
+  const stage = whole();
+  const [old, later] = [foreign(9, "old"), foreign(5, "new", { "r2.e2": BEGIN - 9 })];
+  stage.plant(7, [old]);
+  stage.get(7, "ALL");
+  const { round } = stage.takeSent("read")[0]!.message;
+  stage.deliver("r2", { type: "answer", round, versions: [later] });
+  stage.deliver("r3", { type: "answer", round, versions: [old] });
+  assertEquals(stage.takeSent("write").map(({ message }) => message.entries[0]!.versions), [[later]]);
+  assertEquals(stage.values(7), ["new"]);
+});
+
 Deno.test("A get with a session asks replicas again whose answers may be too old", () => {
   const deps = { "r3.e3": BEGIN - 9 };
   const session = `${String(BEGIN).padStart(16, "0")}-r9.9:1`;

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { fail, type Result } from "../../../src/base/failure.ts";
 import type { Failure } from "../../../src/protocol/failure.ts";
-import { FORWARD_ROOM_MS, WRITE_STAMPS_VERSION } from "../../../src/protocol/limits.ts";
+import { FORWARD_ROOM_MS, PUSH_RESERVE_MS, WRITE_STAMPS_VERSION } from "../../../src/protocol/limits.ts";
 import { wholeAnswers } from "../../../src/protocol/put_answers.ts";
 import type { Receipt, Reply } from "../../../src/protocol/reply.ts";
 import type { KeyRequest, Request, WriteStamps } from "../../../src/protocol/request.ts";
@@ -276,4 +276,24 @@ Deno.test("H35: a forwarded put that has timed out does not undo a later one aft
   cluster.stage(to).deliver("r4", message);
   cluster.tick(50);
   assertEquals(cluster.values(7), ["r1=shipped", "r2=shipped", "r3=shipped", "r4="]);
+});
+
+Deno.test("H9: a restart does not refill the reserve for pushes, because the peers report their limit", () => {
+  const cluster = new StagedCluster({ memberCount: 3, main: { replication: 3 } });
+  cluster.stage("r1").put(7, "first", "ALL");
+  cluster.tick(300);
+  for (const stage of cluster.stages.values()) stage.skewMs = -3_600_000;
+  for (let tick = 0; tick < 15; tick++) cluster.tick(100);
+  const isPushedThrough = (id: string): boolean => {
+    const stage = cluster.stage(id);
+    const after_stamp = stage.status().clock_stamp! + stampOf(0.8 * PUSH_RESERVE_MS);
+    stage.request({ op: "put", key: 7, value: id, level: "ALL", after_stamp });
+    cluster.tick(50);
+    return stage.status().clock_stamp! > after_stamp;
+  };
+  assert(isPushedThrough("r1"));
+  cluster.crash("r2");
+  cluster.start("r2");
+  cluster.tick(300);
+  assert(!isPushedThrough("r2"));
 });

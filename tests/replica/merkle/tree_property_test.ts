@@ -1,6 +1,5 @@
 /** Properties of `src/replica/merkle/tree.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { PlantedCopy } from "../../../scripts/planted/planted_copy.ts";
 import { Random } from "../../../src/base/random.ts";
 import { LeafTable } from "../../../src/replica/merkle/leaf_table.ts";
 import { type DifferingSpan, MerkleTree, MerkleWalk } from "../../../src/replica/merkle/tree.ts";
@@ -45,13 +44,13 @@ function draw(random: Random): Sides {
   return { cellCount, shared, ours, theirs };
 }
 
-function walk(sides: Sides, bucketCount: number, Walk: typeof MerkleWalk = MerkleWalk): {
+function walk(sides: Sides, bucketCount: number): {
   readonly spans: DifferingSpan[];
   readonly hashCount: number;
 } {
   const ours = treeOf(sides, sides.ours);
   const theirs = treeOf(sides, sides.theirs);
-  const walk = new Walk(ours, bucketCount);
+  const walk = new MerkleWalk(ours, bucketCount);
   let hashCount = 0;
   for (let split = walk.question(); split !== undefined; split = walk.question()) {
     assertEquals(walk.question(), split, "a question stays the same until it is answered");
@@ -110,18 +109,6 @@ Deno.test("A Merkle walk needs one hash for equal trees, and some dozens if one 
     spans: [{ begin: 4711, end: 4712, isLacking: false }],
     hashCount: 1 + 4 * 16,
   });
-});
-
-Deno.test("A Merkle walk with the planted bug skip_merkle_bucket misses a bucket", async () => {
-  await using copy = await PlantedCopy.make(["skip_merkle_bucket"]);
-  const planted = await copy.import<{ readonly MerkleWalk: typeof MerkleWalk }>("src/replica/merkle/tree.ts");
-  const sides: Sides = {
-    cellCount: 256,
-    shared: [1, 2, 3],
-    ours: new Map([[1, [[1, 1]]], [3, [[3, 3]]]]),
-    theirs: new Map([[2, [[5, 9]]]]),
-  };
-  assertEquals(walk(sides, 256, planted.MerkleWalk).spans.map(({ begin }) => begin), [2, 3]);
 });
 
 Deno.test("A Merkle tree shows every change of its leaves", () => {

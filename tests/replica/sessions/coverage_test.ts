@@ -20,9 +20,9 @@ function four(options: StageOptions = {}): StagedCluster {
 }
 
 /** Writes at ONE and returns the session after it. */
-function put(cluster: StagedCluster, through: string, key: number, value: string): string {
+function put(cluster: StagedCluster, through: string, key: number, value: string, session = ""): string {
   const stage = cluster.stage(through);
-  const id = stage.request({ op: "put", key, value, level: "ONE", session: "" });
+  const id = stage.request({ op: "put", key, value, level: "ONE", session });
   cluster.carry();
   const result = stage.reply(id);
   assert(result?.ok && result.value.kind === "written", stage.outcome(id));
@@ -93,6 +93,17 @@ Deno.test("H12: one fresh answer is enough, and the others are not awaited", () 
   const two = r2.request({ op: "get", key: 7, level: "THREE", session });
   cluster.carry();
   assertEquals(r2.outcome(two), "waiting", "the level must be met too");
+});
+
+Deno.test("H12: a later write does not make a replica fresh that has missed an earlier one", () => {
+  const cluster = four();
+  cluster.isCarried = (carried) => !isWriteTo("r2")(carried) && !isPass(carried);
+  const first = put(cluster, "r1", 7, "x");
+  cluster.isCarried = (carried) => !isPass(carried);
+  const session = put(cluster, "r1", 8, "y", first);
+  assertEquals([cluster.stage("r2").values(7), cluster.stage("r2").values(8)], [[], ["y"]]);
+  assertEquals(alone(cluster, "r2", 7, session), "waiting");
+  assertEquals(alone(cluster, "r3", 7, session), "value x answered=r3");
 });
 
 Deno.test("H12: after a missed write a replica is not fresh until it has received the hint", () => {

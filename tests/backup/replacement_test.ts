@@ -1,0 +1,67 @@
+/** Tests of `src/backup/files/replacement.ts`: which backups are kept when a new one has much less. @module */
+import { assert, assertEquals } from "@std/assert";
+import { basename } from "@std/path";
+import { BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
+import { Draft } from "../../src/backup/files/draft.ts";
+import { removeSuperseded, type SetAside, setAside } from "../../src/backup/files/replacement.ts";
+import type { Reading } from "../../src/backup/read.ts";
+
+const DOUBT = { doubt: "is one copy" };
+const CONFIGURATION = {
+  cluster: "lab",
+  replica: [{ id: "r1", address: "127.0.0.1:1" }],
+  keyspace: { main: { keys: "text" } },
+};
+
+async function writeBackup(path: string, reading: Reading, keys: readonly string[]): Promise<void> {
+  using draft = Draft.for(path);
+  const created = new Date().toISOString();
+  const writer = new BackupWriter(draft, { created, version: "0", configuration: CONFIGURATION });
+  await writer.add("main", (sink) => {
+    sink.add(keys.map((key) => ({ key, values: [{ value: "v" }] })));
+    return Promise.resolve(reading);
+  }, { hasTimes: true });
+  writer.end();
+  await draft.publish();
+}
+
+/** Begins to replace the backup `b` with an empty one, and stops before the rename. */
+async function beginReplacing(directory: string, reading: Reading): Promise<SetAside> {
+  await writeBackup(`${directory}/next`, reading, []);
+  using next = Deno.openSync(`${directory}/next`);
+  using old = Deno.openSync(`${directory}/b`);
+  using draft = Draft.for(`${directory}/b`);
+  return (await setAside(old, draft, await verifyBackup(next)))!;
+}
+
+function directoryTest(name: string, test: (directory: string) => Promise<void>): void {
+  Deno.test(name, async () => {
+    const directory = await Deno.makeTempDir({ prefix: "quartet-backup-" });
+    await writeBackup(`${directory}/b`, {}, ["a"]);
+    await test(directory).finally(() => Deno.remove(directory, { recursive: true }));
+  });
+}
+
+directoryTest("A smaller backup with doubt does not take the name of the old one", async (directory) => {
+  const { isAlarm, path } = await beginReplacing(directory, DOUBT);
+  assert(isAlarm);
+  assertEquals(basename(path), "b.new-1");
+});
+
+directoryTest("A backup that stops before the rename loses nothing", async (directory) => {
+  const read = (name: string): Uint8Array => Deno.readFileSync(`${directory}/${name}`);
+  const old = read("b");
+  await beginReplacing(directory, {});
+  assertEquals([read("b"), read("b.kept-1")], [old, old]);
+  assertEquals(basename((await beginReplacing(directory, {})).path), "b.kept-2");
+});
+
+directoryTest("A kept backup with doubt supersedes no file without doubt", async (directory) => {
+  const removedFor = async (reading: Reading): Promise<string[]> => {
+    await writeBackup(`${directory}/b`, reading, ["a"]);
+    return (await removeSuperseded(await beginReplacing(directory, {}))).map((path) => basename(path));
+  };
+  assertEquals([await removedFor({}), await removedFor({})], [[], []]);
+  assertEquals(await removedFor(DOUBT), []);
+  assertEquals(await removedFor({}), ["b.kept-2", "b.kept-3"]);
+});
