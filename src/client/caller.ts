@@ -1,4 +1,4 @@
-/** Runs the `Client` from `client.ts` with a clock, and knows the addresses of the replicas. @module */
+/** A `Client` that has a clock, and knows the addresses of the replicas. @module */
 import { splitAddress } from "../base/address.ts";
 import { ok, type Result } from "../base/failure.ts";
 import { Random } from "../base/random.ts";
@@ -6,7 +6,7 @@ import type { Failure } from "../protocol/failure.ts";
 import type { Status } from "../protocol/status.ts";
 import type { Request } from "../protocol/request.ts";
 import { answerTo } from "./ask.ts";
-import { Client, type ConnectHandlers, type Limit, type Link, type Outcome } from "./client.ts";
+import { Client, type ClientOptions, type Link, type Outcome, type SendOptions } from "./client.ts";
 import type { Clock } from "./clock.ts";
 import { TICK_MS, TICK_MS_MAX } from "./patience.ts";
 import { REAL_CLOCK } from "./real_clock.ts";
@@ -29,14 +29,16 @@ export interface CallerLink extends Link {
    * flight still get their answers.
    */
   retire?(replica: string, options?: { readonly evenIfDirect: boolean }): void;
+  /** Called when a connection to a replica has ended. */
   onLost: (replica: string) => void;
+  /** Adds the addresses of replicas, so that `Caller.ask` can reach them. */
   learn(replicas: readonly ReplicaAddress[]): void;
   another(): CallerLink;
   close(): void;
 }
 
 /** Options of a caller. */
-export interface CallerOptions {
+export interface CallerOptions extends Omit<ClientOptions, "replicas"> {
   readonly link: CallerLink;
   /** The real clock by default. */
   readonly clock?: Clock;
@@ -44,10 +46,6 @@ export interface CallerOptions {
   readonly replicas: readonly ReplicaAddress[];
   /** Whether `replicas` lists all members. If not, `members` asks a replica for the others. */
   readonly areAllMembers: boolean;
-  readonly coordinator?: string;
-  readonly timeoutMs: number;
-  /** Advice for the user when no replica can be reached, if there is any. */
-  readonly wayOut?: string;
 }
 
 /** Checks the deadlines of clients that have pending requests. */
@@ -62,16 +60,14 @@ class Deadlines {
 
   watch(client: Client): void {
     this.#clients.add(client);
-    this.#cancel ??= this.#schedule(this.#clock.nowMs());
+    if (this.#cancel !== undefined) return;
+    const scheduledMs = this.#clock.nowMs();
+    this.#cancel = this.#clock.after(TICK_MS, () => this.#tick(scheduledMs));
   }
 
   stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;
-  }
-
-  #schedule(nowMs: number): () => void {
-    return this.#clock.after(TICK_MS, () => this.#tick(nowMs));
   }
 
   #tick(scheduledMs: number): void {
@@ -96,44 +92,27 @@ interface Shared {
 }
 
 /** Sends requests to the cluster. */
-export class Caller {
-  readonly #client: Client;
-  readonly #link: CallerLink;
-  readonly #replicas: readonly ReplicaAddress[];
-  readonly #timeoutMs: number;
-  readonly #shared: Shared;
+export class Caller extends Client {
   readonly clock: Clock;
+  readonly link: CallerLink;
+  readonly #replicas: readonly ReplicaAddress[];
+  readonly #shared: Shared;
   #members: readonly ReplicaAddress[] | undefined;
   /** The number of the configuration from which `#members` is; 0 for a file. */
   #followed = 0;
   #entry: ReplicaAddress | undefined;
   #order = (ids: readonly string[]): readonly string[] => ids;
-  /** Advice for the user when no replica can be reached, if there is any. */
-  readonly wayOut: string | undefined;
 
   constructor(options: CallerOptions, shared?: Shared) {
-    const { link, clock = REAL_CLOCK, replicas, areAllMembers, coordinator, timeoutMs, wayOut } = options;
+    const { link, clock = REAL_CLOCK, replicas, areAllMembers } = options;
+    const ids = shared?.ids ?? replicas.map(({ id }) => id);
+    super({ ...options, replicas: ids });
     this.clock = clock;
-    this.#shared = shared ??
-      { deadlines: new Deadlines(clock), byMember: new Map(), ids: replicas.map(({ id }) => id) };
-    this.wayOut = wayOut;
-    this.#link = link;
+    this.link = link;
+    this.#shared = shared ?? { deadlines: new Deadlines(clock), byMember: new Map(), ids };
     this.#replicas = replicas;
-    this.#timeoutMs = timeoutMs;
     this.#members = areAllMembers ? replicas : undefined;
     link.learn(replicas);
-    this.#client = new Client({
-      replicas: this.#shared.ids,
-      coordinator,
-      timeoutMs,
-      link,
-      wayOut,
-    });
-  }
-
-  /** The default time limit of a request. */
-  get timeoutMs(): number {
-    return this.#timeoutMs;
   }
 
   /** The member at the given address, which may be forwarded, and the only way into the cluster. Set by `members`. */
@@ -141,15 +120,15 @@ export class Caller {
     return this.#entry?.id;
   }
 
-  /** The replica that is tried first for the next request. */
-  get coordinator(): string {
-    this.#followShared();
-    return this.#client.coordinator;
+  /** Takes over the members that any caller with the same connections has learned. */
+  override get coordinator(): string {
+    this.setReplicas(this.#shared.ids);
+    return super.coordinator;
   }
 
   /** Returns a caller for the same cluster with its own connections and its own coordinator. */
-  another(timeoutMs: number = this.#timeoutMs): Caller {
-    return new Caller({ ...this.#optionsFor(this.#link.another()), timeoutMs });
+  another(timeoutMs: number = this.timeoutMs): Caller {
+    return new Caller({ ...this.#optionsFor(this.link.another()), timeoutMs });
   }
 
   /**
@@ -157,7 +136,7 @@ export class Caller {
    * closes the connections of both.
    */
   beside(): Caller {
-    const caller = new Caller(this.#optionsFor(this.#link), this.#shared);
+    const caller = new Caller(this.#optionsFor(this.link), this.#shared);
     caller.turnTo(this.coordinator, { stays: false });
     return caller;
   }
@@ -168,83 +147,31 @@ export class Caller {
       clock: this.clock,
       replicas: this.#members ?? this.#replicas,
       areAllMembers: this.#members !== undefined,
-      timeoutMs: this.#timeoutMs,
+      timeoutMs: this.timeoutMs,
       wayOut: this.wayOut,
     };
   }
 
-  /**
-   * Sends later requests to this replica first. With `stays` no other replica is tried, even if this replica
-   * is down.
-   */
-  turnTo(replica: string, choice: { readonly stays: boolean }): void {
-    this.#client.turnTo(replica, choice);
-  }
-
-  /**
-   * Chooses another coordinator after `replica` has failed. Does nothing if `replica` is not the coordinator,
-   * or if no other replica may be asked.
-   */
-  turnAway(replica?: string): void {
-    this.#client.turnAway(replica);
-  }
-
   /** Sends a request to the coordinator. If the coordinator is down, other replicas may be tried. */
   request(request: Request, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => {
-      this.#followShared();
-      this.#client.request(this.clock.nowMs(), request, resolve, timeoutMs);
-      this.#shared.deadlines.watch(this.#client);
-    });
+    return new Promise((resolve) => this.send(request, { timeoutMs }, resolve));
   }
 
   /** Sends a request to this replica only. */
   ask(replica: string, request: Request, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => this.sendTo(replica, request, timeoutMs, resolve));
+    return new Promise((resolve) => this.send(request, { replica, timeoutMs }, resolve));
   }
 
-  /** Like `ask`, with a callback. */
-  sendTo(
-    replica: string,
-    request: Request,
-    timeoutMs: number | undefined,
-    done: (outcome: Outcome) => void,
-    limit?: Limit,
-  ): void {
-    this.#client.ask(this.clock.nowMs(), replica, request, done, timeoutMs, limit);
-    this.#shared.deadlines.watch(this.#client);
-  }
-
-  /** See `Client.connect`. */
-  connect(request: Request, timeoutMs: number, limit: Limit, handlers: ConnectHandlers): void {
-    this.#followShared();
-    this.#client.connect(this.clock.nowMs(), request, timeoutMs, limit, handlers);
-    this.#shared.deadlines.watch(this.#client);
+  /** Like `request`, with all options and a callback. */
+  send(request: Request, options: SendOptions, done: (outcome: Outcome) => void): void {
+    this.setReplicas(this.#shared.ids);
+    this.begin(this.clock.nowMs(), request, done, options);
+    this.#shared.deadlines.watch(this);
   }
 
   /** See `CallerLink`. */
   connectionTo(replica: string): OpenConnection | undefined {
-    return this.#link.connectionTo === undefined ? ALWAYS_OPEN : this.#link.connectionTo(replica);
-  }
-
-  /** See `CallerLink`. */
-  retire(replica: string, options?: { readonly evenIfDirect: boolean }): void {
-    this.#link.retire?.(replica, options);
-  }
-
-  /** Takes over the members that any caller with the same connections has learned. */
-  #followShared(): void {
-    this.#client.setReplicas(this.#shared.ids);
-  }
-
-  /** The coordinator, followed by the other replicas that may be asked. */
-  get candidates(): readonly string[] {
-    return this.#client.candidates;
-  }
-
-  /** See `Link.flowedMs`. */
-  flowedMs(replica: string): number {
-    return this.#link.flowedMs?.(replica) ?? -Infinity;
+    return this.link.connectionTo === undefined ? ALWAYS_OPEN : this.link.connectionTo(replica);
   }
 
   /** Gives the replicas an order of this caller's own, so that the clients of a dead replica spread over the others. */
@@ -264,19 +191,11 @@ export class Caller {
     const { id, peers } = result.value.status;
     const { host, port } = this.#replicas.find(({ id }) => id === outcome.replica) ?? this.#replicas[0]!;
     this.#entry = { id, host, port };
-    const members = [
-      this.#entry,
-      ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) })),
-    ];
+    const members = [this.#entry, ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) }))];
     members.sort((a, b) => a.id < b.id ? -1 : 1);
-    this.#link.learn(members);
+    this.link.learn(members);
     this.#members = members;
     return ok(members);
-  }
-
-  /** Adds the addresses of replicas, so that `ask` can reach them. */
-  learn(replicas: readonly ReplicaAddress[]): void {
-    this.#link.learn(replicas);
   }
 
   /**
@@ -293,25 +212,16 @@ export class Caller {
       const name = given?.id ?? (this.isGiven(peer.id) ? peer.address : peer.id);
       // The id in a cluster file may have given way to another one at the same address.
       const isAsGiven = given !== undefined && [peer.id, peer.address].includes(given.id);
-      if (!isAsGiven) this.#link.learn([{ id: name, ...place, expected: { cluster, id: peer.id } }]);
+      if (!isAsGiven) this.link.learn([{ id: name, ...place, expected: { cluster, id: peer.id } }]);
       shared.byMember.set(peer.id, name);
     }
-    shared.ids = [
-      ...new Set(
-        [this.#replicas.map(({ id }) => id), [...shared.byMember.values()].sort()].flatMap(this.#order),
-      ),
-    ];
+    const groups = [this.#replicas.map(({ id }) => id), [...shared.byMember.values()].sort()];
+    shared.ids = [...new Set(groups.flatMap(this.#order))];
   }
 
-  /** Sends later requests first to the replica that has this id in the cluster, if `tryPeersOf` has named it. */
-  turnToMember(id: string): void {
-    const name = this.#shared.byMember.get(id);
-    if (name !== undefined) this.turnTo(name, { stays: false });
-  }
-
-  /** The id under which this caller knows the replica that has this id in the cluster. */
-  nameOfMember(id: string): string {
-    return this.#shared.byMember.get(id) ?? id;
+  /** The id under which this caller knows the replica that has this id in the cluster, if `tryPeersOf` has named it. */
+  nameOfMember(id: string): string | undefined {
+    return this.#shared.byMember.get(id);
   }
 
   /** Whether this replica was given in the options. */
@@ -325,18 +235,13 @@ export class Caller {
     const hasNew = members.some(({ id }) => !this.#members?.some((known) => known.id === id));
     this.#followed = number;
     this.#members = members.map((member) => member.id === this.#entry?.id ? this.#entry : member);
-    this.#link.learn(this.#members);
+    this.link.learn(this.#members);
     return hasNew;
   }
 
-  /** Registers `onLost`, which is called when a connection to a replica closes. */
-  watch(onLost: (replica: string) => void): void {
-    this.#link.onLost = onLost;
-  }
-
   close(): void {
-    this.#link.onLost = () => {};
+    this.link.onLost = () => {};
     this.#shared.deadlines.stop();
-    this.#link.close();
+    this.link.close();
   }
 }

@@ -25,7 +25,7 @@ import { CONNECT_MS_MIN, FLOW_MS, Patience, STRETCH_MAX } from "./patience.ts";
 export interface Attempt {
   readonly replica: string;
   readonly request: Request;
-  /** Deadline for connecting. A replica that is not connected by then usually counts as unreachable. */
+  /** The deadline for connecting, for a link without a dialer. */
   readonly connectByMs: number;
   /** The time from the beginning of the request to its deadline. */
   readonly timeoutMs: number;
@@ -37,6 +37,8 @@ export type AttemptEnd =
   | { readonly kind: "answered"; readonly result: Result<Reply, Failure> }
   /** One side has refused the other in the handshake, so the request was not sent. */
   | { readonly kind: "refused"; readonly failure: Failure }
+  /** The connection was replaced, and the request has had no effect. A new connection may take it. */
+  | { readonly kind: "replaced" }
   /** No connection could be made, so the request was not sent. `reason` is a short phrase. */
   | { readonly kind: "unreachable"; readonly reason: string };
 
@@ -62,7 +64,7 @@ export interface Dialer {
 
 /** Carries requests to replicas. */
 export interface Link {
-  /** Without a dialer, `attempt` connects, and replicas are tried strictly in turn. */
+  /** With a dialer, `attempt` needs an open connection. Without one, it connects, and replicas are tried in turn. */
   readonly dialer?: Dialer;
   /** When a part of a long answer last came from this replica. Other answers may be queued behind it. */
   flowedMs?(replica: string): number;
@@ -78,7 +80,7 @@ export interface Link {
 /** The call of the library that a request belongs to. When its deadline moves, so does that of the request. */
 export interface Limit {
   leftMs(nowMs: number): number;
-  /** Whether the request may outlast the call's deadline while long answers keep arriving. */
+  /** Whether the request may go on after the call's deadline while long answers keep arriving. */
   readonly isElastic: boolean;
 }
 
@@ -100,10 +102,15 @@ export interface Outcome {
   readonly replica: string;
 }
 
-/** The end of `Client.connect`. */
-export interface ConnectHandlers {
-  onOpen(replica: string): void;
-  onFailed(outcome: Outcome): void;
+/** Options of one request. */
+export interface SendOptions {
+  /** The only replica to ask. The coordinator stays the same. */
+  readonly replica?: string;
+  /** The client's own delays and a slow link may stretch this time by `STRETCH_MAX`, or up to `limit`. */
+  readonly timeoutMs?: number;
+  readonly limit?: Limit;
+  /** If set, the request is not sent. This is called instead, with the first replica that has an open connection. */
+  readonly onOpen?: (replica: string) => void;
 }
 
 /** A replica that did not take a request. `refusal` is set if the handshake was refused. */
@@ -113,8 +120,6 @@ interface Miss {
   readonly refusal?: Failure;
 }
 
-const NO_MISSES: readonly Miss[] = [];
-
 /** A connection that a request has asked for, and has not used yet. */
 interface Dial {
   readonly replica: string;
@@ -123,7 +128,7 @@ interface Dial {
   isOpen: boolean;
 }
 
-const NO_DIALS: readonly Dial[] = [];
+const NONE: readonly never[] = [];
 
 interface Pending {
   readonly request: Request;
@@ -142,33 +147,30 @@ interface Pending {
   misses: readonly Miss[];
   /** The answer of the first replica that was out of service. */
   outOfService?: Outcome;
-  readonly isSticky: boolean;
   readonly done: (outcome: Outcome) => void;
-  /** If set, it is called instead of sending the request. */
-  readonly onOpen: ((replica: string) => void) | undefined;
+  readonly onOpen: SendOptions["onOpen"];
 }
 
 /** Sends the requests of one caller to a cluster. */
 export class Client {
+  /** The default time limit of a request. */
+  readonly timeoutMs: number;
+  readonly wayOut: ClientOptions["wayOut"];
   #replicas: readonly string[];
   readonly #link: Link;
-  readonly #timeoutMs: number;
-  readonly #wayOut: string;
   #isPinned: boolean;
   /** Invariant: contains exactly the requests whose `done` has not been called yet. */
   readonly #pending = new PassingMap<Pending, Pending>();
   #coordinator: string;
-  #candidates: readonly string[];
 
   constructor({ replicas, coordinator, timeoutMs, link, wayOut }: ClientOptions) {
     if (replicas.length === 0) throw new RangeError("a client needs at least one replica");
     this.#replicas = replicas;
     this.#link = link;
-    this.#timeoutMs = timeoutMs;
-    this.#wayOut = wayOut === undefined ? "" : ` ${wayOut}.`;
+    this.timeoutMs = timeoutMs;
+    this.wayOut = wayOut;
     this.#isPinned = coordinator !== undefined;
     this.#coordinator = coordinator ?? replicas[0]!;
-    this.#candidates = this.#order();
   }
 
   /** The replica that is tried first for the next request. */
@@ -178,7 +180,8 @@ export class Client {
 
   /** The coordinator, followed by the other replicas that may be asked. */
   get candidates(): readonly string[] {
-    return this.#candidates;
+    const others = this.#isPinned ? [] : this.#replicas.filter((id) => id !== this.#coordinator);
+    return [this.#coordinator, ...others];
   }
 
   /**
@@ -188,7 +191,6 @@ export class Client {
   turnTo(replica: string, { stays }: { readonly stays: boolean }): void {
     this.#coordinator = replica;
     this.#isPinned = stays;
-    this.#candidates = this.#order();
   }
 
   /**
@@ -202,7 +204,7 @@ export class Client {
   }
 
   /** Replaces the replicas that may be asked. Requires: at least one id. */
-  setReplicas(replicas: readonly string[]): void {
+  protected setReplicas(replicas: readonly string[]): void {
     if (replicas === this.#replicas) return;
     this.#replicas = replicas;
     const stays = this.#isPinned;
@@ -214,48 +216,32 @@ export class Client {
     return this.#pending.size === 0;
   }
 
-  /**
-   * Sends `request` to the coordinator. If the coordinator is down, other replicas may be tried. Calls `done`
-   * once. The client's own delays and a slow link may stretch the time limit by `STRETCH_MAX`, or up to `limit`.
-   */
-  request(
-    nowMs: number,
-    request: Request,
-    done: (outcome: Outcome) => void,
-    timeoutMs?: number,
-    limit?: Limit,
-  ): void {
-    this.#begin(nowMs, request, this.#candidates, timeoutMs, limit, done);
+  /** See `Link.flowedMs`. */
+  flowedMs(replica: string): number {
+    return this.#link.flowedMs?.(replica) ?? -Infinity;
   }
 
-  /** Sends `request` to this replica only. The coordinator stays the same. */
-  ask(
-    nowMs: number,
-    replica: string,
-    request: Request,
-    done: (outcome: Outcome) => void,
-    timeoutMs?: number,
-    limit?: Limit,
-  ): void {
-    this.#begin(nowMs, request, [replica], timeoutMs, limit, done);
-  }
-
-  /**
-   * Finds a replica with an open connection, but does not send `request`. The replicas after the coordinator come first, so
-   * that the client does not return at once to the one that it has just left.
-   */
-  connect(
-    nowMs: number,
-    request: Request,
-    timeoutMs: number,
-    limit: Limit,
-    handlers: ConnectHandlers,
-  ): void {
-    const at = this.#isPinned ? -1 : this.#replicas.indexOf(this.#coordinator);
-    const candidates = at < 0
-      ? this.#candidates
-      : [...this.#replicas.slice(at), ...this.#replicas.slice(0, at)];
-    this.#begin(nowMs, request, candidates, timeoutMs, limit, handlers.onFailed, handlers.onOpen);
+  /** Sends `request` to the coordinator. If the coordinator is down, other replicas may be tried. Calls `done` once. */
+  begin(nowMs: number, request: Request, done: (outcome: Outcome) => void, options: SendOptions = {}): void {
+    const { limit, onOpen } = options;
+    const waitMs = waitMsOf({ request, onOpen });
+    const timeoutMs = (options.timeoutMs ?? this.timeoutMs) + waitMs;
+    const pending: Pending = {
+      request,
+      deadlineMs: nowMs + timeoutMs,
+      deadlineMsMax: nowMs + (limit === undefined ? STRETCH_MAX * timeoutMs : limit.leftMs(nowMs) + waitMs),
+      limit,
+      timeoutMs,
+      candidates: this.#candidatesFor(options),
+      at: 0,
+      sent: undefined,
+      dials: NONE,
+      misses: NONE,
+      done,
+      onOpen,
+    };
+    this.#pending.set(pending, pending);
+    this.#attempt(nowMs, pending);
   }
 
   /** Ends the requests whose deadline has passed. Answers that arrived after `readMs` may still be unread. */
@@ -276,47 +262,18 @@ export class Client {
 
   #isQueued(nowMs: number, { sent, deadlineMsMax, limit }: Pending): boolean {
     return (nowMs < deadlineMsMax || limit?.isElastic === true) &&
-      nowMs - (this.#link.flowedMs?.(sent!.replica) ?? -Infinity) < FLOW_MS;
+      nowMs - this.flowedMs(sent!.replica) < FLOW_MS;
   }
 
-  #order(): readonly string[] {
-    const others = this.#isPinned ? [] : this.#replicas.filter((id) => id !== this.#coordinator);
-    return [this.#coordinator, ...others];
+  #candidatesFor({ replica, onOpen }: SendOptions): readonly string[] {
+    if (replica !== undefined) return [replica];
+    // The replicas after the coordinator connect first, so that the client does not return to the one it has just left.
+    const at = this.#isPinned || onOpen === undefined ? -1 : this.#replicas.indexOf(this.#coordinator);
+    return at < 0 ? this.candidates : [...this.#replicas.slice(at), ...this.#replicas.slice(0, at)];
   }
 
-  #begin(
-    nowMs: number,
-    request: Request,
-    candidates: readonly string[],
-    givenMs: number | undefined,
-    limit: Limit | undefined,
-    done: (outcome: Outcome) => void,
-    onOpen?: Pending["onOpen"],
-  ): void {
-    const waitMs = waitMsOf({ request, onOpen });
-    const timeoutMs = (givenMs ?? this.#timeoutMs) + waitMs;
-    const pending: Pending = {
-      request,
-      deadlineMs: nowMs + timeoutMs,
-      deadlineMsMax: nowMs + (limit === undefined ? STRETCH_MAX * timeoutMs : limit.leftMs(nowMs) + waitMs),
-      limit,
-      timeoutMs,
-      candidates,
-      at: 0,
-      sent: undefined,
-      dials: NO_DIALS,
-      misses: NO_MISSES,
-      isSticky: candidates.length > 1,
-      done,
-      onOpen,
-    };
-    this.#pending.set(pending, pending);
-    this.#attempt(nowMs, pending);
-  }
-
-  #attempt(nowMs: number, pending: Pending): void {
+  #attempt(nowMs: number, pending: Pending, replica: string = pending.candidates[pending.at]!): void {
     const { candidates, at } = pending;
-    const replica = candidates[at]!;
     // Each candidate gets an equal share of the time left, and one share is kept for the request itself. Why:
     // an address that drops packets must not use up the time of live replicas. If the shares would be too
     // short to connect, the first candidates get more time, and the last candidates may get no time.
@@ -324,12 +281,11 @@ export class Client {
     const shareMs = Math.max(leftMs / (candidates.length - at + 1), Math.min(leftMs, CONNECT_MS_MIN));
     const { dialer } = this.#link;
     if (dialer === undefined || dialer.isOpen(replica)) this.#send(pending, replica, nowMs + shareMs);
-    else this.#dial(pending, dialer, new Patience(nowMs, shareMs));
+    else this.#dial(pending, replica, new Patience(nowMs, shareMs));
   }
 
-  #dial(pending: Pending, dialer: Dialer, patience: Patience): void {
-    const replica = pending.candidates[pending.at]!;
-    const opening = dialer.open(replica, pending.timeoutMs, (nowMs, failed) => {
+  #dial(pending: Pending, replica: string, patience: Patience): void {
+    const opening = this.#link.dialer!.open(replica, pending.timeoutMs, (nowMs, failed) => {
       followLimit(nowMs, pending);
       countDelay(nowMs, pending);
       if (failed === undefined) dial.isOpen = true;
@@ -360,6 +316,7 @@ export class Client {
       }
       pending.sent = undefined;
       followLimit(nowMs, pending);
+      if (end.kind === "replaced") return this.#attempt(nowMs, pending, replica);
       addMiss(pending, replica, end);
       this.#advance(nowMs, pending);
     });
@@ -395,7 +352,7 @@ export class Client {
     if (named !== undefined) return this.#end(pending, named);
     mark("client: no replica can be reached");
     const replica = pending.candidates[pending.at]!;
-    this.#end(pending, { result: fail(unreachable(pending, this.#wayOut)), replica });
+    this.#end(pending, { result: fail(unreachable(pending, this.wayOut)), replica });
   }
 
   #end(pending: Pending, outcome: Outcome): void {
@@ -437,7 +394,7 @@ function addMiss(pending: Pending, replica: string, end: AttemptEnd): void {
 }
 
 /** The end of an attempt whose connection has not opened in time. */
-export function tooSlow({ address, hasHello }: Opening, limitMs: number): AttemptEnd {
+function tooSlow({ address, hasHello }: Opening, limitMs: number): AttemptEnd {
   const within = `within ${Math.round(limitMs)} ms`;
   const reason = hasHello
     ? `${address} answers, but the handshake did not end ${within} (busy machine or slow link?)`
@@ -465,10 +422,10 @@ function refusalOf(
   return { outcome: { result: fail(isFinal ? failure : { ...failure, elsewhere: true }), replica }, isFinal };
 }
 
-function unreachable({ request, candidates, at, misses, isSticky }: Pending, wayOut: string): Failure {
-  const reasons = misses.map(({ replica, reason }) => isSticky ? `${replica}: ${reason}` : reason).join(
-    "; ",
-  );
+function unreachable({ request, candidates, at, misses }: Pending, wayOut: string | undefined): Failure {
+  const hasSeveral = candidates.length > 1;
+  const advice = wayOut === undefined ? "" : ` ${wayOut}.`;
+  const reasons = misses.map(({ replica, reason }) => (hasSeveral ? `${replica}: ` : "") + reason).join("; ");
   const untried = candidates.slice(at + 1);
   const rest = untried.length === 0 ? "" : `; no time was left for ${untried.join(" ")}`;
   // With --connect, the id of a replica is its address.
@@ -476,8 +433,8 @@ function unreachable({ request, candidates, at, misses, isSticky }: Pending, way
   const unsent = isWrite(request) ? " Nothing was sent." : "";
   return {
     code: "unavailable",
-    ...isSticky
-      ? advised(`no replica can be reached (${reasons}${rest})`, `is the cluster running?${wayOut}${unsent}`)
+    ...hasSeveral
+      ? advised(`no replica can be reached (${reasons}${rest})`, `is the cluster running?${advice}${unsent}`)
       : advised(reasons, `is ${running}?${unsent}`),
     definite: true,
   };

@@ -34,6 +34,7 @@ import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/h
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
 import { drawNonce, keysOf } from "../transport/secret_proof.ts";
 import { secure } from "../transport/tls/dial.ts";
+import { onAbort } from "./abort.ts";
 import { sendEachPut } from "./each_put.ts";
 import { Freezes } from "./freezes.ts";
 import { Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
@@ -67,8 +68,6 @@ export class ConnectError extends ProblemError {
   /** The failure of the handshake; present only if `kind` is `rejected`. */
   readonly failure?: Failure;
 
-  constructor(kind: "refused" | "timeout" | "aborted", problem: Problem);
-  constructor(kind: "rejected", failure: Failure);
   constructor(kind: ConnectError["kind"], reason: Problem | Failure) {
     super(reason);
     this.kind = kind;
@@ -132,14 +131,6 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
   "wrong_cluster",
 ]);
 
-/**
- * Returns the failure only for a refusal: the replica closed the connection and executed no request in
- * flight.
- */
-function refusalIn(failure: Failure | undefined): Failure | undefined {
-  return failure !== undefined && REFUSALS.has(failure.code) && isDefinite(failure) ? failure : undefined;
-}
-
 /** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const BYTES_PER_CHAR_MAX = 3;
 
@@ -151,6 +142,8 @@ export class Connection {
   readonly authority: string | undefined;
   /** The monotonic time at which the handshake was complete. */
   readonly openedMs: number = performance.now();
+  /** Resolves when the connection has ended. Never rejects. */
+  readonly closed: Promise<void>;
   /** See `Link.flowedMs`. */
   flowedMs = -Infinity;
   readonly #address: string;
@@ -161,7 +154,6 @@ export class Connection {
    * connection ends.
    */
   readonly #inFlight = new PassingMap<number, InFlight>();
-  readonly #closed: Promise<void>;
   readonly #replies = new ReplyReader();
   #nextId = 1;
   /** The monotonic time at which data last arrived from the replica. */
@@ -193,7 +185,7 @@ export class Connection {
     this.authority = dialled.authority;
     this.#channel = dialled.channel;
     this.#socket = dialled.socket;
-    this.#closed = this.#serve(dialled.rest);
+    this.closed = this.#serve(dialled.rest);
   }
 
   /** Connects and completes the handshake. Throws `ConnectError`. */
@@ -208,48 +200,36 @@ export class Connection {
       patience.onTick(performance.now());
       if (patience.isOver({ hasHello }) || performance.now() >= latestMs) attempt.abort("timeout");
     }, TICK_MS);
-    const abort = (): void => attempt.abort("aborted");
-    options.signal?.addEventListener("abort", abort);
-    if (options.signal?.aborted) abort();
+    const stopListening = onAbort(options.signal, () => attempt.abort("aborted"));
+    let channel: LineChannel | undefined;
+    onAbort(attempt.signal, () => channel?.close("the handshake timed out or was aborted"));
     try {
       const socket = await dial(options, address, attempt.signal);
-      let channel!: LineChannel;
-      const close = (): void => channel.close("the handshake timed out or was aborted");
-      attempt.signal.addEventListener("abort", close);
-      try {
-        const greeting = await greet(socket, {
-          channelOver: (over) => channel = channelOver(over),
-          secure: (plain, hello) => {
-            hasHello = true;
-            options.onHello?.();
-            return secure(plain, hello, { host, credentials: options });
-          },
-        });
-        if (!greeting.ok) throw new ConnectError("rejected", greeting.failure);
-        const hello = await shakeHands(greeting.value, address, options);
-        if (attempt.signal.aborted) throw ended(attempt.signal, address, options.timeoutMs);
-        if (greeting.value.authority === undefined) options.onPlain?.(address);
-        return new Connection(address, hello, { ...greeting.value, socket });
-      } catch (error) {
-        channel.close("the handshake failed");
-        throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
-      } finally {
-        attempt.signal.removeEventListener("abort", close);
-      }
+      const greeting = await greet(socket, {
+        channelOver: (over) => channel = channelOver(over),
+        secure: (plain, hello) => {
+          hasHello = true;
+          options.onHello?.();
+          return secure(plain, hello, { host, credentials: options });
+        },
+      });
+      if (!greeting.ok) throw new ConnectError("rejected", greeting.failure);
+      const hello = await shakeHands(greeting.value, address, options);
+      attempt.signal.throwIfAborted();
+      if (greeting.value.authority === undefined) options.onPlain?.(address);
+      return new Connection(address, hello, { ...greeting.value, socket });
+    } catch (error) {
+      channel?.close("the handshake failed");
+      throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
     } finally {
       clearInterval(timer);
-      options.signal?.removeEventListener("abort", abort);
+      stopListening();
     }
   }
 
   /** Whether new requests need another connection. Requests in flight may still be answered. */
   get isClosed(): boolean {
     return this.#channel.isClosed || this.#isReplaced;
-  }
-
-  /** Resolves when the connection has ended. Never rejects. */
-  get closed(): Promise<void> {
-    return this.#closed;
   }
 
   /** Sends a request, and resolves with the answer or a failure within its time limit. Never rejects. */
@@ -286,7 +266,7 @@ export class Connection {
       if (entry.options !== options) continue;
       this.#inFlight.delete(id);
       this.#isReplaced ||= performance.now() - this.#heardMs >= Math.max(options.timeoutMs, SILENT_MS);
-      entry.done(fail({ code: "timeout", ...advised(message, advice(entry)), ...certainty(entry) }));
+      entry.done(unanswered(entry, "timeout", message));
     }
     this.#closeIfReplaced();
   }
@@ -312,19 +292,15 @@ export class Connection {
 
   #send(request: Request, options: RequestOptions, done: InFlight["done"]): void {
     if (this.#channel.isClosed) {
-      const refusal = refusalIn(this.#closeReason);
-      if (refusal !== undefined) return done(fail(refusal));
       const message = `the connection to ${this.#address} is closed; open a new one`;
-      return done(fail({ code: "connection_lost", message, definite: true }));
+      return done(fail(this.#refusal ?? { code: "connection_lost", message, definite: true }));
     }
-    const { replicas } = this.hello;
-    const isTooOld = (replicas ?? Infinity) < BATCH_TTL_VERSION;
+    const { replicas = Infinity } = this.hello;
+    const isTooOld = replicas < BATCH_TTL_VERSION;
     if (isTooOld && request.op === "put_many" && request.entries.some((entry) => entry.length > 2)) {
       return sendEachPut(request, (put, then) => this.#send(put, options, then), done);
     }
-    if (
-      request.op === "put" && request.ttl_ms !== undefined && (replicas ?? Infinity) < TRANSACTIONS_VERSION
-    ) {
+    if (request.op === "put" && request.ttl_ms !== undefined && replicas < TRANSACTIONS_VERSION) {
       // An older replica would ignore `ttl_ms` and keep the value forever.
       const message = `${this.hello.id} runs an older version of quartet without expiry times; update it`;
       return done(fail({ code: "unavailable", message, elsewhere: true }));
@@ -340,10 +316,9 @@ export class Connection {
       );
     }
     const limit = this.hello.line_bytes_max;
-    if (line.length * BYTES_PER_CHAR_MAX > limit && encodeText(line).length > limit) {
-      const message = `the request has ${
-        encodeText(line).length
-      } bytes; replica ${this.hello.id} accepts at most ${limit}`;
+    const bytes = line.length * BYTES_PER_CHAR_MAX > limit ? encodeText(line).length : 0;
+    if (bytes > limit) {
+      const message = `the request has ${bytes} bytes; replica ${this.hello.id} accepts at most ${limit}`;
       // The replica may have raised its limit.
       this.retire();
       return done(fail({ code: "too_large", message }));
@@ -433,12 +408,17 @@ export class Connection {
     return !entry.isWrite;
   }
 
+  /** Why the replica has closed the connection, if it has executed none of the requests in flight. */
+  get #refusal(): Failure | undefined {
+    const failure = this.#closeReason;
+    return failure !== undefined && REFUSALS.has(failure.code) && isDefinite(failure) ? failure : undefined;
+  }
+
   #lost(entry: InFlight): Result<Reply, Failure> {
-    const refusal = refusalIn(this.#closeReason);
-    if (refusal !== undefined) return fail(refusal);
+    if (this.#refusal !== undefined) return fail(this.#refusal);
     const reason = this.#closeReason?.message ?? this.#channel.lossReason;
     const message = `the connection to replica ${this.hello.id} at ${this.#address} was lost (${reason})`;
-    return fail({ code: "connection_lost", ...advised(message, advice(entry)), ...certainty(entry) });
+    return unanswered(entry, "connection_lost", message);
   }
 }
 
@@ -447,14 +427,13 @@ function isLong(line: Line): boolean {
 }
 
 /** A read changes nothing, so its failure is always definite. */
-function certainty({ isWrite }: InFlight): { readonly definite?: true } {
-  return isWrite ? {} : { definite: true };
-}
-
-function advice({ op, isWrite }: InFlight): string {
-  if (!isWrite) return "try again, or use another replica";
-  const look = op === "configure" ? "check the configuration" : "read the key";
-  return `the ${op} may have happened and may still happen: ${look} before trying again`;
+function unanswered({ op, isWrite }: InFlight, code: ErrorCode, message: string): Result<Reply, Failure> {
+  if (!isWrite) {
+    return fail({ code, ...advised(message, "try again, or use another replica"), definite: true });
+  }
+  const check = op === "configure" ? "check the configuration" : "read the key";
+  const advice = `the ${op} may have happened and may still happen: ${check} before trying again`;
+  return fail({ code, ...advised(message, advice) });
 }
 
 function channelOver(socket: Socket): LineChannel {
@@ -474,7 +453,6 @@ async function dial(options: ConnectOptions, address: string, signal: AbortSigna
   try {
     return await connectTcp(options, signal);
   } catch (error) {
-    if (signal.aborted) throw ended(signal, address, options.timeoutMs);
     const reason = String(error).replace(/^Error: /, "");
     throw new ConnectError(
       "refused",

@@ -6,16 +6,17 @@
 import { clearTimeout, performance, setTimeout } from "../base/real_time.ts";
 import { byteString, encodeText } from "../base/bytes.ts";
 import { advised, causeOf } from "../base/problem.ts";
-import { fail, type Result } from "../base/failure.ts";
+import { fail } from "../base/failure.ts";
 import { asChosen, type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
-import type { Reply } from "../protocol/reply.ts";
 import { connectTcp } from "../transport/connection/tcp_connect.ts";
 import { unlessAborted } from "./abort.ts";
-import { type Attempt, type AttemptEnd, type Dialer, type Link, type Opening, tooSlow } from "./client.ts";
+import type { Attempt, AttemptEnd, Dialer, Link, Opening } from "./client.ts";
+import { pause } from "./clock.ts";
 import { ConnectError, Connection } from "./connection.ts";
 import { KnownCluster } from "./known_cluster.ts";
+import { REAL_CLOCK } from "./real_clock.ts";
 
 /** The address of a replica. */
 export interface ReplicaAddress {
@@ -54,8 +55,7 @@ const GRACE_MS = 1000;
  */
 const SILENCE_MS = 400;
 
-/** Gets the open connection, or the reason why there is none. */
-type OnOpened = (opened: Connection | AttemptEnd) => void;
+type OnOpened = Parameters<Dialer["open"]>[2];
 
 /** A connection that is being opened. */
 interface Handshake {
@@ -79,17 +79,11 @@ export class TcpLink implements Link {
   readonly #all = new Map<Connection, string>();
   #isClosed = false;
 
-  /** Called with the id of a replica when a connection to that replica has ended. */
   onLost: (replica: string) => void = () => {};
 
   readonly dialer: Dialer = {
     isOpen: (replica) => this.connectionTo(replica) !== undefined,
-    open: (replica, timeoutMs, done) =>
-      this.#connect(
-        replica,
-        timeoutMs,
-        (opened) => done(performance.now(), opened instanceof Connection ? undefined : opened),
-      ),
+    open: (replica, timeoutMs, done) => this.#connect(replica, timeoutMs, done),
   };
 
   constructor(options: TcpLinkOptions, known?: KnownCluster) {
@@ -104,7 +98,6 @@ export class TcpLink implements Link {
     return new TcpLink(this.#options, this.#known);
   }
 
-  /** Adds the addresses of replicas. */
   learn(replicas: readonly ReplicaAddress[]): void {
     for (const replica of replicas) this.#addresses.set(replica.id, replica);
   }
@@ -131,37 +124,17 @@ export class TcpLink implements Link {
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
-    const open = this.#open.get(attempt.replica);
-    if (open !== undefined && !open.isClosed) {
-      // Uses no promise, and does not read the clock after a success. Why: both cost too much with many
-      // requests in flight.
-      const onAnswer = (result: Result<Reply, Failure>): void => {
-        // The cluster may have got its identity since this connection was opened.
-        if (result.ok && result.value.kind === "status") this.#known?.learn(result.value.status);
-        // The replica may have raised its line limit since this connection was opened.
-        if (!result.ok && result.failure.code === "too_large" && open.isClosed) this.#begin(attempt, done);
-        else done(result.ok ? 0 : performance.now(), { kind: "answered", result });
-      };
-      return open.send(attempt.request, attempt, onAnswer);
-    }
-    this.#begin(attempt, done);
-  }
-
-  /** Opens a connection, and sends a request. */
-  #begin(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
-    const limitMs = Math.max(1, attempt.connectByMs - performance.now());
-    const timer = setTimeout(() => {
-      opening.cancel();
-      done(performance.now(), tooSlow(opening, limitMs));
-    }, limitMs);
-    const opening = this.#connect(attempt.replica, attempt.timeoutMs, (opened) => {
-      clearTimeout(timer);
-      if (!(opened instanceof Connection)) return done(performance.now(), opened);
-      // If a new connection is closed already, its requests fail with the reason that the replica gave.
-      opened.send(
-        attempt.request,
-        attempt,
-        (result) => done(performance.now(), { kind: "answered", result }),
+    // If the connection has closed since it was opened, the request fails with the reason that the replica gave.
+    const open = this.#open.get(attempt.replica)!;
+    // Uses no promise, and does not read the clock after a success: both cost too much with many requests in flight.
+    open.send(attempt.request, attempt, (result) => {
+      // The cluster may have got its identity since this connection was opened.
+      if (result.ok && result.value.kind === "status") this.#known?.learn(result.value.status);
+      // The replica may have raised its line limit since this connection was opened.
+      const isReplaced = !result.ok && result.failure.code === "too_large" && open.isClosed;
+      done(
+        result.ok ? 0 : performance.now(),
+        isReplaced ? { kind: "replaced" } : { kind: "answered", result },
       );
     });
   }
@@ -171,7 +144,6 @@ export class TcpLink implements Link {
     this.#isClosed = true;
     for (const { attempt } of this.#handshakes.values()) attempt.abort();
     for (const connection of this.#all.keys()) connection.close();
-    this.#open.clear();
   }
 
   /** Waits for a new connection, which all requests for this replica share. */
@@ -211,10 +183,8 @@ export class TcpLink implements Link {
       handshake.hasHello = false;
       opened = await this.#openTo(replica, timeoutMs! + GRACE_MS, handshake).catch((cause) => {
         if (handshake.verdict !== undefined) return handshake.verdict;
-        if (!(cause instanceof ConnectError)) return internalEnd(cause);
-        return cause.kind === "timeout"
-          ? undefined
-          : endOf(cause, this.#addresses.get(replica)!, this.#options);
+        if (cause instanceof ConnectError && cause.kind === "timeout") return undefined;
+        return endOf(cause, this.#addresses.get(replica)!, this.#options);
       });
     }
     if (this.#handshakes.get(replica) === handshake) this.#handshakes.delete(replica);
@@ -222,7 +192,9 @@ export class TcpLink implements Link {
       if (this.#isClosed) opened.close();
       this.#open.set(replica, opened);
     }
-    for (const done of waiters.keys()) done(opened!);
+    for (const done of waiters.keys()) {
+      done(performance.now(), opened instanceof Connection ? undefined : opened);
+    }
   }
 
   async #openTo(replica: string, timeoutMs: number, handshake: Handshake): Promise<Connection> {
@@ -260,33 +232,20 @@ export class TcpLink implements Link {
     const { cluster } = this.#options;
     const at = placeText(address);
     const { expected } = address;
-    if (expected !== undefined) {
-      if (hello.cluster === expected.cluster && hello.id === expected.id) {
-        return this.#known?.problem(at, hello);
-      }
+    if (expected !== undefined && (hello.cluster !== expected.cluster || hello.id !== expected.id)) {
       const message =
         `${at} is ${hello.id} of cluster "${hello.cluster}", not ${expected.id} of "${expected.cluster}"`;
       return { code: "unavailable", message, elsewhere: true };
     }
-    if (cluster !== undefined && hello.cluster !== cluster) {
-      return {
-        code: "wrong_cluster",
-        message: `${at} belongs to cluster "${hello.cluster}", but the configuration says "${cluster}"`,
-      };
-    }
-    if (cluster !== undefined && hello.id !== address.id) {
-      return {
-        code: "wrong_cluster",
-        message: `${at} is ${hello.id}, but the configuration says ${address.id}`,
-      };
+    const isConfigured = expected === undefined && cluster !== undefined;
+    if (isConfigured && (hello.cluster !== cluster || hello.id !== address.id)) {
+      const message = hello.cluster === cluster
+        ? `${at} is ${hello.id}, but the configuration says ${address.id}`
+        : `${at} belongs to cluster "${hello.cluster}", but the configuration says "${cluster}"`;
+      return { code: "wrong_cluster", message };
     }
     return this.#known?.problem(at, hello);
   }
-}
-
-function internalEnd(cause: unknown): AttemptEnd {
-  const message = cause instanceof Error ? cause.message : String(cause);
-  return { kind: "answered", result: fail({ code: "internal", message }) };
 }
 
 /** Waits for the connection. Throws `ConnectError` if the address sends no hello and speaks HTTP. */
@@ -295,12 +254,9 @@ async function unlessHttp(
   place: ReplicaAddress,
   handshake: Handshake,
 ): Promise<Connection> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  // Avoids `Promise.withResolvers`. Why: Node 20 does not have it.
-  const silence = new Promise<undefined>((resolve) =>
-    timer = setTimeout(() => resolve(undefined), SILENCE_MS)
-  );
-  const connection = await Promise.race([opening, silence]).finally(() => clearTimeout(timer));
+  const ended = new AbortController();
+  const silence = pause(REAL_CLOCK, SILENCE_MS, ended.signal);
+  const connection = await Promise.race([opening, silence]).finally(() => ended.abort());
   if (connection !== undefined || handshake.hasHello) return await opening;
   if (!await Promise.race([speaksHttp(place), opening.then(() => false)])) return await opening;
   handshake.attempt.abort();
@@ -327,10 +283,14 @@ async function speaksHttp(place: ReplicaAddress): Promise<boolean> {
 }
 
 function endOf(
-  error: ConnectError,
+  error: unknown,
   place: ReplicaAddress,
   { secret, cluster, secretAdvice = "add --config FILE, or set QUARTET_SECRET" }: TcpLinkOptions,
 ): AttemptEnd {
+  if (!(error instanceof ConnectError)) {
+    const message = error instanceof Error ? error.message : String(error);
+    return { kind: "answered", result: fail({ code: "internal", message }) };
+  }
   if (error.failure !== undefined) {
     const { code } = error.failure;
     const isBare = code === "unauthorized" && secret === undefined && cluster === undefined;

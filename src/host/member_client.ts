@@ -46,7 +46,7 @@ export class MemberClient {
 
   /** Follows a change of the members. */
   configure(): void {
-    this.#caller?.learn(this.#config.members);
+    this.#caller?.link.learn(this.#config.members);
   }
 
   /** Closes all connections permanently. */

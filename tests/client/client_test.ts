@@ -44,10 +44,10 @@ function started(coordinator?: string): { link: ScriptedLink; client: Client; ou
 
 Deno.test("a client stays with the replica that answered first", () => {
   const { link, client, outcomes } = started();
-  client.request(0, GET, (outcome) => outcomes.push(outcome));
+  client.begin(0, GET, (outcome) => outcomes.push(outcome));
   link.end(1, REFUSED);
   link.end(2, ANSWERED);
-  client.request(10, GET, (outcome) => outcomes.push(outcome));
+  client.begin(10, GET, (outcome) => outcomes.push(outcome));
   link.end(11, ANSWERED);
   assertEquals(link.asked(), ["r1", "r2", "r2"]);
   assertEquals(outcomes.map(({ replica, result }) => [replica, result.ok]), [["r2", true], ["r2", true]]);
@@ -56,7 +56,7 @@ Deno.test("a client stays with the replica that answered first", () => {
 
 Deno.test("a write goes to the next replica only when no connection to the first could be made", () => {
   const { link, client, outcomes } = started();
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   link.end(1, { kind: "answered", result: fail({ code: "connection_lost", message: "lost" }) });
   assertEquals(link.asked(), ["r1"]);
   assertEquals(outcomes[0]!.result, fail({ code: "connection_lost", message: "lost" }));
@@ -64,7 +64,7 @@ Deno.test("a write goes to the next replica only when no connection to the first
 
 Deno.test("a definite refusal of the coordinator is returned and not tried elsewhere", () => {
   const { link, client, outcomes } = started();
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   link.end(1, { kind: "answered", result: fail({ code: "unavailable", message: "1 is live" }) });
   assertEquals(link.asked(), ["r1"]);
   assertEquals(outcomes.length, 1);
@@ -73,7 +73,7 @@ Deno.test("a definite refusal of the coordinator is returned and not tried elsew
 Deno.test("a replica out of service is skipped, and its answer is returned if no other replica can be reached", () => {
   const outOfService = fail({ code: "unavailable", message: "r1 has stopped", elsewhere: true } as const);
   const { link, client, outcomes } = started();
-  const ask = (): void => client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  const ask = (): void => client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   ask();
   link.end(1, { kind: "answered", result: outOfService });
   link.end(2, ANSWERED);
@@ -89,18 +89,18 @@ Deno.test("a replica out of service is skipped, and its answer is returned if no
 Deno.test("a client turns away from its coordinator once, however many requests report it", () => {
   const { link, client } = started();
   for (let i = 0; i < 2; i++) client.turnAway("r1");
-  client.request(0, PUT, () => {});
+  client.begin(0, PUT, () => {});
   client.turnAway();
-  client.request(0, PUT, () => {});
+  client.begin(0, PUT, () => {});
   client.turnTo("r2", { stays: true });
   client.turnAway("r2");
-  client.request(0, PUT, () => {});
+  client.begin(0, PUT, () => {});
   assertEquals(link.asked(), ["r2", "r3", "r2"]);
 });
 
 Deno.test("when no replica can be reached the failure is definite and names them all", () => {
   const { link, client, outcomes } = started();
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   for (let i = 0; i < 3; i++) link.end(i, REFUSED);
   const { result } = outcomes[0]!;
   assert(!result.ok);
@@ -119,7 +119,7 @@ Deno.test("the first replica gets enough time to connect, and others are asked o
   const link = new ScriptedLink();
   const outcomes: Outcome[] = [];
   const client = new Client({ replicas: ["r1", "r2", "r3"], link, timeoutMs: 150 });
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   assertEquals(link.attempts[0]!.attempt.connectByMs, 100);
   link.end(100, { kind: "unreachable", reason: "no answer" });
   assertEquals(link.attempts[1]!.attempt.connectByMs, 150);
@@ -136,7 +136,7 @@ Deno.test("the first replica gets enough time to connect, and others are asked o
 
 Deno.test("a given coordinator is the only one asked", () => {
   const { link, client, outcomes } = started("r2");
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   link.end(1, REFUSED);
   assertEquals(link.asked(), ["r2"]);
   const { result } = outcomes[0]!;
@@ -146,7 +146,7 @@ Deno.test("a given coordinator is the only one asked", () => {
 
 Deno.test("asking one replica directly does not move the choice of coordinator", () => {
   const { link, client, outcomes } = started();
-  client.ask(0, "r3", { op: "status" }, (outcome) => outcomes.push(outcome));
+  client.begin(0, { op: "status" }, (outcome) => outcomes.push(outcome), { replica: "r3" });
   link.end(1, ANSWERED);
   assertEquals(client.coordinator, "r1");
   assertEquals(outcomes[0]!.replica, "r3");
@@ -154,7 +154,7 @@ Deno.test("asking one replica directly does not move the choice of coordinator",
 
 Deno.test("a write without an answer by its deadline ends once, as an unknown outcome", () => {
   const { link, client, outcomes } = started();
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   client.onTick(999);
   assertEquals(outcomes.length, 0);
   client.onTick(1000);
@@ -173,7 +173,7 @@ Deno.test("a write without an answer by its deadline ends once, as an unknown ou
 
 Deno.test("a read without an answer by its deadline is definite: reading changes nothing", () => {
   const { client, outcomes } = started();
-  client.request(0, GET, (outcome) => outcomes.push(outcome));
+  client.begin(0, GET, (outcome) => outcomes.push(outcome));
   client.onTick(1000);
   const { result } = outcomes[0]!;
   assert(!result.ok && isDefinite(result.failure));
@@ -181,7 +181,7 @@ Deno.test("a read without an answer by its deadline is definite: reading changes
 
 Deno.test("a change of the configuration without an answer may have happened", () => {
   const { client, outcomes } = started();
-  client.request(0, { op: "configure", number: 1, content: {} }, (outcome) => outcomes.push(outcome));
+  client.begin(0, { op: "configure", number: 1, content: {} }, (outcome) => outcomes.push(outcome));
   client.onTick(1000);
   const { result } = outcomes[0]!;
   assert(!result.ok && !isDefinite(result.failure));
@@ -189,7 +189,7 @@ Deno.test("a change of the configuration without an answer may have happened", (
 
 Deno.test("each replica gets its share of the time to connect, and time is left to answer", () => {
   const { link, client } = started();
-  client.request(0, GET, () => {});
+  client.begin(0, GET, () => {});
   assertEquals(link.attempts[0]!.attempt.connectByMs, 250);
   link.end(250, REFUSED);
   link.end(500, REFUSED);
@@ -201,14 +201,14 @@ Deno.test("a link may answer during the call", () => {
   const link: Link = { attempt: (_, done) => done(0, ANSWERED) };
   const client = new Client({ replicas: ["r1"], link, timeoutMs: 1000 });
   let isDone = false;
-  client.request(0, GET, () => isDone = true);
+  client.begin(0, GET, () => isDone = true);
   assert(isDone);
 });
 
 Deno.test("requests in flight end independently, in any order", () => {
   const { link, client } = started();
   const ended: number[] = [];
-  for (let i = 0; i < 3; i++) client.request(i, GET, () => ended.push(i));
+  for (let i = 0; i < 3; i++) client.begin(i, GET, () => ended.push(i));
   link.attempts[2]!.done(5, ANSWERED);
   link.attempts[0]!.done(6, ANSWERED);
   client.onTick(1001);
@@ -222,7 +222,7 @@ function refusal(code: Failure["code"], message: string = code): AttemptEnd {
 /** The result of a put whose attempts end like this. */
 function resultAfter(...ends: AttemptEnd[]): Outcome["result"] {
   const { link, client, outcomes } = started();
-  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  client.begin(0, PUT, (outcome) => outcomes.push(outcome));
   for (const end of ends) link.end(1, end);
   assertEquals(link.asked().length, ends.length);
   return outcomes[0]!.result;
@@ -252,10 +252,8 @@ Deno.test("A request waits beyond its time limit while long answers keep arrivin
     let [nowMs, isOver] = [0, false];
     const link = { attempt(): void {}, flowedMs: () => Math.min(nowMs, flowsUntilMs!) };
     const client = new Client({ replicas: ["r1"], timeoutMs: 1000, link });
-    client.request(0, { op: "get", key: 1 }, () => isOver = true, 1000, {
-      leftMs: (atMs) => 9000 - atMs,
-      isElastic: false,
-    });
+    const limit = { leftMs: (atMs: number) => 9000 - atMs, isElastic: false };
+    client.begin(0, { op: "get", key: 1 }, () => isOver = true, { limit });
     while (!isOver) client.onTick(nowMs += 100);
     assertEquals(nowMs, endsAtMs);
   }

@@ -124,7 +124,7 @@ Deno.test("Own delays stretch the timeout of a command at most five times, and n
   const cases: [(caller: Caller) => Promise<Outcome>, number, number][] = [
     [(caller) => caller.request(PUT), 20, 1000],
     [(caller) => caller.request(PUT), 500, 5000],
-    [(caller) => new Promise((done) => caller.sendTo("r1", PUT, undefined, done, limit)), 500, 1000],
+    [(caller) => new Promise((done) => caller.send(PUT, { replica: "r1", limit }, done)), 500, 1000],
   ];
   for (const [begin, tickMs, endMs] of cases) {
     const stage = new Stage();

@@ -100,7 +100,9 @@ Deno.test("A request that has timed out while connecting is not sent when the co
   const client = new Client({ replicas: ["r1"], link, timeoutMs: 20_000 });
   const nowMs = performance.now();
   const puts = [1, 20_000].map((timeoutMs) =>
-    new Promise<Outcome>((done) => client.request(nowMs, { op: "put", key: 1, value: "x" }, done, timeoutMs))
+    new Promise<Outcome>((done) =>
+      client.begin(nowMs, { op: "put", key: 1, value: "x" }, done, { timeoutMs })
+    )
   );
   client.onTick(nowMs + 1);
   const outcomes = await Promise.all(puts).finally(() => link.close());
@@ -115,7 +117,7 @@ Deno.test("Requests that wait for the same frozen replica end with the first of 
   const client = new Client({ replicas: ["r1"], link, timeoutMs: 1000 });
   const nowMs = performance.now();
   const asked = [1000, 20_000].map((timeoutMs) =>
-    new Promise<Outcome>((done) => client.ask(nowMs, "r1", { op: "status" }, done, timeoutMs))
+    new Promise<Outcome>((done) => client.begin(nowMs, { op: "status" }, done, { replica: "r1", timeoutMs }))
   );
   for (let ms = 20; ms < 600; ms += 20) client.onTick(nowMs + ms);
   link.close();

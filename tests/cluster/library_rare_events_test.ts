@@ -23,7 +23,7 @@ Deno.test("A late answer does not bring the client back to a replica that it has
           done(5, { kind: "answered", result: ok({ kind: "registered", client: "any answer" }) }),
     },
   });
-  client.request(0, { op: "watch" }, () => {});
+  client.begin(0, { op: "watch" }, () => {});
   client.turnAway("r1"); // as after a put that r1 could not carry out
   answer();
   assertEquals(client.coordinator, "r2");

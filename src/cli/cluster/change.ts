@@ -381,7 +381,7 @@ export async function findMove(
   if (!config || !config.ok) return undefined;
   // The client's cluster file may not list newly added members.
   const others = config.value.members.filter(({ id }) => !views.some(({ replica }) => replica.id === id));
-  call.caller.learn(others);
+  call.caller.link.learn(others);
   const statuses = statusesIn([
     ...views,
     ...await askStatuses(call.caller, others, silenceMs(call, ANSWER_MS)),

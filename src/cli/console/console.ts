@@ -83,7 +83,7 @@ class Console {
       if (!session.isOver) process.stdout.write("\n");
       if (this.#running === undefined) resolve();
     });
-    session.caller.watch((replica) => this.#onLost(replica).catch(reject));
+    session.caller.link.onLost = (replica) => this.#onLost(replica).catch(reject);
     this.#prompt();
   }
 

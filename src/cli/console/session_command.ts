@@ -89,6 +89,6 @@ async function findPlace(
   const state = new SessionState(knownCluster(present.value), begin);
   state.keyspace = keyspace;
   const caller = first.another();
-  caller.learn(members);
+  caller.link.learn(members);
   return { caller, state };
 }

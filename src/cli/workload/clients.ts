@@ -148,7 +148,7 @@ export class WorkloadClients {
       const dueMs = startMs + step.atMs;
       if (history.nowMs() - dueMs > LATE_MS_MAX) continue;
       if (step.coordinator !== "") {
-        own.learn(cluster.members);
+        own.link.learn(cluster.members);
         own.turnTo(step.coordinator, { stays: false });
       }
       await pauseFor(dueMs - history.nowMs(), signal);

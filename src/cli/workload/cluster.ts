@@ -92,7 +92,7 @@ export class WorkloadCluster {
       // The replica has left without handing over its writes.
       if (gone.includes(id)) history.write(encodeDiskLoss({ replica: id, atMs }));
     }
-    this.#call.caller.learn(members);
+    this.#call.caller.link.learn(members);
     this.ids.splice(0, Infinity, ...ids);
     this.#members = members;
     this.#keyspace = keyspace;

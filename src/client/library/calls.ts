@@ -71,7 +71,8 @@ export class Calls {
    */
   apart(first?: string): Calls {
     const caller = this.#caller.beside();
-    if (first !== undefined) caller.turnToMember(first);
+    const name = first && caller.nameOfMember(first);
+    if (name) caller.turnTo(name, { stays: false });
     return new Calls(caller, this.#defaults, this.#closing);
   }
 

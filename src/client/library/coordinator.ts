@@ -62,7 +62,9 @@ export class Coordinator {
   onUse(): void {
     const wallMs = this.#caller.clock.wallMs();
     if (this.#hasHeartbeats && wallMs - this.#usedWallMs > UNUSED_MS_MAX) {
-      for (const replica of this.#caller.candidates) this.#caller.retire(replica, { evenIfDirect: true });
+      for (const replica of this.#caller.candidates) {
+        this.#caller.link.retire?.(replica, { evenIfDirect: true });
+      }
     }
     this.#usedWallMs = wallMs;
   }
@@ -83,9 +85,9 @@ export class Coordinator {
   ): void {
     if (route === undefined || route !== this.#route || route.replica !== this.#caller.coordinator) return;
     mark("coordinator: left after a failure");
-    if (this.isOpen(route)) this.#caller.retire(route.replica);
+    if (this.isOpen(route)) this.#caller.link.retire?.(route.replica);
     this.#caller.turnAway(route.replica);
-    if (silent !== undefined) this.#passOver(this.#caller.nameOfMember(silent));
+    if (silent !== undefined) this.#passOver(this.#caller.nameOfMember(silent) ?? silent);
   }
 
   /**

@@ -162,7 +162,11 @@ export class Dispatcher {
       this.#preparing.delete(calls);
       resumeAll(calls, "preparing");
     };
-    this.#caller.connect(first.request, first.attemptMs(nowMs, first), first, { onOpen, onFailed });
+    this.#caller.send(
+      first.request,
+      { timeoutMs: first.attemptMs(nowMs, first), limit: first, onOpen },
+      onFailed,
+    );
   }
 
   #await(calls: readonly Call[], prerequisite: Prerequisite): void {

@@ -70,11 +70,11 @@ export class Executions {
       this.#policy.onSent(sentMs, request.op === "txn" ? request.then.length || 1 : calls.length);
       this.#tickLater(sentMs);
     }
-    this.#caller.sendTo(route.replica, request, timeoutMs, (outcome) => {
+    this.#caller.send(request, { replica: route.replica, timeoutMs, limit: calls[0] }, (outcome) => {
       const nowMs = this.#caller.clock.nowMs();
       if (isHedged) this.#onOutcome(nowMs, entry, outcome);
       else done(nowMs, outcome, request);
-    }, calls[0]);
+    });
   }
 
   /** Stops the timer for good. */
@@ -189,20 +189,15 @@ export class Executions {
     const writers = isRepeatable && isWrite ? calls : [];
     for (const call of writers) call.openHedgeCount++;
     entry.hedgedTo = [...entry.hedgedTo, replica];
-    this.#caller.sendTo(
-      replica,
-      hedged,
-      Math.max(1, Math.round(sentMs + timeoutMs - hedgedMs)),
-      (outcome) => {
-        const nowMs = this.#caller.clock.nowMs();
-        const isRefused = !outcome.result.ok && isDefinite(outcome.result.failure);
-        for (const call of writers) if (isRefused && call.openHedgeCount > 0) call.openHedgeCount--;
-        const hasWon = this.#inFlight.has(entry) && isGood(hedged, outcome);
-        onRaced?.(nowMs, hasWon);
-        if (hasWon && hedged !== STATUS) this.#end(nowMs, entry, outcome, hedged);
-      },
-      calls[0],
-    );
+    const leftMs = Math.max(1, Math.round(sentMs + timeoutMs - hedgedMs));
+    this.#caller.send(hedged, { replica, timeoutMs: leftMs, limit: calls[0] }, (outcome) => {
+      const nowMs = this.#caller.clock.nowMs();
+      const isRefused = !outcome.result.ok && isDefinite(outcome.result.failure);
+      for (const call of writers) if (isRefused && call.openHedgeCount > 0) call.openHedgeCount--;
+      const hasWon = this.#inFlight.has(entry) && isGood(hedged, outcome);
+      onRaced?.(nowMs, hasWon);
+      if (hasWon && hedged !== STATUS) this.#end(nowMs, entry, outcome, hedged);
+    });
   }
 
   #switchTo(nowMs: number, replica: string, { route, sentMs }: Execution): void {

@@ -116,7 +116,7 @@ export class Workload {
       this.record(request.keyspace, operation);
       done(operation, result);
     };
-    client.request(queue.nowMs, request, onOutcome);
+    client.begin(queue.nowMs, request, onOutcome);
     queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
   }
 
@@ -138,7 +138,7 @@ export class Workload {
     const { world: { queue }, profile } = this.#options;
     const { client } = this.#clientOf(number);
     const waitMs = request.op === "watch" ? request.wait_ms ?? WATCH_MS_DEFAULT : 0;
-    client.request(queue.nowMs, request, ({ result }) => done(result));
+    client.begin(queue.nowMs, request, ({ result }) => done(result));
     queue.after(profile.timeoutMs + waitMs, () => client.onTick(queue.nowMs));
   }
 

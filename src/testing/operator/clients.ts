@@ -39,7 +39,7 @@ export class Clients {
       if (up.length === 0) continue;
       const { id, host } = random.pick(up);
       const keyspace = random.pick(lab.keyspaces);
-      this.#caller.learn([{ id, host, port: 0 }]);
+      this.#caller.link.learn([{ id, host, port: 0 }]);
       const { mode, siblings } = lab.placementOf(keyspace)!.config;
       const level = mode === "strong" ? "LINEARIZABLE" : random.pick(["ONE", "QUORUM", "ALL"] as const);
       lab.spawn(siblings ? this.#useSiblings(id, keyspace, level) : this.#use(id, keyspace, level));
@@ -50,7 +50,7 @@ export class Clients {
   async readAll(): Promise<void> {
     const { judge, world, members, keyspaces } = this.#lab;
     const { id, host } = this.#random.pick(members);
-    this.#caller.learn([{ id, host, port: 0 }]);
+    this.#caller.link.learn([{ id, host, port: 0 }]);
     for (const keyspace of keyspaces) {
       const shown = await this.#scan(id, keyspace);
       if (typeof shown === "string") {
