@@ -64,6 +64,10 @@ class Shrinker {
   async run(): Promise<Shrunk> {
     await this.#removeKeys();
     await this.#removeItems((scenario) => scenario.faults, (scenario, faults) => ({ ...scenario, faults }));
+    await this.#removeItems(
+      ({ backlogs = [] }) => backlogs,
+      (scenario, backlogs) => ({ ...scenario, backlogs }),
+    );
     await this.#removeClients();
     await this.#removeItems((scenario) => scenario.steps, (scenario, steps) => ({ ...scenario, steps }));
     // A scenario with fewer steps may need fewer faults.
@@ -143,7 +147,9 @@ class Shrinker {
 
   /** Tries to end the fault phase soon after the last step or fault. */
   async #shorten(): Promise<void> {
-    const { phases, steps, faults } = this.#scenario;
+    const { phases, steps, faults, backlogs = [] } = this.#scenario;
+    // A shorter run would leave a backlog unfinished.
+    if (backlogs.length > 0) return;
     const lastMs = Math.max(
       0,
       ...steps.map(({ atMs }) => atMs),

@@ -18,7 +18,7 @@ import { Moves } from "./faults/moves.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { GroupWatch } from "./group_watch.ts";
 import { holdersIn } from "./holders.ts";
-import { CALL_JUDGES, judgeCalls } from "./programs/call_judges.ts";
+import { callJudgesOf, judgeCalls } from "./programs/call_judges.ts";
 import { Programs } from "./programs/programs.ts";
 import { StoredWrites } from "./programs/stored_writes.ts";
 import {
@@ -379,6 +379,7 @@ export class SimRun {
     const programs = this.#library?.programs;
     const clients = programs ?? workload;
     clients.start(scenario.steps);
+    programs?.startBacklogs(scenario.backlogs ?? []);
     await world.runUntil(faultsMs);
     nemesis.heal();
     this.network.calm();
@@ -437,11 +438,12 @@ export class SimRun {
 
   #judgeCalls(histories: ReadonlyMap<string, History>): Finding[] {
     if (this.#library === undefined) return [];
-    const { programs: { calls, watched }, stored } = this.#library;
+    const { programs: { calls, watched, backlogs }, stored } = this.#library;
     const { scenario, config, configs, nemesis, disturbances } = this;
     return judgeCalls({
       calls,
       watched,
+      backlogs,
       stored,
       histories,
       scenario,
@@ -454,7 +456,8 @@ export class SimRun {
 
   /** The number of checked keyspaces, by checker. The simulator's own checks and those of calls are counted once. */
   #judgedCounts(histories: ReadonlyMap<string, History>): Map<string, number> {
-    const counts = new Map(["simulator", ...this.#library ? CALL_JUDGES : []].map((judge) => [judge, 1]));
+    const ofCalls = this.#library ? callJudgesOf(this.scenario) : [];
+    const counts = new Map(["simulator", ...ofCalls].map((judge) => [judge, 1]));
     for (const judge of [...histories.keys()].flatMap((keyspace) => judgesOf(this, keyspace))) {
       counts.set(judge, (counts.get(judge) ?? 0) + 1);
     }

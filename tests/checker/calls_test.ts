@@ -1,6 +1,7 @@
 /** Tests of the judges in `src/checker/calls/`: each accepts a right run, and objects to a wrong one. @module */
 import { assertEquals } from "@std/assert";
 import type { BrokenPromise, Call, StoredWrite } from "../../src/checker/calls/call.ts";
+import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../src/checker/calls/healthy.ts";
 import { judgeLimits } from "../../src/checker/calls/limits.ts";
 import { judgeProgress } from "../../src/checker/calls/progress.ts";
 import { type Excuses, judgeReadYourWrites } from "../../src/checker/calls/read_your_writes.ts";
@@ -18,6 +19,7 @@ function call(op: Operation["op"], invokedMs: number, endedMs: number, fields: F
     keyspace: "main",
     limitMs: 1000,
     pausedMs: 0,
+    standstills: [],
     isQueued: false,
     sentMs: invokedMs,
     sentTo: ["r1"],
@@ -43,16 +45,27 @@ function kinds(broken: readonly BrokenPromise[]): string {
   return broken.map(({ kind }) => kind).join();
 }
 
-Deno.test("A call is late after its limit, unless its program was paused or it was queued", () => {
+Deno.test("A call is late after its limit, and only the default limit leaves out one freeze", () => {
   const judge = (endedMs: number, fields?: Fields): string =>
     kinds(judgeLimits([call("get", 0, endedMs, fields)]));
+  const still = (...spans: [number, number][]): Fields => ({
+    standstills: spans.map(([beginMs, endMs]) => ({ beginMs, endMs })),
+  });
   assertEquals([judge(1040), judge(1100)], ["", "late"]);
-  assertEquals([judge(1100, { pausedMs: 100 }), judge(1100, { isQueued: true })], ["", ""]);
   assertEquals([judge(50, { abortedMs: 50 }), judge(55, { abortedMs: 50 })], ["", "abort_ignored"]);
-  const behindPut = (fields: Fields): string =>
-    kinds(judgeLimits([call("put", 0, 500), call("put", 1, 1500, { sentMs: 500, ...fields })]));
-  assertEquals([behindPut({}), behindPut({ hasDefaultLimit: true })], ["late", ""]);
-  assertEquals(behindPut({ hasDefaultLimit: true, sentMs: 1 }), "late");
+  assertEquals([judge(1400, still([0, 400])), judge(1400, still([990, 1390]))], ["late", ""]);
+  const frozenTwice = { ...still([0, 400], [500, 850]), hasDefaultLimit: true };
+  assertEquals([judge(1400, frozenTwice), judge(1750, frozenTwice)], ["", "late"]);
+  assertEquals(judge(1200, { ...still([0, 200], [300, 500]), hasDefaultLimit: true }), "late");
+});
+
+Deno.test("The limit of an unsent call begins again when a call ahead of it is answered", () => {
+  const behind = (first: Call, fields: Fields = {}): string =>
+    kinds(judgeLimits([first, call("put", 1, 1500, { sentMs: 500, ...fields })]));
+  const [answered, ofOtherKey] = [call("put", 0, 500), call("get", 0, 500, { key: "other" })];
+  assertEquals([behind(answered), behind(answered, { sentMs: 1 })], ["", "late"]);
+  assertEquals([behind(ofOtherKey), behind(ofOtherKey, { isQueued: true })], ["late", ""]);
+  assertEquals(behind(unknown("put", 0, 500), { isQueued: true }), "late");
   const behindTimeout = (fields: Fields): string =>
     kinds(
       judgeLimits([
@@ -61,6 +74,31 @@ Deno.test("A call is late after its limit, unless its program was paused or it w
       ]),
     );
   assertEquals([behindTimeout({}), behindTimeout({ hasSteps: true })], ["late", ""]);
+});
+
+Deno.test("In a healthy cluster a call fails only if its program has hurried it", () => {
+  const judge = (each: Call): string => kinds(judgeHealthyCalls([each], 1000));
+  const timedOut = (fields?: Fields): string => judge(unknown("put", 0, 9, fields));
+  assertEquals([judge(call("put", 0, 9)), judge(call("put", 0, 9, { outcome: "fail", code: "conflict" }))], [
+    "",
+    "",
+  ]);
+  assertEquals([timedOut(), timedOut({ limitMs: 5 }), timedOut({ abortedMs: 9 })], ["failed", "", ""]);
+});
+
+Deno.test("A backlog ends without a failure, keeps its lease, and leaves the values of its writes", () => {
+  const expected = new Map([["k", "2"]]);
+  const right = { keyspace: "main", name: "2 puts", errors: [], rejectedCount: 0, expected, found: expected };
+  const judge = (fields: Partial<BacklogOutcome>): string => kinds(judgeBacklog({ ...right, ...fields }));
+  assertEquals([judge({}), judge({ errors: ["timeout"] }), judge({ found: undefined })], [
+    "",
+    "failed",
+    "unfinished",
+  ]);
+  assertEquals([judge({ lostLease: "expired" }), judge({ rejectedCount: 1 })], ["lease_lost", "rejected"]);
+  for (const found of [new Map(), new Map([["k", "1"]]), new Map([...expected, ["other", "1"]])]) {
+    assertEquals(judge({ found }), "wrong_value");
+  }
 });
 
 Deno.test("A put is stored once at most, and not after a definite failure", () => {

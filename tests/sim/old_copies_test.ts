@@ -154,7 +154,7 @@ Deno.test("H32: after --restore on all replicas, every key of the copies is ther
 Deno.test("H32: seeds put back one directory, several and all", () => {
   const kinds = new Set<string>();
   for (let seed = 0; seed < 30; seed++) {
-    const { faults, cluster } = drawScenario(seed);
+    const { faults, cluster } = drawScenario(seed, { moves: false });
     const count = faults.find(({ kind }) => kind === "restore")?.replicas.length;
     if (count !== undefined) kinds.add(count === 1 ? "one" : count < cluster.replicas ? "several" : "all");
   }

@@ -1,7 +1,7 @@
 /** Tests of simulated programs, and of their connections. @module */
 import { assert, assertEquals } from "@std/assert";
 import type { AttemptEnd } from "../../src/client/client.ts";
-import { parseScenario } from "../../src/sim/scenario/document.ts";
+import { parseScenario, scenarioDocument } from "../../src/sim/scenario/document.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
 import type { Scenario } from "../../src/sim/scenario/scenario.ts";
 import { SimRun } from "../../src/sim/sim_run.ts";
@@ -111,6 +111,47 @@ Deno.test("With library, batches or steers, the calls of a scenario go through t
     "10001 v2",
     "1 last of 1",
   ]);
+});
+
+Deno.test("A backlog under a lock passes in a healthy cluster, and is reported if the cluster fails", async () => {
+  const replicas = ["r1", "r2", "r3"];
+  const kindsAfter = async (faults: readonly object[]): Promise<string[]> => {
+    const { findings } = await runScenario(scenarioOf({
+      cluster: { replicas: 3, keyspace: { main: { keys: "text", mode: "strong" } } },
+      phases: { faults_ms: 8000, calm_ms: 3000, reads_ms: 0, healthy: true },
+      clients: { library: true },
+      backlog: [
+        {
+          at_ms: 2000,
+          client: 1,
+          keyspace: "main",
+          op: "transaction",
+          count: 300,
+          lease: "lock",
+          ttl_ms: 3000,
+          busy_ms: 5000,
+        },
+      ],
+      fault: [{ kind: "slow_disk", replicas, first_ms: 200, last_ms: 200, at_ms: 1900 }, ...faults],
+    }));
+    return findings.filter(({ judge }) => judge === "healthy").map(({ kind }) => kind);
+  };
+  assertEquals(await kindsAfter([]), []);
+  assertEquals(
+    await kindsAfter([{ kind: "pause", at_ms: 4500, for_ms: 3400, replicas }]),
+    ["lease_lost"],
+  );
+});
+
+Deno.test("About one seed in eight has a healthy cluster with backlogs, and others have a busy program", () => {
+  const drawn = Array.from({ length: 80 }, (_, seed) => drawScenario(seed));
+  const healthy = drawn.filter(({ phases }) => phases.healthy);
+  assert(healthy.length >= 5 && healthy.length <= 15, `${healthy.length} of 80`);
+  for (const scenario of healthy) {
+    assert(scenario.backlogs?.length && scenario.faults.every(({ kind }) => kind === "slow_disk"));
+    assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
+  }
+  assert(drawn.some(({ steps }) => steps.some(({ busyMs }) => busyMs)));
 });
 
 Deno.test("About two seeds in five use the library, some of them behind a balancer", () => {

@@ -208,7 +208,7 @@ Deno.test("A change of the configuration adds a keyspace, and no data is lost", 
 
 Deno.test("Equal seeds reach equal marks, and counting them changes nothing", async () => {
   const runs = [new Map<string, number>(), new Map<string, number>()];
-  const scenario = shortened(drawScenario(11));
+  const scenario = shortened(drawScenario(11, { moves: false }));
   const traces = [];
   for (const marks of runs) traces.push((await runScenario(scenario, { marks })).trace);
   traces.push((await runScenario(scenario)).trace);

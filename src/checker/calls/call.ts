@@ -15,6 +15,8 @@ export interface Call {
   readonly hasSteps?: boolean;
   /** For how long the program was paused during the call. */
   readonly pausedMs: number;
+  /** Those pauses, in order. */
+  readonly standstills: readonly Standstill[];
   readonly abortedMs?: number | undefined;
   /** Whether the call may have waited in the library's queue. */
   readonly isQueued: boolean;
@@ -26,6 +28,12 @@ export interface Call {
   readonly hasFallenBack: boolean;
   /** The replica behind the balancer, if it lacked a majority at both ends of the call while another had one. */
   readonly cutOff?: string | undefined;
+}
+
+/** A time in which a program ran no timers and read no answers. */
+export interface Standstill {
+  readonly beginMs: number;
+  readonly endMs: number;
 }
 
 /** A version that a replica has stored, or that a Raft group has committed. A delete has the value null. */

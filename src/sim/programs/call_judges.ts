@@ -1,6 +1,7 @@
 /** Applies the judges of `checker/calls/` to a run whose clients use the library. @module */
 import { groupBy } from "../../base/group_by.ts";
 import type { BrokenPromise, Call, StoredWrite } from "../../checker/calls/call.ts";
+import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../checker/calls/healthy.ts";
 import { judgeLimits } from "../../checker/calls/limits.ts";
 import { judgeProgress } from "../../checker/calls/progress.ts";
 import { judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
@@ -16,19 +17,26 @@ import { type Finding, isAlways } from "../run_judges.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import type { StoredWrites } from "./stored_writes.ts";
 
-export const CALL_JUDGES = [
+const CALL_JUDGES = [
   "limits",
   "at_most_once",
   "write_order",
   "read_your_writes",
   "watches",
   "progress",
+  "healthy",
 ] as const;
+
+/** The judges of calls that apply to a scenario with programs. */
+export function callJudgesOf({ phases }: Scenario): string[] {
+  return CALL_JUDGES.filter((judge) => judge !== "healthy" || phases.healthy);
+}
 
 /** The parts of a run that the judges use. */
 export interface JudgedCalls {
   readonly calls: readonly Call[];
   readonly watched: readonly Watched[];
+  readonly backlogs: readonly BacklogOutcome[];
   readonly histories: ReadonlyMap<string, History>;
   readonly stored: StoredWrites;
   readonly scenario: Scenario;
@@ -51,7 +59,13 @@ export function judgeCalls(run: JudgedCalls): Finding[] {
     ...[...byKey.values()].flatMap((ofKey) => judgeKey(ofKey, run)),
     ...findingsOf("watches", watches),
     ...findingsOf("progress", judgeProgress(calls)),
+    ...findingsOf("healthy", judgeHealth(run)),
   ];
+}
+
+function judgeHealth({ calls, backlogs, scenario: { phases, clients } }: JudgedCalls): BrokenPromise[] {
+  if (!phases.healthy) return [];
+  return [...backlogs.flatMap(judgeBacklog), ...judgeHealthyCalls(calls, clients.timeoutMs)];
 }
 
 function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {

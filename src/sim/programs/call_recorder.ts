@@ -38,7 +38,10 @@ export interface RecorderOptions {
 }
 
 /** What only the program knows of a call. */
-export type Circumstances = Pick<Call, "limitMs" | "hasDefaultLimit" | "pausedMs" | "abortedMs" | "cutOff">;
+export type Circumstances = Pick<
+  Call,
+  "limitMs" | "hasDefaultLimit" | "pausedMs" | "standstills" | "abortedMs" | "cutOff"
+>;
 
 export class CallRecorder {
   readonly calls: Call[] = [];

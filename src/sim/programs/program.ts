@@ -1,4 +1,6 @@
 /** A program that takes the steps of one client, with the real client library. @module */
+import type { Random } from "../../base/random.ts";
+import type { Standstill } from "../../checker/calls/call.ts";
 import type { Watched } from "../../checker/calls/watches.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
@@ -16,6 +18,10 @@ const DEFAULT_LIMIT_MS = 2 * ATTEMPT_MS;
 
 const RECONNECT_MS = 200;
 
+/** A busy program stands still and runs in turns, for times in these ranges. */
+const STANDSTILL_MS = [50, 400] as const;
+const RUNNING_MS = [1, 40] as const;
+
 export interface ProgramOptions
   extends Omit<LinkOptions, "random">, Omit<RecorderOptions, "hasSession" | "nowMs"> {
   readonly profile: ClientProfile;
@@ -28,6 +34,10 @@ export class Program {
   readonly #options: ProgramOptions;
   readonly #sockets: SimSockets;
   readonly #application: Application;
+  readonly #random: Random;
+  readonly #standstills: Standstill[] = [];
+  /** Until when the event loop is busy; undefined if it is not. */
+  #busyUntilMs: number | undefined;
   #kv: KvClient | undefined;
   /** Steps whose time has come. They begin together, so that the library can join them. */
   #due: Step[] = [];
@@ -50,13 +60,29 @@ export class Program {
       onSend: (sent) => this.recorder.onSend(sent),
     });
     this.#application = new Application(world, { name, link: this.#sockets, onBusy(): void {} });
+    this.#random = world.draw(`event loop of ${name}`);
     this.#connect(first);
   }
 
   /** Called at the time of a step. */
   onDue(step: Step): void {
-    if (step.pauseMs) this.#application.pause(step.pauseMs);
+    if (step.pauseMs) this.#standStill(step.pauseMs);
+    if (step.busyMs) this.keepBusy(step.busyMs);
     if (this.#due.push(step) === 1) this.#application.after(0, () => this.#takeDue());
+  }
+
+  /** Makes the program stand still again and again, for this time or until `stop`. */
+  keepBusy(forMs: number): void {
+    const wasBusy = this.#busyUntilMs !== undefined;
+    this.#busyUntilMs = Math.max(this.#busyUntilMs ?? 0, this.#application.nowMs() + forMs);
+    if (!wasBusy) this.#standStillAfter(0);
+  }
+
+  whenConnected(work: (kv: KvClient) => Promise<void>): void {
+    this.#application.after(this.#kv === undefined ? RECONNECT_MS : 0, () => {
+      if (this.#kv === undefined) this.whenConnected(work);
+      else this.#spawn(work(this.#kv));
+    });
   }
 
   /** Takes no further steps. */
@@ -70,6 +96,7 @@ export class Program {
     const { profile, config } = this.#options;
     const application = this.#application;
     const [pausedMs, cutOff] = [application.pausedMs, this.#cutOffReplica()];
+    const invokedMs = application.nowMs();
     const signal = step.abortMs ? this.#signalAfter(step.abortMs) : undefined;
     let abortedMs: number | undefined;
     signal?.addEventListener("abort", () => abortedMs = application.nowMs());
@@ -77,6 +104,7 @@ export class Program {
       limitMs: step.timeoutMs || (profile.defaultLimits ? DEFAULT_LIMIT_MS : profile.timeoutMs),
       hasDefaultLimit: !step.timeoutMs && profile.defaultLimits,
       pausedMs: application.pausedMs - pausedMs,
+      standstills: this.#standstills.filter(({ endMs }) => endMs > invokedMs),
       abortedMs,
       cutOff: cutOff !== undefined && cutOff === this.#cutOffReplica() ? cutOff : undefined,
     });
@@ -85,6 +113,28 @@ export class Program {
     const reader = step.isConcurrent && !needsVersion ? "get" : "read";
     const timeout_ms = step.timeoutMs || undefined;
     this.#spawn(invoke(this.#clientOf(step), request, { reader, signal, timeout_ms }).then(end));
+  }
+
+  #standStillAfter(waitMs: number): void {
+    const { queue } = this.#options.world;
+    queue.after(waitMs + this.#random.between(...RUNNING_MS), () => {
+      if (this.#isOver || queue.nowMs >= this.#busyUntilMs!) {
+        this.#busyUntilMs = undefined;
+        return;
+      }
+      const ms = this.#random.between(...STANDSTILL_MS);
+      this.#standStill(ms);
+      this.#standStillAfter(ms);
+    });
+  }
+
+  /** Standstills that overlap are recorded as one. */
+  #standStill(ms: number): void {
+    const nowMs = this.#application.nowMs();
+    const isStill = nowMs <= (this.#standstills.at(-1)?.endMs ?? -Infinity);
+    const { beginMs, endMs } = isStill ? this.#standstills.pop()! : { beginMs: nowMs, endMs: nowMs };
+    this.#standstills.push({ beginMs, endMs: Math.max(endMs, nowMs + ms) });
+    this.#application.pause(ms);
   }
 
   #connect(first: string): void {

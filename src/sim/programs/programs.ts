@@ -4,8 +4,9 @@ import type { Call } from "../../checker/calls/call.ts";
 import type { Watched } from "../../checker/calls/watches.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { describeOperation } from "../../checker/history/operation_text.ts";
-import type { Step } from "../scenario/scenario.ts";
+import type { Backlog, Step } from "../scenario/scenario.ts";
 import { SimBalancer } from "../world/sim_balancer.ts";
+import { BacklogRun } from "./backlog.ts";
 import { Program, type ProgramOptions } from "./program.ts";
 
 /** The errors of a call that has reached no replica, or too few. */
@@ -15,6 +16,7 @@ const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
 const AT_ONCE_MS = 10;
 
 export class Programs {
+  readonly backlogs: BacklogRun[] = [];
   readonly #options: Omit<ProgramOptions, "program">;
   readonly #programs = new Map<number, Program>();
   #steps: readonly Step[] = [];
@@ -58,6 +60,21 @@ export class Programs {
     }
   }
 
+  startBacklogs(backlogs: readonly Backlog[]): void {
+    const { queue } = this.#options.world;
+    for (const backlog of backlogs) {
+      const { atMs, client, keyspace, busyMs } = backlog;
+      const isStrong = this.#options.config().keyspaces.get(keyspace)?.mode === "strong";
+      const run = new BacklogRun(backlog, { id: this.backlogs.length, isStrong });
+      this.backlogs.push(run);
+      queue.after(Math.max(0, atMs - queue.nowMs), () => {
+        const program = this.#programOf({ client, coordinator: "" });
+        program.whenConnected((kv) => run.run(kv));
+        program.keepBusy(busyMs);
+      });
+    }
+  }
+
   stop(): void {
     for (const program of this.#programs.values()) program.stop();
   }
@@ -91,7 +108,7 @@ export class Programs {
     });
   }
 
-  #programOf({ client, coordinator }: Step): Program {
+  #programOf({ client, coordinator }: Pick<Step, "client" | "coordinator">): Program {
     const program = this.#programs.get(client) ??
       new Program({ ...this.#options, program: client }, coordinator);
     this.#programs.set(client, program);

@@ -18,6 +18,7 @@ import { type Level, LEVELS, parseLevel } from "../../protocol/level.ts";
 import { type Load, loadSteps } from "../clients/load.ts";
 import { isRole, ROLES } from "../faults/roles.ts";
 import {
+  type Backlog,
   type ClientProfile,
   type ClockProfile,
   type ClusterPlan,
@@ -28,6 +29,7 @@ import {
   type Fault,
   FAULT_KINDS,
   type Goals,
+  LEASES,
   type NetworkProfile,
   NO_FAULT,
   type Phases,
@@ -118,8 +120,15 @@ const PHASES: Shape<Phases> = {
     readsMs: DURATION,
     okPerMilleMin: PER_MILLE,
     safetyOnly: FLAG,
+    healthy: FLAG,
   },
-  defaults: { faultsMs: 35_000, calmMs: 15_000, readsMs: 10_000, okPerMilleMin: 0, ...absent("safetyOnly") },
+  defaults: {
+    faultsMs: 35_000,
+    calmMs: 15_000,
+    readsMs: 10_000,
+    okPerMilleMin: 0,
+    ...absent("safetyOnly", "healthy"),
+  },
 };
 
 const CLUSTER: Shape<ClusterPlan> = {
@@ -212,6 +221,7 @@ const CALL_FIELDS = [
   "timeoutMs",
   "abortMs",
   "pauseMs",
+  "busyMs",
   "omitsKeyspace",
   "watchMs",
   "watchesAll",
@@ -236,6 +246,7 @@ const STEP: Shape<Step> = {
     timeoutMs: DURATION,
     abortMs: DURATION,
     pauseMs: DURATION,
+    busyMs: DURATION,
     omitsKeyspace: FLAG,
     watchMs: DURATION,
     watchesAll: FLAG,
@@ -252,6 +263,23 @@ const STEP: Shape<Step> = {
     coordinator: "",
     ...absent(...CALL_FIELDS),
   },
+};
+
+const BACKLOG: Shape<Backlog> = {
+  kinds: {
+    atMs: DURATION,
+    client: WHOLE,
+    keyspace: ID,
+    op: oneOf(["put", "increment", "transaction"]),
+    count: SOME,
+    keys: SOME,
+    valueChars: WHOLE,
+    hasReads: FLAG,
+    lease: oneOf(LEASES),
+    ttlMs: DURATION,
+    busyMs: DURATION,
+  },
+  defaults: { keys: 1, valueChars: 0, hasReads: false, lease: "none", ttlMs: 10_000, busyMs: 0 },
 };
 
 /** The `[load]` table. A load is converted to steps, and not kept in the scenario. */
@@ -291,6 +319,7 @@ export function parseScenario(document: unknown): Result<Scenario, string> {
   const seed = top.optional("seed", WHOLE) ?? 0;
   const phases = table("phases", PHASES);
   const { batches, steers, ...clients } = table("clients", CLIENTS);
+  const backlogs = tables("backlog", BACKLOG);
   const scenario: Scenario = {
     name: top.required("name", TEXT),
     seed,
@@ -303,6 +332,7 @@ export function parseScenario(document: unknown): Result<Scenario, string> {
     clocks: tables("clock", CLOCK),
     faults: tables("fault", FAULT),
     steps: [...tables("step", STEP), ...loadSteps(table("load", LOAD), { seed, endMs: phases.faultsMs })],
+    ...backlogs.length > 0 && { backlogs },
     goals: table("goals", GOALS),
   };
   top.finish();
@@ -319,6 +349,7 @@ export function scenarioDocument(scenario: Scenario): Record<string, unknown> {
     clock: clocks.map((clock) => tableOf(clock, CLOCK)),
     fault: faults.map((fault) => tableOf(fault, FAULT)),
     step: steps.map((step) => tableOf(step, STEP)),
+    backlog: (scenario.backlogs ?? []).map((backlog) => tableOf(backlog, BACKLOG)),
   };
   return {
     name,
@@ -385,12 +416,15 @@ function problemIn(scenario: Scenario): string | undefined {
   const led = roles.find((role) => role !== "some");
   if (led !== undefined && !isLed) return `a scenario without a strong keyspace has no ${led}`;
   const declared = new Set(configsOf(scenario).flatMap(({ keyspaces }) => [...keyspaces.keys()]));
-  const step = steps.find(({ keyspace }) => !declared.has(keyspace));
+  const step = [...steps, ...scenario.backlogs ?? []].find(({ keyspace }) => !declared.has(keyspace));
   if (step) return `[[step]] or [load]: there is no keyspace ${step.keyspace}`;
   const needsLibrary = scenario.clients.balancer || scenario.clients.defaultLimits ||
     steps.some((each) => CALL_FIELDS.some((name) => each[name]));
   if (needsLibrary && !scenario.clients.library) {
     return "[clients]: the fields for programs need library = true";
+  }
+  if (scenario.backlogs !== undefined && !(scenario.clients.library && scenario.phases.healthy)) {
+    return "[[backlog]] needs library = true in [clients], and healthy = true in [phases]";
   }
   const change = faults.find((fault) => fault.change > changes.length)?.change;
   return change === undefined ? undefined : `[[fault]]: there is no change ${change}`;

@@ -9,12 +9,13 @@ import type { Partitioner } from "../../membership/partitioner.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
+import { withBacklogs } from "./draw_backlogs.ts";
 import { withClockSteps } from "./draw_clock_steps.ts";
 import { ConfigDraw, editsOf, type Tables, type Values } from "./draw_config.ts";
 import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS, withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
-import { withPrograms } from "./draw_programs.ts";
+import { withBusyProgram, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
 import { withWander } from "./draw_wander.ts";
@@ -115,6 +116,12 @@ const EXPIRY_PER_MILLE = 200;
 /** Share of the seeds without expiry, a founder or `withoutFile` whose clients use the library. */
 const LIBRARY_PER_MILLE = 480;
 
+/** Share of the seeds without any option that have a healthy cluster, and programs with backlogs. */
+const HEALTHY_PER_MILLE = 125;
+
+/** Share of the other seeds without any option in which a program, if there are any, is busy during an outage. */
+const BUSY_PER_MILLE = 600;
+
 /** The library joins only text keys, and promises most where every replica holds each key and coordinates itself. */
 const SUITS_LIBRARY_PER_MILLE = 650;
 
@@ -166,6 +173,16 @@ interface DrawnKeyspace extends StepKeyspace {
 
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
+  if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
+  if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) {
+    return withBacklogs(drawWithOptions(seed, { library: true, faults: [] }));
+  }
+  const scenario = drawWithOptions(seed, {});
+  const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
+  return isBusy ? withBusyProgram(scenario) : scenario;
+}
+
+function drawWithOptions(seed: number, given: DrawOptions): Scenario {
   const mayMove = given.faults === undefined && !given.expiry && !given.restores;
   const moves = given.moves ?? (mayMove && Random.of(seed, "has moves").chance(MOVES_PER_MILLE));
   const isOpen = Object.keys(given).every((name) => name === "moves");

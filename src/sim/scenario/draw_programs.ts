@@ -38,6 +38,27 @@ export function withPrograms(scenario: Scenario): Scenario {
   return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
 }
 
+/** Makes one program busy whenever a replica is cut off, and lets it write a key that needs that replica. */
+export function withBusyProgram(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "busy program");
+  const cuts = scenario.faults.filter(({ kind, forMs }) => kind === "partition" && forMs >= CUT_OFF_MS);
+  const steps = cuts.flatMap(({ atMs, forMs }, cut) => {
+    const puts = scenario.steps.filter((step) => step.op === "put" && step.atMs <= atMs && !step.pauseMs);
+    if (puts.length === 0) return [];
+    const put = random.pick(puts);
+    return [10, 300, 600, 900].map((afterMs): Step => ({
+      ...put,
+      atMs: atMs + afterMs,
+      level: put.level === "LINEARIZABLE" ? put.level : "ALL",
+      value: `b${cut}.${afterMs}`,
+      isConcurrent: true,
+      busyMs: forMs,
+    }));
+  });
+  const { faultsMs } = scenario.phases;
+  return { ...scenario, steps: [...scenario.steps, ...steps.filter(({ atMs }) => atMs < faultsMs)] };
+}
+
 /** Makes the steps of programs from plain steps, whose keyspaces, keys and levels they reuse. */
 class Habits {
   readonly #random: Random;

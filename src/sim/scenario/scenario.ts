@@ -32,6 +32,8 @@ export interface Scenario {
   readonly faults: readonly Fault[];
   /** The requests of all clients, in any order. */
   readonly steps: readonly Step[];
+  /** Needs `library` and `healthy`. */
+  readonly backlogs?: readonly Backlog[];
   readonly goals: Goals;
 }
 
@@ -76,6 +78,8 @@ export interface Phases {
   readonly okPerMilleMin: number;
   /** Whether the settings may be too slow or too strict for these phases, so that only safety is judged. */
   readonly safetyOnly?: boolean;
+  /** Whether the faults are so mild that no call of a program may fail. */
+  readonly healthy?: boolean;
 }
 
 /** The initial cluster: replicas r1, r2, …, and tables as in `cluster.toml`. */
@@ -303,12 +307,37 @@ export interface Step {
   readonly abortMs?: number;
   /** The program stands still for this time, and then makes the call. */
   readonly pauseMs?: number;
+  /** For this time the event loop of the program is busy: it stands still again and again. */
+  readonly busyMs?: number;
   /** Whether the call leaves out the name of the default keyspace. */
   readonly omitsKeyspace?: boolean;
   /** In place of a call, the program watches the key for this time, beginning with its current state. */
   readonly watchMs?: number;
   /** Whether the watch is for all keys of the keyspace. */
   readonly watchesAll?: boolean;
+}
+
+/** What a program may hold during a backlog. */
+export const LEASES = ["none", "lock", "keep_alive", "register"] as const;
+
+/** Many writes that a program begins at once. No step may use their keyspace, which needs text keys. */
+export interface Backlog {
+  readonly atMs: number;
+  readonly client: number;
+  readonly keyspace: string;
+  /** A transaction puts one key, under the condition of the lease. */
+  readonly op: "put" | "increment" | "transaction";
+  readonly count: number;
+  /** The number of keys, which the writes take in turn. */
+  readonly keys: number;
+  readonly valueChars: number;
+  /** Whether there are gets and scans between the writes. */
+  readonly hasReads: boolean;
+  readonly lease: typeof LEASES[number];
+  /** The time to live of the lease. */
+  readonly ttlMs: number;
+  /** As in a step. */
+  readonly busyMs: number;
 }
 
 /** The configuration of a cluster after these changes, or a description of its problems. */

@@ -28,7 +28,7 @@ Deno.test("The scenario of a seed runs like the seed", async () => {
 });
 
 Deno.test("Removing a fault or a step does not change how the others are drawn", () => {
-  const drawn = drawScenario(11);
+  const drawn = drawScenario(11, { moves: false });
   // Only a seed without options may have a bandwidth, or delays that wander.
   const { bytesPerSecond: _, wanderMs: _link, ...network } = drawn.network;
   const { wanderMs: _disk, ...disk } = drawn.disk;

@@ -1,0 +1,44 @@
+/** Checks that in a healthy cluster no call fails and no lease is lost, however many calls a program makes. @module */
+import { accuse, type BrokenPromise, type Call } from "./call.ts";
+
+/** What became of a backlog: many calls that one program has begun at once. */
+export interface BacklogOutcome {
+  readonly keyspace: string;
+  /** The backlog in words, such as "2000 increments of client 1". */
+  readonly name: string;
+  /** The messages of the calls that threw. */
+  readonly errors: readonly string[];
+  /** The number of transactions whose condition, that of the lease, did not hold. */
+  readonly rejectedCount: number;
+  /** Why the lease ended before its release. */
+  readonly lostLease?: string | undefined;
+  /** The value of each key that follows from the acknowledged writes. */
+  readonly expected: ReadonlyMap<string, string>;
+  /** What a scan found after the last call; undefined if the program never got that far. */
+  readonly found?: ReadonlyMap<string, string> | undefined;
+}
+
+/** A call may fail if its program has aborted it, or has given it less than the usual limit. */
+export function judgeHealthyCalls(calls: readonly Call[], usualLimitMs: number): BrokenPromise[] {
+  return calls.flatMap((call) => {
+    const { outcome, code } = call.operation;
+    const isHurried = call.abortedMs !== undefined || call.limitMs < usualLimitMs;
+    if (outcome === "ok" || code === "conflict" || isHurried) return [];
+    return accuse("failed", call, "although the cluster was healthy");
+  });
+}
+
+export function judgeBacklog(outcome: BacklogOutcome): BrokenPromise[] {
+  const { keyspace, name, errors, rejectedCount, lostLease, expected, found } = outcome;
+  const broken = (kind: string, problem: string): BrokenPromise[] => {
+    const sentence = `in keyspace ${keyspace} of a healthy cluster, with ${name}, ${problem}`;
+    return [{ kind, sentence, keyspace, operations: [] }];
+  };
+  if (lostLease !== undefined) return broken("lease_lost", `the lease was lost: ${lostLease}`);
+  if (errors.length > 0) return broken("failed", `${errors.length} calls failed, the first: ${errors[0]}`);
+  if (rejectedCount > 0) return broken("rejected", `${rejectedCount} guarded transactions did not succeed`);
+  if (found === undefined) return broken("unfinished", "some calls had not ended when the run did");
+  const key = [...expected.keys(), ...found.keys()].find((each) => expected.get(each) !== found.get(each));
+  if (key === undefined) return [];
+  return broken("wrong_value", `key ${key} ended as ${found.get(key)}, not as ${expected.get(key)}`);
+}

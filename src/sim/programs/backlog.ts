@@ -1,0 +1,127 @@
+/** Makes the calls of a backlog. They are too many for the histories, so only their outcome is kept. @module */
+import type { BacklogOutcome } from "../../checker/calls/healthy.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import type { Condition } from "../../protocol/request.ts";
+import type { Backlog } from "../scenario/scenario.ts";
+import { failureOf } from "./invoke.ts";
+
+/** The numbers of writes for each get, and for each scan. */
+const WRITES_PER_GET = 20;
+const WRITES_PER_SCAN = 500;
+
+/** All backlogs of a keyspace contend for this lock. */
+const LOCK_NAME = "job";
+
+const PADDING = ".";
+
+/** A lock, a key that is kept alive, or a registration. */
+interface Guard {
+  readonly condition: Condition;
+  readonly problem: () => Error | undefined;
+  readonly release: () => Promise<boolean>;
+}
+
+export class BacklogRun implements BacklogOutcome {
+  readonly keyspace: string;
+  readonly name: string;
+  readonly errors: string[] = [];
+  readonly expected = new Map<string, string>();
+  rejectedCount = 0;
+  lostLease: string | undefined;
+  found: ReadonlyMap<string, string> | undefined;
+  readonly #backlog: Backlog;
+  readonly #prefix: string;
+  readonly #isStrong: boolean;
+  /** The rank of the put that wins so far, by key. */
+  readonly #ranks = new Map<string, number>();
+  #guard: Guard | undefined;
+
+  /** `id` separates the keys from those of other backlogs. */
+  constructor(backlog: Backlog, { id, isStrong }: { readonly id: number; readonly isStrong: boolean }) {
+    const { keyspace, count, op, keys, client } = this.#backlog = backlog;
+    this.keyspace = keyspace;
+    this.name = `${count} ${op}s of client ${client} on ${keys} keys`;
+    this.#prefix = `backlog${id}/`;
+    this.#isStrong = isStrong;
+  }
+
+  async run(client: KvClient): Promise<void> {
+    const kv = client.keyspace(this.keyspace);
+    try {
+      this.#guard = await this.#acquire(kv);
+      await Promise.all(this.#beginCalls(kv).map((call) => call.catch((error) => this.#onError(error))));
+      if (await this.#guard?.release() === false) this.lostLease ??= "its release returned false";
+      this.found = await this.#scan(kv);
+    } catch (error) {
+      this.#onError(error);
+    }
+  }
+
+  async #acquire(kv: KvClient): Promise<Guard | undefined> {
+    const { lease: kind, ttlMs: ttl_ms } = this.#backlog;
+    if (kind === "none") return undefined;
+    const [key, value] = [`alive/${this.#prefix}`, "up"];
+    if (kind === "register") {
+      const entry = await kv.register(key, value, { ttl_ms });
+      return { condition: { key, value }, problem: () => entry.problem, release: () => entry.release() };
+    }
+    const lease =
+      await (kind === "lock" ? kv.lock(LOCK_NAME, { ttl_ms }) : kv.keepAlive(key, value, { ttl_ms }));
+    return { condition: lease.condition, problem: () => lease.signal.reason, release: () => lease.release() };
+  }
+
+  #beginCalls(kv: KvClient): Promise<unknown>[] {
+    const { count, keys, hasReads } = this.#backlog;
+    const calls: Promise<unknown>[] = [];
+    for (let number = 1; number <= count; number++) {
+      const key = this.#prefix + number % keys;
+      calls.push(
+        this.#write(kv, key, number).finally(() => this.lostLease ??= this.#guard?.problem()?.message),
+      );
+      if (hasReads && number % WRITES_PER_GET === 0) calls.push(kv.get(key));
+      if (hasReads && number % WRITES_PER_SCAN === 0) calls.push(this.#scan(kv));
+    }
+    return calls;
+  }
+
+  /** The value of a put is its number. */
+  async #write(kv: KvClient, key: string, number: number): Promise<void> {
+    const { op, valueChars } = this.#backlog;
+    const value = String(number).padEnd(valueChars, PADDING);
+    if (op === "increment") {
+      await kv.increment(key);
+      this.expected.set(key, String(Number(this.expected.get(key) ?? 0) + 1));
+    } else if (op === "put") {
+      const { version } = await kv.put(key, value);
+      this.#onPut(key, number, version!.stamp);
+    } else {
+      const conditions = this.#guard === undefined ? [] : [this.#guard.condition];
+      const { succeeded, results } = await kv.transaction({
+        if: conditions,
+        then: [{ op: "put", key, value }],
+      });
+      if (succeeded) this.#onPut(key, number, results[0]!.version!.stamp);
+      else this.rejectedCount++;
+    }
+  }
+
+  /** The last call wins. Strong writes may pass each other on their way to the leader, so their stamps decide. */
+  #onPut(key: string, number: number, stamp: number): void {
+    const rank = this.#isStrong ? stamp : number;
+    if (rank < (this.#ranks.get(key) ?? 0)) return;
+    this.#ranks.set(key, rank);
+    this.expected.set(key, String(number));
+  }
+
+  async #scan(kv: KvClient): Promise<Map<string, string>> {
+    const found = new Map<string, string>();
+    for await (const { key, value } of kv.scan(this.#prefix)) {
+      found.set(String(key), value.split(PADDING, 1)[0]!);
+    }
+    return found;
+  }
+
+  #onError(error: unknown): void {
+    this.errors.push(failureOf(error).message);
+  }
+}

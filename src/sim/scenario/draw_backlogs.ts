@@ -1,0 +1,93 @@
+/** Turns a scenario with programs into one with a healthy cluster, in which programs begin thousands of calls at once. @module */
+import { Random } from "../../base/random.ts";
+import { type Backlog, type Fault, LEASES, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
+
+/** Backlogs have their own keyspaces, so that the judges of single calls see every call of a queue. */
+const KEYSPACES = {
+  bulk: { keys: "text", partitioner: "all", coordination: "asked", default_level: "QUORUM" },
+  jobs: { keys: "text", mode: "strong" },
+} as const;
+
+/** The defaults, except that the simulated disk keeps every segment in memory. */
+const SETTINGS = { segment_bytes: 1_048_576, value_bytes_max: 262_144 };
+
+/** Enough single calls beside the backlogs for the judges of histories. */
+const STEPS_MAX = 250;
+
+/** A slow sync takes this part of a time limit, so that a single call fits into the limit several times. */
+const SYNC_PARTS = [0, 0.02, 0.06, 0.1];
+const SYNC_MS_MAX = 350;
+
+/** A single call of a busy program may meet several standstills. */
+const BUSY_LIMIT_MS_MIN = 3000;
+
+/** The most writes of the first backlog, and of the second. */
+const COUNTS_MAX = [2400, 600];
+
+/** The values of a backlog add up to about this length, if they are large. */
+const LARGE_CHARS = 2_000_000;
+
+/** A Raft group commits about one large value in two syncs, so on slower disks a backlog of them exceeds `request_timeout_ms`. */
+const LARGE_STRONG_SYNC_MS_MAX = 20;
+
+const SLOW_FROM_MS = 2000;
+
+export function withBacklogs(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "backlogs");
+  const { cluster, clients, phases, network } = scenario;
+  const timeoutMs = random.pick([1000, 1000, 3000, 5000]);
+  const syncMs = Math.min(SYNC_MS_MAX, timeoutMs * random.pick(SYNC_PARTS));
+  const isBusy = timeoutMs >= BUSY_LIMIT_MS_MIN && random.chance(600);
+  const keptPerMille = Math.min(1000, Math.floor(1000 * STEPS_MAX / scenario.steps.length));
+  // Leaves out the steps with a pause, which may outlast a limit or a lease.
+  const steps = scenario.steps.filter(({ pauseMs }) => !pauseMs && random.chance(keptPerMille));
+  const bulk = { ...KEYSPACES.bulk, replication: cluster.replicas };
+  return {
+    ...scenario,
+    phases: { ...phases, healthy: true },
+    cluster: { ...cluster, keyspace: { ...cluster.keyspace, ...KEYSPACES, bulk }, settings: SETTINGS },
+    changes: [],
+    network: {
+      ...network,
+      sites: [],
+      nearMs: Math.min(network.nearMs, 10),
+      lossPerMille: 0,
+      stragglerPerMille: 0,
+    },
+    clients: { ...clients, timeoutMs, idleMs: 0 },
+    clocks: [],
+    faults: syncMs === 0 ? [] : [slowDisks(cluster.replicas, syncMs)],
+    steps,
+    backlogs: Array.from({ length: random.between(1, 2) }, (_, index) => ({
+      ...drawBacklog(random, { timeoutMs, syncMs, countMax: COUNTS_MAX[index]! }),
+      busyMs: isBusy ? phases.faultsMs : 0,
+    })),
+  };
+}
+
+function slowDisks(count: number, syncMs: number): Fault {
+  const replicas = Array.from({ length: count }, (_, index) => replicaName(index));
+  return { ...NO_FAULT, kind: "slow_disk", atMs: SLOW_FROM_MS, replicas, firstMs: syncMs, lastMs: syncMs };
+}
+
+function drawBacklog(
+  random: Random,
+  { timeoutMs, syncMs, countMax }: Record<"timeoutMs" | "syncMs" | "countMax", number>,
+): Omit<Backlog, "busyMs"> {
+  const op = random.pick(["put", "increment", "transaction"] as const);
+  const isStrong = op !== "put" || random.chance(300);
+  const mayBeLarge = op !== "increment" && (!isStrong || syncMs <= LARGE_STRONG_SYNC_MS_MAX);
+  const valueChars = mayBeLarge ? random.pick([0, 0, 0, 20_000, 200_000]) : 0;
+  return {
+    atMs: SLOW_FROM_MS + random.between(100, 3000),
+    client: random.below(2),
+    keyspace: isStrong ? "jobs" : "bulk",
+    op,
+    count: valueChars > 0 ? LARGE_CHARS / valueChars : random.between(countMax / 2, countMax),
+    keys: random.pick([1, 5, 5, 50]),
+    valueChars,
+    hasReads: random.chance(400),
+    lease: isStrong ? random.pick([...LEASES, "lock"]) : "none",
+    ttlMs: random.pick([2 * timeoutMs, 10_000]),
+  };
+}
