@@ -2,9 +2,10 @@
 
 /**
  * The minimum number of `set` calls before the entries are copied into a new `Map`. The number of calls must
- * also be at least four times the number of entries.
+ * also be at least four times the number of entries. The minimum is small, because one entry may be a request
+ * for dozens of calls, and all of them stay in memory until the next copy.
  */
-const INSERTIONS_MIN = 1024;
+const INSERTIONS_MIN = 16;
 
 /**
  * A `Map` whose deleted entries are usually garbage-collected soon.
