@@ -3,7 +3,7 @@ import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { KeyRequest, Request } from "../../protocol/request.ts";
+import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import type { Clock } from "../clock.ts";
@@ -152,6 +152,11 @@ export class Calls {
       if (order === "none") call.positions = [];
       queue.add(call);
     });
+  }
+
+  /** The latest call that writes this key, or has it in a condition, and has not ended. */
+  lastWriteOf(keyspace: string | undefined, key: WireKey): Pick<Call, "isOpen"> | undefined {
+    return this.#dispatcher.order.lastOf(String(key), this.#dispatcher.keyspaces.of(keyspace));
   }
 
   /** Throws if the queues or the order of the keys are inconsistent. */

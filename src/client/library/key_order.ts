@@ -78,6 +78,13 @@ export class KeyOrder {
     return calls;
   }
 
+  /** The last write in the list of a key. */
+  lastOf(key: string, keyspace: KnownKeyspace): Call | undefined {
+    let each = this.#last.get(key);
+    while (each !== undefined && !each.keyspace.mayBe(keyspace)) each = each.before;
+    return each?.call;
+  }
+
   /** Notes the answer to a write. */
   onAnswer(nowMs: number, call: Call, answer: Answer): void {
     if (!answer.ok && isDefinite(answer.failure)) return;

@@ -102,6 +102,8 @@ export class RenewedKey implements Lease {
   /** The last successful write, and when it was sent. */
   #last: { readonly stamp: number; readonly nowMs: number; readonly wallMs: number } | undefined;
   #renewing: Promise<unknown> | undefined;
+  /** Whether a release waits for earlier writes of the key. They may depend on it, so the renewals go on. */
+  #isDraining = false;
   #stopTimer: () => void = () => {};
 
   constructor(place: LeasePlace, terms: LeaseTerms) {
@@ -118,6 +120,10 @@ export class RenewedKey implements Lease {
     return this.#end.signal;
   }
 
+  get #isKept(): boolean {
+    return !this.signal.aborted || (this.#isDraining && !this.#silence.signal.aborted);
+  }
+
   /** Writes the key together with `more`, and begins to renew it. Resolves to the stamp. Throws `QuartetError`. */
   async begin(options: CallOptions, more: Partial<Transaction> = {}): Promise<number> {
     const stamp = orThrow(await this.#write(more, options));
@@ -128,22 +134,24 @@ export class RenewedKey implements Lease {
 
   /** Writes the key again, until that succeeds. Resolves to the stamp; undefined if the lease has ended. */
   async renew(): Promise<number | undefined> {
-    while (!this.signal.aborted) {
+    while (this.#isKept) {
       // One write gets all the time, because only its repetitions learn the outcome of an unanswered attempt.
       const limits = { timeout_ms: this.#leftMs, signal: this.#silence.signal };
       // A renewal must not wait behind the transactions that have the lease as their condition.
       const result = await this.#write({ if: [this.#guard] }, { ...limits, order: "none" });
       if (result.ok) return this.signal.aborted ? undefined : result.value;
       if (!mayPass(result.failure)) this.#lose(result.failure.message);
-      await pause(this.#place.calls.clock, RETRY_MS, this.signal);
+      await pause(this.#place.calls.clock, RETRY_MS, this.#isDraining ? this.#silence.signal : this.signal);
     }
     return undefined;
   }
 
   async release(): Promise<boolean> {
     if (this.signal.aborted) return false;
-    const { calls } = this.#place;
+    const { calls, keyspace } = this.#place;
     this.#stop("it was released");
+    const earlier = calls.lastWriteOf(keyspace, this.key);
+    if (earlier !== undefined) await this.#drain(earlier);
     const cancel = calls.clock.after(calls.timeoutOf({}), () => this.#silence.abort());
     if (!this.terms.isUnique) await this.#renewing;
     const { ok } = await this.delete(this.#silence.signal);
@@ -165,6 +173,16 @@ export class RenewedKey implements Lease {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
+  }
+
+  async #drain(earlier: { readonly isOpen: boolean }): Promise<void> {
+    this.#isDraining = true;
+    this.#look();
+    while (earlier.isOpen && this.#isKept) {
+      await pause(this.#place.calls.clock, RETRY_MS, this.#silence.signal);
+    }
+    this.#isDraining = false;
+    this.#stopTimer();
   }
 
   get #guard(): Condition {
@@ -191,7 +209,7 @@ export class RenewedKey implements Lease {
   /** Renews the key if that is due, and notices its expiry. */
   #look(): void {
     this.#stopTimer();
-    if (this.signal.aborted) return;
+    if (!this.#isKept) return;
     const dueMs = this.#leftMs - (1 - RENEWAL_PART) * this.terms.ttlMs;
     if (dueMs <= 0) {
       this.#renewing ??= this.renew().then(() => {
