@@ -8,7 +8,7 @@ import type { Clock } from "./clock.ts";
 export const FREEZE_MS_MIN = 300;
 
 const TICK_MS = 100;
-const REMEMBERED_MAX = 8;
+const REMEMBERED_MAX = 32;
 
 const byClock = new WeakMap<Clock, Freezes>();
 
@@ -16,8 +16,8 @@ const byClock = new WeakMap<Clock, Freezes>();
 export class Freezes {
   readonly #clock: Clock;
   readonly #users = new Set<object>();
-  /** The recent freezes that no later one has exceeded, the longest first. */
-  #longest: readonly { readonly endMs: number; readonly ms: number }[] = [];
+  /** The recent freezes, the oldest first. */
+  #recent: readonly { readonly endMs: number; readonly ms: number }[] = [];
   #count = 0;
   #ranMs = Infinity;
   #ranWallMs = Infinity;
@@ -40,12 +40,12 @@ export class Freezes {
     return this.#count;
   }
 
-  /** The length of the longest freeze after `sinceMs`, by the monotonic clock. */
-  longestSince(sinceMs: number, nowMs: number): number {
+  /** The total length of the `count` longest freezes after `sinceMs`, by the monotonic clock. */
+  longestSince(sinceMs: number, nowMs: number, count: number): number {
     this.#onRunning(nowMs);
-    let longestMs = 0;
-    for (const { endMs, ms } of this.#longest) longestMs = Math.max(longestMs, Math.min(ms, endMs - sinceMs));
-    return longestMs;
+    if ((this.#recent.at(-1)?.endMs ?? -Infinity) <= sinceMs) return 0;
+    const lengths = this.#recent.map(({ endMs, ms }) => Math.max(0, Math.min(ms, endMs - sinceMs)));
+    return lengths.sort((a, b) => b - a).slice(0, count).reduce((sum, ms) => sum + ms);
   }
 
   /** Notices freezes until the returned function is called. */
@@ -67,7 +67,7 @@ export class Freezes {
     const ms = nowMs - this.#ranMs - TICK_MS;
     this.#ranMs = nowMs;
     if (ms <= FREEZE_MS_MIN) return;
-    this.#longest = [...this.#longest.filter((each) => each.ms > ms), { endMs: nowMs, ms }].slice(
+    this.#recent = [...this.#recent, { endMs: nowMs, ms }].slice(
       -REMEMBERED_MAX,
     );
   }

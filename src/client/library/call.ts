@@ -4,7 +4,7 @@
  *
  * Whoever has the call asks `leftMs`: the queue while it waits, and `Client` while it is in flight. The time limit starts
  * again when the call has only waited for others that were answered (`restart`). The default limit also starts again
- * after large answers (`extend`), and leaves out the longest freeze of the process.
+ * after large answers (`extend`), and leaves out a few freezes of the process, or one once a replica has failed.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -131,6 +131,8 @@ export interface NumberedWrite {
 /** The queue of a call. */
 export interface CallOwner {
   readonly freezes: Freezes;
+  /** Whether a replica has failed since the last answer. */
+  readonly isOutage: boolean;
   /** Lets a call send its next request. */
   resume(call: Call): void;
   /** Lets a write that is held try again, and ignores other calls. */
@@ -141,6 +143,9 @@ export interface CallOwner {
 
 /** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
 export const TIMEOUT_MS_MAX = 1_201_000;
+
+/** After a freeze, a write needs several round trips, and a busy program may freeze again during each. */
+const FREEZES_MAX = 5;
 
 /** The failure of calls after `close`. */
 export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
@@ -266,8 +271,10 @@ export class Call {
 
   /** The time until the deadline. */
   leftMs(nowMs: number): number {
-    const frozenMs = this.limits.isElastic ? this.owner.freezes.longestSince(this.#startMs, nowMs) : 0;
-    return this.#endMs + frozenMs - nowMs;
+    if (!this.isElastic) return this.#endMs - nowMs;
+    const { freezes, isOutage } = this.owner;
+    return this.#endMs + freezes.longestSince(this.#startMs, nowMs, isOutage ? 1 : FREEZES_MAX) -
+      nowMs;
   }
 
   /** Starts the time limit at this time, unless it has started later. */

@@ -21,7 +21,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 import type { KeyOrder } from "./key_order.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
 import { Lane } from "./lane.ts";
-import { isTemporary } from "./retry_policy.ts";
+import { blamesReplica, isTemporary } from "./retry_policy.ts";
 import { Window } from "./window.ts";
 import type { Deadline } from "./write_stamps.ts";
 
@@ -125,6 +125,10 @@ export class SendQueue implements CallOwner {
     }
     const isWaiting = this.#held.size + this.#released.size > 0 || this.#first < this.#queued.length;
     assert(!isWaiting || this.#isDue || this.#stopSweep !== undefined, "no timer will end the waiting calls");
+  }
+
+  get isOutage(): boolean {
+    return this.#outage !== undefined && blamesReplica(this.#outage);
   }
 
   get #keyspace(): KnownKeyspace {
