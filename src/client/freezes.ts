@@ -8,7 +8,7 @@ import type { Clock } from "./clock.ts";
 export const FREEZE_MS_MIN = 300;
 
 const TICK_MS = 100;
-const REMEMBERED_MAX = 32;
+const REMEMBERED_MAX = 16;
 
 const byClock = new WeakMap<Clock, Freezes>();
 
@@ -18,6 +18,7 @@ export class Freezes {
   readonly #users = new Set<object>();
   /** The recent freezes, the oldest first. */
   #recent: readonly { readonly endMs: number; readonly ms: number }[] = [];
+  #last: { readonly sinceMs: number; readonly count: number; readonly ms: number } | undefined;
   #count = 0;
   #ranMs = Infinity;
   #ranWallMs = Infinity;
@@ -44,8 +45,12 @@ export class Freezes {
   longestSince(sinceMs: number, nowMs: number, count: number): number {
     this.#onRunning(nowMs);
     if ((this.#recent.at(-1)?.endMs ?? -Infinity) <= sinceMs) return 0;
+    // Thousands of queued calls may ask the same in one sweep.
+    if (this.#last?.sinceMs === sinceMs && this.#last.count === count) return this.#last.ms;
     const lengths = this.#recent.map(({ endMs, ms }) => Math.max(0, Math.min(ms, endMs - sinceMs)));
-    return lengths.sort((a, b) => b - a).slice(0, count).reduce((sum, ms) => sum + ms);
+    const ms = lengths.sort((a, b) => b - a).slice(0, count).reduce((sum, each) => sum + each);
+    this.#last = { sinceMs, count, ms };
+    return ms;
   }
 
   /** Notices freezes until the returned function is called. */
@@ -67,9 +72,8 @@ export class Freezes {
     const ms = nowMs - this.#ranMs - TICK_MS;
     this.#ranMs = nowMs;
     if (ms <= FREEZE_MS_MIN) return;
-    this.#recent = [...this.#recent, { endMs: nowMs, ms }].slice(
-      -REMEMBERED_MAX,
-    );
+    this.#recent = [...this.#recent.slice(1 - REMEMBERED_MAX), { endMs: nowMs, ms }];
+    this.#last = undefined;
   }
 
   #tick(): void {

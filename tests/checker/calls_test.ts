@@ -45,7 +45,7 @@ function kinds(broken: readonly BrokenPromise[]): string {
   return broken.map(({ kind }) => kind).join();
 }
 
-Deno.test("A call is late after its limit, and only the default limit leaves out one freeze", () => {
+Deno.test("A call is late after its limit, and only the default limit leaves out five freezes", () => {
   const judge = (endedMs: number, fields?: Fields): string =>
     kinds(judgeLimits([call("get", 0, endedMs, fields)]));
   const still = (...spans: [number, number][]): Fields => ({
@@ -54,8 +54,12 @@ Deno.test("A call is late after its limit, and only the default limit leaves out
   assertEquals([judge(1040), judge(1100)], ["", "late"]);
   assertEquals([judge(50, { abortedMs: 50 }), judge(55, { abortedMs: 50 })], ["", "abort_ignored"]);
   assertEquals([judge(1400, still([0, 400])), judge(1400, still([990, 1390]))], ["late", ""]);
-  const frozenTwice = { ...still([0, 400], [500, 850]), hasDefaultLimit: true };
-  assertEquals([judge(1400, frozenTwice), judge(1750, frozenTwice)], ["", "late"]);
+  const sixTimes = Array.from(
+    { length: 6 },
+    (_, index): [number, number] => [500 * index, 500 * index + 400],
+  );
+  const frozen = { ...still(...sixTimes), hasDefaultLimit: true };
+  assertEquals([judge(3000, frozen), judge(3400, frozen)], ["", "late"]);
   assertEquals(judge(1200, { ...still([0, 200], [300, 500]), hasDefaultLimit: true }), "late");
 });
 

@@ -7,6 +7,7 @@ const TICK_COUNT = 2;
 
 /** A longer standstill of the program is a freeze. The library measures it with its timer, and may add a tick. */
 const FREEZE_MS = 300;
+const FREEZES_MAX = 5;
 
 const AT_ONCE_MS = 1;
 
@@ -24,10 +25,13 @@ export function judgeLimits(calls: readonly Call[]): BrokenPromise[] {
   });
 }
 
-/** The default limit leaves out the longest freeze, and no other. `timeout_ms` counts real time. */
+/** The default limit leaves out the longest freezes, and no others. `timeout_ms` counts real time. */
 function excusedMs({ hasDefaultLimit, standstills }: Call): number {
-  const longestMs = Math.max(0, ...standstills.map(({ beginMs, endMs }) => endMs - beginMs + TICK_MS));
-  return hasDefaultLimit && longestMs > FREEZE_MS ? longestMs : 0;
+  if (!hasDefaultLimit) return 0;
+  const freezesMs = standstills.map(({ beginMs, endMs }) => endMs - beginMs + TICK_MS).filter((ms) =>
+    ms > FREEZE_MS
+  );
+  return freezesMs.sort((a, b) => b - a).slice(0, FREEZES_MAX).reduce((sum, ms) => sum + ms, 0);
 }
 
 /** When the library has noticed a deadline at the latest. A tick that is due during a standstill comes at its end. */

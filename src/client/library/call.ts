@@ -273,8 +273,7 @@ export class Call {
   leftMs(nowMs: number): number {
     if (!this.isElastic) return this.#endMs - nowMs;
     const { freezes, isOutage } = this.owner;
-    return this.#endMs + freezes.longestSince(this.#startMs, nowMs, isOutage ? 1 : FREEZES_MAX) -
-      nowMs;
+    return this.#endMs + freezes.longestSince(this.#startMs, nowMs, isOutage ? 1 : FREEZES_MAX) - nowMs;
   }
 
   /** Starts the time limit at this time, unless it has started later. */

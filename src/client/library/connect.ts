@@ -65,7 +65,7 @@ export interface ConnectOptions {
   readonly level?: Level;
   /**
    * Maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it
-   * is twice `request_timeout_ms`, plus 1000. The default leaves out the longest freeze of the program, and
+   * is twice `request_timeout_ms`, plus 1000. The default leaves out up to five freezes of the program, and
    * stretches while large answers keep arriving.
    */
   readonly timeout_ms?: number;

@@ -45,7 +45,7 @@ export interface Lease extends AsyncDisposable {
    * value, so it also holds for a successor with the same value.
    */
   readonly condition: Condition;
-  /** Stops renewing, and deletes the key. False if it was lost before, or is left to expire. */
+  /** Deletes the key, after the earlier calls that name it. False if it was lost before, or is left to expire. */
   release(): Promise<boolean>;
 }
 

@@ -10,7 +10,13 @@ import type { Deadline } from "../../../src/client/library/write_stamps.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 
 const idle = (): void => {};
-const OWNER = { freezes: Freezes.of(REAL_CLOCK), resume: idle, release: idle, onFinished: idle };
+const OWNER = {
+  freezes: Freezes.of(REAL_CLOCK),
+  isOutage: false,
+  resume: idle,
+  release: idle,
+  onFinished: idle,
+};
 /** The order compares routes only by identity. */
 const ROUTE = {} as Route;
 const DEADLINE: Deadline = { stamp: stampOf(1000), atMs: 1000 };
