@@ -6,10 +6,8 @@ import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { CRASH } from "../../scripts/planted/search.ts";
 import { runCommand } from "../harness/processes.ts";
 
-let copy: PlantedCopy;
-
-Deno.test.beforeAll(async () => void (copy = await PlantedCopy.make([])));
-Deno.test.afterAll(() => copy[Symbol.asyncDispose]());
+const copy = await PlantedCopy.make([]);
+addEventListener("unload", () => Deno.removeSync(copy.root, { recursive: true }));
 
 for (const bug of BUG_NAMES) {
   Deno.test(`A test finds the planted bug ${bug}`, async () => {
