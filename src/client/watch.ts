@@ -113,7 +113,7 @@ export async function* watchKeys(
     } else if (result.failure.code !== "compacted") return result.failure;
     else {
       mark("watch: the current state read, because changes were missed");
-      const reader = new StateReader(asker, ports, { ...options, after });
+      const reader = new StateReader(asker, { ...options, after });
       let end = yield* reader.read();
       while (typeof end === "object" && end.code === "compacted") end = yield* reader.read();
       if (typeof end !== "string") return end;
@@ -130,20 +130,14 @@ function hasNews({ changes, maybe_stale }: Changes, after: string | undefined): 
 /** Reads the current state of the watched keys. */
 class StateReader {
   readonly #asker: Asker;
-  readonly #ports: Pick<WatchPorts, "onStale">;
   readonly #watch: Pick<WatchOptions, "keyspace" | "key" | "prefix"> & { readonly op: "watch" };
   #cursor: string;
   #isStale = false;
   #isByteKey: boolean;
 
   /** `after` is the cursor that the watch had reached. */
-  constructor(
-    asker: Asker,
-    ports: Pick<WatchPorts, "onStale">,
-    { keyspace, key, prefix, after }: WatchOptions,
-  ) {
+  constructor(asker: Asker, { keyspace, key, prefix, after }: WatchOptions) {
     this.#asker = asker;
-    this.#ports = ports;
     this.#watch = { op: "watch", keyspace, key, prefix };
     this.#cursor = after ?? FIRST_CURSOR;
     this.#isByteKey = typeof key === "number";
@@ -235,7 +229,7 @@ class StateReader {
       passed = passed.concat(changes);
       this.#cursor = next;
       this.#isStale = maybe_stale === true;
-      if (maybe_stale && revisionOf(next) < revision) this.#ports.onStale?.();
+      if (maybe_stale && revisionOf(next) < revision) this.#asker.ports.onStale?.();
       // An answer without changes that ends before the revision comes from a replica that lags.
       waitMs = changes.length === 0 ? PAUSE_MS_MIN : 0;
     }
@@ -266,12 +260,12 @@ function notBefore(cursor: string, reached: string): string {
 
 /** Repeats a request until an answer arrives or the request cannot succeed. */
 class Asker {
-  readonly #ports: WatchPorts;
+  readonly ports: WatchPorts;
   readonly #signal: AbortSignal | undefined;
   #pauseMs = 0;
 
   constructor(ports: WatchPorts, signal: AbortSignal | undefined) {
-    this.#ports = ports;
+    this.ports = ports;
     this.#signal = signal;
   }
 
@@ -280,14 +274,14 @@ class Asker {
     request: Request & { readonly op: Op },
   ): Promise<Answer<Op> | undefined> {
     while (this.#signal?.aborted !== true) {
-      const result = await unlessAborted(this.#ports.ask(request), this.#signal);
+      const result = await unlessAborted(this.ports.ask(request), this.#signal);
       if (result === undefined) return undefined;
       if (result.ok) this.#pauseMs = 0;
       if (result.ok || isFinal(result.failure)) return answerTo<Op>(request.op, result);
-      if (this.#pauseMs === 0) this.#ports.onFailure?.(result.failure);
+      if (this.#pauseMs === 0) this.ports.onFailure?.(result.failure);
       this.#pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, 2 * this.#pauseMs));
-      this.#ports.turnAway?.();
-      await unlessAborted(this.#ports.pause(this.#pauseMs), this.#signal);
+      this.ports.turnAway?.();
+      await unlessAborted(this.ports.pause(this.#pauseMs), this.#signal);
     }
     return undefined;
   }

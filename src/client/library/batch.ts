@@ -15,6 +15,8 @@ import type { VersionName } from "../../protocol/version_name.ts";
 import { isTtl } from "../../transport/codec/ttl.ts";
 import type { Answer, Call, Limits } from "./call.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
+import type { Lane } from "./lane.ts";
+import type { Deadline } from "./write_stamps.ts";
 
 /** A call with a longer key or value is sent in its own request. */
 const KEY_CHARS_MAX = 256;
@@ -28,24 +30,30 @@ type PutRequest = Extract<KeyRequest, { op: "put" }>;
 /** The request that several calls can share. */
 export type BatchOp = "put_many" | "get_many" | "txn";
 
+/** Where a batch comes from, and the deadline of its writes. */
+interface BatchSource {
+  readonly keyspace: KnownKeyspace;
+  readonly lane: Lane;
+  readonly deadline: Deadline | undefined;
+}
+
 /** The calls of one request. */
 export class Batch {
-  readonly calls: Call[];
+  readonly calls: Call[] = [];
   /** Undefined if the call cannot share its request. */
   readonly op: BatchOp | undefined;
-  #chars: number;
+  readonly source: BatchSource;
+  #chars = 0;
   #written: Set<unknown> | undefined;
 
-  constructor(first: Call, op: BatchOp | undefined) {
-    this.calls = [first];
+  constructor(op: BatchOp | undefined, source: BatchSource) {
     this.op = op;
-    this.#chars = charsOf(first);
-    if (op === "txn" && first.isWrite) this.#written = new Set([keyRequestOf(first).key]);
+    this.source = source;
   }
 
   /** The calls of a request have one level and one time limit, and a transaction must not write a key twice. */
   accepts(nowMs: number, call: Call, op: BatchOp | undefined): boolean {
-    if (op === undefined || op !== this.op) return false;
+    if (op === undefined || op !== this.op || this.calls.length >= this.source.lane.batchMax) return false;
     const first = this.calls[0]!;
     const { timeoutMs, isElastic } = first.limits;
     const hasSameLimit = call.limits.timeoutMs === timeoutMs && call.limits.isElastic === isElastic &&
@@ -59,7 +67,7 @@ export class Batch {
   add(call: Call): void {
     this.calls.push(call);
     this.#chars += charsOf(call);
-    this.#written?.add(keyRequestOf(call).key);
+    if (this.op === "txn" && call.isWrite) (this.#written ??= new Set()).add(keyRequestOf(call).key);
   }
 }
 
@@ -81,11 +89,11 @@ export function batchOpOf(call: Call, keyspace: KnownKeyspace): BatchOp | undefi
 }
 
 /** The request for the calls of a batch. */
-export function requestOf(calls: readonly Call[], op: BatchOp | undefined, known: KnownKeyspace): Request {
+export function requestOf({ calls, op, source }: Batch): Request {
   const first = calls[0]!;
   const { keyspace, level } = keyRequestOf(first);
   if (calls.length === 1) {
-    const needsLevel = first.isWrite && known.mode === "eventual" && levelOf(first) !== level;
+    const needsLevel = first.isWrite && source.keyspace.mode === "eventual" && levelOf(first) !== level;
     return needsLevel ? { ...keyRequestOf(first), level: levelOf(first) } : first.request;
   }
   if (op === "txn") return { op, keyspace, if: [], then: calls.map(operationOf), else: [] };

@@ -52,7 +52,7 @@ export interface Found {
 
 export type Answer = Result<Reply | Found, Failure>;
 
-/** What the caller of a get needs. Unless that is the whole answer, it may get a `Found`. */
+/** What the caller of a get needs. Gets that need no receipt may be batched, and then get a `Found`. */
 export type Need = "value" | "version" | "answer";
 
 export type CallState =
@@ -262,7 +262,7 @@ export class Call {
    * The time limit of the next attempt. If it cannot be repeated, or there is no time for two, it gets all the time that
    * is left, because a longer attempt is more likely to succeed.
    */
-  attemptMs(nowMs: number, { isRepeatable }: { readonly isRepeatable: boolean }): number {
+  attemptMs(nowMs: number, isRepeatable: boolean = this.isRepeatable): number {
     const { request, limits } = this;
     const leftMs = Math.max(1, Math.round(this.leftMs(nowMs)));
     const usualMs = limits.attemptMs + (request.op === "put" ? largeWriteMs(request.value?.length ?? 0) : 0);
@@ -355,13 +355,8 @@ export class Call {
   }
 }
 
-/** The failure of a call that was aborted. `sent` is its request, if that is in flight. */
-export function aborted(signal: AbortSignal, sent?: Request): Failure {
-  const isUnknown = sent !== undefined && isWrite(sent);
-  return {
-    code: "timeout",
-    message: `the call was aborted (${signal.reason})` +
-      (isUnknown ? `; the ${sent.op} may have happened, or may still happen` : ""),
-    definite: !isUnknown,
-  };
+/** The failure of a call that was aborted. `write` is its request, if that is a write in flight. */
+export function aborted(signal: AbortSignal, write?: Request): Failure {
+  const risk = write === undefined ? "" : `; the ${write.op} may have happened, or may still happen`;
+  return { code: "timeout", message: `the call was aborted (${signal.reason})${risk}`, definite: !write };
 }

@@ -9,7 +9,7 @@ import type { Outcome } from "../client.ts";
 import type { Clock } from "../clock.ts";
 import { isJoinable } from "./batch.ts";
 import { type Answer, Call, type CallOptions, type Limits, type Need, TIMEOUT_MS_MAX } from "./call.ts";
-import { Dispatcher } from "./dispatcher.ts";
+import { Dispatcher, type DispatcherOptions } from "./dispatcher.ts";
 import { SendQueue } from "./send_queue.ts";
 
 type Whole = Result<Reply, Failure>;
@@ -21,13 +21,12 @@ export type Ask = (request: KeyRequest) => Promise<Whole>;
 export type Order = "by key" | "none";
 
 /** The limits of a call without options. */
-export interface DefaultLimits extends Omit<Limits, "signal"> {
-  /** Set for the calls of a program, which are hedged, and whose connection has heartbeats. */
-  readonly isApplication?: boolean;
-}
+export type DefaultLimits = Omit<Limits, "signal"> & Partial<Pick<DispatcherOptions, "isApplication">>;
 
 export class Calls {
   readonly clock: Clock;
+  /** Aborted by `close`. */
+  readonly closed: AbortSignal;
   readonly #caller: Caller;
   readonly #defaults: Limits;
   readonly #closing: AbortController;
@@ -42,12 +41,8 @@ export class Calls {
     this.#caller = caller;
     this.#defaults = { timeoutMs, attemptMs, signal: undefined, isElastic, isRefusalFinal };
     this.#closing = closing;
-    this.#dispatcher = new Dispatcher(caller, {
-      attemptMs,
-      mayHedge: isApplication,
-      hasHeartbeats: isApplication,
-      closed: closing.signal,
-    });
+    this.closed = closing.signal;
+    this.#dispatcher = new Dispatcher(caller, { attemptMs, isApplication, closed: this.closed });
   }
 
   /** The replica that is tried first. */
@@ -58,11 +53,6 @@ export class Calls {
   /** Whether all calls fail, because `close` was called. */
   get isClosed(): boolean {
     return this.closed.aborted;
-  }
-
-  /** Aborted by `close`. */
-  get closed(): AbortSignal {
-    return this.#closing.signal;
   }
 
   /**
@@ -137,12 +127,7 @@ export class Calls {
   }
 
   /** Sends a request that does not queue behind the program's calls, such as a watch or the write of a lease. */
-  async send(request: Request, limits: Limits = this.#defaults, order: Order = "by key"): Promise<Whole> {
-    return (await this.sendUrgent(request, limits, order)).result;
-  }
-
-  /** Like `send`, and also tells which replica was asked last. */
-  sendUrgent(request: Request, limits: Limits, order: Order = "by key"): Promise<Outcome> {
+  send(request: Request, limits: Limits = this.#defaults, order: Order = "by key"): Promise<Outcome> {
     return new Promise((resolve) => {
       const queue = this.#queueOf(request);
       const call: Call = new Call(queue, request, limits, (answer) => {

@@ -47,8 +47,9 @@ export interface WatchProgress {
 export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,
-  { onReset, onProgress, onFailure, signal, key, prefix, after, renewals }: WatchOptions,
+  options: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
+  const { onFailure, signal, key, prefix, after } = options;
   const end = new AbortController();
   onAbort(end.signal, onAbort(signal, () => end.abort()));
   // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
@@ -59,12 +60,7 @@ export function watchChanges(
     ...ports,
     onFailure: (failure) => onFailure?.(new QuartetError(failure)),
   }, { keyspace, key, prefix, after, signal: end.signal });
-  const changes = changesOf(batches, batches.next(), {
-    onReset,
-    onProgress,
-    renewals,
-    onEnd: () => end.abort(),
-  });
+  const changes = changesOf(batches, batches.next(), options, end);
   // A generator takes `return` and `throw` only between two changes, so the wait for the next one is ended first.
   const { return: finish, throw: interrupt } = changes;
   changes.return = (value) => (end.abort(), finish.call(changes, value));
@@ -75,7 +71,7 @@ export function watchChanges(
 /** Lets a watch send its requests through `calls`. */
 export function watchPorts(calls: Calls): WatchPorts {
   return {
-    ask: (request) => calls.send(request),
+    ask: async (request) => (await calls.send(request)).result,
     onStale: () => calls.leaveCoordinator(),
     nowMs: () => calls.clock.nowMs(),
     pause: (ms) => new Promise((resolve) => calls.clock.after(ms, resolve)),
@@ -85,11 +81,8 @@ export function watchPorts(calls: Calls): WatchPorts {
 async function* changesOf(
   batches: ReturnType<typeof watchKeys>,
   first: ReturnType<typeof batches.next>,
-  { onReset, onProgress, onEnd, renewals = true }:
-    & Pick<WatchOptions, "renewals" | "onReset" | "onProgress">
-    & {
-      readonly onEnd: () => void;
-    },
+  { onReset, onProgress, renewals = true }: WatchOptions,
+  end: AbortController,
 ): AsyncGenerator<Change, void, void> {
   const expiring = new Map<WireKey, string>();
   try {
@@ -104,7 +97,7 @@ async function* changesOf(
     }
     if (next.value !== undefined) throw new QuartetError(next.value);
   } finally {
-    onEnd();
+    end.abort();
     await batches.return(undefined);
   }
 }

@@ -32,15 +32,9 @@ const FORMER_MS_MAX = 1000;
 
 const REREAD: Failure = { code: "conflict", message: "the coordinator has changed since the value was read" };
 
-/** Where a batch comes from. */
-export interface BatchSource {
-  readonly keyspace: KnownKeyspace;
-  readonly lane: Lane;
-  readonly deadline: Deadline | undefined;
-}
-
 /** An execution, and what the client has added to its request. The program's call must not fail because of that. */
-interface Sent extends Execution, BatchSource {
+interface Sent extends Execution {
+  readonly source: Batch["source"];
   readonly addition: "level" | "session" | "former route" | undefined;
   /** The length of the values that the client was uploading then. */
   readonly uploadChars: number;
@@ -51,37 +45,34 @@ type Prerequisite = "connection" | "clock" | OnceWindow;
 
 export interface DispatcherOptions {
   readonly attemptMs: number;
-  readonly mayHedge: boolean;
-  readonly hasHeartbeats: boolean;
+  /** Set for the calls of a program, which are hedged, and whose connection has heartbeats. */
+  readonly isApplication: boolean;
   readonly closed: AbortSignal;
 }
 
 export class Dispatcher {
   readonly clock: Clock;
-  readonly attemptMs: number;
+  readonly options: DispatcherOptions;
   readonly keyspaces = new Keyspaces();
   readonly upload: Upload = { chars: 0 };
   readonly coordinator: Coordinator;
   readonly order: KeyOrder;
   readonly #caller: Caller;
-  readonly #options: DispatcherOptions;
   readonly #own = new OwnWrites(this.keyspaces);
   readonly #stamps = new WriteStamps();
   readonly #executions: Executions;
   /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
   #orderedMs = -Infinity;
-  #needsStatus: boolean;
   /** Each of these batches has asked for its prerequisite, but also goes on if another batch gets it sooner. */
   readonly #preparing = new Map<readonly Call[], Prerequisite>();
 
   constructor(caller: Caller, options: DispatcherOptions) {
     const { clock } = caller;
     this.clock = clock;
-    this.attemptMs = options.attemptMs;
     this.#caller = caller;
-    this.#options = options;
-    this.#needsStatus = options.hasHeartbeats;
-    this.coordinator = new Coordinator(caller, options, () => this.#own.onSwitch(clock.nowMs()));
+    this.options = options;
+    const hasHeartbeats = options.isApplication;
+    this.coordinator = new Coordinator(caller, { hasHeartbeats }, () => this.#own.onSwitch(clock.nowMs()));
     this.#executions = new Executions(caller, this.coordinator, this.#own);
     this.order = new KeyOrder((stamp) => {
       this.#stamps.observe(stamp);
@@ -90,7 +81,7 @@ export class Dispatcher {
   }
 
   get isClosed(): boolean {
-    return this.#options.closed.aborted;
+    return this.options.closed.aborted;
   }
 
   close(): void {
@@ -116,31 +107,23 @@ export class Dispatcher {
   ): Deadline | undefined {
     if (!call.isWrite || keyspace.mode !== "eventual" || call.numbered !== undefined) return undefined;
     const wasLate = call.lastFailure !== undefined && isPastDeadline(call.lastFailure);
-    return this.#stamps.deadlineFor(
-      nowMs,
-      { leftMs: call.leftMs(nowMs), chars: this.upload.chars, wasLate },
-      route,
-    );
+    const wanted = { leftMs: call.leftMs(nowMs), chars: this.upload.chars, wasLate };
+    return this.#stamps.deadlineFor(nowMs, wanted, route);
   }
 
-  send(nowMs: number, { calls, op }: Batch, source: BatchSource): void {
+  send(nowMs: number, batch: Batch): void {
+    const { calls, source: { keyspace } } = batch;
     const first = calls[0]!;
     const { route } = this.coordinator;
     if (route === undefined) return this.#connect(nowMs, calls);
     if (this.#preparing.size > 0) this.#onMet("connection");
-    if (!first.isWrite) return this.#read(nowMs, calls, requestOf(calls, op, source.keyspace), route, source);
-    const due = first.numbered
-      ? undefined
-      : source.keyspace.dueRegistration(nowMs, () => this.clock.uniqueName());
-    if (due !== undefined) this.#register(nowMs, calls, due, route, source.keyspace);
-    else if (source.keyspace.mode === "eventual" && this.#needsClock(nowMs, first)) {
-      this.#askForClock(nowMs, calls, route);
-    } else this.#write(nowMs, calls, op, route, source);
-  }
-
-  #needsClock(nowMs: number, call: Call): boolean {
-    return this.#needsStatus ||
-      (this.#options.hasHeartbeats && this.#stamps.needsStatus(nowMs, call.leftMs(nowMs)));
+    if (!first.isWrite) return this.#read(nowMs, batch, route);
+    const due = first.numbered ? undefined : keyspace.dueRegistration(nowMs, () => this.clock.uniqueName());
+    if (due !== undefined) return this.#register(nowMs, batch, route, due);
+    const needsClock = keyspace.mode === "eventual" && this.options.isApplication &&
+      this.#stamps.needsStatus(nowMs, first.leftMs(nowMs));
+    if (needsClock) this.#askForClock(nowMs, batch, route);
+    else this.#write(nowMs, batch, route);
   }
 
   /** Races connections to the replicas, beginning with the coordinator. */
@@ -164,7 +147,7 @@ export class Dispatcher {
     };
     this.#caller.send(
       first.request,
-      { timeoutMs: first.attemptMs(nowMs, first), limit: first, onOpen },
+      { timeoutMs: first.attemptMs(nowMs), limit: first, onOpen },
       onFailed,
     );
   }
@@ -180,42 +163,19 @@ export class Dispatcher {
     for (const [calls] of batches) resumeAll(calls, "preparing");
   }
 
-  #register(
-    nowMs: number,
-    calls: readonly Call[],
-    window: OnceWindow,
-    route: Route,
-    known: KnownKeyspace,
-  ): void {
+  #register(nowMs: number, batch: Batch, route: Route, window: OnceWindow): void {
+    const { calls, source: { keyspace: known } } = batch;
     for (const call of calls) call.isAlone ||= known.mode === undefined;
     this.#await(calls, window);
     const { keyspace } = calls[0]!.request as KeyRequest;
-    this.#prepare(nowMs, calls, { op: "register", keyspace, client: window.client }, route, (_, result) => {
-      known.onRegistration(window, result.ok ? "strong" : "eventual");
-    });
+    const sent = this.#sentOf(nowMs, batch, { op: "register", keyspace, client: window.client }, route);
+    this.#prepare(sent, (_, result) => known.onRegistration(window, result.ok ? "strong" : "eventual"));
   }
 
-  /** Sends the request for the prerequisite of these calls. `malformed_request` counts as an answer. */
-  #prepare(
-    nowMs: number,
-    calls: readonly Call[],
-    request: Request,
-    route: Route,
-    onAnswer: (nowMs: number, result: Outcome["result"]) => void,
-  ): void {
-    const first = calls[0]!;
-    const execution: Execution = {
-      calls,
-      request,
-      route,
-      isWrite: false,
-      isRepeatable: true,
-      sentMs: nowMs,
-      timeoutMs: first.attemptMs(nowMs, { isRepeatable: true }),
-      deadline: undefined,
-      outcome: { isKnown: false },
-    };
-    this.#executions.start(execution, this.#options, (endedMs, { result }) => {
+  /** Sends the request for the prerequisite of a batch. `malformed_request` counts as an answer. */
+  #prepare(sent: Sent, onAnswer: (nowMs: number, result: Outcome["result"]) => void): void {
+    const { calls, route } = sent;
+    this.#executions.start(sent, { mayHedge: this.options.isApplication }, (endedMs, { result }) => {
       const prerequisite = this.#preparing.get(calls);
       if (prerequisite === undefined) return;
       if (!result.ok && result.failure.code !== "malformed_request") {
@@ -229,46 +189,46 @@ export class Dispatcher {
   }
 
   /** The deadline of an eventual write needs the replicas' clock, which a lazy or thawed client may not know. */
-  #askForClock(sentMs: number, calls: readonly Call[], route: Route): void {
-    this.#await(calls, "clock");
-    this.#prepare(sentMs, calls, STATUS, route, (nowMs, result) => {
-      this.#needsStatus = false;
+  #askForClock(sentMs: number, batch: Batch, route: Route): void {
+    this.#await(batch.calls, "clock");
+    this.#prepare(this.#sentOf(sentMs, batch, STATUS, route), (nowMs, result) => {
       this.#stamps.onAsked(nowMs);
-      if (result.ok) this.#learnFromRead(nowMs, { sentMs }, result.value, STATUS);
+      if (result.ok) this.#learnFromRead(nowMs, sentMs, result.value, STATUS);
     });
   }
 
-  #read(nowMs: number, calls: readonly Call[], request: Request, route: Route, source: BatchSource): void {
-    const first = calls[0]!;
+  #read(nowMs: number, batch: Batch, route: Route): void {
+    const first = batch.calls[0]!;
+    const request = requestOf(batch);
     first.readMs = nowMs;
-    if (!this.#own.hasSwitchedRecently(nowMs)) return this.#execute(nowMs, calls, request, route, source);
-    const former = calls.length === 1 ? this.#formerRouteFor(nowMs, first) : undefined;
-    if (former !== undefined) return this.#execute(nowMs, calls, request, former, source, "former route");
+    if (!this.#own.hasSwitchedRecently(nowMs)) {
+      return this.#execute(this.#sentOf(nowMs, batch, request, route));
+    }
+    const former = batch.calls.length === 1 ? this.#formerRouteFor(nowMs, first) : undefined;
+    if (former !== undefined) {
+      return this.#execute(this.#sentOf(nowMs, batch, request, former, "former route"));
+    }
     const raised = first.isWithoutAddition ? request : this.#own.overlapping(nowMs, request);
-    this.#execute(nowMs, calls, raised, route, source, raised === request ? undefined : "level");
+    this.#execute(this.#sentOf(nowMs, batch, raised, route, raised === request ? undefined : "level"));
   }
 
-  #write(
-    nowMs: number,
-    calls: readonly Call[],
-    op: BatchOp | undefined,
-    route: Route,
-    source: BatchSource,
-  ): void {
+  #write(nowMs: number, batch: Batch, route: Route): void {
+    const { calls, source: { keyspace, deadline } } = batch;
     const first = calls[0]!;
-    const { keyspace, deadline } = source;
     if (first.numbered !== undefined || keyspace.mode === "strong") {
-      const numbered = first.numbered ?? numberWrite(keyspace.window, requestOf(calls, op, keyspace), calls);
+      const numbered = first.numbered ?? numberWrite(keyspace.window, requestOf(batch), calls);
       for (const call of calls) call.numbered = numbered;
       const request = { ...numbered.request, once: numbered.window.once(numbered.sequence) } as Request;
-      return this.#execute(nowMs, numbered.calls, request, route, source);
+      return this.#execute(
+        this.#sentOf(nowMs, { calls: numbered.calls, source: batch.source }, request, route),
+      );
     }
     // Only the coordinator of a delete is sure to refuse a renewal that would undo it.
     const isRenewal = first.request.op === "put" && first.request.renews !== undefined;
     if (isRenewal && this.#own.hasSwitchedSince(first.readMs)) return first.finish(nowMs, fail(REREAD));
-    const request = this.#stamps.stamped(requestOf(calls, op, keyspace), deadline);
+    const request = this.#stamps.stamped(requestOf(batch), deadline);
     const ordered = this.#needsSession(nowMs, first) ? this.#stamps.inSession(request) : request;
-    this.#execute(nowMs, calls, ordered, route, source, ordered === request ? undefined : "session");
+    this.#execute(this.#sentOf(nowMs, batch, ordered, route, ordered === request ? undefined : "session"));
   }
 
   #needsSession(nowMs: number, call: Call): boolean {
@@ -283,32 +243,35 @@ export class Dispatcher {
       : undefined;
   }
 
-  #execute(
+  /** Describes the next request for these calls. The request for a prerequisite counts as a read. */
+  #sentOf(
     nowMs: number,
-    calls: readonly Call[],
+    { calls, source }: Pick<Sent, "calls" | "source">,
     request: Request,
     route: Route,
-    { keyspace, lane, deadline }: BatchSource,
     addition?: Sent["addition"],
-  ): void {
+  ): Sent {
     const first = calls.find(({ isOpen }) => isOpen)!;
-    const { isWrite, isRepeatable } = first;
-    const timeoutMs = limitWith(addition, first.attemptMs(nowMs, first));
-    const sent: Sent = {
+    const isWrite = first.isWrite && first.state !== "preparing";
+    const isRepeatable = !isWrite || first.isRepeatable;
+    return {
       calls,
       request,
       route,
       isWrite,
       isRepeatable,
       sentMs: nowMs,
-      timeoutMs,
-      deadline,
+      timeoutMs: limitWith(addition, first.attemptMs(nowMs, isRepeatable)),
+      deadline: source.deadline,
       outcome: { isKnown: false },
-      keyspace,
-      lane,
+      source,
       addition,
       uploadChars: this.upload.chars,
     };
+  }
+
+  #execute(sent: Sent): void {
+    const { calls, request, addition, source: { lane } } = sent;
     for (const call of calls) {
       if (!call.isOpen) continue;
       call.moveTo("sent");
@@ -316,7 +279,7 @@ export class Dispatcher {
     }
     lane.onSent(calls.length);
     const stopTimer = request.op === "get_many" ? this.#splitIfSlow(sent) : undefined;
-    const mayHedge = this.#options.mayHedge && addition !== "former route";
+    const mayHedge = this.options.isApplication && addition !== "former route";
     this.#executions.start(sent, { mayHedge }, (endedMs, outcome, answered) => {
       stopTimer?.();
       lane.onAnswered(calls.length);
@@ -341,7 +304,7 @@ export class Dispatcher {
   }
 
   #onOutcome(nowMs: number, sent: Sent, { result, replica }: Outcome, answered: Request): void {
-    const { calls, lane, request } = sent;
+    const { calls, request, source: { lane } } = sent;
     const isBatch = calls.length > 1;
     const answers = isBatch && result.ok ? answersIn(result.value, calls) : undefined;
     sent.outcome.isKnown = result.ok ? !isBatch : isDefinite(result.failure);
@@ -349,9 +312,9 @@ export class Dispatcher {
     if (nowMs - sent.sentMs > sent.timeoutMs) {
       for (const call of calls) call.extend(this.#caller.flowedMs(sent.route.replica));
     }
-    if (result.ok && !sent.isWrite) this.#learnFromRead(nowMs, sent, result.value, answered);
+    if (result.ok && !sent.isWrite) this.#learnFromRead(nowMs, sent.sentMs, result.value, answered);
     if (result.ok && sent.isWrite) this.#learnFromWrite(nowMs, sent, answers ?? [result], replica);
-    if (!result.ok && isBatch) lane.onBatchFailed(result.failure, request.op, calls.length);
+    if (!result.ok && isBatch) lane.onBatchFailed(result.failure.code, request.op, calls.length);
     let failed: [Call, Failure][] | undefined;
     for (let at = 0; at < calls.length; at++) {
       const answer = answers?.[at] ?? result;
@@ -359,16 +322,15 @@ export class Dispatcher {
       // A call that was aborted may have gone on to another step. A call that was split off takes either answer.
       else if (isBatch || calls[at]!.execution === sent) calls[at]!.finish(nowMs, answer);
     }
-    if (failed !== undefined) this.#onFailures(nowMs, sent, failed, { isWhole: !result.ok });
+    if (failed !== undefined) this.#onFailures(nowMs, sent, failed, !result.ok);
   }
 
-  #learnFromRead(nowMs: number, { sentMs }: Pick<Sent, "sentMs">, reply: Reply, answered: Request): void {
+  #learnFromRead(nowMs: number, sentMs: number, reply: Reply, answered: Request): void {
     if ("receipt" in reply) this.keyspaces.onRead(answered, reply.receipt);
     else if (reply.kind === "page") this.keyspaces.onRead(answered, reply.page);
     else if (reply.kind === "status") {
       const { default_keyspace, peers } = reply.status;
       this.keyspaces.of(undefined).announcedName = default_keyspace;
-      this.#needsStatus = false;
       this.#stamps.onStatus(reply.status, sentMs, nowMs);
       if (peers.some(({ alive }) => !alive)) this.#own.onPeerDown(nowMs);
     }
@@ -398,16 +360,12 @@ export class Dispatcher {
     }
   }
 
-  #onFailures(
-    nowMs: number,
-    sent: Sent,
-    failed: readonly [Call, Failure][],
-    { isWhole }: { readonly isWhole: boolean },
-  ): void {
-    const { calls, request, route, lane } = sent;
+  /** `isWhole`: the request has failed, and not only some of its entries. */
+  #onFailures(nowMs: number, sent: Sent, failed: readonly [Call, Failure][], isWhole: boolean): void {
+    const { calls, request, route, source: { lane } } = sent;
     const unfitCount = isWhole ? 0 : failed.filter(([, { code }]) => code === "too_large").length;
     if (request.op === "get_many" && unfitCount > 0) {
-      lane.onBatchFailed({ code: "too_large", message: "" }, request.op, calls.length - unfitCount);
+      lane.onBatchFailed("too_large", request.op, calls.length - unfitCount);
     }
     // The client switches even after the last attempt, so that later calls do not wait for the same replica.
     if (failed.some(([, failure]) => blamesReplica(failure))) {
@@ -421,10 +379,10 @@ export class Dispatcher {
       }
       if (call.execution !== sent || call.state !== "sent") continue;
       const isShared = calls.length > 1 && (isWhole || (!sent.isWrite && failure.code === "too_large"));
-      this.#adapt(nowMs, call, failure, sent, { isWhole });
-      this.#decide(nowMs, call, failure, backoff, { isShared: isShared || isRefusedAddition(sent, failure) });
+      this.#adapt(nowMs, call, failure, sent, isWhole);
+      this.#decide(nowMs, call, failure, backoff, isShared || isRefusedAddition(sent, failure));
     }
-    backoff.start(this.clock, this.#options.closed);
+    backoff.start(this.clock, this.options.closed);
   }
 
   /** The other requests at a replica that has not answered follow the client, if they may be repeated. */
@@ -436,18 +394,12 @@ export class Dispatcher {
   }
 
   /** Changes how a call is sent next time, if there is a next time. */
-  #adapt(
-    nowMs: number,
-    call: Call,
-    failure: Failure,
-    sent: Sent,
-    { isWhole }: { readonly isWhole: boolean },
-  ): void {
+  #adapt(nowMs: number, call: Call, failure: Failure, sent: Sent, isWhole: boolean): void {
     const { code } = failure;
     const { request, calls, addition } = sent;
     // `malformed_request` may mean that the default keyspace has changed to an eventual one.
     if (call.numbered !== undefined && (code === "session_expired" || code === "malformed_request")) {
-      sent.keyspace.forgetRegistration(call.numbered.window);
+      sent.source.keyspace.forgetRegistration(call.numbered.window);
     }
     call.hasAskedFormer ||= addition === "former route";
     if (isPastDeadline(failure)) {
@@ -473,18 +425,12 @@ export class Dispatcher {
     const definite = isDefinite(failure) ? failure : { ...failure, definite: true };
     const backoff = new Backoff();
     for (const call of calls) {
-      if (call.state === "preparing") this.#decide(nowMs, call, definite, backoff, { isShared: false });
+      if (call.state === "preparing") this.#decide(nowMs, call, definite, backoff);
     }
-    backoff.start(this.clock, this.#options.closed);
+    backoff.start(this.clock, this.options.closed);
   }
 
-  #decide(
-    nowMs: number,
-    call: Call,
-    failure: Failure,
-    backoff: Backoff,
-    { isShared }: { readonly isShared: boolean },
-  ): void {
+  #decide(nowMs: number, call: Call, failure: Failure, backoff: Backoff, isShared = false): void {
     call.onFailure(failure);
     const decision = decideRetry({
       failure,

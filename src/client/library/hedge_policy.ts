@@ -2,7 +2,7 @@
 
 /** The minimum delay before hedging. Pauses of a healthy process, such as for garbage collection, are shorter. */
 export const HEDGE_MS_MIN = 30;
-/** A client that makes many calls causes longer pauses itself, such as for compaction, and would cause them anywhere. */
+/** Hedge later under load: the load causes longer pauses, such as for compaction, and every replica would pause. */
 const BUSY_HEDGE_MS_MIN = 200;
 const BUSY_CALLS_PER_SECOND = 500;
 /** A request is late when it has taken this many times as long as usual. */

@@ -27,11 +27,11 @@ import { deletedCount, deletePrefix } from "../delete_prefix.ts";
 import { changeExpiry } from "../expire.ts";
 import { pageLimit } from "../pages.ts";
 import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
-import type { Answer, CallOptions, Found, Need } from "./call.ts";
+import type { Answer, CallOptions, Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
-import { beginListing, checkOptions, mergeOptions, type Method } from "./options.ts";
+import { beginListing, checkOptions, mergeOptions, type Method, typeNameOf } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
 import { isTemporary } from "./retry_policy.ts";
@@ -255,7 +255,7 @@ export class KvClient implements AsyncDisposable {
       options,
       (ask) => changeExpiry(ask, { ...change, session: this.#session?.token }),
     );
-    return isMissing(result) ? undefined : receiptOf(orThrow(result));
+    return isMissing(result) ? undefined : receiptIn(result);
   }
 
   /**
@@ -276,7 +276,7 @@ export class KvClient implements AsyncDisposable {
       : { op: "put", value, ttl_ms: ttlMsOf(options), ...common };
     const result = await this.#ask(request, options);
     if (!result.ok && result.failure.code === "conflict") return undefined;
-    return receiptOf(orThrow(result));
+    return receiptIn(result);
   }
 
   /**
@@ -553,7 +553,7 @@ export class KvClient implements AsyncDisposable {
       const session = this.#session?.token;
       // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
       const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
-      this.#start(request, options, this.#settling(receiptIn, resolve));
+      this.#start(request, options, "answer", this.#settling(receiptIn, resolve));
     });
   }
 
@@ -561,17 +561,17 @@ export class KvClient implements AsyncDisposable {
     const { context } = options;
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
     const steps = (ask: Ask): ReturnType<Ask> => deleteShown(ask, request);
-    return receiptOf(orThrow(await this.#inSteps(options, steps, { readsSiblings: context === undefined })));
+    return receiptIn(await this.#inSteps(options, steps, { readsSiblings: context === undefined }));
   }
 
   async #transact(lists: Transaction, options: CallOptions): Promise<TransactionResult> {
     const request = { op: "txn", ...lists, ...this.#where(options) } as const;
-    const { succeeded, results } = expected("transacted", orThrow(await this.#ask(request, options)));
+    const { succeeded, results } = expected("transacted", await this.#ask(request, options));
     return { succeeded, results };
   }
 
-  #reading(method: Method, key: WireKey, options: ReadOptions): Promise<Reading> {
-    return this.#read(method, key, options, "answer", (answer) => readingIn(key, answer));
+  #reading(method: Method, key: WireKey, options: ReadOptions, need: Need = "answer"): Promise<Reading> {
+    return this.#read(method, key, options, need, (answer) => readingIn(key, answer));
   }
 
   get #leasePlace(): LeasePlace {
@@ -608,18 +608,15 @@ export class KvClient implements AsyncDisposable {
     { readsSiblings = false } = {},
   ): ReturnType<Ask> {
     const { level } = this.#defaults;
-    return this.#calls.inSteps(
-      this.#calls.limitsOf(options),
-      { level, readsSiblings },
-      (ask) =>
-        steps(async (request) => {
-          const answer = await ask(
-            request.op === "get" ? { ...request, level: request.level ?? level } : request,
-          );
-          this.#addToSession(answer);
-          return answer;
-        }),
-    );
+    const inSession = (ask: Ask): Ask => async (request) => {
+      const answer = await ask(
+        request.op === "get" ? { ...request, level: request.level ?? level } : request,
+      );
+      this.#addToSession(answer);
+      return answer;
+    };
+    const limits = this.#calls.limitsOf(options);
+    return this.#calls.inSteps(limits, { level, readsSiblings }, (ask) => steps(inSession(ask)));
   }
 
   /** One operation of a batch. */
@@ -632,13 +629,7 @@ export class KvClient implements AsyncDisposable {
       if (problem !== undefined) throw new QuartetError(problem);
       switch (op) {
         case "get": {
-          const { value, version } = await this.#read(
-            "batch",
-            key,
-            options,
-            "version",
-            (found) => readingIn(key, found),
-          );
+          const { value, version } = await this.#reading("batch", key, options, "version");
           return value === undefined ? { key } : { key, value, version };
         }
         case "put": {
@@ -662,11 +653,8 @@ export class KvClient implements AsyncDisposable {
   /** Resolves to the sum as text, because a number could be rounded. */
   async #increment(key: WireKey, by: number, options: IncrementOptions): Promise<string> {
     const ttl_ms = ttlMsOf(options);
-    const increment = { op: "increment", key, by } as const;
-    if (ttl_ms === undefined) {
-      return expected("value", orThrow(await this.#ask({ ...increment, ...this.#where(options) }, options)))
-        .value;
-    }
+    const increment = { op: "increment", key, by, ...this.#where(options) } as const;
+    if (ttl_ms === undefined) return expected("value", await this.#ask(increment, options)).value;
     const { results } = await this.#transact(expiringIncrement(key, by, ttl_ms), options);
     return results.at(-1)!.value!;
   }
@@ -682,22 +670,16 @@ export class KvClient implements AsyncDisposable {
       const { keyspace } = this.#defaults;
       const { level = this.#defaults.level } = this.#checked(method, options);
       const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
-      this.#calls.start(
-        request,
-        this.#calls.limitsOf(options),
-        need,
-        undefined,
-        this.#settling(convert, resolve),
-      );
+      this.#start(request, options, need, this.#settling(convert, resolve));
     });
   }
 
   #ask(request: Request, options: CallOptions): Promise<Result<Reply, Failure>> {
-    return new Promise((resolve) => this.#start(request, options, this.#settling(whole, resolve)));
+    return new Promise((resolve) => this.#start(request, options, "answer", this.#settling(whole, resolve)));
   }
 
-  #start(request: Request, options: CallOptions, settle: (answer: Answer) => void): void {
-    this.#calls.start(request, this.#calls.limitsOf(options), "answer", this.#defaults.level, settle);
+  #start(request: Request, options: CallOptions, need: Need, settle: (answer: Answer) => void): void {
+    this.#calls.start(request, this.#calls.limitsOf(options), need, this.#defaults.level, settle);
   }
 
   /** The fields that every write has. */
@@ -732,14 +714,8 @@ export class KvClient implements AsyncDisposable {
   }
 
   #rangeOf({ prefix, after, before, separator, level = this.#defaults.level }: KeysOptions): Range {
-    return {
-      keyspace: this.#defaults.keyspace,
-      prefix: prefix || undefined,
-      after,
-      before,
-      separator,
-      level,
-    };
+    const { keyspace } = this.#defaults;
+    return { keyspace, prefix: prefix || undefined, after, before, separator, level };
   }
 
   async *#pages(
@@ -828,11 +804,6 @@ function refuseLossy(this: Record<string, unknown>, name: string, value: unknown
   );
 }
 
-/** Unlike `instanceof`, this also works for values from another realm, as under jest. */
-function typeNameOf(value: unknown): string {
-  return Object.prototype.toString.call(value).slice("[object ".length, -1);
-}
-
 /** The time to live in milliseconds. `ttl` is converted here, because older replicas would ignore it. */
 function ttlMsOf(options: Pick<PutOptions, "ttl" | "ttl_ms">): number | undefined {
   if (options.ttl === undefined) return options.ttl_ms;
@@ -864,20 +835,20 @@ function whole(answer: Answer): Result<Reply, Failure> {
 }
 
 function receiptIn(answer: Answer): Receipt {
-  return receiptOf(orThrow(answer));
+  return expected("written", answer).receipt;
 }
 
 function textOf(answer: Answer): string | undefined {
   if (isMissing(answer)) return undefined;
   const reply = orThrow(answer);
-  return reply.kind === "found" ? reply.value : expected("value", reply).value;
+  return reply.kind === "found" ? reply.value : expected("value", answer).value;
 }
 
 function readingIn(key: WireKey, answer: Answer): Reading {
   if (isMissing(answer)) return readingOf(key, answer.failure);
   const reply = orThrow(answer);
   if (reply.kind === "found") return { key, value: reply.value, version: reply.version };
-  const { value, siblings, receipt } = expected("value", reply);
+  const { value, siblings, receipt } = expected("value", answer);
   return { ...readingOf(key, receipt), value, ...(siblings && { siblings }) };
 }
 
@@ -898,12 +869,9 @@ function readingOf(
   };
 }
 
-/** Returns a reply of the given kind; throws `QuartetError` for any other kind. */
-function expected<K extends Reply["kind"]>(kind: K, reply: Reply | Found): Extract<Reply, { kind: K }> {
+/** Returns a reply of the given kind; throws `QuartetError` for a failure, and for any other kind. */
+function expected<K extends Reply["kind"]>(kind: K, answer: Answer): Extract<Reply, { kind: K }> {
+  const reply = orThrow(answer);
   if (reply.kind === kind) return reply as Extract<Reply, { kind: K }>;
   throw new QuartetError({ code: "internal", message: `expected a ${kind} answer, got ${reply.kind}` });
-}
-
-function receiptOf(reply: Reply | Found): Receipt {
-  return expected("written", reply).receipt;
 }

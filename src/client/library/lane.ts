@@ -1,5 +1,5 @@
 /** Gathers the calls that a program makes at about the same time, so that they can share requests. @module */
-import type { Failure } from "../../protocol/failure.ts";
+import type { ErrorCode } from "../../protocol/error_codes.ts";
 import type { Clock } from "../clock.ts";
 import { afterTurns } from "../turns.ts";
 import type { Call } from "./call.ts";
@@ -56,7 +56,7 @@ export class Lane {
   }
 
   /** Called when a request for several calls has failed, or when only `fitCount` of their answers have fitted. */
-  onBatchFailed({ code }: Failure, op: string, fitCount: number): void {
+  onBatchFailed(code: ErrorCode, op: string, fitCount: number): void {
     if (code === "too_large") this.#batchMax = Math.max(1, fitCount / 2);
     if (code === "malformed_request" && op !== "txn") this.lacksBatches = true;
   }

@@ -20,7 +20,7 @@ const ATTEMPT_PART = 1 / 4;
 const RETRY_MS = 50;
 
 /** Timers stand still while the machine sleeps, so the time of day is read this often. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /** The longest time to live of a lease, and the longest limit of a wait for a lock. */
 export const DAY_MS = 86_400_000;
@@ -81,7 +81,7 @@ export async function transact(
   });
   const attemptMs = Math.min(limits.attemptMs, Math.ceil(ATTEMPT_PART * ttlMs));
   const request = { op: "txn", keyspace, if: [], then: [], else: [], ...transaction } as const;
-  const result = await calls.send(request, { ...limits, attemptMs }, order);
+  const { result } = await calls.send(request, { ...limits, attemptMs }, order);
   if (!result.ok) return result;
   const reply = result.value;
   if (reply.kind === "transacted" && reply.succeeded) return ok(reply.results[0]?.version?.stamp ?? 0);
@@ -128,7 +128,7 @@ export class RenewedKey implements Lease {
   async begin(options: CallOptions, more: Partial<Transaction> = {}): Promise<number> {
     const stamp = orThrow(await this.#write(more, options));
     onAbort(this.#end.signal, onAbort(this.#place.calls.closed, () => this.#lose("the client was closed")));
-    this.#look();
+    this.#poll();
     return stamp;
   }
 
@@ -207,18 +207,18 @@ export class RenewedKey implements Lease {
   }
 
   /** Renews the key if that is due, and notices its expiry. */
-  #look(): void {
+  #poll(): void {
     this.#stopTimer();
     if (!this.#isKept) return;
     const dueMs = this.#leftMs - (1 - RENEWAL_PART) * this.terms.ttlMs;
     if (dueMs <= 0) {
       this.#renewing ??= this.renew().then(() => {
         this.#renewing = undefined;
-        this.#look();
+        this.#poll();
       });
     }
-    const nextMs = Math.min(LOOK_MS, dueMs > 0 ? Math.ceil(dueMs) : Math.max(0.01, this.#leftMs));
-    this.#stopTimer = this.#place.calls.clock.after(nextMs, () => this.#look());
+    const nextMs = Math.min(POLL_MS, dueMs > 0 ? Math.ceil(dueMs) : Math.max(0.01, this.#leftMs));
+    this.#stopTimer = this.#place.calls.clock.after(nextMs, () => this.#poll());
   }
 
   #lose(reason: string): void {

@@ -55,7 +55,7 @@ export interface LockOptions {
 }
 
 /** With `isTry`, the caller waits for the cluster, but not for other contenders. */
-type Wish = CallOptions & { readonly ttlMs: number; readonly isTry: boolean };
+type AcquireOptions = CallOptions & { readonly ttlMs: number; readonly isTry: boolean };
 
 /** The lease of the contender with this ticket. */
 export function termsOf(line: LockLine, ticket: number, ttlMs: number): LeaseTerms {
@@ -63,9 +63,13 @@ export function termsOf(line: LockLine, ticket: number, ttlMs: number): LeaseTer
 }
 
 /** Waits for a lock. Throws `QuartetError`, with `held` if only other contenders were in the way. */
-export async function acquire(place: LeasePlace, name: string, wish: Wish): Promise<Lock & RenewedKey> {
+export async function acquire(
+  place: LeasePlace,
+  name: string,
+  options: AcquireOptions,
+): Promise<Lock & RenewedKey> {
   const { calls } = place;
-  const { isTry, signal, timeout_ms = isTry ? calls.timeoutOf({}) : undefined } = wish;
+  const { isTry, signal, timeout_ms = isTry ? calls.timeoutOf({}) : undefined } = options;
   const wait = new AbortController();
   const stops = [
     ...[signal, calls.closed].map((each) => onAbort(each, () => wait.abort())),
@@ -78,7 +82,7 @@ export async function acquire(place: LeasePlace, name: string, wish: Wish): Prom
       try {
         // A write that has failed may have left its key in the line, where it would stay for a whole time to live.
         if (contender !== undefined) orThrow(await contender.withdraw(wait.signal));
-        contender = new Contender(place, new LockLine(name), wish);
+        contender = new Contender(place, new LockLine(name), options);
         const lock = await contender.contend(wait.signal);
         if (lock !== undefined) return lock;
       } catch (error) {
@@ -132,7 +136,7 @@ class Contender {
   isBehind = false;
   readonly #place: LeasePlace;
   readonly #line: LockLine;
-  readonly #wish: Wish;
+  readonly #options: AcquireOptions;
   /** The key of the arrival. */
   readonly #first: string;
   /** Aborted when the caller gives up, or the lease is lost. */
@@ -142,10 +146,10 @@ class Contender {
   #writeMs = 0;
   #leader: string | undefined;
 
-  constructor(place: LeasePlace, line: LockLine, wish: Wish) {
+  constructor(place: LeasePlace, line: LockLine, options: AcquireOptions) {
     this.#place = place;
     this.#line = line;
-    this.#wish = wish;
+    this.#options = options;
     this.#first = line.prefix + place.calls.clock.uniqueName();
   }
 
@@ -170,7 +174,7 @@ class Contender {
     this.#lease?.stopRenewing();
     const keys = [this.#first, ...this.#lease === undefined ? [] : [this.#lease.key]];
     const then = keys.map((key) => ({ op: "delete", key } as const));
-    return await transact(this.#place, { then }, { ttlMs: this.#wish.ttlMs, signal });
+    return await transact(this.#place, { then }, { ttlMs: this.#options.ttlMs, signal });
   }
 
   /** Withdraws, but does not keep the caller waiting. False if the cluster has not answered. */
@@ -188,7 +192,7 @@ class Contender {
    */
   async #join(): Promise<number | undefined> {
     const { clock } = this.#place.calls;
-    const [key, { ttlMs }] = [this.#first, this.#wish];
+    const [key, { ttlMs }] = [this.#first, this.#options];
     const then = [{ op: "put", key, value: "", ttl_ms: ttlMs }] as const;
     const ticket = orThrow(await transact(this.#place, { then }, { ttlMs }));
     const { entries, more } = await this.#read(undefined, 2);
@@ -211,7 +215,7 @@ class Contender {
       );
       if (key === undefined) return await unlessAborted(lease.renew(), signal);
       this.isBehind = true;
-      if (this.#wish.isTry) break;
+      if (this.#options.isTry) break;
       await this.#untilGone(key);
     }
     return undefined;
@@ -229,7 +233,7 @@ class Contender {
       level: "LINEARIZABLE",
     } as const;
     for (;;) {
-      const result = await calls.send(request, calls.limitsOf({ signal }));
+      const { result } = await calls.send(request, calls.limitsOf({ signal }));
       if (!result.ok && isTemporary(result.failure) && !signal.aborted) continue;
       const { page } = orThrow(answerTo("scan", result));
       this.#leader = page.coordinator;
@@ -250,7 +254,7 @@ class Contender {
 
   async #watch(calls: Calls, key: string, signal: AbortSignal): Promise<void> {
     // A replica that has stopped answering is noticed only when this time is over.
-    const waitMs = Math.min(WATCH_MS_DEFAULT, this.#wish.ttlMs);
+    const waitMs = Math.min(WATCH_MS_DEFAULT, this.#options.ttlMs);
     const batches = watchKeys(watchPorts(calls), {
       keyspace: this.#place.keyspace,
       key,

@@ -39,7 +39,7 @@ export async function openClient(
   });
   const limits = calls.limitsOf({ timeout_ms });
   onAbort(calls.closed, Freezes.of(caller.clock).watch());
-  const first = lazy ? undefined : await calls.sendUrgent(STATUS, limits);
+  const first = lazy ? undefined : await calls.send(STATUS, limits);
   if (first?.result.ok === false) {
     calls.close();
     throw new QuartetError(first.result.failure);
@@ -69,7 +69,7 @@ function startHeartbeats(
 ): void {
   const beat = async (): Promise<void> => {
     calls.invariants();
-    const outcome = await calls.sendUrgent(STATUS, {
+    const outcome = await calls.send(STATUS, {
       timeoutMs,
       attemptMs: timeoutMs,
       isElastic: true,

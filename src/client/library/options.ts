@@ -14,6 +14,7 @@ const TTL = ["ttl", "ttl_ms"];
 const PUT = [...READ, ...TTL, "context"];
 const LEASE = [...LIMITS, ...TTL];
 const RANGE = [...READ, "prefix", "after", "before"];
+const SWITCHES = ["renewals", "discover", "lazy"];
 
 /** The options that have an effect in each method. */
 export const OPTIONS_OF = {
@@ -54,7 +55,7 @@ export type Method = keyof typeof OPTIONS_OF;
 /** These accept the options of a put without a warning, so that a program can use one object for its gets and puts. */
 const GETS: readonly Method[] = ["get", "entry", "read", "getJson", "getBytes"];
 
-/** Where the list of the methods that take an option would not help. */
+/** Advice for commonly misplaced options. */
 const ADVICE: Readonly<Record<string, string>> = {
   "connect ttl": "pass it to each put",
   "connect prefix": "put the prefix into the keys, or use another keyspace",
@@ -98,17 +99,15 @@ export function checkOptions(method: Method, options: unknown): string | undefin
     return `the options are ${show(options)}, but must be an object, such as { ttl_ms: 60000 }`;
   }
   warnOfBareValue(method, options);
-  for (const name of ["renewals", "discover", "lazy"]) {
-    if (options[name] !== undefined && typeof options[name] !== "boolean") {
-      return `${name} is ${show(options[name])}; allowed: true, false`;
-    }
-  }
   const taken: readonly string[] = GETS.includes(method) ? PUT : OPTIONS_OF[method];
   for (const name of Object.keys(options)) {
-    // A client accepts the name of its own keyspace, and refuses any other.
-    if (taken.includes(name) || options[name] === undefined || (name === "keyspace" && method !== name)) {
-      continue;
+    const value = options[name];
+    if (value === undefined) continue;
+    if (SWITCHES.includes(name) && typeof value !== "boolean") {
+      return `${name} is ${show(value)}; allowed: true, false`;
     }
+    // A client accepts the name of its own keyspace, and refuses any other.
+    if (taken.includes(name) || (name === "keyspace" && method !== name)) continue;
     if (!KNOWN.has(name)) return `there is no option ${show(name)}; ${adviceFor(method, name)}`;
     warnOnce(method, name, adviceFor(method, name));
   }
@@ -141,13 +140,7 @@ export function mergeOptions<Options extends object>(
 }
 
 /** The options of a listing that suit only some keyspaces, in the order in which they are given up. */
-const REFUSABLE = [["level"], ["level", "after", "before"], [
-  "level",
-  "after",
-  "before",
-  "separator",
-  "prefix",
-]];
+const REFUSABLE = [["level"], ["after", "before"], ["separator", "prefix"]];
 
 /**
  * Begins a listing with the result of `mergeOptions`. If the keyspace refuses what the second argument has added, this
@@ -162,8 +155,9 @@ export async function beginListing<Options extends object, Value>(
   const answer = await begin(merged);
   if (answer.ok || answer.failure.code !== "malformed_request") return { used: merged, answer };
   const own = typeof first === "string" ? { prefix: first } : first;
+  const added: string[] = [];
   for (const names of REFUSABLE) {
-    const added = names.filter((name) => Reflect.get(merged, name) !== Reflect.get(own, name));
+    added.push(...names.filter((name) => Reflect.get(merged, name) !== Reflect.get(own, name)));
     if (added.length === 0) continue;
     const used = { ...merged, ...Object.fromEntries(added.map((name) => [name, undefined])) };
     const again = await begin(used);
@@ -176,7 +170,9 @@ export async function beginListing<Options extends object, Value>(
 
 /** A signal, a date or a promise in the place of the options would look like an object without any. */
 function warnOfBareValue(method: Method, options: object): void {
-  const type = Object.prototype.toString.call(options).slice("[object ".length, -1);
+  // This runs for each call with options, and nearly all are plain objects.
+  if (options.constructor === Object) return;
+  const type = typeNameOf(options);
   if (["AbortSignal", "AbortController", "Date", "Map", "Promise"].includes(type)) {
     warnOnce(method, `the ${type}`, "the options must be a plain object, such as { signal }");
   }
@@ -246,4 +242,9 @@ function warnOnce(method: Method, name: string, advice: string): void {
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Unlike `instanceof`, this also works for values from another realm, as under jest. */
+export function typeNameOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }

@@ -79,7 +79,6 @@ export class SendQueue implements CallOwner {
     this.#admitSoon();
   }
 
-  /** See `CallOwner`. */
   resume(call: Call): void {
     call.moveTo("ready");
     if (call.lastFailure !== undefined) this.#outage = call.lastFailure;
@@ -89,7 +88,6 @@ export class SendQueue implements CallOwner {
     this.#laneOf(call, { isJoinable }).add(call, { isJoinable });
   }
 
-  /** See `CallOwner`. */
   release(call: Call): void {
     if (!this.#held.has(call)) return;
     for (const earlier of this.#order.neighboursOf(call, "before")) call.waitFor(earlier);
@@ -98,22 +96,19 @@ export class SendQueue implements CallOwner {
     if (call.leftMs(nowMs) <= 0) return;
     this.#held.delete(call);
     if (call.isUrgent) return this.resume(call);
-    if (this.#released.size === 0 && this.#window.hasRoomFor(call)) {
-      return this.#enter(call, nowMs);
-    }
+    if (this.#released.size === 0 && this.#window.hasRoomFor(call)) return this.#enter(call, nowMs);
     call.moveTo("queued");
     this.#released.add(call);
     this.#admitSoon();
   }
 
-  /** See `CallOwner`. */
   onFinished(nowMs: number, call: Call, answer: Answer | undefined): void {
     const isAnswered = answer !== undefined && (answer.ok || !isTemporary(answer.failure));
     if (isAnswered) this.#outage = undefined;
     if (isAnswered && call.windowChars !== undefined) this.#window.onAnswered(nowMs, call);
     if (call.state === "ended") this.#window.leave(call);
     if (this.#held.size > 0) this.#held.delete(call);
-    if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer, { isAnswered });
+    if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer, isAnswered);
     if (this.#first < this.#queued.length || this.#released.size > 0) this.#admitSoon();
   }
 
@@ -141,12 +136,7 @@ export class SendQueue implements CallOwner {
     return (call.request as KeyRequest).level === undefined ? this.#lanes.gets : this.#lanes.getsAtLevel;
   }
 
-  #leaveOrder(
-    nowMs: number,
-    call: Call,
-    answer: Answer | undefined,
-    { isAnswered }: { readonly isAnswered: boolean },
-  ): void {
+  #leaveOrder(nowMs: number, call: Call, answer: Answer | undefined, isAnswered: boolean): void {
     if (answer !== undefined && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
     const next = this.#order.neighboursOf(call, "after");
     for (const each of next) if (isAnswered && each.state === "held" && each.isUntried) each.restart(nowMs);
@@ -218,25 +208,21 @@ export class SendQueue implements CallOwner {
     // Reading the route reports a switch, which changes how the calls are sent.
     const { route } = dispatcher.coordinator;
     let batch: Batch | undefined;
-    let deadline: Deadline | undefined;
     for (let at = 0; at < calls.length; at++) {
       const call = calls[at]!;
       if (call.state === "ready" && this.#mayGoOn(nowMs, call)) {
         const op = dispatcher.batchOpFor(nowMs, call, keyspace, lane);
-        if (batch !== undefined && (batch.calls.length >= lane.batchMax || !batch.accepts(nowMs, call, op))) {
-          dispatcher.send(nowMs, batch, { keyspace, lane, deadline });
+        if (batch?.accepts(nowMs, call, op) === false) {
+          dispatcher.send(nowMs, batch);
           batch = undefined;
         }
-        if (batch === undefined) {
-          deadline = dispatcher.deadlineFor(nowMs, call, keyspace, route);
-        }
+        const deadline = batch ? batch.source.deadline : dispatcher.deadlineFor(nowMs, call, keyspace, route);
         if (call.isWrite && !this.#takeTurn(nowMs, call, deadline)) this.#hold(call);
-        else if (batch === undefined) batch = this.#batchOf(call, op);
-        else batch.add(this.#batched(call));
+        else this.#join(batch ??= new Batch(op, { keyspace, lane, deadline }), call);
       }
       // A request can fail at once, and its calls are then appended to the list.
       if (at === calls.length - 1 && batch !== undefined) {
-        dispatcher.send(nowMs, batch, { keyspace, lane, deadline });
+        dispatcher.send(nowMs, batch);
         batch = undefined;
       }
     }
@@ -259,26 +245,19 @@ export class SendQueue implements CallOwner {
     );
   }
 
-  #batchOf(first: Call, op: Batch["op"]): Batch {
-    const batch = new Batch(this.#batched(first), op);
-    for (const call of first.numbered?.calls ?? []) {
-      if (call === first || !call.isOpen) continue;
-      this.#held.delete(call);
-      this.#released.delete(call);
-      batch.add(this.#batched(call));
-    }
-    return batch;
-  }
-
-  /** Puts a call into the next request, and lets the writes behind it follow. */
-  #batched(call: Call): Call {
+  /** Puts a call into the next request, with those that share its number, and lets the writes behind them follow. */
+  #join(batch: Batch, call: Call): void {
     call.moveTo("batched");
-    if (call.isWrite) {
-      for (const next of this.#order.neighboursOf(call, "after")) {
-        next.owner.release(next);
-      }
+    batch.add(call);
+    if (!call.isWrite) return;
+    for (const next of this.#order.neighboursOf(call, "after")) next.owner.release(next);
+    if (call.numbered === undefined || batch.calls.length > 1) return;
+    for (const other of call.numbered.calls) {
+      if (other === call || !other.isOpen) continue;
+      this.#held.delete(other);
+      this.#released.delete(other);
+      this.#join(batch, other);
     }
-    return call;
   }
 
   #hold(call: Call): void {
@@ -333,7 +312,7 @@ export class SendQueue implements CallOwner {
   #probe(nowMs: number): void {
     const { answeredMs } = this.#window;
     const stalledMs = nowMs - Math.max(this.#admittedMs, answeredMs);
-    if (stalledMs < STALLED_PART * this.#dispatcher.attemptMs) return;
+    if (stalledMs < STALLED_PART * this.#dispatcher.options.attemptMs) return;
     const call = this.#queued.find((each, at) => at < this.#timed && each !== undefined && isNew(each));
     if (call === undefined || !this.#hasTime(nowMs, call)) return;
     if (answeredMs < this.#admittedMs || !this.#hasProbed) this.#dispatcher.coordinator.leave();

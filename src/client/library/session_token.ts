@@ -4,19 +4,15 @@ import { foldOlder } from "../../versions/dependence.ts";
 
 /** Holds the token of a session. The token of a new session is "" until an answer provides one. */
 export class SessionToken {
-  #token: string;
+  token: string;
 
   constructor(token: string) {
-    this.#token = token;
-  }
-
-  get token(): string {
-    return this.#token;
+    this.token = token;
   }
 
   /** Adds the token of an answer, if any. The token covers the writes that the request has made or read. */
   add(token: string | undefined): void {
-    if (token !== undefined && token !== this.#token) this.#token = joined(this.#token, token);
+    if (token !== undefined && token !== this.token) this.token = joined(this.token, token);
   }
 }
 

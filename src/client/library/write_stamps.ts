@@ -70,7 +70,7 @@ export class WriteStamps {
   #offsetMs: number | undefined;
   /** The last reading of the replicas' clock, in milliseconds, and when it arrived. */
   #clockMs = 0;
-  #readMs = Infinity;
+  #readMs = -Infinity;
   /** When the wall clocks will have caught up with the replicas' clock, which stands still until then. */
   #standsUntilMs = -Infinity;
   #latencyMs = 0;
@@ -85,11 +85,12 @@ export class WriteStamps {
 
   /**
    * Whether a write with `leftMs` should wait for a status. While this process was frozen, the clock may have
-   * stood still, and the estimate would be too far ahead for a push. A write that has little time does not wait.
+   * stood still, and the estimate would be too far ahead for a push. A write that has little time waits only for
+   * the first status.
    */
   needsStatus(nowMs: number, leftMs: number): boolean {
-    return nowMs - this.#readMs > STALE_MS &&
-      leftMs > STATUS_MS_MIN + LATENCY_FACTOR * this.#latencyMs;
+    const hasTime = leftMs > STATUS_MS_MIN + LATENCY_FACTOR * this.#latencyMs;
+    return this.#readMs === -Infinity || (hasTime && nowMs - this.#readMs > STALE_MS);
   }
 
   /** Called when a replica has answered a status request, with or without its clock. */

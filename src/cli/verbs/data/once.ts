@@ -18,7 +18,7 @@ export async function sendOnce(
   if (!mayRepeat || !isLogged || request.trace || request.once) return (await caller.request(request)).result;
   const { timeoutMs } = caller;
   const calls = new Calls(caller, { timeoutMs, attemptMs: timeoutMs, isRefusalFinal: true });
-  const result = await calls.send(request);
+  const { result } = await calls.send(request);
   if (result.ok || !isDefinite(result.failure)) return result;
   const { code, message } = result.failure;
   // The registration before the write has failed, and its message does not mention the write.
