@@ -177,7 +177,7 @@ export class RenewedKey implements Lease {
 
   async #drain(earlier: { readonly isOpen: boolean }): Promise<void> {
     this.#isDraining = true;
-    this.#look();
+    this.#poll();
     while (earlier.isOpen && this.#isKept) {
       await pause(this.#place.calls.clock, RETRY_MS, this.#silence.signal);
     }
