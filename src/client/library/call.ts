@@ -172,6 +172,8 @@ export class Call {
   /** Whether the call goes past the window, as the requests of leases and watches do. */
   isUrgent = false;
 
+  /** When its last step was answered. */
+  answeredMs = -Infinity;
   /** When the call last entered the window; infinite if it never has. */
   enteredMs = Infinity;
   /** The length of the values for which the window has made room; undefined while the call has no room there. */

@@ -104,11 +104,14 @@ export class SendQueue implements CallOwner {
 
   onFinished(nowMs: number, call: Call, answer: Answer | undefined): void {
     const isAnswered = answer !== undefined && (answer.ok || !isTemporary(answer.failure));
-    if (isAnswered) this.#outage = undefined;
+    if (isAnswered) {
+      this.#outage = undefined;
+      call.answeredMs = nowMs;
+    }
     if (isAnswered && call.windowChars !== undefined) this.#window.onAnswered(nowMs, call);
     if (call.state === "ended") this.#window.leave(call);
     if (this.#held.size > 0) this.#held.delete(call);
-    if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer, isAnswered);
+    if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer);
     if (this.#first < this.#queued.length || this.#released.size > 0) this.#admitSoon();
   }
 
@@ -136,13 +139,15 @@ export class SendQueue implements CallOwner {
     return (call.request as KeyRequest).level === undefined ? this.#lanes.gets : this.#lanes.getsAtLevel;
   }
 
-  #leaveOrder(nowMs: number, call: Call, answer: Answer | undefined, isAnswered: boolean): void {
+  #leaveOrder(nowMs: number, call: Call, answer: Answer | undefined): void {
     if (answer !== undefined && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
-    const next = this.#order.neighboursOf(call, "after");
-    for (const each of next) if (isAnswered && each.state === "held" && each.isUntried) each.restart(nowMs);
     if (call.state === "paused" && call.readsSiblings) return;
+    const next = this.#order.neighboursOf(call, "after");
     this.#order.leave(call);
-    for (const each of next) each.owner.release(each);
+    for (const each of next) {
+      if (each.state === "held" && each.isUntried) each.restart(call.answeredMs);
+      each.owner.release(each);
+    }
   }
 
   #admitSoon(): void {

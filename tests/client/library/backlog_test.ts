@@ -166,3 +166,15 @@ for (const busyMs of [3000]) {
     assertEquals(await outcome, "written");
   });
 }
+
+Deno.test("The steps of an unfinished delete give the write behind it no more time", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "carts" });
+  await kv.put("k", "old");
+  const beginMs = cluster.nowMs;
+  for (const id of ALL) cluster.fault({ kind: "slow_link", replicas: [id], delayMs: 45 });
+  const deleted = kv.delete("k");
+  await assertRejects(() => kv.put("k", "v", { timeout_ms: 120 }), QuartetError, "earlier write");
+  assert(cluster.nowMs - beginMs <= 145, `${cluster.nowMs - beginMs} ms`);
+  await deleted;
+});
