@@ -397,16 +397,18 @@ export class Frames {
 
   #refuse(frame: Frame, write: PendingWrite): void {
     this.#end(frame, write);
-    const { selfId, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
+    const { selfId, peers, queue, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
     const { request: { level }, required, quorums } = write;
+    const isLate = frame.deadlineMs <= queue.now.monotonicMs;
+    const lost = isLate ? [] : frame.others.filter((id) => frame.isMissedBy(id) && !peers.isAlive(id));
     const outcome = {
       level,
       required,
       quorums,
       acked: frame.ackedFor(write),
       uncounted: frame.uncounted,
-      isDiskLate: frame.isWaitingFor(selfId) && frame.deadlineMs <= this.#core.queue.now.monotonicMs,
-      refusal: frame.refusal,
+      isDiskLate: frame.isWaitingFor(selfId) && isLate,
+      refusal: frame.refusal ?? lost.map(failures.lostText).join("; "),
       timeoutMs,
     };
     this.#fail(write, failures.writeTimeout(selfId, outcome));

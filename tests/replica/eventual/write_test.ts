@@ -227,6 +227,21 @@ Deno.test("If a replica becomes unreachable, failures name it and not the timeou
   }
 });
 
+Deno.test("A write that waited for the disk while replicas became unreachable names them", () => {
+  const stage = ReplicaStage.whole({ memberCount: 3 });
+  stage.disk.isHeld = true;
+  stage.put(6, "x", "ONE");
+  const put = stage.put(7, "x", "QUORUM");
+  stage.lose("r2");
+  stage.lose("r3");
+  stage.disk.sync();
+  stage.disk.sync();
+  assertStringIncludes(
+    stage.failure(put).message,
+    "; r2 is no longer reachable; r3 is no longer reachable; ",
+  );
+});
+
 Deno.test("H16: a delete of an unknown key at ONE writes a tombstone, which wins over older copies", () => {
   const stage = ReplicaStage.whole();
   assertEquals(stage.outcome(stage.delete(7)), "written acked=r1 owed=r2,r3,r4");
