@@ -216,11 +216,27 @@ Deno.test("An import warns of what it drops or may misread", async () => {
     [JSON.stringify([{ ...CONSUL[0], flags: 7 }]), "flags"],
     [JSON.stringify(CONSUL), "base64", { valueColumn: "value" }],
     ['key\tvalue\na\t"1"\n', "--quotes none"],
+    [
+      '{"total":1,"rows":[{"id":"a"}]}',
+      "jq '.rows' FILE | quartet client import - --key-column id --row-as-json",
+    ],
+    [
+      `{"hits":{"it's":[{"_id":"a"}]}}`,
+      `jq '.hits."it\\u0027s"' FILE | quartet client import - --key-column _id`,
+    ],
   ];
   for (const [file, wanted, options] of cases) {
     let said = "";
     await imported(file, { ...options, warn: (text) => said += text });
     assertStringIncludes(said, wanted);
+  }
+});
+
+Deno.test("An object whose values are lists is imported without a warning", async () => {
+  for (const file of ['{"ann":[{"id":1}],"bob":[{"id":2}]}', '{"a":[1,2],"b":[]}']) {
+    const warnings: string[] = [];
+    assertEquals((await imported(file, { warn: (text) => warnings.push(text) })).length, 2);
+    assertEquals(warnings, []);
   }
 });
 

@@ -7,6 +7,7 @@ import { Base64Check, isListing, Listings } from "./listings.ts";
 import { firstObject, type Item, Nesting, objectsOf } from "./objects.ts";
 import { HEAD_CHARS, isOutside, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, lineError, linesOf, peek, tooLong } from "./text.ts";
+import { WrapperCheck } from "./wrapped_rows.ts";
 
 /** The fields of an entry, as `export` and `backup` write them. */
 const FIELDS = ["value", "expires_ms", "siblings", "keyspace", "written_ms"];
@@ -46,6 +47,7 @@ export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOpt
 export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
   const records = new Records(options);
   const items = new Items(options.skipped + 1);
+  const wrapper = new WrapperCheck();
   for await (const piece of pieces) {
     yield items.add(piece).flatMap(({ text, line }) => {
       if (items.isArray) return records.rowsOf(parsed(text, line), line);
@@ -56,12 +58,14 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
         );
       }
       const [[key, value]] = Object.entries(parsed(`{${text}}`, line) as Fields) as [[string, unknown]];
+      wrapper.add(key, value);
       if (isOutside(key, options)) return { key, values: [], line };
       records.base64.add(value);
       return { key, values: [{ value: valueText(value, line) }], line };
     });
   }
   items.end();
+  wrapper.end(options);
   records.end();
 }
 
