@@ -1,7 +1,6 @@
 /** `/v1/keyspaces/{keyspace}/watch`: the changes of keys as an event stream, for `EventSource`. @module */
 import { watchKeys, type WatchOptions } from "../../client/watch.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parametersOf, WATCH_FIELDS } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses, textResponse } from "../pages/openapi_responses.ts";
@@ -18,7 +17,8 @@ import { batchEvents } from "./watch_events.ts";
  * many pending watches that the replica stops answering HTTP requests.
  */
 const WAIT_MS_MIN = 1000;
-const WAIT_MS_MAX = WATCH_MS_DEFAULT;
+/** Each request ends with an event. By default, Python's httpx gives up after 5 s without a byte. */
+const WAIT_MS_MAX = 4000;
 
 /** The reasons for which the server ends a stream. */
 const ENDS: Readonly<Record<"slow" | "stopping", Failure>> = {

@@ -62,7 +62,8 @@ const TIMEOUTS: Timeouts = {
   headMs: 10_000,
   bodyMs: 10_000,
   bodyBytesPerSecond: 64 * 1024,
-  idleMs: 60_000,
+  // No common period: a job that runs every minute would send its request just as its connection closes.
+  idleMs: 97_000,
   displaceMs: 1000,
   stallMs: 10_000,
   lingerMs: 1000,
