@@ -1,6 +1,8 @@
 /** The entry `quartet-kv/express-rate-limit` of the package: a store for express-rate-limit. @module */
 import { expiringIncrement } from "../client/counter.ts";
 import type { KvClient, OperationResult } from "../client/library/exports.ts";
+import { warn } from "../client/warning.ts";
+import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 
 /** Where hits are counted. */
@@ -17,16 +19,22 @@ export interface Hits {
   resetTime: Date | undefined;
 }
 
-/** A store for the option `store` of express-rate-limit. Each hit takes one round trip, and is counted once. */
+/** A store for the option `store` of express-rate-limit 7 and 8. Each hit takes one round trip, and is counted once. */
 export class RateLimitStore {
   readonly prefix: string;
   readonly #client: KvClient;
+  readonly #checkKeyspace: () => void;
   #windowMs = 60_000;
 
   constructor(options: RateLimitStoreOptions) {
     const { client, prefix = "rate/" } = requireOptions("RateLimitStore", options);
     this.#client = client;
     this.prefix = prefix;
+    this.#checkKeyspace = keyspaceCheck("RateLimitStore", {
+      client,
+      prefix,
+      unlessStrong: "no hit is counted",
+    });
   }
 
   init(options: { readonly windowMs: number }): void {
@@ -39,6 +47,7 @@ export class RateLimitStore {
   }
 
   async increment(key: string): Promise<Hits> {
+    this.#checkKeyspace();
     const counted = expiringIncrement(this.prefix + key, 1, this.#windowMs);
     const { results } = await this.#client.transaction({
       ...counted,
@@ -47,9 +56,14 @@ export class RateLimitStore {
     return hitsIn(results.at(-1)!);
   }
 
+  /** A failure becomes a warning: express-rate-limit 7 does not catch it, and it would end the process. */
   async decrement(key: string): Promise<void> {
-    // The hit may have been counted in an earlier window.
-    if (await this.#addIfPresent(key, -1) < 0) await this.#addIfPresent(key, 1);
+    try {
+      // The hit may have been counted in an earlier window.
+      if (await this.#addIfPresent(key, -1) < 0) await this.#addIfPresent(key, 1);
+    } catch (error) {
+      warn(`RateLimitStore: a hit may still count: ${error}`);
+    }
   }
 
   async resetKey(key: string): Promise<void> {

@@ -1,12 +1,13 @@
 /** The entry `quartet-kv/express-session` of the package: a store for express-session. @module */
 import type { Entry, KvClient } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
+import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { overwrite, writeIfPresent } from "./writes.ts";
 
 /** Where sessions are kept. */
 export interface SessionStoreOptions {
-  /** A client for a keyspace with text keys. Only in a strong one is a logout sure to win over a concurrent request. */
+  /** A client for a keyspace with text keys. Only in a strong one are a logout and a save safe from concurrent requests; in others the store warns once. */
   readonly client: KvClient;
   /** The beginning of each key; "session/" by default. */
   readonly prefix?: string;
@@ -31,7 +32,7 @@ const DAY_MS = 24 * 3600 * 1000;
 const WRITE_MS = 250;
 
 /**
- * Returns a store for the option `store` of express-session. `session` is that module. A session expires with its cookie.
+ * Returns a store for the option `store` of express-session 1. `session` is that module. A session expires with its cookie.
  * If it expires or is destroyed during a request, that request does not bring it back.
  */
 export function createSessionStore<Store extends object>(
@@ -44,6 +45,8 @@ export function createSessionStore<Store extends object>(
   const { client, prefix = "session/", ttl_ms = DAY_MS } = requireOptions("createSessionStore", options, [
     "ttl_ms",
   ]);
+  const unlessStrong = "a concurrent request can undo a save or a logout";
+  const checkKeyspace = keyspaceCheck("session store", { client, prefix, unlessStrong });
   const leftMs = ({ cookie }: Session): number =>
     cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : ttl_ms;
 
@@ -53,6 +56,7 @@ export function createSessionStore<Store extends object>(
   const { createSession: create } = store;
 
   async function load(id: string): Promise<Session | null> {
+    checkKeyspace();
     const entry = await client.entry(prefix + id);
     if (entry === undefined) return null;
     const data = sessionIn(entry);
@@ -67,6 +71,7 @@ export function createSessionStore<Store extends object>(
   }
 
   async function save(id: string, data: Session): Promise<void> {
+    checkKeyspace();
     const ms = leftMs(data);
     const put = { op: "put", key: prefix + id, value: JSON.stringify(data), ttl_ms: clampTtl(ms) } as const;
     if (ms <= 0) await client.delete(put.key);

@@ -1,6 +1,7 @@
-/** The entry `quartet-kv/keyv` of the package: a storage adapter for Keyv 5 and 6. @module */
+/** The entry `quartet-kv/keyv` of the package: a storage adapter for Keyv. @module */
 import type { KvClient } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
+import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { overwrite, writeIfPresent } from "./writes.ts";
 
@@ -14,13 +15,17 @@ export interface KeyvStoreOptions {
   readonly prefix?: string;
 }
 
-/** A store for Keyv. Each instance of Keyv needs its own store; they can share a client. */
+/** A store for Keyv 4.5, 5 and 6. Each instance of Keyv needs its own store; they can share a client. */
 export class KeyvStore {
-  /** Keyv 5 iterates only over stores that claim a dialect which it knows. */
-  readonly opts: Record<string, unknown> = { dialect: "etcd" };
+  /** Keyv 4 and 5 iterate only over stores that claim a dialect which they know. The earlier ones look for it in `url`. */
+  readonly opts: Record<string, unknown> = { dialect: "etcd", url: "quartet, iterable like redis" };
   readonly #client: KvClient;
   readonly #prefix: string;
+  readonly #checkKeyspace: () => void;
+  readonly #listeners: ((error: unknown) => void)[] = [];
   #namespace: string | undefined;
+  /** Keyv 4 and 5 set the namespace of their store, if only to undefined. Keyv 6 does not. */
+  #isBeforeKeyv6 = false;
   /** Each instance of Keyv 5 adds a listener, and then sets its namespace. */
   #hasNewListener = false;
   #isShared = false;
@@ -29,6 +34,7 @@ export class KeyvStore {
     const { client, prefix = "keyv/" } = requireOptions("KeyvStore", options);
     this.#client = client;
     this.#prefix = prefix;
+    this.#checkKeyspace = keyspaceCheck("KeyvStore", { client, prefix });
   }
 
   /** Set by Keyv. */
@@ -42,24 +48,32 @@ export class KeyvStore {
       warn(SHARED);
     }
     this.#hasNewListener = false;
+    this.#isBeforeKeyv6 = true;
     this.#namespace = namespace;
   }
 
-  /** Emits nothing: a failure rejects the promise of its call, and Keyv reports that. */
-  on(): this {
+  /** A failure rejects the promise of its call. Keyv 5 takes a failed `get` for a miss, so that is also emitted as "error". */
+  on(event?: string, listener?: (error: unknown) => void): this {
     this.#hasNewListener = true;
+    if (event === "error" && listener !== undefined) this.#listeners.push(listener);
     return this;
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    return await this.#client.get(this.#folder + key) as Value | undefined;
+    try {
+      return await this.#read(key);
+    } catch (error) {
+      if (this.#isBeforeKeyv6) this.#listeners.forEach((listener) => listener(error));
+      throw error;
+    }
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return await Promise.all(keys.map((key) => this.get<Value>(key)));
+    return await Promise.all(keys.map((key) => this.#read<Value>(key)));
   }
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
+    this.#checkKeyspace();
     await overwrite(this.#client, this.#folder + key, value, ttlMs ? clampTtl(ttlMs) : undefined);
   }
 
@@ -78,6 +92,11 @@ export class KeyvStore {
     for await (const { key, value } of this.#client.scan(folder)) {
       yield [key.slice(folder.length), value as Awaited<Value>];
     }
+  }
+
+  async #read<Value>(key: string): Promise<Value | undefined> {
+    this.#checkKeyspace();
+    return await this.#client.get(this.#folder + key) as Value | undefined;
   }
 
   /** The namespace is escaped, so that no folder contains another. */

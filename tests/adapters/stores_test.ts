@@ -1,10 +1,12 @@
 /** The stores in each kind of keyspace. `scripts/package_application.ts` runs them with the real packages. @module */
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { promisify } from "node:util";
+import { RateLimitStore } from "../../src/adapters/express_rate_limit.ts";
 import { createSessionStore } from "../../src/adapters/express_session.ts";
 import { KeyvStore } from "../../src/adapters/keyv.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { warningsOf } from "../harness/warnings.ts";
 
 const KEYSPACE = {
   ledger: { keys: "text", mode: "strong" },
@@ -80,4 +82,53 @@ Deno.test("A store that two instances of Keyv 5 share does not clear the keys of
   await store.set("second:k", "v");
   await assertRejects(() => store.clear(), Error, "its own KeyvStore");
   assertEquals(await store.get("second:k"), "v");
+});
+
+Deno.test("Each store says once if its keyspace cannot serve it", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 1,
+    keyspace: { ...KEYSPACE, main: { keys: "byte" } },
+  });
+  const [never, eventual] = ["cannot store anything: .*byte key", "in an eventual keyspace"];
+  const wanted = {
+    ledger: [],
+    items: [`^RateLimitStore: .*${eventual}`, `^session store: .*${eventual}`],
+    main: [`^KeyvStore ${never}`, `^RateLimitStore ${never}`, `^session store ${never}`],
+  };
+  for (const [keyspace, patterns] of Object.entries(wanted)) {
+    const client = await cluster.connect({ keyspace });
+    const [cache, limiter, call] = [
+      new KeyvStore({ client }),
+      new RateLimitStore({ client }),
+      sessionsIn(client),
+    ];
+    const warnings = await warningsOf(async () => {
+      for (const key of ["a", "b"]) {
+        await Promise.allSettled([cache.set(key, "v"), limiter.increment(key), call("get", key)]);
+        await cluster.advance(100);
+      }
+    });
+    assertEquals(warnings.length, patterns.length, warnings.join("\n"));
+    warnings.sort().forEach((text, at) => assertMatch(text, new RegExp(patterns[at]!)));
+  }
+});
+
+Deno.test("In an outage, a decrement warns, a get tells Keyv 5, and the keyspace is checked afterwards", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  const call = sessionsIn(client.keyspace("items"));
+  const errors: unknown[] = [];
+  const cache = new KeyvStore({ client }).on("error", (error) => errors.push(error));
+  cache.namespace = "keyv";
+  cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 60_000 });
+  await cluster.advance(100);
+  const warnings = await warningsOf(async () => {
+    assertEquals([await assertRejects(() => cache.get("k"))], errors);
+    await new RateLimitStore({ client }).decrement("ann");
+    await assertRejects(() => call("get", "s"));
+    await cluster.advance(70_000);
+    await call("get", "s");
+    await cluster.advance(100);
+  });
+  assertMatch(warnings.join("\n"), /^RateLimitStore: a hit may still count: .*\nsession store: .*$/);
 });

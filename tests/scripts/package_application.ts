@@ -15,6 +15,7 @@ import { run } from "./package_folder.ts";
 const PACKAGES = [
   ...["express@5.3.0", "express-session@1.19.0", "express-rate-limit@8.7.6"],
   ...["keyv@5.6.0", "keyv6@npm:keyv@6.2.0", "@keyv/test-suite@2.1.2", "vitest@4.0.8"],
+  ...["keyv45@npm:keyv@4.5.4", "keyv50@npm:keyv@5.0.0", "rate-limit7@npm:express-rate-limit@7.5.1"],
   ...["jest@30.5.2", "jest-environment-jsdom@30.5.2", "typescript@7.1.2", "@types/express-session@1.19.0"],
 ];
 
@@ -85,7 +86,10 @@ const VITEST = `
 import suite, { keyvIteratorTests } from "@keyv/test-suite";
 import session from "express-session";
 import Keyv from "keyv";
+import Keyv45 from "keyv45";
+import Keyv50 from "keyv50";
 import { Keyv as Keyv6 } from "keyv6";
+import { rateLimit as rateLimit7 } from "rate-limit7";
 import { promisify } from "node:util";
 import * as vitest from "vitest";
 const { afterAll, describe, expect, it, vi } = vitest;
@@ -106,6 +110,16 @@ describe.each(["ledger", "items"])("Keyv in %s", (name) => {
   suite(vitest, Keyv, store);
   keyvIteratorTests(vitest, Keyv, store);
 
+  it.each([["4.5", Keyv45], ["5.0", Keyv50]])("Keyv %s stores, iterates and clears", async (namespace, Early) => {
+    const cache = new Early({ store: store(), namespace });
+    await cache.set("k", 1, 60000);
+    const entries = [];
+    for await (const entry of cache.iterator()) entries.push(entry);
+    expect([entries, await cache.get(["k", "l"])]).toEqual([[["k", 1]], [1, undefined]]);
+    await cache.clear();
+    expect(await cache.has("k")).toBe(false);
+  });
+
   it("Keyv 6 keeps namespaces apart, and knows what it has deleted", async () => {
     const [a, b] = ["a", "b"].map((namespace) => new Keyv6({ store: store(), namespace }));
     await Promise.all([a.set("k", 1, 60000), a.set("l", 2), b.set("k", 3)]);
@@ -113,6 +127,13 @@ describe.each(["ledger", "items"])("Keyv in %s", (name) => {
     await a.clear();
     expect([await a.get("k"), await b.get("k")]).toEqual([undefined, 3]);
   });
+});
+
+it("express-rate-limit 7 counts its hits in the store", async () => {
+  const store = new RateLimitStore({ client: real.keyspace("ledger"), prefix: "seven/" });
+  const limiter = rateLimit7({ store, keyGenerator: () => "ann", validate: false });
+  await new Promise((resolve) => limiter({}, { setHeader() {} }, resolve));
+  expect((await store.get("ann")).totalHits).toBe(1);
 });
 
 it("a window of the limiter keeps its end, and a late decrement leaves nothing", async () => {

@@ -1,6 +1,5 @@
 /** Options without an effect, second arguments, and clients that connect later. @module */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import process from "node:process";
 import { connect } from "../../../src/client/library/connect.ts";
 import { KvClient } from "../../../src/client/library/kv_client.ts";
 import { type Method, OPTIONS_OF } from "../../../src/client/library/options.ts";
@@ -8,21 +7,10 @@ import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { SimSockets } from "../../../src/sim/world/sim_sockets.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { warningsOf } from "../../harness/warnings.ts";
 import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
-
-async function warningsOf(body: () => unknown): Promise<string[]> {
-  const { emitWarning } = process;
-  const warnings: string[] = [];
-  process.emitWarning = (text) => void warnings.push(String(text));
-  try {
-    await body();
-  } finally {
-    process.emitWarning = emitWarning;
-  }
-  return warnings;
-}
 
 /** A call of each method with these options. */
 function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "connect">, () => unknown> {
