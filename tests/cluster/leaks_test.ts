@@ -15,6 +15,7 @@ function scaled(file: string, name: string, value: number): SourceChange {
 const SMALL_LIMITS: readonly SourceChange[] = [
   scaled("protocol/limits.ts", "WATCH_CHANGES_MAX", 16),
   scaled("protocol/limits.ts", "WATCH_MS_DEFAULT", 500),
+  scaled("http/routes/watch.ts", "WAIT_MS_MAX", 500),
   scaled("protocol/limits.ts", "FORWARDS_REMEMBERED", 4),
   scaled("protocol/limits.ts", "ONCE_CLIENTS_MAX", 16),
   scaled("protocol/limits.ts", "ENTRIES_KEPT_MAX", 32),
