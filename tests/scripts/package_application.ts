@@ -87,12 +87,14 @@ import suite, { keyvIteratorTests } from "@keyv/test-suite";
 import session from "express-session";
 import Keyv from "keyv";
 import Keyv45 from "keyv45";
-import Keyv50 from "keyv50";
 import { Keyv as Keyv6 } from "keyv6";
 import { rateLimit as rateLimit7 } from "rate-limit7";
+import { createRequire } from "node:module";
 import { promisify } from "node:util";
 import * as vitest from "vitest";
 const { afterAll, describe, expect, it, vi } = vitest;
+// vitest cannot import this version.
+const Keyv50 = createRequire(import.meta.url)("keyv50");
 
 vi.useFakeTimers();
 const { connect } = await import("quartet-kv");
