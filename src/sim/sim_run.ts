@@ -94,6 +94,7 @@ export class SimRun {
     const world = new SimWorld({ seed: scenario.seed, onTrace });
     const config = configAfter(scenario, 0);
     const network = new SimNetwork(world, scenario.network, config.settings);
+    if (scenario.phases.healthy) network.keepOrder();
     const { replicas: count, spares } = scenario.cluster;
     const ids = Array.from({ length: count + spares }, (_, index) => replicaName(index));
     const replicas = ids.map((id) =>

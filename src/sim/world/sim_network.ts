@@ -53,6 +53,8 @@ interface Link {
   slowMs: number;
   /** The time at which the last queued line will have left, if the bandwidth is limited. */
   busyUntilMs: number;
+  /** The time at which the last line arrives, if lines keep their order. */
+  arrivalMs: number;
 }
 
 type Delays = Pick<Link, "delayMsMin" | "delayMsMax">;
@@ -62,6 +64,8 @@ const REDIAL_MS_MAX = 800;
 /** The listener's hello, the dialler's hello, and the welcome. */
 const HANDSHAKE_LINES = 3;
 const STRAGGLER_MS_MAX = 1000;
+/** The least time between two lines that keep their order. */
+const GAP_MS = 0.001;
 
 /** All connections of one cluster. */
 export class SimNetwork {
@@ -72,6 +76,7 @@ export class SimNetwork {
   /** The links, indexed by `from` and then by `to`. */
   readonly #links = new Map<ReplicaId, Map<ReplicaId, Link>>();
   #isCalm = false;
+  #isOrdered = false;
   #isBandwidthLifted = false;
   /** The number of handshakes begun, including those that lost a line. */
   handshakeCount = 0;
@@ -179,6 +184,11 @@ export class SimNetwork {
     this.#isCalm = true;
   }
 
+  /** Later lines do not overtake each other, as on a TCP connection that stays open. */
+  keepOrder(): void {
+    this.#isOrdered = true;
+  }
+
   /** Later lines no longer wait for each other. */
   liftBandwidth(): void {
     this.#isBandwidthLifted = true;
@@ -216,8 +226,9 @@ export class SimNetwork {
     for (let i = 0; i < copies; i++) {
       const isLate = !this.#isCalm && random.chance(profile.stragglerPerMille);
       const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax - way.delayMsMin;
-      const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.delayMsMin + way.slowMs +
+      const drawnMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.delayMsMin + way.slowMs +
         wanderMs + queuedMs;
+      const delayMs = this.#isOrdered ? this.#behindOthers(way, drawnMs) : drawnMs;
       const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
       const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {
@@ -249,6 +260,12 @@ export class SimNetwork {
     return way.busyUntilMs - nowMs;
   }
 
+  #behindOthers(way: Link, delayMs: number): number {
+    const { nowMs } = this.#world.queue;
+    way.arrivalMs = Math.max(way.arrivalMs + GAP_MS, nowMs + delayMs);
+    return way.arrivalMs - nowMs;
+  }
+
   #arrives(way: Link, lives: { readonly source: number; readonly target: number }): boolean {
     const source = this.#endpoints.get(way.from)!;
     const target = this.#endpoints.get(way.to)!;
@@ -274,6 +291,7 @@ export class SimNetwork {
       cutCount: 0,
       slowMs: 0,
       busyUntilMs: 0,
+      arrivalMs: 0,
     };
     const own = this.#links.get(from);
     if (own) own.set(to, link);

@@ -217,3 +217,13 @@ Deno.test("A distance delays every message between sites, and none within a site
   });
   assertEquals(arrived, [[0, 20], [20, 20]]);
 });
+
+Deno.test("Lines overtake each other, unless the network keeps their order", () => {
+  const { b, send, pass, network } = pair({ nearMs: 10 });
+  const rounds = Array.from({ length: 50 }, (_, index) => index + 1);
+  const arrived =
+    (): string => (rounds.forEach((round) => send(round)), pass(100), b.rounds.splice(0).join());
+  assert(arrived() !== rounds.join());
+  network.keepOrder();
+  assertEquals(arrived(), rounds.join());
+});
