@@ -48,7 +48,18 @@ export class Programs {
         return isDirect && limitMs >= timeoutMs && pausedMs === 0 && abortedMs === undefined;
       },
     );
-    return new Set(calls.map(({ operation }) => operation));
+    return new Set(calls.filter((call) => !this.#isOvertaken(call)).map(({ operation }) => operation));
+  }
+
+  /** A write that has missed its deadline is not sent again if that would undo a later write of its key. */
+  #isOvertaken(
+    { program, keyspace, operation: { op, key, outcome, code, invokedMs, endedMs } }: Call,
+  ): boolean {
+    if (op === "get" || outcome !== "fail" || code !== "timeout") return false;
+    return this.calls.some(({ operation: later, ...other }) =>
+      other.program === program && other.keyspace === keyspace && later.key === key && later.op !== "get" &&
+      later.invokedMs > invokedMs && other.sentMs < endedMs
+    );
   }
 
   /** Schedules all steps. */

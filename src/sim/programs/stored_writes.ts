@@ -6,6 +6,7 @@ import { keyspaceOfDataKey } from "../../placement/store_keys.ts";
 import type { StoreWrite } from "../../ports.ts";
 import type { Once, WireKey } from "../../protocol/request.ts";
 import { isDrop } from "../../replica/configuration/surplus.ts";
+import { evaluate } from "../../replica/strong/state/transaction.ts";
 import { isCollect } from "../../replica/tombstones/collect_record.ts";
 import { decodeRecord } from "../../versions/record.ts";
 import type { EventQueue } from "../world/event_queue.ts";
@@ -45,6 +46,8 @@ export class StoredWrites {
       this.#add(this.#storeKeyOf(keyspace, key), { stamp: command.stamp, origin: "", value });
     if (command.op === "write" && command.expect === undefined) add(command.key, command.value);
     if (command.op === "write" || command.if.length > 0) return;
+    // A transaction whose results have no room is logged, but writes nothing.
+    if (evaluate(command, "", () => undefined).outcome.kind === "obstructed") return;
     for (const each of command.then) {
       if (each.op === "put") add(each.key, each.value);
       if (each.op === "delete") add(each.key);

@@ -8,8 +8,8 @@ const KEYSPACES = {
   jobs: { keys: "text", mode: "strong" },
 } as const;
 
-/** The defaults, except that the simulated disk keeps every segment in memory. */
-const SETTINGS = { segment_bytes: 1_048_576, value_bytes_max: 262_144 };
+/** Segments have their default size. Each new one takes several syncs, for which all writes wait. */
+const SETTINGS = { segment_bytes: 8_388_608, value_bytes_max: 262_144 };
 
 /** Enough single calls beside the backlogs for the judges of histories. */
 const STEPS_MAX = 250;
