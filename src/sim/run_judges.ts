@@ -233,7 +233,9 @@ export function judgeRun(
   }));
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
-    if (operations.length < OPERATIONS_MIN || okCount * 2 < operations.length) {
+    // Clients go on asking for a keyspace that was dropped.
+    const fairCount = operations.filter(({ code }) => code !== "unknown_keyspace").length;
+    if (operations.length < OPERATIONS_MIN || okCount === 0 || okCount * 2 < fairCount) {
       const sentence = `too few requests ended or succeeded: ${okCount} of ${operations.length} succeeded`;
       findings.push({ judge: "simulator", kind: PROVES_NOTHING, sentence, operations: [] });
     }
