@@ -326,6 +326,26 @@ Deno.test("Memory for clients is limited: the connection that uses the most is c
   for (const client of flood) client[Symbol.dispose]();
 });
 
+Deno.test("An idle connection outlasts the period of a job, or is closed well before its next request", async () => {
+  using clock = new Clock();
+  await using echo = await EchoServer.start({ repeat: clock.repeat });
+  using client = await echo.open();
+  await client.send(GET);
+  await client.answer();
+  // Short steps, because the server takes a longer one for a pause of its process.
+  const idleFor = (seconds: number): void => {
+    for (let step = 0; step < 10 * seconds; step++) clock.advance(100);
+  };
+  for (const periodSeconds of [30, 60, 90]) {
+    idleFor(periodSeconds + 2);
+    await client.send(GET);
+    assertEquals((await client.answer()).status, 200, `after ${periodSeconds} s`);
+  }
+  idleFor(100 - 2);
+  await client.send(GET);
+  await assertRejects(() => client.answer());
+});
+
 Deno.test("A paused server reads nothing, closes no connection, and then continues", async () => {
   using clock = new Clock();
   await using echo = await EchoServer.start({ timeouts: { headMs: 400, idleMs: 500 }, repeat: clock.repeat });

@@ -78,6 +78,31 @@ Deno.test("A watch does not wait long after its stream was closed at once", asyn
   assertEquals(waits, [1000]);
 });
 
+Deno.test("A quiet watch sends an event well within the 5 s for which httpx waits", async () => {
+  const now = performance.now;
+  let waitedMs = 0;
+  const ask = (request: Request): Promise<Result<Reply, Failure>> => {
+    assert(request.op === "watch");
+    waitedMs += request.wait_ms!;
+    const changes = { replica: "r1", keyspace: "items", changes: [], next: "1" };
+    return Promise.resolve(ok({ kind: "changes", changes }));
+  };
+  const request = { method: "GET", path: "", query: "", headers: new Map(), body: new Uint8Array() };
+  const { stream } = await watchRoutes({ ask })[0]!.answer(request, { keyspace: "items" });
+  performance.now = () => waitedMs;
+  try {
+    let lastMs = 0;
+    for await (const _event of stream!.parts(new AbortController().signal)) {
+      assert(waitedMs - lastMs <= 4500, `no event for ${waitedMs - lastMs} ms`);
+      lastMs = waitedMs;
+      if (waitedMs > 60_000) break;
+    }
+    assert(lastMs > 60_000, "the stream has ended");
+  } finally {
+    performance.now = now;
+  }
+});
+
 /** A server whose response is a stream of `parts`. */
 function streaming(
   parts: (signal: AbortSignal) => AsyncIterable<string>,
