@@ -37,12 +37,26 @@ export async function runVerb(verb: Verb, given: Arguments, output: Output): Pro
   const action = verb.parse(given);
   const keyspace = given.flags.get("keyspace");
   const timeoutMs = timeoutIn(given.flags);
-  const { options, config, file, found, credentials } = await accessOf(given.flags, timeoutMs, output);
+  const { options, config, file, found, credentials, isGuessed } = await accessOf(
+    given.flags,
+    timeoutMs,
+    output,
+  );
   // Only `status` names the file, because a shell script would repeat the note for every command.
   if (found !== undefined && verb.name === "status") output.note(found);
   const caller = new Caller(options);
   try {
-    return await action({ caller, output, config, file, keyspace, timeoutMs, credentials, mayRepeat: true });
+    return await action({
+      caller,
+      output,
+      config,
+      file,
+      keyspace,
+      timeoutMs,
+      credentials,
+      isGuessed,
+      mayRepeat: true,
+    });
   } finally {
     caller.close();
   }

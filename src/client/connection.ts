@@ -50,7 +50,7 @@ export interface ConnectOptions extends Credentials {
   /** Aborts the attempt. */
   readonly signal?: AbortSignal;
   /** Called when the server's first hello has arrived, which proves nothing about its identity. */
-  readonly onHello?: () => void;
+  readonly onHello?: (hello: ServerHello) => void;
   /** The reason not to use a server. Called before the server gets a token or a proof. */
   readonly serverProblem?: (hello: ServerHello) => Failure | undefined;
 }
@@ -209,7 +209,7 @@ export class Connection {
         channelOver: (over) => channel = channelOver(over),
         secure: (plain, hello) => {
           hasHello = true;
-          options.onHello?.();
+          options.onHello?.(hello);
           return secure(plain, hello, { host, credentials: options });
         },
       });

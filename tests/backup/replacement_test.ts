@@ -3,7 +3,13 @@ import { assert, assertEquals } from "@std/assert";
 import { basename } from "@std/path";
 import { BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
 import { Draft } from "../../src/backup/files/draft.ts";
-import { removeSuperseded, type SetAside, setAside } from "../../src/backup/files/replacement.ts";
+import { isSameCluster, type Provenance } from "../../src/backup/files/provenance.ts";
+import {
+  removeSuperseded,
+  type SetAside,
+  setAside,
+  setAsideIfOtherCluster,
+} from "../../src/backup/files/replacement.ts";
 import type { Reading } from "../../src/backup/read.ts";
 
 const DOUBT = { doubt: "is one copy" };
@@ -13,10 +19,15 @@ const CONFIGURATION = {
   keyspace: { main: { keys: "text" } },
 };
 
-async function writeBackup(path: string, reading: Reading, keys: readonly string[]): Promise<void> {
+async function writeBackup(
+  path: string,
+  reading: Reading,
+  keys: readonly string[],
+  provenance?: Provenance,
+): Promise<void> {
   using draft = Draft.for(path);
   const created = new Date().toISOString();
-  const writer = new BackupWriter(draft, { created, version: "0", configuration: CONFIGURATION });
+  const writer = new BackupWriter(draft, { created, version: "0", configuration: CONFIGURATION, provenance });
   await writer.add("main", (sink) => {
     sink.add(keys.map((key) => ({ key, values: [{ value: "v" }] })));
     return Promise.resolve(reading);
@@ -65,3 +76,53 @@ directoryTest("A kept backup with doubt supersedes no file without doubt", async
   assertEquals(await removedFor(DOUBT), []);
   assertEquals(await removedFor({}), ["b.kept-2", "b.kept-3"]);
 });
+
+Deno.test("Backups are of one cluster by its mark, identity or data directories, and old ones by its members", () => {
+  const head = (provenance?: Provenance, changed = {}) => ({
+    configuration: { ...CONFIGURATION, ...changed },
+    provenance,
+  });
+  const [a, b] = [{ epochs: ["a"] }, { epochs: ["b"] }];
+  const local = { account: "1000", file: "/one/cluster.toml" };
+  const moved = { replica: [{ id: "r1", address: "127.0.0.1:2" }] };
+  const cases = [
+    [head(a), head({ epochs: ["b", "a"], identity: "x" }, moved), true],
+    [head(a), head(b), false],
+    [head({ ...a, identity: "x" }), head({ ...b, identity: "x" }), true],
+    [head({ ...a, identity: "x" }), head({ ...a, identity: "y" }), false],
+    [head({ ...a, local }), head({ ...b, local }, moved), true],
+    [head({ ...a, local }), head({ ...a, local: { ...local, file: "/copy/cluster.toml" } }), false],
+    [head(), head(a), true],
+    [head(), head(a, moved), false],
+    [head(), head(a, { cluster: "shop" }), false],
+  ] as const;
+  for (const [one, other, isSame] of cases) {
+    assertEquals(
+      [isSameCluster(one, other), isSameCluster(other, one)],
+      [isSame, isSame],
+      JSON.stringify([one, other]),
+    );
+  }
+});
+
+directoryTest(
+  "A backup of another cluster neither takes the name of a file nor supersedes one",
+  async (directory) => {
+    await writeBackup(`${directory}/b`, {}, ["a"], { epochs: ["first"] });
+    const backUp = async (epoch: string): Promise<string[]> => {
+      await writeBackup(`${directory}/next`, {}, ["a"], { epochs: [epoch] });
+      using next = Deno.openSync(`${directory}/next`);
+      using old = Deno.openSync(`${directory}/b`);
+      using draft = Draft.for(`${directory}/b`);
+      draft.append(Deno.readFileSync(`${directory}/next`));
+      const aside = await setAsideIfOtherCluster(old, draft, await verifyBackup(next));
+      await draft.publish();
+      return [draft.target, ...aside ? await removeSuperseded(aside) : []].map((path) => basename(path));
+    };
+    assertEquals(await backUp("first"), ["b"]);
+    assertEquals([await backUp("x"), await backUp("y"), await backUp("z")], [["b.new-1"], ["b.new-2"], [
+      "b.new-3",
+    ]]);
+    assertEquals(await backUp("y"), ["b.new-4", "b.new-2"]);
+  },
+);

@@ -10,6 +10,7 @@ import { whyNoNamespaces } from "../harness/namespaces.ts";
 
 const WHY_NOT = await whyNoNamespaces();
 const OTHER_UID = 61_000;
+const SYSTEM_UID = 999;
 
 /** Runs `quartet replica --local WORDS`, which must succeed, and returns its stdout. */
 async function local(machine: LoneMachine, directory: string, ...words: string[]): Promise<string> {
@@ -74,11 +75,8 @@ Deno.test({
   ...unless(WHY_NOT, "A forgotten local cluster does not take the writes of a service on the default ports"),
   async fn(): Promise<void> {
     await using machine = await LoneMachine.make();
-    const [etc, forgotten, away] = [machine.folder("etc"), machine.folder("old"), machine.folder("away")];
-    const file = 'cluster = "production"\n[[replica]]\nid = "p1"\naddress = "127.0.0.1:7411"\n' +
-      "[keyspace.main]\nreplication = 1\n";
-    Deno.writeTextFileSync(join(etc, "cluster.toml"), file);
-    const service = await machine.start(etc, ["replica", "--id", "p1", "--log", "p1.log"], "ready");
+    const [forgotten, away] = [machine.folder("old"), machine.folder("away")];
+    const service = await startService(machine, "etc");
     await local(machine, forgotten, "1", "-d");
     const putFrom = async (directory: string): Promise<string> => {
       const { stdout, stderr } = await machine.quartet(directory, "client", "put", "7", "x");
@@ -92,6 +90,107 @@ Deno.test({
     Deno.kill(supervisor.pid, "SIGKILL");
     await eventually(() => !isRunning(supervisor), { withinMs: 10_000, what: "the supervisor has ended" });
     assertMatch(await putFrom(away), /acked r1 /);
+  },
+});
+
+/** Starts the replica p1 of a service in a new directory. `top` is added to its cluster file. */
+function startService(machine: LoneMachine, name: string, top = ""): Promise<RunningCommand> {
+  const directory = machine.folder(name);
+  const file = `cluster = "production"\n${top}\n[[replica]]\nid = "p1"\naddress = "127.0.0.1:7411"\n` +
+    "[keyspace.main]\nreplication = 1\n";
+  Deno.writeTextFileSync(join(directory, "cluster.toml"), file, { mode: 0o600 });
+  return machine.start(directory, ["replica", "--id", "p1", "--log", "p1.log"], "ready");
+}
+
+/** Starts a server that accepts connections under this account, and never answers. */
+function startSilent(machine: LoneMachine, uid: number, hostname: string): Promise<RunningCommand> {
+  const script =
+    `process.setuid(${uid}); const listener = Deno.listen({ hostname: "${hostname}", port: 7411 });
+    console.log("listens"); setInterval(() => listener, 1000);`;
+  return machine.startCommand(machine.directory, [Deno.execPath(), "eval", script], "listens");
+}
+
+Deno.test({
+  ...unless(
+    WHY_NOT,
+    "A service that hangs, or wants its secret or TLS, is not passed over for a local cluster",
+  ),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const [forgotten, away] = [machine.folder("old"), machine.folder("away")];
+    const assertPut = async (expected: RegExp): Promise<void> => {
+      const { stdout, stderr } = await machine.quartet(away, "client", "put", "7", "x", "--timeout", "1s");
+      assertMatch(stdout + stderr, expected);
+    };
+    const secret = `secret = "quartet-secret.${"5e".repeat(32)}"`;
+    let server = await startService(machine, "secret", secret);
+    await local(machine, forgotten, "1", "-d");
+    await assertPut(/^unauthorized: replica p1 requires/);
+    await server.end("SIGTERM");
+    server = await startService(machine, "tls", `${secret}\n[settings]\ntls = "required"`);
+    await assertPut(/^unauthorized: p1 needs TLS/);
+    await server.end("SIGTERM");
+    server = await startSilent(machine, SYSTEM_UID, "0.0.0.0");
+    await assertPut(/7411 accepts\s+connections/);
+
+    // The silent server now counts as the first replica of a service whose second one answers.
+    const pair = machine.folder("pair");
+    const replicas = [1, 2].map((at) => `[[replica]]\nid = "p${at}"\naddress = "127.0.0.1:741${at}"\n`);
+    Deno.writeTextFileSync(
+      join(pair, "cluster.toml"),
+      `cluster = "pair"\n${replicas.join("")}[keyspace.main]\nreplication = 2\n`,
+    );
+    const second = await machine.start(pair, ["replica", "--id", "p2", "--log", "p2.log"], "p2");
+    await assertPut(/^using cluster "pair", found on 127.0.0.1:7412/);
+    await second.end("SIGTERM");
+    await server.end("SIGTERM");
+    server = await startSilent(machine, OTHER_UID, "127.0.0.1");
+    await assertPut(/acked r1 /);
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT, "A paused replica of a local cluster is no service, but another server on its port is"),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const [here, away] = [machine.folder("here"), machine.folder("away")];
+    const put = ["client", "put", "7", "x", "ONE", "--coordinator", "r2", "--timeout", "3s"];
+    await local(machine, here, "2", "-d");
+    await local(machine, here, "pause", "r1");
+    assertMatch((await machine.quartet(away, ...put)).stderr, /^using the local cluster/);
+    await local(machine, here, "kill", "r1");
+    await startSilent(machine, SYSTEM_UID, "127.0.0.1");
+    assertMatch((await machine.quartet(away, ...put)).stderr, /7411 accepts\s+connections/);
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT, "A backup of a cluster that the client has found does not replace that of another one"),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const [forgotten, away] = [machine.folder("old"), machine.folder("away")];
+    const backUp = async (...flags: string[]): Promise<[number, ...string[]]> => {
+      const { code } = await machine.quartet(away, "client", "backup", "b", ...flags);
+      return [code, ...[...Deno.readDirSync(away)].map(({ name }) => name).sort()];
+    };
+    const service = await startService(machine, "etc");
+    await local(machine, forgotten, "1", "-d");
+    assertEquals([await backUp(), await backUp()], [[0, "b"], [0, "b"]]);
+    const old = Deno.readFileSync(join(away, "b"));
+    await service.end("SIGTERM");
+    assertEquals(await backUp("--replace"), [2, "b", "b.new-1"]);
+    assertEquals(Deno.readFileSync(join(away, "b")), old);
+    const named = await backUp("--config", join(forgotten, "quartet-local/cluster.toml"));
+    assertEquals(named, [0, "b", "b.new-1"]);
+
+    // A local cluster stays the same one without its data. Another one has the same name and ports.
+    await local(machine, forgotten, "stop");
+    await local(machine, forgotten, "clean");
+    await local(machine, forgotten, "1", "-d");
+    assertEquals(await backUp(), [0, "b", "b.new-1"]);
+    await local(machine, forgotten, "stop");
+    await local(machine, machine.folder("other"), "1", "-d");
+    assertEquals(await backUp(), [2, "b", "b.new-1", "b.new-2"]);
   },
 });
 

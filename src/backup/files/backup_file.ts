@@ -11,6 +11,7 @@ import { compareKeys } from "../../protocol/key_order.ts";
 import { encodeFields, type Entries, type Entry, parseValues, type Sizes, sizesOf } from "../entry.ts";
 import type { Reading, Sink } from "../read.ts";
 import type { Draft } from "./draft.ts";
+import type { Provenance } from "./provenance.ts";
 import { chunksOf, decoded, InputError, linesOf } from "./text.ts";
 
 /** The number of the format that this release writes. It reads all formats up to this one. */
@@ -27,6 +28,8 @@ export interface Head {
   readonly configuration: ClusterTable;
   /** The number of keyspaces that `configuration` lacks, because the token could not read them. */
   readonly hidden_keyspaces?: number | "unknown" | undefined;
+  /** Absent in backups of 0.5.0 and earlier. */
+  readonly provenance?: Provenance | undefined;
 }
 
 /** What the last line says of a keyspace. */
@@ -145,12 +148,23 @@ export class BackupReader implements AsyncDisposable {
 
 /** Whether a file begins like a backup. */
 export async function looksLikeBackup(file: Deno.FsFile): Promise<boolean> {
+  return (await firstLine(file)).startsWith('{"quartet_backup":');
+}
+
+/** The fields of the first line of a backup, without verifying them; undefined if it cannot be read. */
+export async function listedHead(file: Deno.FsFile): Promise<Readonly<Record<string, unknown>> | undefined> {
+  const fields = parseJson(await firstLine(file));
+  return isFields(fields) ? fields : undefined;
+}
+
+/** Empty if the file cannot be read as text. */
+async function firstLine(file: Deno.FsFile): Promise<string> {
   try {
-    for await (const [first] of backupLines(file)) return first!.startsWith('{"quartet_backup":');
+    for await (const [first] of backupLines(file)) return first!;
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
   }
-  return false;
+  return "";
 }
 
 /** The keyspaces that the last line of a backup lists, without verifying them; undefined if it cannot be read. */

@@ -1,6 +1,6 @@
 /**
- * Keeps both files when a backup would replace one that has much more. One of them gets the name FILE, and the other
- * the next number of a series: `FILE.kept-N` for old backups, and `FILE.new-N` for new ones.
+ * Keeps both files when a backup would replace one that has much more, or is of another cluster. One of them gets the
+ * name FILE, and the other the next number of a series: `FILE.kept-N` for old backups, and `FILE.new-N` for new ones.
  *
  * A queue that is drained every week would add files without end. But a limit on their number would let that queue
  * push out the only backup from before an accident in another keyspace. So a numbered file is removed only for a later
@@ -10,9 +10,10 @@
  * @module
  */
 import { basename, dirname } from "@std/path";
-import { type Contents, listedKeyspaces, type Saved, verifyBackup } from "./backup_file.ts";
+import { type Contents, listedHead, listedKeyspaces, type Saved, verifyBackup } from "./backup_file.ts";
 import { leftOutBetween, leftOutLines, lossBetween } from "./coverage.ts";
 import { attempt, type Draft } from "./draft.ts";
+import { clusterNameIn, isSameCluster } from "./provenance.ts";
 
 /** Why both files are kept, and where. */
 export interface SetAside {
@@ -20,6 +21,7 @@ export interface SetAside {
   readonly loss: string;
   /** If true, the new backup is the one that was set aside. */
   readonly isAlarm: boolean;
+  readonly isOfOtherCluster?: true;
   readonly path: string;
   /** The earlier files of the series, oldest first. */
   readonly earlier: readonly string[];
@@ -41,23 +43,43 @@ export async function setAside(
   const leavesOut = listed
     ? leftOutBetween(listed, next.keyspaces) !== undefined
     : leftOutLines(next).length > 0;
-  const isAlarm = leavesOut || hasDoubt(next.keyspaces);
+  return await keepBoth(draft, { loss, isAlarm: leavesOut || hasDoubt(next.keyspaces) });
+}
+
+/** Gives `draft` another name if `old`, the file at its target, is a backup of another cluster. */
+export async function setAsideIfOtherCluster(
+  old: Deno.FsFile,
+  draft: Draft,
+  next: Contents,
+): Promise<SetAside | undefined> {
+  const head = await listedHead(old);
+  if (head === undefined || isSameCluster(head, next.head)) return undefined;
+  const name = clusterNameIn(head);
+  const loss = name === next.config.cluster
+    ? `a backup of another cluster that is also named "${name}"`
+    : `a backup of cluster "${name}", not of "${next.config.cluster}"`;
+  return await keepBoth(draft, { loss, isAlarm: true, isOfOtherCluster: true });
+}
+
+async function keepBoth(draft: Draft, reason: Omit<SetAside, "path" | "earlier">): Promise<SetAside> {
+  const { isAlarm } = reason;
   const prefix = `${draft.target}.${isAlarm ? "new" : "kept"}-`;
   const numbers = numbersAfter(prefix);
   const path = `${prefix}${(numbers.at(-1) ?? 0) + 1}`;
   if (isAlarm) draft.target = path;
   else await draft.keepTargetAs(path);
-  return { loss, isAlarm, path, earlier: numbers.map((number) => `${prefix}${number}`) };
+  return { ...reason, path, earlier: numbers.map((number) => `${prefix}${number}`) };
 }
 
 /** Removes the files that the newest of a series supersedes, and returns their paths. Requires: the draft is published. */
 export async function removeSuperseded({ path, earlier }: SetAside): Promise<string[]> {
-  const newest = earlier.length > 1 ? await intactKeyspaces(path) : undefined;
+  const newest = earlier.length > 1 ? await intactContents(path) : undefined;
   if (newest === undefined) return [];
   const removed: string[] = [];
   for (const candidate of earlier.slice(1)) {
-    const old = await intactKeyspaces(candidate);
-    if (old === undefined || !supersedes(newest, old)) continue;
+    const old = await intactContents(candidate);
+    if (old === undefined || !isSameCluster(newest.head, old.head)) continue;
+    if (!supersedes(newest.keyspaces, old.keyspaces)) continue;
     // The backup has been made, even if an old file cannot be removed.
     await Deno.remove(candidate).then(() => removed.push(candidate), () => {});
   }
@@ -85,10 +107,10 @@ function numbersAfter(prefix: string): number[] {
     .sort((a, b) => a - b);
 }
 
-async function intactKeyspaces(path: string): Promise<readonly Saved[] | undefined> {
+async function intactContents(path: string): Promise<Contents | undefined> {
   try {
     using file = await Deno.open(path);
-    return (await verifyBackup(file)).keyspaces;
+    return await verifyBackup(file);
   } catch {
     // A file that is damaged or unreadable is left to the operator.
     return undefined;

@@ -16,7 +16,14 @@ import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
 import type { OwnCluster } from "./own_cluster.ts";
 import { presentCluster } from "./present.ts";
-import { findRunningCluster, remoteMember, type RunningCluster, SEARCHED } from "./running_cluster.ts";
+import { WIRE_PORT } from "./new_file.ts";
+import {
+  findRunningCluster,
+  findServicePorts,
+  remoteMember,
+  type RunningCluster,
+  SEARCHED,
+} from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
 import { findRecord, ownAccount } from "../../config/file/local_record.ts";
 import { isSameMark, type LocalMark, markText, type Sender } from "../../config/local.ts";
@@ -47,6 +54,8 @@ export interface Access {
   readonly file?: string;
   /** A note that names the cluster file, if that is the one in `quartet-local`. */
   readonly found?: string;
+  /** Set if neither a flag nor `cluster.toml` in the working directory names the cluster. */
+  readonly isGuessed?: boolean;
 }
 
 interface Search {
@@ -59,6 +68,7 @@ interface Search {
  * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file,
  * a running local cluster of this account, and a cluster on the default ports. It says which of the last two it took.
  * A service on the default ports comes before a local cluster outside the parent directories, which may be forgotten.
+ * That holds even if the service hangs or refuses us: the command then fails.
  * Throws `UsageError`.
  */
 export async function accessOf(
@@ -88,13 +98,29 @@ export async function accessOf(
     };
   }
   const path = flags.get("config") ?? await defaultFile();
-  if (flags.has("config") || await exists(path)) return await fileAccess(path, { flags, timeoutMs, output });
+  const search = { flags, timeoutMs, output };
+  const access = flags.has("config") || await exists(path)
+    ? await fileAccess(path, search)
+    : await searchedAccess(search);
+  return { ...access, isGuessed: !flags.has("config") && access.file !== DEFAULT_FILE };
+}
+
+/** Finds a cluster although the working directory has no cluster file. */
+async function searchedAccess(search: Search): Promise<Access> {
+  const { flags, timeoutMs, output } = search;
   // Most commands have a file, and need not load the code that looks at processes.
   const own = await (await import("./own_cluster.ts")).findOwnCluster();
-  if (own?.isInParent || own?.hasDefaultPort) return await ownAccess(own, { flags, timeoutMs, output });
+  if (own?.isInParent) return await ownAccess(own, search);
+  const servicePorts = await findServicePorts(own?.openPaths ?? []);
+  if (own?.hasDefaultPort && !servicePorts.includes(WIRE_PORT)) return await ownAccess(own, search);
   const credentials = await credentialsIn(flags, undefined);
-  const running = await findRunningCluster(credentials);
-  if (own !== undefined && !running?.isService) return await ownAccess(own, { flags, timeoutMs, output });
+  const running = await findRunningCluster({
+    credentials,
+    servicePorts,
+    timeoutMs: timeoutMs ?? TIMEOUT_DEFAULT_MS,
+  });
+  if (own !== undefined && !running?.isService) return await ownAccess(own, search);
+  const coordinator = flags.get("coordinator");
   return { credentials, ...runningAccess(running, credentials, { coordinator, timeoutMs, output }) };
 }
 
@@ -207,6 +233,12 @@ function runningAccess(
   }
   const { place, known } = running;
   const at = placeText(place);
+  if (running.isSilent) {
+    throw new UsageError(
+      `there is no ${DEFAULT_FILE} here, and ${at} accepts connections, but no replica answers there; ` +
+        "check that service, or name a cluster with --config FILE or --connect HOST:PORT",
+    );
+  }
   // The server did not report its cluster. Send the request anyway, so that the user sees the actual error.
   if (known === undefined) return { options: connectOptions(place, { id: at, credentials, timeoutMs }) };
   const { cluster, mark, members } = known;

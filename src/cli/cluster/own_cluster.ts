@@ -27,6 +27,14 @@ export interface OwnCluster {
   readonly choiceCount: number;
   readonly isInParent: boolean;
   readonly hasDefaultPort: boolean;
+  /** The open files and sockets of the replicas of all local clusters that were found. */
+  readonly openPaths: readonly string[];
+}
+
+/** The cluster file of a local cluster that runs, and the process ids of its replicas. */
+interface RunningFile {
+  readonly file: string;
+  readonly pids: readonly number[];
 }
 
 /**
@@ -40,7 +48,8 @@ export async function findOwnCluster(): Promise<OwnCluster | undefined> {
   );
   const others = near.length > 0 && isListingCostly() ? [] : runningFiles(dataOfProcesses());
   const clusters = [];
-  for (const file of new Set([...near, ...others])) {
+  const running = [...near, ...others];
+  for (const file of new Set(running.map(({ file }) => file))) {
     const index = parents.indexOf(startDirectoryOf(file));
     const config = await readConfigFile(file);
     // A mistake in the file of a parent is reported later, as in that directory itself.
@@ -55,6 +64,7 @@ export async function findOwnCluster(): Promise<OwnCluster | undefined> {
     choiceCount: clusters.filter(({ distance }) => distance === best.distance).length,
     isInParent: best.distance < parents.length,
     hasDefaultPort: best.rank === 0,
+    openPaths: running.flatMap(({ pids }) => pids).flatMap(openPaths),
   };
 }
 
@@ -96,12 +106,12 @@ function dataOfProcesses(): string[] {
     });
 }
 
-function runningFiles(dataDirectories: readonly string[]): string[] {
+function runningFiles(dataDirectories: readonly string[]): RunningFile[] {
   return [...new Set(dataDirectories)].flatMap((each) => attempt(() => runningFile(each)) ?? []);
 }
 
 /** The file of the local cluster that this account runs in a data directory; undefined if it runs none there. */
-function runningFile(dataDirectory: string): string | undefined {
+function runningFile(dataDirectory: string): RunningFile | undefined {
   const data = Deno.realPathSync(dataDirectory);
   if (isForeign(data) || isForeign(clusterFilePath(data))) return undefined;
   // Replicas that were started by hand after a stop have no `cluster.json`.
@@ -113,7 +123,8 @@ function runningFile(dataDirectory: string): string | undefined {
   const path = realFile(file?.configFile ?? configFile);
   const found = findRecord(path);
   if (found === undefined || isForeign(join(found.directory, RECORD_FILE))) return undefined;
-  return found.record.account === ownAccount() && realPathOf(found.record.data) === data ? path : undefined;
+  if (found.record.account !== ownAccount() || realPathOf(found.record.data) !== data) return undefined;
+  return { file: path, pids: replicas.map(({ pid }) => pid) };
 }
 
 /** Whether the path exists and belongs to another account. Windows does not tell. */

@@ -8,6 +8,7 @@ import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { type Credentials, isLoopback, type Place, placeText } from "../../config/cluster.ts";
 import { ownAccount } from "../../config/file/local_record.ts";
 import type { LocalMark, Sender } from "../../config/local.ts";
+import { connectTcp } from "../../transport/connection/tcp_connect.ts";
 import { WIRE_PORT } from "./new_file.ts";
 
 const HOST = "127.0.0.1";
@@ -16,16 +17,20 @@ const PORTS = Array.from({ length: 4 }, (_, index) => WIRE_PORT + index);
 const ANSWER_MS = 500;
 /** Linux gives lower user ids to root and to the accounts of services. */
 const PERSON_UID_MIN = 1000;
+/** systemd gives these user ids to services with `DynamicUser`. */
+const DYNAMIC_UIDS = { first: 61_184, last: 65_519 };
 
 /** The range of addresses that is searched, formatted for messages. */
 export const SEARCHED = `${placeText({ host: HOST, port: PORTS[0]! })} to ${PORTS.at(-1)}`;
 
 /** A server that was found, and its cluster. */
 export interface RunningCluster {
-  /** The address that answered. */
+  /** The address that accepted the connection. */
   readonly place: Place;
-  /** Whether it is no local cluster, and runs under this account or a system account, or has accepted our secret. */
-  readonly isService?: boolean;
+  /** Whether it runs under this account or a system account, or has accepted our secret. Our local clusters do not count. */
+  readonly isService: boolean;
+  /** Set if the handshake got no answer. Only a service is reported then. */
+  readonly isSilent?: true;
   /** Absent if the server does not answer requests, for example because a secret is required. */
   readonly known?: {
     readonly cluster: string;
@@ -34,10 +39,38 @@ export interface RunningCluster {
   };
 }
 
-/** Finds the cluster of the server on the lowest default port that answers; undefined if no port answers. */
-export async function findRunningCluster(credentials: Credentials): Promise<RunningCluster | undefined> {
-  const found = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, credentials)));
-  return found.find((each) => each !== undefined);
+export interface PortSearch {
+  readonly credentials: Credentials;
+  /** See `findServicePorts`. */
+  readonly servicePorts: readonly number[];
+  /** How long to wait for a service that does not answer at once. */
+  readonly timeoutMs: number;
+}
+
+/**
+ * The default ports on which, according to the operating system, this account or a system account listens. Unlike a
+ * hello, this also reveals a service that hangs. `localPaths` has the sockets of our local clusters, which do not count.
+ */
+export async function findServicePorts(localPaths: readonly string[]): Promise<number[]> {
+  const { listeningSockets } = await import("../local/port_owner.ts");
+  return PORTS.filter((port) =>
+    listeningSockets(HOST, port).some(({ name, account }) =>
+      isOwnOrSystem(account) && !localPaths.includes(name)
+    )
+  );
+}
+
+/** Finds the service on the lowest default port, else the server on the lowest one that answers. */
+export async function findRunningCluster(search: PortSearch): Promise<RunningCluster | undefined> {
+  const all = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, search, ANSWER_MS)));
+  const found = all.filter((each) => each !== undefined);
+  const services = found.filter(({ isService }) => isService);
+  const [first] = services;
+  if (first === undefined) return found[0];
+  if (!first.isSilent) return first;
+  // Another replica of the same cluster may answer for the silent one.
+  const peer = services.find(({ known }) => known?.members.some(({ port }) => port === first.place.port));
+  return peer ?? await look(first.place, search, search.timeoutMs) ?? first;
 }
 
 /**
@@ -47,17 +80,27 @@ export function remoteMember(members: readonly ReplicaAddress[]): ReplicaAddress
   return members.find(({ host }) => !isLoopback(host));
 }
 
-async function look(place: Place, credentials: Credentials): Promise<RunningCluster | undefined> {
+async function look(
+  place: Place,
+  { credentials, servicePorts }: PortSearch,
+  timeoutMs: number,
+): Promise<RunningCluster | undefined> {
+  let isService = servicePorts.includes(place.port);
+  const onHello = ({ local }: Sender): void => {
+    if (local !== undefined && local.account === ownAccount()) isService = false;
+  };
   let connection: Connection;
   try {
-    connection = await Connection.open({ ...place, ...credentials, timeoutMs: ANSWER_MS });
+    connection = await Connection.open({ ...place, ...credentials, timeoutMs, onHello });
   } catch (cause) {
     if (!(cause instanceof ConnectError)) throw cause;
-    return cause.failure === undefined ? undefined : { place };
+    if (cause.failure !== undefined) return { place, isService };
+    const isSilent = isService && (cause.kind === "timeout" || await acceptsConnections(place));
+    return isSilent ? { place, isService, isSilent } : undefined;
   }
   const { cluster, local: mark } = connection.hello;
-  const isService = isOfService(connection.hello, credentials);
-  const result = await connection.request({ op: "status" }, { timeoutMs: ANSWER_MS })
+  isService ||= isOfService(connection.hello, credentials);
+  const result = await connection.request({ op: "status" }, { timeoutMs })
     .finally(() => connection.close());
   if (!result.ok || result.value.kind !== "status") return { place, isService };
   const { id, peers } = result.value.status;
@@ -69,9 +112,22 @@ async function look(place: Place, credentials: Credentials): Promise<RunningClus
   return { place, isService, known: { cluster, mark, members } };
 }
 
+/** A proxy without a backend accepts a connection and closes it. A socket that is only for IPv6 accepts none. */
+async function acceptsConnections(place: Place): Promise<boolean> {
+  const socket = await connectTcp(place, AbortSignal.timeout(ANSWER_MS)).catch(() => undefined);
+  socket?.close();
+  return socket !== undefined;
+}
+
 /** Requires: the handshake has succeeded. A replica with a secret does not tell its account. */
 function isOfService({ local, account }: Sender, { secret }: Credentials): boolean {
   if (local !== undefined) return false;
   if (account === undefined) return secret !== undefined;
-  return account === ownAccount() || Number(account) < PERSON_UID_MIN;
+  return isOwnOrSystem(account);
+}
+
+function isOwnOrSystem(account: string): boolean {
+  const uid = Number(account);
+  const isDynamic = uid >= DYNAMIC_UIDS.first && uid <= DYNAMIC_UIDS.last;
+  return account === ownAccount() || uid < PERSON_UID_MIN || isDynamic;
 }

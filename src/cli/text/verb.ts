@@ -19,6 +19,8 @@ export interface Call {
   readonly config?: ClusterConfig;
   /** The path of the cluster file, if any. The file may have been edited since being loaded. */
   readonly file?: string;
+  /** See `Access.isGuessed`. */
+  readonly isGuessed?: boolean;
   /** Absent in a console or a script. */
   readonly credentials?: Credentials;
   /** Value of `--timeout`. */

@@ -1,6 +1,6 @@
 /** Tests of `src/cli/local/port_owner.ts`. @module */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { whyTaken } from "../../../src/cli/local/port_owner.ts";
+import { listeningSockets, whyTaken } from "../../../src/cli/local/port_owner.ts";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
 
 Deno.test("A free address has no owner, and an address of another machine is reported", () => {
@@ -33,5 +33,15 @@ Deno.test({
       await other.status;
       await reader.cancel();
     }
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT_LINUX, "The account that listens on a port is known although nothing answers there"),
+  fn: () => {
+    using listener = Deno.listen({ hostname: "127.77.1.4", port: 0 });
+    const accountsAt = (host: string): string[] =>
+      listeningSockets(host, listener.addr.port).map(({ account }) => account);
+    assertEquals([accountsAt("127.77.1.4"), accountsAt("127.77.1.5")], [[String(Deno.uid())], []]);
   },
 });

@@ -8,7 +8,12 @@ import {
   verifyBackup,
 } from "../../../backup/files/backup_file.ts";
 import { Draft } from "../../../backup/files/draft.ts";
-import { removeSuperseded, type SetAside, setAside } from "../../../backup/files/replacement.ts";
+import {
+  removeSuperseded,
+  type SetAside,
+  setAside,
+  setAsideIfOtherCluster,
+} from "../../../backup/files/replacement.ts";
 import { InputError } from "../../../backup/files/text.ts";
 import { isPassing } from "../../../backup/cluster.ts";
 import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
@@ -47,8 +52,9 @@ in the file what may be missing.
 
 FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
 kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
-with exit code 2. A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs
-no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
+with exit code 2. The latter also happens if the client had to look for a cluster, and FILE is a backup of another one.
+A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs no cluster, and
+exits with 2 if the file is damaged. quartet help backup has more.
 
 EXAMPLES
   quartet client backup lab.ndjson.gz
@@ -113,6 +119,7 @@ async function backUp(
       version: QUARTET_VERSION,
       configuration: job.agreed.content,
       hidden_keyspaces: job.hiddenKeyspaces,
+      provenance: job.provenance,
     });
     for (const keyspace of keyspaces) {
       await writer.add(keyspace.name, async (sink) => {
@@ -135,8 +142,11 @@ async function backUp(
     await job.checkSameCluster();
     writer.end();
     const contents = await verified(draft.file, job.progress);
-    using old = !replace && await replacedBytes(path) > 0 ? openInput(path) : undefined;
-    return [contents, draft.size, old && await setAside(old, draft, contents)] as const;
+    using old = await replacedBytes(path) > 0 ? openInput(path) : undefined;
+    // --replace is about the size of the backup. It does not confirm a cluster that the user has not named.
+    let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
+    if (old && !replace) aside ??= await setAside(old, draft, contents);
+    return [contents, draft.size, aside] as const;
   });
   if (aside !== undefined) await finishSetAside(job, aside);
   const hidden = hiddenText(contents.head);
@@ -163,9 +173,13 @@ async function finishSetAside(job: Job, aside: SetAside): Promise<void> {
     job.note(`removed ${removed}; ${path} takes its place`);
   }
   if (isAlarm) {
+    const advice = aside.isOfOtherCluster
+      ? "name the cluster that you mean with --config FILE or --connect HOST:PORT"
+      : "if the loss is intended, run the command once with --replace";
     throw new InputError(
-      `this file was not replaced, because it has ${loss}. The new backup is in ${path}; ` +
-        "if the loss is intended, run the command once with --replace",
+      `this file was not replaced, because it has ${
+        printable(loss)
+      }. The new backup is in ${path}; ${advice}`,
     );
   }
   job.note(`warning: the previous file is kept as ${path}, because it has ${loss}`);

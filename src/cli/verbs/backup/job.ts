@@ -3,6 +3,7 @@ import { causeOf } from "../../../base/problem.ts";
 import type { Cluster } from "../../../backup/cluster.ts";
 import type { Entry } from "../../../backup/entry.ts";
 import { Draft, DraftError } from "../../../backup/files/draft.ts";
+import type { Provenance } from "../../../backup/files/provenance.ts";
 import { chunksOf, InputError } from "../../../backup/files/text.ts";
 import { copyPart, type Part, type Reading, type Sink } from "../../../backup/read.ts";
 import { compared, type Comparison, writePart, type Written } from "../../../backup/write.ts";
@@ -194,6 +195,16 @@ export class Job {
     const message =
       "no file was written: all replicas have got new data directories while the keys were read";
     throw new QuartetError({ code: "unavailable", message });
+  }
+
+  get provenance(): Provenance {
+    const { caller } = this.call;
+    const mark = this.#statuses.map(({ id }) => caller.connectionTo(id)?.hello?.local).find(Boolean);
+    return {
+      identity: this.agreed.identity,
+      epochs: this.#statuses.map(({ epoch }) => epoch),
+      local: mark && { account: mark.account, file: mark.file },
+    };
   }
 
   /** The number of keyspaces that the token cannot see. Replicas of earlier releases do not tell. */

@@ -1,0 +1,42 @@
+/** Tells whether two backups are of one cluster. Its name is not enough: most local clusters have the same. @module */
+import { isFields } from "../../protocol/fields.ts";
+
+/** What a backup records about its cluster, beside the configuration. */
+export interface Provenance {
+  /** Absent until the first change of the configuration. */
+  readonly identity?: string | undefined;
+  /** The data directories of the replicas that answered. */
+  readonly epochs: readonly string[];
+  /** The owner and the file of a local cluster, which survive a wipe of its data. */
+  readonly local?: { readonly account: string; readonly file: string } | undefined;
+}
+
+/** The first line of a backup, which need not have been verified. */
+interface Described {
+  readonly configuration?: unknown;
+  readonly provenance?: unknown;
+}
+
+export function isSameCluster(one: Described, other: Described): boolean {
+  if (clusterNameIn(one) !== clusterNameIn(other)) return false;
+  const [a, b] = [provenanceIn(one), provenanceIn(other)];
+  // Backups of 0.5.0 and earlier have only the configuration.
+  if (a === undefined || b === undefined) return membersIn(one) === membersIn(other);
+  if (a.local && b.local) return a.local.account === b.local.account && a.local.file === b.local.file;
+  if (a.identity && b.identity) return a.identity === b.identity;
+  return a.epochs.some((epoch) => b.epochs.includes(epoch));
+}
+
+export function clusterNameIn({ configuration }: Described): string {
+  return isFields(configuration) ? String(configuration.cluster) : "";
+}
+
+function provenanceIn({ provenance }: Described): Provenance | undefined {
+  const isUsable = isFields(provenance) && Array.isArray(provenance.epochs) && provenance.epochs.length > 0;
+  return isUsable ? provenance as unknown as Provenance : undefined;
+}
+
+function membersIn({ configuration }: Described): string {
+  const tables = isFields(configuration) && Array.isArray(configuration.replica) ? configuration.replica : [];
+  return tables.filter(isFields).map(({ id, address }) => `${id} ${address}`).sort().join();
+}
