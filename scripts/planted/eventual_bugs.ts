@@ -47,6 +47,15 @@ export const EVENTUAL_BUGS = {
     test: "tests/replica/feed/feed_log_test.ts",
     testName: "crashes right after the answer",
   },
+  forget_recent_write: {
+    changes: [{
+      file: "replica/eventual/recent_writes.ts",
+      find: "return !overlaps && isInReach ? write.stamp : undefined;",
+      put: "return undefined;",
+    }],
+    test: "tests/replica/eventual/recent_writes_test.ts",
+    testName: "shows the write that it has acknowledged",
+  },
   skip_read_repair: {
     changes: [{
       file: READ_REPAIR,

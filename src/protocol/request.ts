@@ -88,7 +88,7 @@ export type Request =
     readonly expect?: Expectation;
     readonly once?: Once;
   }
-  /** Only a delete has `WriteStamps`. */
+  /** A get has no `WriteStamps`, except for the `after_stamp` that a replica adds (`recent_writes.ts`). */
   | WriteStamps & {
     readonly op: "get" | "delete";
     readonly keyspace?: string;

@@ -17,6 +17,7 @@ import type { Core } from "./core/core.ts";
 import { JoinedReads } from "./eventual/joined_reads.ts";
 import { PutBatch } from "./eventual/put_batch.ts";
 import type { Reads } from "./eventual/reads.ts";
+import type { RecentWrites } from "./eventual/recent_writes.ts";
 import { shownFirst } from "./eventual/siblings.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
@@ -33,6 +34,7 @@ interface BatchesOptions {
   readonly writes: Writes;
   readonly reads: Reads;
   readonly leaves: Leaves;
+  readonly recentWrites: RecentWrites;
   readonly alone: (id: RequestId, request: KeyRequest) => void;
 }
 
@@ -97,7 +99,7 @@ export class Batches {
   }
 
   getMany(id: RequestId, request: GetManyRequest, unit: Unit | undefined): void {
-    const { core, core: { queue, counters }, reads, leaves, alone } = this.#options;
+    const { core, core: { queue, counters }, reads, leaves, recentWrites, alone } = this.#options;
     const { keys } = request;
     const batch = new GetBatch(keys.length, request.versions, (reply) => queue.reply(id, reply));
     const measure = unit && queue.meter.measure("get", unit.level, queue.now.monotonicMs, unit.keyspace.name);
@@ -118,9 +120,11 @@ export class Batches {
         continue;
       }
       const key = unit?.keyspace.parseKey(keys[at]!);
-      const held = key?.ok ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
+      const isPlain = key?.ok &&
+        recentWrites.stampForGet(unit!.keyspace, key.value, unit!.level) === undefined;
+      const held = isPlain ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
       if (held !== undefined) onAgreed(at, held);
-      else if (!key?.ok || !joined!.add(at, key.value)) {
+      else if (!isPlain || !joined!.add(at, key.value)) {
         const get = { op: "get", key: keys[at]!, keyspace: request.keyspace, level: request.level } as const;
         alone(queue.internalId((answer) => batch.onAnswer(at, answer)), get);
         continue;

@@ -27,6 +27,7 @@ import { Peers } from "./core/peers.ts";
 import { Copies } from "./eventual/copies.ts";
 import { Forwards } from "./eventual/forwards.ts";
 import { Reads } from "./eventual/reads.ts";
+import { RecentWrites } from "./eventual/recent_writes.ts";
 import { Scans } from "./eventual/scans.ts";
 import { Writes } from "./eventual/writes.ts";
 import { Frames } from "./eventual/frames.ts";
@@ -234,8 +235,10 @@ export class Parts extends Services {
   readonly reads = new Reads({ ...this.#all, coverage: this.coverage });
   readonly scans = new Scans(this.#all);
   readonly copies = new Copies({ ...this.#all, coverage: this.coverage, directory: this.directory });
+  readonly recentWrites = new RecentWrites(this.#all.core);
   readonly forwards: Forwards = new Forwards({
     ...this.#all,
+    recentWrites: this.recentWrites,
     pushes: this.pushes,
     coordinate: (id, request, from) => this.requests.coordinate(id, request, from),
   });

@@ -41,6 +41,7 @@ import type { Trace } from "./core/trace.ts";
 import type { Copies } from "./eventual/copies.ts";
 import type { Forwards } from "./eventual/forwards.ts";
 import type { Reads } from "./eventual/reads.ts";
+import type { RecentWrites } from "./eventual/recent_writes.ts";
 import type { Scans } from "./eventual/scans.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
@@ -91,6 +92,7 @@ export interface RequestsOptions {
   readonly reads: Reads;
   readonly leaves: Leaves;
   readonly forwards: Forwards;
+  readonly recentWrites: RecentWrites;
   readonly groups: Groups;
   readonly strong: StrongRequests;
   readonly scans: Scans;
@@ -285,22 +287,26 @@ export class Requests {
 
   #coordinate(
     id: RequestId,
-    request: KeyRequest,
+    given: KeyRequest,
     target: Target,
     trace: Trace | undefined,
     { mayForward }: { mayForward: boolean },
   ): void {
     const { keyspace, key, level, causal } = target;
+    const request = mayForward ? this.#parts.recentWrites.addStamp(given, keyspace, key, level) : given;
     const value = request.op === "put" ? request.value : undefined;
     const overload = this.#overload(value?.length ?? 0);
     if (overload) return this.#core.queue.refuse(id, overload);
     if (mayForward && this.#forward(id, request, target, trace)) return;
     this.#core.counters.add("coordinated", 1);
-    if (request.op === "get") return this.#parts.reads.start({ id, keyspace, key, level, trace, causal });
+    if (request.op === "get") {
+      const afterStamp = request.after_stamp;
+      return this.#parts.reads.start({ id, keyspace, key, level, trace, causal, afterStamp });
+    }
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
     this.#parts.pushes.push(request.after_stamp);
     this.#parts.writes.start({
-      id,
+      id: mayForward && keyspace.config.coordination === "spread" ? this.#remembering(id, target) : id,
       keyspace,
       key,
       value,
@@ -311,6 +317,16 @@ export class Requests {
       trace,
       causal,
       isForwarded: !mayForward,
+    });
+  }
+
+  /** An id for a write whose answer `RecentWrites` sees before the client does. */
+  #remembering(id: RequestId, { keyspace, key }: Target): RequestId {
+    const { queue } = this.#core;
+    return queue.internalId((answer) => {
+      this.#parts.recentWrites.onAnswer(keyspace, key, answer);
+      if (answer.ok) queue.reply(id, answer.value);
+      else queue.refuse(id, answer.failure);
     });
   }
 
@@ -334,7 +350,7 @@ export class Requests {
       return true;
     }
     const named = { ...request, keyspace: keyspace.name, level };
-    this.#parts.forwards.start({ id, request: named, keyspace, replicas, trace }, coordinator);
+    this.#parts.forwards.start({ id, request: named, keyspace, key, replicas, trace }, coordinator);
     return true;
   }
 

@@ -11,6 +11,7 @@ import { type Judgement, type JudgeName, JUDGES, type Verdict, type Violation } 
 import type { ClusterConfig } from "../config/cluster.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../config/keyspace.ts";
 import { judgeCarriedSessions } from "./clients/carried_sessions.ts";
+import { judgeOwnWrites } from "./clients/own_writes.ts";
 import type { Nemesis } from "./faults/nemesis.ts";
 import type { FaultKind, Scenario } from "./scenario/scenario.ts";
 import type { SimReplica } from "./world/sim_replica.ts";
@@ -231,6 +232,10 @@ export function judgeRun(
     ttls: ttlsIn(run, keyspace),
     earlyMsMax: Math.max(...run.configs.map(({ settings }) => settings.clockSkewMaxMs)),
   }));
+  const { phases, cluster } = run.scenario;
+  for (const [keyspace, history] of phases.healthy && cluster.withoutFile ? histories : []) {
+    findings.push(...judgeOwnWrites(history).map((violation) => findingOf(keyspace, violation, history)));
+  }
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
     // Clients go on asking for a keyspace that was dropped.

@@ -6,8 +6,9 @@
  * enough replicas are reachable. If the coordinator of a get is late, silent or dead, the get is also
  * sent to another coordinator, if possible.
  *
- * Coordinators take turns, and one that is much slower than another loses its turn. No client can therefore rely on
- * meeting the same one twice. A replica that coordinates its own clients' requests keeps them, however slow it is.
+ * With `spread`, coordinators take turns. Otherwise the key chooses the coordinator, so that one replica orders its
+ * writes, unless that replica is much slower than another. A replica that coordinates its own clients' requests keeps
+ * them, however slow it is.
  *
  * A write is not retried after a timeout. Why: a silent coordinator may have performed the write (HAZARD
  * H15). A retry would create a second version, which may overwrite a write that another client made after
@@ -23,6 +24,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { fail } from "../../base/failure.ts";
+import { hash64 } from "../../base/hash64.ts";
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -41,6 +43,7 @@ import type { Asker, NoAnswer } from "../core/questions.ts";
 import { isMuchSlower } from "../core/slowness.ts";
 import type { Trace } from "../core/trace.ts";
 import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
+import type { RecentWrites } from "./recent_writes.ts";
 
 /** A write is forwarded without a prior heartbeat if the coordinator was heard from within this time. */
 const HEARD_MS_MAX = 40;
@@ -72,6 +75,7 @@ export interface Forward {
   readonly id: RequestId;
   readonly request: KeyRequest;
   readonly keyspace: Keyspace;
+  readonly key: ByteString;
   /** The replicas of the requested key. */
   readonly replicas: readonly ReplicaId[];
   readonly trace: Trace | undefined;
@@ -129,6 +133,7 @@ export function mayWrite(
 export class Forwards {
   readonly #core: Core;
   readonly #pushes: ClockPushes;
+  readonly #recentWrites: RecentWrites;
   readonly #coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
   readonly #pending = new Set<Pending>();
   /** Round-robin counters for picking coordinators, by keyspace and replica list. */
@@ -147,11 +152,13 @@ export class Forwards {
   constructor(options: {
     readonly core: Core;
     readonly pushes: ClockPushes;
+    readonly recentWrites: RecentWrites;
     /** Coordinates a request locally, without forwarding it. */
     readonly coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
   }) {
     this.#core = options.core;
     this.#pushes = options.pushes;
+    this.#recentWrites = options.recentWrites;
     this.#coordinate = options.coordinate;
     // `#life` identifies the requests of this process, so that duplicates are detected.
     this.#life = this.#lastRound = options.core.nextRound() + ROUNDS_BEGIN;
@@ -180,7 +187,9 @@ export class Forwards {
     const live = counted(replicas).filter((id) => id !== selfId || !isShort);
     const heard = live.filter((id) => id === selfId || this.#isResponsive(id));
     if (heard.length > 0) {
-      return this.#nextOf(keyspace, replicas, keepsTurns(keyspace) ? heard : this.#promptOf(heard));
+      return isSpread
+        ? this.#nextOf(keyspace, replicas, heard)
+        : pickByKey(key, replicas, this.#promptOf(heard));
     }
     mark("forwards: all replicas of the key are silent");
     return isBound && !isAble ? live[0] : selfId;
@@ -382,7 +391,8 @@ export class Forwards {
   }
 
   #endWrite(pending: Pending, reply: ForwardedAnswer): void {
-    const { trace } = pending.forward;
+    const { keyspace, key, trace } = pending.forward;
+    this.#recentWrites.onAnswer(keyspace, key, reply);
     if (!trace) return this.#pass(pending, reply);
     this.#close(pending);
     trace.onForwarded(reply, pending.askedMs);
@@ -616,6 +626,13 @@ function betterAnswer(before: ForwardedAnswer | undefined, answer: ForwardedAnsw
   if (!found) return before;
   if (!found.maybe_stale || !held.version) return answer;
   return found.version && compareVersions(found.version, held.version) >= 0 ? answer : before;
+}
+
+/** The key's own choice among its replicas if that one is `able`, and otherwise one of those that are. */
+function pickByKey(key: ByteString, replicas: readonly ReplicaId[], able: readonly ReplicaId[]): ReplicaId {
+  const { high, low } = hash64(key);
+  const first = replicas[(low >>> 0) % replicas.length]!;
+  return able.includes(first) ? first : able[(high >>> 0) % able.length]!;
 }
 
 /** `spread` promises equal shares, also on a busy machine, so a slow coordinator keeps its turn. */

@@ -6,6 +6,7 @@
 import { mark } from "../../base/mark.ts";
 import type { Quorum } from "../../placement/keyspace.ts";
 import { type Held, type Resolution, resolve } from "../../versions/resolve.ts";
+import type { Stamp } from "../../versions/stamp.ts";
 import { compareVersions, descends, type Version } from "../../versions/version.ts";
 
 /** The state of a read. */
@@ -14,7 +15,7 @@ export type ReadVerdict =
   /**
    * `held` contains the merged versions of all answers so far. `answered` lists the replicas whose answers
    * count towards the level. If the level needs one answer and the coordinator's own copy counts towards the
-   * level, both fields describe only that copy, unless `needsFresh` is set.
+   * level, both fields describe only that copy, unless `needsFresh` or `afterStamp` is set.
    */
   | { readonly kind: "answered"; readonly held: Held; readonly answered: readonly string[] }
   | { readonly kind: "failed"; readonly answered: readonly string[]; readonly required: number };
@@ -30,6 +31,8 @@ export interface ReadRoundOptions {
    * answers are known to include these writes, the read waits for all reachable replicas (HAZARD H12).
    */
   readonly needsFresh?: boolean;
+  /** The read also waits for all reachable replicas until an answer has this stamp, or a greater one. */
+  readonly afterStamp?: Stamp | undefined;
   /** The number of entries in the session's vector; absent if the replicas do not receive the vector. */
   readonly entryCount?: number;
   /** The coordinator, if the coordinator has a copy. The coordinator's answer is always required. */
@@ -152,8 +155,10 @@ export class ReadRound {
     if (isOutOfReach) return { kind: "failed", answered, required };
     const isSelfOpen = self !== undefined && !this.#answers.has(self);
     if (!this.isMet() || isSelfOpen) return { kind: "waiting" };
-    if (this.#options.needsFresh) {
-      const isEnough = this.#isCovered || this.isSettled();
+    const { needsFresh, afterStamp } = this.#options;
+    if (needsFresh || afterStamp !== undefined) {
+      const hasStamp = afterStamp === undefined || reaches(this.#held, afterStamp);
+      const isEnough = (hasStamp && (!needsFresh || this.#isCovered)) || this.isSettled();
       return isEnough ? { kind: "answered", held: this.#held, answered } : { kind: "waiting" };
     }
     const local = self === undefined ? undefined : this.#answers.get(self);
@@ -255,6 +260,11 @@ export class ReadRound {
   #resolve(a: Held, b: Held): Held {
     return resolve(a, b, this.#options.resolution ?? ONE_WINNER);
   }
+}
+
+/** Whether one of the versions has this stamp or a greater one. */
+export function reaches(held: Held, stamp: Stamp): boolean {
+  return held.some((version) => version.stamp >= stamp);
 }
 
 /** Whether `a` and `b` have the same versions. */

@@ -14,6 +14,7 @@ import type { Session } from "../../protocol/tokens.ts";
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
 import type { Held } from "../../versions/resolve.ts";
+import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
@@ -31,7 +32,7 @@ import {
 } from "./pending_read.ts";
 import { readAnswer, type ReadOutcome } from "./read_answer.ts";
 import { ReadRepair } from "./read_repair.ts";
-import { ReadRound } from "./read_round.ts";
+import { reaches, ReadRound } from "./read_round.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
@@ -90,6 +91,8 @@ export class Reads {
   start(request: ReadRequest): void {
     const { keyspace, key, level, trace } = request;
     const needsFresh = !this.#isLocalFresh(request);
+    const afterStamp = this.#lackedStamp(request);
+    if (afterStamp !== undefined) return this.#ask(request, { needsFresh, isLocalEnough: false, afterStamp });
     const held = needsFresh || trace !== undefined ? undefined : this.readLocal(keyspace, key, level);
     if (held !== undefined) {
       return this.#sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
@@ -97,6 +100,17 @@ export class Reads {
     const isLocalEnough = !needsFresh && this.#isLocalEnough(keyspace, key, level) &&
       !this.#isComparisonDue(keyspace, key);
     this.#ask(request, { needsFresh, isLocalEnough });
+  }
+
+  /** The `afterStamp` of a get, unless the local copy counts and has reached it. */
+  #lackedStamp({ keyspace, key, level, afterStamp }: ReadRequest): Stamp | undefined {
+    if (afterStamp === undefined) return undefined;
+    const record = this.#hasEveryWrite(keyspace, key, level)
+      ? this.#core.store.get(keyspace.storeKey(key))
+      : undefined;
+    if (record !== undefined && reaches(decodeRecord(record), afterStamp)) return undefined;
+    mark("reads: local copy lacks a recent write");
+    return afterStamp;
   }
 
   /**
@@ -193,7 +207,11 @@ export class Reads {
 
   #ask(
     request: ReadRequest,
-    { needsFresh, isLocalEnough }: { readonly needsFresh: boolean; readonly isLocalEnough: boolean },
+    { needsFresh, isLocalEnough, afterStamp }: {
+      readonly needsFresh: boolean;
+      readonly isLocalEnough: boolean;
+      readonly afterStamp?: Stamp;
+    },
   ): void {
     const { queue, store, peers, selfId, config, questions } = this.#core;
     const { keyspace, key, level } = request;
@@ -218,6 +236,7 @@ export class Reads {
       asked: isLocalEnough ? [selfId] : replicas,
       required,
       needsFresh,
+      afterStamp,
       entryCount: vector === undefined ? undefined : Object.keys(vector).length,
       self: holdsCopy ? selfId : undefined,
       resolution: keyspace.config,
@@ -256,7 +275,9 @@ export class Reads {
     questions.ask(
       alive,
       { type: "read", keyspace: keyspace.name, key: keyspace.wireKey(key), vector },
-      this.#askerFor(pending, { leavesTime: needsFresh && keyspace.config.readRepair === "blocking" }),
+      this.#askerFor(pending, {
+        leavesTime: (needsFresh || afterStamp !== undefined) && keyspace.config.readRepair === "blocking",
+      }),
     );
     if (isSelfAsked) this.#onLocal(pending, value);
     else pending.round.onFailure(selfId);

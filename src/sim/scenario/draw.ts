@@ -110,6 +110,9 @@ const WITHOUT_FILE: DrawOptions = {
   levels: [["ONE"], ["ONE"]],
 };
 
+/** Share of the seeds without any option that have such a cluster, with no fault and equal clocks. */
+const CALM_WITHOUT_FILE_PER_MILLE = 30;
+
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
 
@@ -177,9 +180,29 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) {
     return withBacklogs(drawWithOptions(seed, { library: true, faults: [] }));
   }
+  if (Random.of(seed, "calm").chance(CALM_WITHOUT_FILE_PER_MILLE)) return drawCalmWithoutFile(seed);
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : scenario;
+}
+
+/** A cluster of a course: requests at ONE, coordinated in turns, by replicas or through proxies. */
+export function drawCalmWithoutFile(seed: number): Scenario {
+  const sessions = Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
+  const options = {
+    withoutFile: true,
+    faults: [],
+    coordination: "spread",
+    siblings: false,
+    copiesMin: 2,
+  } as const;
+  const scenario = drawWithOptions(seed, { ...options, sessions });
+  return {
+    ...scenario,
+    phases: { ...scenario.phases, healthy: true },
+    network: { ...scenario.network, lossPerMille: 0, stragglerPerMille: 0 },
+    clocks: [],
+  };
 }
 
 function drawWithOptions(seed: number, given: DrawOptions): Scenario {

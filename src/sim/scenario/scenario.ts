@@ -78,7 +78,10 @@ export interface Phases {
   readonly okPerMilleMin: number;
   /** Whether the settings may be too slow or too strict for these phases, so that only safety is judged. */
   readonly safetyOnly?: boolean;
-  /** Whether the faults are so mild that no call of a program may fail. */
+  /**
+   * Whether the faults are so mild that no call of a program may fail. Without a file, clients must also read their
+   * own writes.
+   */
   readonly healthy?: boolean;
 }
 

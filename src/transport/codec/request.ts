@@ -197,7 +197,10 @@ const FORWARDABLE: readonly unknown[] = [
  */
 export function parseForwardable(input: Fields): ForwardedRequest | undefined {
   if (!FORWARDABLE.includes(input.op)) return undefined;
-  const request = parseOperation(input);
+  // Only replicas may give a get an `after_stamp`.
+  const request = input.op === "get"
+    ? addStamps(parseKeyOperation("get", input), input)
+    : parseOperation(input);
   return request.ok ? request.value as ForwardedRequest : undefined;
 }
 

@@ -24,6 +24,7 @@ import { Counters } from "../../../src/replica/core/counters.ts";
 import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
 import { Peers } from "../../../src/replica/core/peers.ts";
 import { Forwards } from "../../../src/replica/eventual/forwards.ts";
+import { RecentWrites } from "../../../src/replica/eventual/recent_writes.ts";
 import type { ForwardedMessage } from "../../../src/messages/copies.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
@@ -422,13 +423,18 @@ function siblingsChoice(id: string, alive: readonly string[]): (op: KeyRequest["
     uncounted: () => [],
     reasonOf: () => undefined,
   };
-  const forwards = new Forwards({ core, pushes: {} as ClockPushes, coordinate: () => {} });
+  const forwards = new Forwards({
+    core,
+    pushes: {} as ClockPushes,
+    recentWrites: new RecentWrites(core),
+    coordinate: () => {},
+  });
   return (op) => forwards.pick(keyspace, "\u0007" as ByteString, op);
 }
 
 Deno.test("H10: with siblings only a replica of the key coordinates its writes", () => {
   const proxied = siblingsChoice("r4", ["r1", "r3"]);
-  assertEquals([proxied("put"), proxied("delete"), proxied("put")], ["r1", "r3", "r1"]);
+  assertEquals([proxied("put"), proxied("delete"), proxied("put")], ["r1", "r1", "r1"]);
   assertEquals(proxied("get"), "r4", "any replica may coordinate a get");
   const natural = siblingsChoice("r2", ["r1", "r3"]);
   assertEquals([natural("put"), natural("put"), natural("get")], ["r2", "r2", "r2"]);

@@ -1,0 +1,37 @@
+/** Checks that a client which keeps to one replica reads its own writes, without a session. @module */
+import { groupBy } from "../../base/group_by.ts";
+import { compareVersions, type History, type Operation } from "../../checker/history/history.ts";
+import { describeOperation } from "../../checker/history/operation_text.ts";
+import type { Violation } from "../../checker/verdict.ts";
+
+/** Requires: the cluster had no fault and equal clocks, and the keyspace has no siblings. */
+export function judgeOwnWrites({ operations }: History): Violation[] {
+  const succeeded = operations.filter(({ outcome }) => outcome === "ok");
+  const groups = groupBy(succeeded, ({ client, coordinator, key }) => `${client} ${coordinator} ${key}`);
+  const violations: Violation[] = [];
+  for (const group of groups.values()) {
+    let written: Operation | undefined;
+    for (const operation of group) {
+      if (written !== undefined && isBehind(operation, written, succeeded)) {
+        const sentence = `${describeOperation(operation)}, with an older version than the same client ` +
+          `had written through the same replica: ${describeOperation(written)}`;
+        violations.push({ judge: "sessions", kind: "own_write", sentence, operations: [written, operation] });
+      }
+      if (operation.op !== "get") written = operation;
+    }
+  }
+  return violations;
+}
+
+function isBehind(
+  { version, key, endedMs }: Operation,
+  written: Operation,
+  all: readonly Operation[],
+): boolean {
+  if (version !== undefined) return compareVersions(version, written.version!) < 0;
+  // A get finds no version once the tombstone of a later delete has been collected.
+  return !all.some((other) =>
+    other.op === "delete" && other.key === key && other.invokedMs <= endedMs &&
+    compareVersions(other.version!, written.version!) >= 0
+  );
+}

@@ -1,0 +1,85 @@
+/** A client that keeps to one replica reads its own writes, whichever replicas coordinate its requests. @module */
+import { assert, assertEquals } from "@std/assert";
+import type { Receipt } from "../../../src/protocol/reply.ts";
+import type { Request } from "../../../src/protocol/request.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+
+/** r4 has no copies. */
+function start(coordination: string, nearMs = 0.01): Promise<SimCluster> {
+  const main = { keys: "text", partitioner: "all", replication: 3, coordination, default_level: "ONE" };
+  return SimCluster.start({ keyspace: { main }, network: { near_ms: nearMs } });
+}
+
+async function ask(
+  cluster: SimCluster,
+  through: string,
+  request: Request,
+): Promise<Receipt & { value?: string }> {
+  const result = await cluster.request(request, { through });
+  assert(result.ok && "receipt" in result.value, JSON.stringify(result));
+  return { ...result.value.receipt, value: result.value.kind === "value" ? result.value.value : undefined };
+}
+
+Deno.test("With spread a replica or a proxy shows the write that it has acknowledged, and keeps the turns", async () => {
+  await using cluster = await start("spread");
+  for (const [through, session] of [["r1", undefined], ["r4", undefined], ["r2", ""]] as const) {
+    const turns: string[] = [];
+    for (let round = 0; round < 15; round++) {
+      const put = await ask(cluster, through, { op: "put", key: through, value: `v${round}`, session });
+      const get = await ask(cluster, through, { op: "get", key: through, session });
+      assertEquals([get.value, get.session === undefined], [`v${round}`, session === undefined]);
+      turns.push(put.coordinator, get.coordinator);
+    }
+    assertEquals(["r1", "r2", "r3"].map((id) => turns.filter((turn) => turn === id).length), [10, 10, 10]);
+  }
+});
+
+Deno.test("A replica without a copy shows its forwarded write to a get and to a get_many", async () => {
+  await using cluster = await start("asked");
+  const { coordinator } = await ask(cluster, "r4", { op: "put", key: "k", value: "first" });
+  const others = ["r1", "r2", "r3"].filter((id) => id !== coordinator);
+  cluster.fault({ kind: "slow_disk", replicas: others, firstMs: 200, lastMs: 200 });
+  cluster.fault({ kind: "slow_link", replicas: [coordinator], peers: ["r4"], firstMs: 2, lastMs: 2 });
+  for (let round = 0; round < 4; round++) {
+    await ask(cluster, "r4", { op: "put", key: "k", value: `v${round}` });
+    if (round % 2 === 0) assertEquals(await cluster.get("k", { through: "r4" }), `v${round}`);
+    const many = await cluster.request({ op: "get_many", keys: ["k"] }, { through: "r4" });
+    assertEquals(many, { ok: true, value: { kind: "values", values: [`v${round}`] } });
+  }
+});
+
+Deno.test("A write wins over the previous one through the same replica, although its coordinator missed that", async () => {
+  await using cluster = await start("spread");
+  cluster.partition(["r1"], ["r2", "r3"]);
+  await cluster.advance(3000);
+  cluster.fault({ kind: "clock", replicas: ["r1"], skewMs: 500 });
+  let before = 0;
+  for (let round = 0; round < 6; round++) {
+    const { version } = await ask(cluster, "r4", { op: "put", key: "k", value: `v${round}` });
+    assert(version!.stamp > before, `write ${round} loses to the one before it`);
+    before = version!.stamp;
+  }
+});
+
+Deno.test("A get does not wait for a write whose only copy is on a silent replica", async () => {
+  await using cluster = await start("spread");
+  cluster.partition(["r1"], ["r2", "r3"]);
+  assertEquals((await ask(cluster, "r4", { op: "put", key: "k", value: "v" })).acked, ["r1"]);
+  cluster.fault({ kind: "pause", replicas: ["r1"] });
+  await cluster.advance(650);
+  const begunMs = cluster.nowMs;
+  for (let round = 0; round < 3; round++) await cluster.get("k", { through: "r4" });
+  assert(cluster.nowMs - begunMs < 100, `three gets took ${cluster.nowMs - begunMs} ms`);
+});
+
+Deno.test("Without spread the writes of a key meet one coordinator, and the keys share the replicas", async () => {
+  await using cluster = await start("asked");
+  const used = new Set<string>();
+  for (let index = 0; index < 12; index++) {
+    const put = (): Promise<Receipt> => ask(cluster, "r4", { op: "put", key: `k${index}`, value: "v" });
+    const coordinators = (await Promise.all([put(), put(), put()])).map(({ coordinator }) => coordinator);
+    assertEquals(new Set(coordinators).size, 1);
+    used.add(coordinators[0]!);
+  }
+  assertEquals(used.size, 3);
+});
