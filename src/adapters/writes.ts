@@ -4,6 +4,9 @@ import type { KvClient, QuartetError } from "../client/library/exports.ts";
 /** The clients whose keyspace has refused a transaction. */
 const eventual = new WeakSet<KvClient>();
 
+/** The number of deletes that `deleteMatching` sends at a time. */
+const DELETES_MAX = 256;
+
 /** A put that also replaces siblings. Otherwise each put would add one, until the key refuses all writes. */
 export async function overwrite(
   client: KvClient,
@@ -35,4 +38,39 @@ export async function writeIfPresent(
   // The key and the value are valid, so the transaction was refused because of the keyspace.
   eventual.add(client);
   return value !== undefined;
+}
+
+/** Like `deletePrefix`, but only for the entries that match. It too works at `QUORUM`, so that it misses no key. */
+export async function deleteMatching(
+  client: KvClient,
+  prefix: string,
+  matches: (entry: { key: string; value: string }) => boolean,
+): Promise<void> {
+  const level = await majorityLevel(client, prefix);
+  const keys: string[] = [];
+  const flush = (): Promise<unknown> =>
+    Promise.all(
+      keys.splice(0).map(async (key) => {
+        // The version may come from a clock that is ahead. A session that has seen it writes a later one.
+        const session = client.session();
+        await session.read(key, { level });
+        await session.delete(key, { level });
+      }),
+    );
+  for await (const entry of client.scan(prefix, { level })) {
+    if (matches(entry)) keys.push(entry.key);
+    if (keys.length === DELETES_MAX) await flush();
+  }
+  await flush();
+}
+
+/** A strong keyspace refuses `QUORUM`. */
+async function majorityLevel(client: KvClient, key: string): Promise<"QUORUM" | "LINEARIZABLE"> {
+  try {
+    await client.get(key, { level: "QUORUM" });
+    return "QUORUM";
+  } catch (error) {
+    if ((error as QuartetError).code !== "malformed_request") throw error;
+    return "LINEARIZABLE";
+  }
 }

@@ -7,6 +7,7 @@ import { KeyvStore } from "../../src/adapters/keyv.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../harness/warnings.ts";
+import { releasedEntries } from "./released_entries.ts";
 
 const KEYSPACE = {
   ledger: { keys: "text", mode: "strong" },
@@ -82,6 +83,14 @@ Deno.test("A store that two instances of Keyv 5 share does not clear the keys of
   await store.set("second:k", "v");
   await assertRejects(() => store.clear(), Error, "its own KeyvStore");
   assertEquals(await store.get("second:k"), "v");
+});
+
+Deno.test("The sessions and hits that 0.5.0 stored are read", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  await client.batch(releasedEntries().map((entry) => ({ op: "put", ...entry })));
+  assertEquals(Reflect.get(await sessionsIn(client)("get", "s1"), "user"), "ann");
+  assertEquals((await new RateLimitStore({ client }).increment("ann")).totalHits, 3);
 });
 
 Deno.test("Each store says once if its keyspace cannot serve it", async () => {

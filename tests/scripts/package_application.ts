@@ -9,6 +9,7 @@ import { cpSync } from "node:fs";
 import { manualPage } from "../../src/manual/manual.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { RealCluster } from "../../src/testing/real_cluster.ts";
+import { releasedEntries } from "../adapters/released_entries.ts";
 import { run } from "./package_folder.ts";
 
 /** The official test suite of Keyv is for version 5. */
@@ -131,6 +132,24 @@ describe.each(["ledger", "items"])("Keyv in %s", (name) => {
   });
 });
 
+it.each([[5, Keyv], [6, Keyv6]])("Keyv %i reads what 0.5.0 stored, and clears one namespace", async (major, Any) => {
+  const client = real.keyspace("ledger");
+  const prefix = \`released\${major}/\`;
+  for (const { key, value, ttl_ms } of RELEASED) await client.put(prefix + key, value, { ttl_ms });
+  const open = (options) => new Any({ store: new KeyvStore({ client, prefix: prefix + "keyv/" }), ...options });
+  const [plain, users, odd] = [{}, { namespace: "users" }, { namespace: "a/b c" }].map(open);
+  const values = [...await plain.get(["home", "ip::1"]), ...await users.get(["1", "2"]), await odd.get("k")];
+  expect(values).toEqual(["home", "ip", "ann", "bob", "odd"].map((text) => \`\${text} \${major}\`));
+  expect(await plain.setMany([{ key: "ip::1", value: 1 }, { key: "ip::2", value: 2 }])).toEqual([true, true]);
+  const keys = [];
+  for await (const [key] of plain.iterator()) keys.push(key);
+  expect(keys).toEqual(["home", "ip::1", "ip::2"]);
+  await plain.clear();
+  expect([await plain.hasMany(keys), await users.has("1")]).toEqual([[false, false, false], true]);
+  await users.clear();
+  expect([await users.has("1"), await odd.has("k")]).toEqual([false, true]);
+});
+
 it("express-rate-limit 7 counts its hits in the store", async () => {
   const store = new RateLimitStore({ client: real.keyspace("ledger"), prefix: "seven/" });
   const limiter = rateLimit7({ store, keyGenerator: () => "ann", validate: false });
@@ -189,7 +208,8 @@ export async function useInApplication(t: Deno.TestContext, folder: string): Pro
     await run(folder, "npx", "jest", "--transform={}", "--testTimeout=120000", "page.test.js");
   });
   await t.step("the adapters pass their tests, and Keyv's own, under vitest", async () => {
-    save("stores.test.mjs", VITEST.replace("ADDRESSES", JSON.stringify(cluster.addresses)));
+    const program = VITEST.replace("ADDRESSES", JSON.stringify(cluster.addresses));
+    save("stores.test.mjs", program.replace("RELEASED", JSON.stringify(releasedEntries())));
     // Some tests of Keyv's suite expect a write and a read within a second.
     await run(folder, "npx", "vitest", "run", "--testTimeout=60000", "--retry=3", "stores.test.mjs");
   });

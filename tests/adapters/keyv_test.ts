@@ -1,0 +1,101 @@
+/** The namespaces and bulk calls of Keyv 6. `scripts/package_application.ts` repeats the main cases with the real package. @module */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { KeyvStore } from "../../src/adapters/keyv.ts";
+import type { KvClient } from "../../src/client/library/kv_client.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { releasedEntries } from "./released_entries.ts";
+
+const KEYSPACE = {
+  ledger: { keys: "text", mode: "strong" },
+  items: { keys: "text" },
+  carts: { keys: "text", siblings: true },
+};
+
+interface Keyv6Store extends KeyvStore {
+  hasMany(keys: string[]): Promise<boolean[]>;
+  setMany(entries: { key: string; value: string; ttl?: number }[]): Promise<void>;
+  deleteMany(keys: string[]): Promise<boolean[]>;
+}
+
+/** Does what the constructor of Keyv 6 does with its store. */
+function underKeyv6(store: KeyvStore, namespace?: string): Keyv6Store {
+  assertEquals([store.capabilities, store.namespace], [undefined, undefined]);
+  store.on("error", () => {});
+  if (namespace !== undefined) store.namespace = namespace;
+  return store as Keyv6Store;
+}
+
+function open(client: KvClient, namespace?: string): Keyv6Store {
+  return underKeyv6(new KeyvStore({ client }), namespace);
+}
+
+Deno.test("Without a namespace, clear and the iterator take all its keys, and none of other namespaces", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  for (const keyspace of Object.keys(KEYSPACE)) {
+    const client = await cluster.connect({ keyspace });
+    const [plain, users] = [open(client), open(client, "users")];
+    await Promise.all([plain.set("home", "1"), plain.set("ip::1", "2"), users.set("a::b", "3")]);
+    assertEquals(await Array.fromAsync(plain.iterator()), [["home", "1"], ["ip::1", "2"]]);
+    assertEquals(await plain.get("ip::1"), "2");
+    assertEquals(await client.getJson("keyv//ip::1"), 2, "0.5.0 can parse the value");
+    await open(client).clear();
+    assertEquals(await Array.fromAsync(client.keys()), ["keyv//users::a::b"]);
+    assertEquals(await Array.fromAsync(users.iterator()), [["a::b", "3"]]);
+  }
+});
+
+Deno.test("What 0.5.0 stored under Keyv 5 and 6 is read, replaced and cleared in its place", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  await client.batch(releasedEntries().map((entry) => ({ op: "put", ...entry })));
+  const [plain, users, odd] = [open(client), open(client, "users"), open(client, "a/b c")];
+  const odd5 = Object.assign(new KeyvStore({ client }), { namespace: "a/b c" });
+  const reads = [plain.get("home"), plain.get("ip::1"), users.get("2"), odd.get("k"), odd5.get("a/b c:k")];
+  const values = (await Promise.all(reads)).map((text) => JSON.parse(String(text)).value);
+  assertEquals(values, ["home 6", "ip 6", "bob 6", "odd 6", "odd 5"]);
+
+  await users.setMany([{ key: "1", value: "new", ttl: 1000 }]);
+  assertEquals(await client.get("keyv//users::1"), "new");
+  await cluster.advance(2000);
+  assertEquals(await users.hasMany(["1", "2"]), [false, true]);
+  await users.clear();
+  await plain.clear();
+  assertEquals(await Array.fromAsync(client.keys("keyv//")), ["keyv//a/b c::k", "keyv//ip::1"]);
+  assertEquals(await client.count("keyv/users/"), 2);
+});
+
+Deno.test("Bulk calls and clear need no round trip for each key", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const keys = Array.from({ length: 100 }, (_, index) => `k${index}`);
+  const entries = keys.map((key) => ({ key, value: "v" }));
+  const msOf = async (call: () => Promise<unknown>): Promise<number> => {
+    const beginMs = cluster.nowMs;
+    await call();
+    return cluster.nowMs - beginMs;
+  };
+  for (const [keyspace, namespace] of [["ledger", "users"], ["items", undefined]] as const) {
+    const store = open(await cluster.connect({ keyspace }), namespace);
+    const singleMs = await msOf(() => store.set("k0", "v"));
+    const bulkMs = [
+      await msOf(() => store.setMany(entries)),
+      await msOf(() => store.hasMany(keys)),
+      await msOf(async () => assertEquals(await store.deleteMany(keys), keys.map(() => true))),
+      await msOf(() => store.setMany(entries)),
+      await msOf(() => store.clear()),
+    ];
+    assert(Math.max(...bulkMs) < 20 * singleMs, `${bulkMs} ms, and ${singleMs} ms for one key`);
+    assertEquals(await Array.fromAsync(store.iterator()), []);
+  }
+});
+
+Deno.test("Instances of Keyv 6 can share a store only if they have the same namespace", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  await underKeyv6(open(client, "users"), "users").set("1", "ann");
+  for (const [first, second] of [["users", "pages"], ["users", undefined], [undefined, "users"]]) {
+    const shared = underKeyv6(open(client, first), second);
+    await assertRejects(() => shared.get("1"), Error, "its own KeyvStore");
+    await assertRejects(() => shared.clear(), Error, "its own KeyvStore");
+  }
+  assertEquals(await open(client, "users").get("1"), "ann");
+});
