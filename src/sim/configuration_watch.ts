@@ -16,6 +16,7 @@ export class ConfigurationWatch {
   readonly #stored = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
   /** The numbers that may be chosen again, because the directories that knew them have gone back in time. */
   #forgotten = new Set<number>();
+  readonly #abstaining = new Set<ReplicaId>();
   readonly #onWrong: (sentence: string) => void;
   #newest: Known;
   #config: ClusterConfig;
@@ -34,6 +35,11 @@ export class ConfigurationWatch {
   /** The newest configuration, as a replica without local edits runs it. */
   get config(): ClusterConfig {
     return this.#config;
+  }
+
+  /** Whether the last vote that a replica has written abstains. */
+  abstains(id: ReplicaId): boolean {
+    return this.#abstaining.has(id);
   }
 
   /** Continues from this configuration. */
@@ -60,6 +66,8 @@ export class ConfigurationWatch {
 
   /** Called when a replica writes its vote. Returns whether the configuration in it is the newest one, and new. */
   onVote(id: ReplicaId, { chosen, abstains, promised }: VoterState<Agreed>, directory: number): boolean {
+    if (abstains) this.#abstaining.add(id);
+    else this.#abstaining.delete(id);
     const last = this.#voted.get(id) ?? { directory, number: 0 };
     const isForgotten = directory > last.directory && chosen.number > 0 && chosen.number <= last.number;
     const hasVote = !abstains && promised === undefined && votersOf(chosen.value).includes(id);

@@ -1,6 +1,7 @@
 /** Simulated clusters whose members and copies change under load and faults (H26, H28). @module */
 import { assert, assertEquals } from "@std/assert";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
+import { NO_FAULT } from "../../src/sim/scenario/scenario.ts";
 import { SimRun } from "../../src/sim/sim_run.ts";
 import { simulate } from "../../src/sim/simulation.ts";
 import { sized } from "../harness/sized.ts";
@@ -76,5 +77,31 @@ Deno.test("New members without keys that hear only each other can receive keys i
   });
   assert(scenario.ok, JSON.stringify(scenario));
   const { findings } = await new SimRun(scenario.value).run();
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+});
+
+Deno.test("The operator forces a change if a lost machine and a wiped replica leave no majority", async () => {
+  const scenario = parseScenario({
+    ...{ name: "abstention", seed: 1, phases: { faults_ms: 8000 } },
+    cluster: { replicas: 4, keyspace: { main: { partitioner: "consistent-hash", replication: 3 } } },
+    change: [{ members: ["r1", "r2", "r4"] }],
+    // The slow link delays the return of r4's vote, for which it needs all other voters.
+    fault: [
+      { kind: "wipe", replicas: ["r4"], at_ms: 3000, for_ms: 500 },
+      { kind: "slow_link", replicas: ["r3"], peers: ["r4"], at_ms: 3000, for_ms: 4000, delay_ms: 300 },
+    ],
+    step: [{ at_ms: 2000, client: 1, op: "put", key: 7, value: "a" }],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  let isLost = false;
+  const run: SimRun = new SimRun(scenario.value, {
+    onTrace: (atMs, line) => {
+      if (isLost || atMs < 3500 || !/^r4>.*"recovering":false.*"abstains":true/.test(line)) return;
+      isLost = true;
+      run.nemesis.start([{ ...NO_FAULT, kind: "move", replicas: ["r3"], change: 1 }]);
+    },
+  });
+  const { findings } = await run.run();
+  assertEquals(run.nemesis.diskLosses.map(({ replica }) => replica), ["r4", "r3"]);
   assertEquals(findings.map(({ sentence }) => sentence), []);
 });

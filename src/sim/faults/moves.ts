@@ -92,6 +92,12 @@ export class Moves {
     this.#world.queue.after(this.#random.below(START_MS_MAX), () => replica.isDown && replica.start());
   }
 
+  /** A voter that abstains gets its vote back only from all other voters, and so never while one of them is gone. */
+  #lacksMajority(voters: readonly ReplicaId[]): boolean {
+    if (!voters.some((id) => this.#gone.has(id))) return false;
+    return 2 * voters.filter((id) => this.#gone.has(id) || this.#watch.abstains(id)).length >= voters.length;
+  }
+
   #ask(change: Change): void {
     if (change !== this.#open) return;
     const retry = (): void => this.#world.queue.after(RETRY_MS, () => this.#ask(change));
@@ -101,8 +107,7 @@ export class Moves {
     const purge = change.purge?.filter((name) =>
       Object.hasOwn({ ...value.dropped, ...value.content.keyspace as object }, name)
     );
-    const voters = votersOf(value);
-    const force = 2 * voters.filter((id) => this.#gone.has(id)).length >= voters.length || undefined;
+    const force = this.#lacksMajority(votersOf(value)) || undefined;
     const request = { op: "configure", number, ...change, purge, force } as const;
     const isSent = this.#random.pick(ready).request(this.#requestId--, request, {
       onLost: retry,
