@@ -16,7 +16,7 @@ import type { Result } from "../base/failure.ts";
 import { judgeConvergence } from "../checker/convergence.ts";
 import type { FinalState, History, Operation } from "../checker/history/history.ts";
 import { describeOperation } from "../checker/history/operation_text.ts";
-import { judgeHistory, type Model } from "../checker/judge.ts";
+import type { Model } from "../checker/judge.ts";
 import { renderTimeline } from "../checker/timeline/timeline.ts";
 import type { Verdict } from "../checker/verdict.ts";
 import { collectsTombstones } from "../config/keyspace.ts";
@@ -27,6 +27,8 @@ import type { Request, WireKey } from "../protocol/request.ts";
 import { type WatchBatch, watchKeys, type WatchOptions as ReplicaWatchOptions } from "../client/watch.ts";
 import type { KvClient } from "../client/library/kv_client.ts";
 import type { ClientDefaults } from "../client/library/open_client.ts";
+import { CallLog } from "./calls/call_log.ts";
+import { judgeRecorded, type Recorded, recordedIn } from "./calls/recorded.ts";
 import { Application } from "./clients/application.ts";
 import type { KeyRequest } from "./clients/record.ts";
 import { ActiveFaults } from "./faults/active_faults.ts";
@@ -120,12 +122,14 @@ export class SimCluster implements AsyncDisposable {
   /** Calls that wait for a condition or a time. Invariant: while a call waits, exactly one `#pump` runs. */
   readonly #waiters = new Set<Waiter>();
   readonly #applications = new Map<KvClient, Application>();
+  readonly #calls: CallLog;
   #hasApplications = false;
   #isPumping = false;
   #clientCount = 0;
 
   private constructor(run: SimRun) {
     this.#run = run;
+    this.#calls = new CallLog(() => run.world.queue.nowMs, () => run.config);
     this.#activeFaults = new ActiveFaults(run.replicas.map(({ id }) => id));
   }
 
@@ -169,7 +173,7 @@ export class SimCluster implements AsyncDisposable {
 
   /**
    * Connects the client library, as `connect` does for a real cluster. Virtual time passes while the client has work
-   * to do. To wait in virtual time, an application uses `advance`. Its calls are not recorded in the history.
+   * to do. To wait in virtual time, an application uses `advance`. Its calls are recorded in the history.
    */
   async connect(options: ClientDefaults = {}): Promise<KvClient> {
     requireFields("connect", options, {
@@ -180,7 +184,8 @@ export class SimCluster implements AsyncDisposable {
     });
     const { world, replicas, workload: { numbers }, config } = this.#run;
     this.#hasApplications = true;
-    const name = `application${++this.#clientCount}`;
+    const number = ++this.#clientCount;
+    const name = `application${number}`;
     let isAwaited = false;
     const isIdle = (): boolean => {
       isAwaited = application.isBusy;
@@ -188,6 +193,7 @@ export class SimCluster implements AsyncDisposable {
     };
     const application: Application = new Application(world, {
       name,
+      observer: this.#calls.observerOf(number),
       link: new SimSockets({
         world,
         replicas,
@@ -271,10 +277,7 @@ export class SimCluster implements AsyncDisposable {
     return (await this.#ask(request, options)).operation;
   }
 
-  /**
-   * Sends a request of any kind, such as a transaction, and returns its result. The request is not recorded
-   * in the history, so the verdict for its keyspace may be wrong.
-   */
+  /** Sends a request of any kind, such as a transaction, and returns its result. */
   async request(
     request: Request,
     { through }: Pick<AskOptions, "through"> = {},
@@ -283,7 +286,9 @@ export class SimCluster implements AsyncDisposable {
     const { workload } = this.#run;
     if (through !== undefined) workload.turnTo(client, this.#replicaNamed(through).id, { stays: true });
     let result: Result<Reply, Failure> | undefined;
+    const observe = this.#calls.observerOf(client)(request, {});
     workload.send(client, request, (answer) => {
+      observe(answer);
       result = answer;
     });
     await this.#until(() => result !== undefined, Infinity);
@@ -295,9 +300,12 @@ export class SimCluster implements AsyncDisposable {
     const { workload } = this.#run;
     if (through !== undefined) workload.turnTo(client, this.#replicaNamed(through).id, { stays: true });
     let ended: EndedRequest | undefined;
+    // The workload records a request only when it ends, but others may see a write before that.
+    const onRecorded = this.#calls.addOpen(client, request);
     workload.ask(client, request, (operation, result) => {
+      onRecorded();
       ended = { operation, result };
-    });
+    }, { nowMs: this.#calls.nextMs });
     await this.#until(() => ended !== undefined, Infinity);
     return ended!;
   }
@@ -399,21 +407,33 @@ export class SimCluster implements AsyncDisposable {
     throw new Error(`${left}; waited ${waitedMs} ms${still}`);
   }
 
-  /** The completed operations of a keyspace, and the current data of its replicas. */
-  history(keyspace: string = this.#run.config.defaultKeyspace): History {
-    const history = this.#run.histories().get(keyspace);
-    if (history === undefined) throw new TypeError(`no recorded request to keyspace ${keyspace}`);
-    return history;
+  /**
+   * The operations of a keyspace, and the current data of its replicas. A transaction or a scan is one operation for
+   * each of its keys. A write in progress has an unknown outcome.
+   */
+  history(keyspace?: string): History {
+    return this.#recorded(keyspace).history;
   }
 
-  /** The verdict on the history. The `quorum` model requires that the replicas have already converged. */
+  /**
+   * The verdict on the history. The `quorum` model requires that the replicas have already converged. If some calls
+   * cannot be judged, such as those of a key that may have expired, and no others violate the model, the outcome is
+   * `unknown`.
+   */
   verdict(model: Model, keyspace?: string): Verdict {
-    return judgeHistory(this.history(keyspace), model);
+    return judgeRecorded(this.#recorded(keyspace), model);
+  }
+
+  #recorded(keyspace: string = this.#run.config.defaultKeyspace): Recorded {
+    const recorded = recordedIn(this.#run, keyspace, this.#calls.of(keyspace));
+    if (recorded === undefined) throw new TypeError(`no recorded request to keyspace ${keyspace}`);
+    return recorded;
   }
 
   /** The history as an HTML page with a timeline, for `Deno.writeTextFile("run.html", …)`. */
   timeline(model: Model, keyspace?: string): string {
-    return renderTimeline(this.history(keyspace), this.verdict(model, keyspace));
+    const recorded = this.#recorded(keyspace);
+    return renderTimeline(recorded.history, judgeRecorded(recorded, model));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -252,14 +252,19 @@ export class SimRun {
 
   /**
    * The history of each keyspace with a completed operation: its operations and the replicas' current data.
+   * `calls` are further operations by keyspace, whose availability is not judged.
    */
-  histories(): Map<string, History> {
+  histories(calls: ReadonlyMap<string, readonly Operation[]> = new Map()): Map<string, History> {
     const histories = new Map<string, History>();
     const undisturbed = this.#library?.programs.undisturbed();
-    for (const [keyspace, operations] of this.workload.operations) {
+    for (const keyspace of new Set([...this.workload.operations.keys(), ...calls.keys()])) {
       if (!this.#config.keyspaces.has(keyspace) || this.#purged.has(keyspace)) continue;
       const placed = this.placedIn(keyspace);
-      const holders = holdersIn(placed, new Set(operations.map(({ key }) => key)));
+      // Clients send keys of another kind if a change that would have created the keyspace anew was refused.
+      const operations = (this.workload.operations.get(keyspace) ?? [])
+        .filter(({ key, outcome }) => outcome === "ok" || placed.parseKey(key).ok);
+      const called = calls.get(keyspace) ?? [];
+      const holders = holdersIn(placed, new Set([...operations, ...called].map(({ key }) => key)));
       const atMs = this.world.queue.nowMs;
       const snapshots = this.replicas.filter(({ id }) => placed.isHeldBy(id)).map((replica): Snapshot => ({
         replica: replica.id,
@@ -270,7 +275,7 @@ export class SimRun {
         keyspace,
         operations: this.#withoutRolledBack(operations, placed).map((each) =>
           undisturbed?.has(each) === false ? each : this.#withLive(each, this.#placedDuring(each, placed))
-        ),
+        ).concat(this.#withoutRolledBack(called, placed)),
         // The history records the highest replication factor so far. Why: with a lower factor, checkers would
         // expect an overlap between read and write quorums that did not overlap.
         copies: this.#copies.get(keyspace)!,

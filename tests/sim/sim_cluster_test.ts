@@ -200,3 +200,12 @@ Deno.test("The example in the manual equals the test that runs here", async () =
     "src/manual/proving.md and tests/sim/partition_example_test.ts differ",
   );
 });
+
+Deno.test("A history leaves out the refused requests for keys of another kind", async () => {
+  await using cluster = await SimCluster.start({
+    keyspace: { main: { partitioner: "consistent-hash", replication: 3 } },
+  });
+  await cluster.put(7, "a");
+  await assertRejects(() => cluster.put("text", "b"), RequestFailedError);
+  assertEquals(cluster.history().operations.map(({ key }) => key), ["7"]);
+});

@@ -1,7 +1,6 @@
 /** The calls of one client and of all clients that are derived from it. [README.md](README.md) follows one call. @module */
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Level } from "../../protocol/level.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
@@ -10,6 +9,7 @@ import type { Clock } from "../clock.ts";
 import { isJoinable } from "./batch.ts";
 import { type Answer, Call, type CallOptions, type Limits, type Need, TIMEOUT_MS_MAX } from "./call.ts";
 import { Dispatcher, type DispatcherOptions } from "./dispatcher.ts";
+import type { CallObserver, CallSource } from "./observer.ts";
 import { SendQueue } from "./send_queue.ts";
 
 type Whole = Result<Reply, Failure>;
@@ -21,7 +21,12 @@ export type Ask = (request: KeyRequest) => Promise<Whole>;
 export type Order = "by key" | "none";
 
 /** The limits of a call without options. */
-export type DefaultLimits = Omit<Limits, "signal"> & Partial<Pick<DispatcherOptions, "isApplication">>;
+export type DefaultLimits =
+  & Omit<Limits, "signal">
+  & Partial<Pick<DispatcherOptions, "isApplication">>
+  & { readonly observer?: CallObserver | undefined };
+
+const INTERNAL: CallSource = { isInternal: true };
 
 export class Calls {
   readonly clock: Clock;
@@ -31,6 +36,7 @@ export class Calls {
   readonly #defaults: Limits;
   readonly #closing: AbortController;
   readonly #dispatcher: Dispatcher;
+  readonly #observer: CallObserver | undefined;
   /** `undefined` is the default keyspace. */
   readonly #queues = new Map<string | undefined, SendQueue>();
 
@@ -41,6 +47,7 @@ export class Calls {
     this.#caller = caller;
     this.#defaults = { timeoutMs, attemptMs, signal: undefined, isElastic, isRefusalFinal };
     this.#closing = closing;
+    this.#observer = defaults.observer;
     this.closed = closing.signal;
     this.#dispatcher = new Dispatcher(caller, { attemptMs, isApplication, closed: this.closed });
   }
@@ -63,7 +70,7 @@ export class Calls {
     const caller = this.#caller.beside();
     const name = first && caller.nameOfMember(first);
     if (name) caller.turnTo(name, { stays: false });
-    return new Calls(caller, this.#defaults, this.#closing);
+    return new Calls(caller, { ...this.#defaults, observer: this.#observer }, this.#closing);
   }
 
   /** Sends later requests to another replica. */
@@ -90,31 +97,32 @@ export class Calls {
     request: Request,
     limits: Limits,
     need: Need,
-    level: Level | undefined,
+    source: CallSource,
     done: (answer: Answer) => void,
   ): void {
     const queue = this.#queueOf(request);
-    const call = new Call(queue, request, limits, done);
-    call.need = need;
+    const call = new Call(queue, request, limits, this.#observed(request, source, done));
+    // The version tells an observer which of several equal values a get has read.
+    call.need = need === "value" && this.#observer !== undefined ? "version" : need;
     call.isAlone = !isJoinable(request, limits);
-    call.defaultLevel = level;
+    call.defaultLevel = source.level;
     queue.add(call);
   }
 
   /** Queues a call that sends several requests, one after the other and within one time limit. */
   async inSteps(
     limits: Limits,
-    { level, readsSiblings = false }: { readonly level: Level | undefined; readonly readsSiblings?: boolean },
+    { readsSiblings = false, ...source }: CallSource & { readonly readsSiblings?: boolean },
     steps: (ask: Ask) => Promise<Whole>,
   ): Promise<Whole> {
     let call: Call | undefined;
     const ask: Ask = (request) =>
       new Promise((resolve) => {
-        const done = resolve as (answer: Answer) => void;
+        const done = this.#observed(request, source, resolve as (answer: Answer) => void);
         if (call !== undefined) return call.continueWith(request, done, this.clock);
         const queue = this.#queueOf(request);
         call = new Call(queue, request, limits, done);
-        call.defaultLevel = level;
+        call.defaultLevel = source.level;
         call.hasSteps = true;
         call.readsSiblings = readsSiblings;
         queue.add(call);
@@ -130,9 +138,9 @@ export class Calls {
   send(request: Request, limits: Limits = this.#defaults, order: Order = "by key"): Promise<Outcome> {
     return new Promise((resolve) => {
       const queue = this.#queueOf(request);
-      const call: Call = new Call(queue, request, limits, (answer) => {
+      const done = (answer: Answer): void =>
         resolve({ result: answer as Whole, replica: call.execution?.route.replica ?? this.coordinator });
-      });
+      const call: Call = new Call(queue, request, limits, this.#observed(request, INTERNAL, done));
       call.isUrgent = true;
       if (order === "none") call.positions = [];
       queue.add(call);
@@ -155,6 +163,15 @@ export class Calls {
     this.#closing.abort();
     this.#dispatcher.close();
     this.#caller.close();
+  }
+
+  #observed(request: Request, source: CallSource, done: (answer: Answer) => void): (answer: Answer) => void {
+    const observe = this.#observer?.(request, source);
+    if (observe === undefined) return done;
+    return (answer) => {
+      observe(answer);
+      done(answer);
+    };
   }
 
   #queueOf(request: Request): SendQueue {

@@ -31,6 +31,7 @@ import type { Answer, CallOptions, Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
+import type { CallSource } from "./observer.ts";
 import { beginListing, checkOptions, mergeOptions, type Method, typeNameOf } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
@@ -168,12 +169,14 @@ export class KvClient implements AsyncDisposable {
   readonly #calls: Calls;
   readonly #defaults: Defaults;
   readonly #session: SessionToken | undefined;
+  readonly #source: CallSource;
 
   /** Applications call `connect` instead of this constructor. */
   constructor(calls: Calls, defaults: Defaults, session?: SessionToken) {
     this.#calls = calls;
     this.#defaults = defaults;
     this.#session = session;
+    this.#source = { level: defaults.level, session };
   }
 
   /** Reads a value; undefined if the key does not exist. */
@@ -616,7 +619,7 @@ export class KvClient implements AsyncDisposable {
       return answer;
     };
     const limits = this.#calls.limitsOf(options);
-    return this.#calls.inSteps(limits, { level, readsSiblings }, (ask) => steps(inSession(ask)));
+    return this.#calls.inSteps(limits, { ...this.#source, readsSiblings }, (ask) => steps(inSession(ask)));
   }
 
   /** One operation of a batch. */
@@ -679,7 +682,7 @@ export class KvClient implements AsyncDisposable {
   }
 
   #start(request: Request, options: CallOptions, need: Need, settle: (answer: Answer) => void): void {
-    this.#calls.start(request, this.#calls.limitsOf(options), need, this.#defaults.level, settle);
+    this.#calls.start(request, this.#calls.limitsOf(options), need, this.#source, settle);
   }
 
   /** The fields that every write has. */

@@ -7,6 +7,7 @@ import { Freezes } from "../freezes.ts";
 import { Calls } from "./calls.ts";
 import { STATUS } from "./executions.ts";
 import { KvClient } from "./kv_client.ts";
+import type { CallObserver } from "./observer.ts";
 import { QuartetError } from "./quartet_error.ts";
 
 /** A healthy replica answers a request within this time, unless its `request_timeout_ms` was raised. */
@@ -30,12 +31,14 @@ export interface ClientDefaults {
 export async function openClient(
   caller: Caller,
   { keyspace, level, discover = true, lazy = false, timeout_ms }: ClientDefaults,
+  observer?: CallObserver,
 ): Promise<KvClient> {
   const calls = new Calls(caller, {
     attemptMs: caller.timeoutMs,
     timeoutMs: Number(timeout_ms ?? 2 * caller.timeoutMs),
     isElastic: timeout_ms === undefined,
     isApplication: true,
+    observer,
   });
   const limits = calls.limitsOf({ timeout_ms });
   onAbort(calls.closed, Freezes.of(caller.clock).watch());

@@ -3,6 +3,7 @@ import { Caller, type CallerLink, type CallerOptions } from "../../client/caller
 import type { Attempt, AttemptEnd, Dialer, Link } from "../../client/client.ts";
 import type { Clock } from "../../client/clock.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
+import type { CallObserver } from "../../client/library/observer.ts";
 import { ATTEMPT_MS, type ClientDefaults, openClient } from "../../client/library/open_client.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
@@ -20,6 +21,7 @@ export class Application implements Clock, CallerLink {
   readonly #name: string;
   readonly #link: ApplicationLink;
   readonly #onBusy: () => void;
+  readonly #observer: CallObserver | undefined;
   #nameCount = 0;
   #timerCount = 0;
   #pausedUntilMs = 0;
@@ -32,12 +34,18 @@ export class Application implements Clock, CallerLink {
   /** `onBusy` is called when `isBusy` becomes true. */
   constructor(
     world: SimWorld,
-    options: { readonly name: string; readonly link: ApplicationLink; readonly onBusy: () => void },
+    options: {
+      readonly name: string;
+      readonly link: ApplicationLink;
+      readonly onBusy: () => void;
+      readonly observer?: CallObserver;
+    },
   ) {
     this.#world = world;
     this.#name = options.name;
     this.#link = options.link;
     this.#onBusy = options.onBusy;
+    this.#observer = options.observer;
     const { dialer } = options.link;
     // Once the client is closed, `attempt` refuses what would otherwise dial.
     this.dialer = dialer && { ...dialer, isOpen: (address) => this.#isClosed || dialer.isOpen(address) };
@@ -66,7 +74,7 @@ export class Application implements Clock, CallerLink {
     const caller = new Caller(options);
     const { id } = members.find(({ id }) => id === first) ?? this.#world.draw(this.#name).pick(members);
     caller.turnTo(id, { stays: false });
-    return openClient(caller, defaults);
+    return openClient(caller, defaults, this.#observer);
   }
 
   /** Holds back timers and answers, as SIGSTOP does. */

@@ -1,5 +1,5 @@
 /** Converts steps to requests, and answers to operations, for simulated and real clusters. @module */
-import type { Result } from "../../base/failure.ts";
+import { fail, type Result } from "../../base/failure.ts";
 import {
   compareVersions,
   type HeldVersion,
@@ -11,6 +11,21 @@ import { requiredCount } from "../../protocol/level.ts";
 import type { Reply, Sibling } from "../../protocol/reply.ts";
 import type { KeyRequest as PlainRequest } from "../../protocol/request.ts";
 import type { Step } from "../scenario/scenario.ts";
+
+/** A history has one client for each concurrent call. Its number is that of the program, plus a multiple of this. */
+export const CLIENT_STRIDE = 10_000;
+
+/** Stands for the answer to a call that is still in progress when its history is taken. */
+export const UNANSWERED: Result<Reply, Failure> = fail({ code: "timeout", message: "the run has ended" });
+
+/** Separates two events at the same virtual time. */
+const MOMENT_MS = 1e-6;
+
+/** Returns a clock that never shows the same time twice. The checkers take operations that touch for concurrent. */
+export function distinctTimes(nowMs: () => number): () => number {
+  let lastMs = 0;
+  return () => lastMs = Math.max(nowMs(), lastMs + MOMENT_MS);
+}
 
 /** A request that names its keyspace. */
 export type KeyRequest = PlainRequest & { readonly keyspace: string };

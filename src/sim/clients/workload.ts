@@ -27,6 +27,12 @@ export interface WorkloadOptions {
   readonly configOf: (keyspace: string) => KeyspaceConfig | undefined;
 }
 
+interface AskOptions {
+  readonly isBlind?: boolean;
+  /** The clock of the history, if it is not the virtual time itself. */
+  readonly nowMs?: () => number;
+}
+
 interface SimClient {
   readonly number: number;
   readonly client: Client;
@@ -87,7 +93,7 @@ export class Workload {
     number: number,
     plain: KeyRequest,
     done: (operation: Operation, result: Result<Reply, Failure>) => void,
-    { isBlind } = { isBlind: true },
+    { isBlind = true, nowMs = () => this.#options.world.queue.nowMs }: AskOptions = {},
   ): void {
     const { world, profile, configOf } = this.#options;
     const { siblings, mode, replication = 1 } = configOf(plain.keyspace) ?? {};
@@ -97,14 +103,14 @@ export class Workload {
     const request = named?.request ??
       (isStrong ? values.expect(plain, { isBlind }) : plain);
     const { queue } = world;
-    const invokedMs = queue.nowMs;
+    const invokedMs = nowMs();
     const onOutcome = ({ result, replica }: Outcome): void => {
       const operation = recordOperation({
         client: number,
         coordinator: replica,
         request,
         invokedMs,
-        endedMs: queue.nowMs,
+        endedMs: nowMs(),
         copies: replication,
         context: named?.context,
         session: request.session === undefined ? undefined : session.name,

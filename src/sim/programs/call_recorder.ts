@@ -1,12 +1,20 @@
 /** Records the calls of one program: as operations of the histories, and as calls for the judges of the library. @module */
-import { fail, type Result } from "../../base/failure.ts";
+import type { Result } from "../../base/failure.ts";
 import type { Call } from "../../checker/calls/call.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { ClientContexts } from "../clients/contexts.ts";
-import { type Asked, type KeyRequest, recordOperation, requestOf } from "../clients/record.ts";
+import {
+  type Asked,
+  CLIENT_STRIDE,
+  distinctTimes,
+  type KeyRequest,
+  recordOperation,
+  requestOf,
+  UNANSWERED,
+} from "../clients/record.ts";
 import { ClientValues } from "../clients/values.ts";
 import type { Step } from "../scenario/scenario.ts";
 import type { Sent } from "../world/sim_sockets.ts";
@@ -16,16 +24,8 @@ import type { StoredWrites } from "./stored_writes.ts";
 
 type Answer = Result<Reply, Failure>;
 
-/** A history has one client for each concurrent call. Its number is that of the program, plus a multiple of this. */
-const CLIENT_STRIDE = 10_000;
-
 /** The library sends 64 calls of a keyspace at once, in groups of 16, and may queue further ones. */
 const OPEN_CALLS_MAX = 48;
-
-/** Separates two events of one program at the same virtual time. */
-const MOMENT_MS = 1e-6;
-
-const UNANSWERED: Answer = fail({ code: "timeout", message: "the run has ended" });
 
 export interface RecorderOptions {
   readonly program: number;
@@ -52,10 +52,11 @@ export class CallRecorder {
   readonly #open = new Set<OpenCall>();
   /** For each client that has an operation in progress, the function that ends it. */
   readonly #ends = new Map<number, (answer: Answer) => void>();
-  #lastMs = 0;
+  readonly #nextMs: () => number;
 
   constructor(options: RecorderOptions) {
     this.#options = options;
+    this.#nextMs = distinctTimes(options.nowMs);
   }
 
   /** Begins the call of a step, and returns its request. `end` takes its answer, and then calls `done`. */
@@ -130,10 +131,6 @@ export class CallRecorder {
     };
     this.#ends.set(client, end);
     return end;
-  }
-
-  #nextMs(): number {
-    return this.#lastMs = Math.max(this.#options.nowMs(), this.#lastMs + MOMENT_MS);
   }
 
   /** `get` returns no version, but in an eventual keyspace a value that was stored once has only one. */

@@ -1,0 +1,23 @@
+/** Lets a simulated cluster record the calls of a client in its history. @module */
+import type { Level } from "../../protocol/level.ts";
+import type { Request } from "../../protocol/request.ts";
+import type { Answer } from "./call.ts";
+
+/** Who has made a call. */
+export interface CallSource {
+  /** The default level of the client. */
+  readonly level?: Level | undefined;
+  /** The same object for all calls of one session. */
+  readonly session?: object | undefined;
+  /** Set for the requests of watches, leases and locks. */
+  readonly isInternal?: boolean;
+}
+
+/**
+ * Sees each call, and each step of a call with several. The function that it returns gets the answer before the
+ * program does.
+ */
+export type CallObserver = (request: Request, source: CallSource) => (answer: ObservedAnswer) => void;
+
+/** A reply, a failure, or the part of a batch that answers one get. */
+export type ObservedAnswer = Answer;

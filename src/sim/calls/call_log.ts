@@ -1,0 +1,99 @@
+/** Logs the calls of the applications in a test, with their answers. `operations.ts` converts them later. @module */
+import type { CallObserver, CallSource, ObservedAnswer } from "../../client/library/observer.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { Level } from "../../protocol/level.ts";
+import { isWrite, type Request } from "../../protocol/request.ts";
+import { distinctTimes } from "../clients/record.ts";
+
+/** The requests that read or write keys. */
+const KEY_OPS = [
+  "get",
+  "put",
+  "delete",
+  "increment",
+  "txn",
+  "scan",
+  "watch",
+  "get_many",
+  "put_many",
+] as const;
+
+export type LoggedRequest = Request & { readonly op: typeof KEY_OPS[number] };
+
+export interface LoggedCall {
+  readonly client: number;
+  /** The calls that a client makes without a session count as one session too. */
+  readonly session: string;
+  readonly request: LoggedRequest;
+  /** The level of the request, or the default that applied to it. */
+  readonly level: Level;
+  readonly copies: number;
+  readonly invokedMs: number;
+  /** Absent while the call is in progress. */
+  end?: { readonly atMs: number; readonly answer: ObservedAnswer };
+  /** Set if the workload has the operation of this call. */
+  isRecorded?: true;
+}
+
+export class CallLog {
+  /** The clock of the history. All clients share it, so a call that begins when another has ended follows that one. */
+  readonly nextMs: () => number;
+  readonly #config: () => ClusterConfig;
+  readonly #calls = new Map<string, LoggedCall[]>();
+  readonly #sessions = new Map<object, string>();
+
+  constructor(nowMs: () => number, config: () => ClusterConfig) {
+    this.nextMs = distinctTimes(nowMs);
+    this.#config = config;
+  }
+
+  /** The calls of a keyspace, in the order of their beginnings. */
+  of(keyspace: string): readonly LoggedCall[] {
+    return this.#calls.get(keyspace) ?? [];
+  }
+
+  observerOf(client: number): CallObserver {
+    return (request, source) => {
+      const call = this.#add(client, request, source);
+      return (answer) => {
+        if (call !== undefined) call.end = { atMs: this.nextMs(), answer };
+      };
+    };
+  }
+
+  /** Logs a request of the workload. Call the returned function when the workload has recorded its operation. */
+  addOpen(client: number, request: Request): () => void {
+    const call = this.#add(client, request, {});
+    return () => {
+      if (call !== undefined) call.isRecorded = true;
+    };
+  }
+
+  #add(client: number, request: Request, source: CallSource): LoggedCall | undefined {
+    if (!isLogged(request)) return;
+    // Watches and locks may read stale data, which they correct before the application sees it.
+    if (source.isInternal && request.op !== "watch" && !isWrite(request)) return;
+    const { defaultKeyspace, keyspaces } = this.#config();
+    const keyspace = keyspaces.get(request.keyspace ?? defaultKeyspace);
+    if (keyspace === undefined) return;
+    const isRead = request.op === "get" || request.op === "scan";
+    const level = keyspace.mode === "strong" && !isRead
+      ? "LINEARIZABLE"
+      : ("level" in request ? request.level : undefined) ?? source.level ?? keyspace.defaultLevel;
+    const session = this.#nameOf(client, source.session);
+    const call = { client, session, request, level, copies: keyspace.replication, invokedMs: this.nextMs() };
+    if (!this.#calls.has(keyspace.name)) this.#calls.set(keyspace.name, []);
+    this.#calls.get(keyspace.name)!.push(call);
+    return call;
+  }
+
+  #nameOf(client: number, session: object | undefined): string {
+    if (session === undefined) return `c${client}`;
+    if (!this.#sessions.has(session)) this.#sessions.set(session, `s${this.#sessions.size + 1}`);
+    return this.#sessions.get(session)!;
+  }
+}
+
+function isLogged(request: Request): request is LoggedRequest {
+  return KEY_OPS.some((op) => op === request.op);
+}

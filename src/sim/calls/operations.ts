@@ -1,0 +1,257 @@
+/**
+ * Converts the calls of one keyspace to operations, and notes what these cannot express.
+ *
+ * The checkers know gets, puts, deletes and compare-and-sets of single keys. An increment becomes a compare-and-set, a
+ * transaction one operation for each key, and a page of a scan one get for each key in its range. An operation never
+ * claims more than its call has shown, so a violation among the operations is one among the calls.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { ByteString } from "../../base/bytes.ts";
+import type { Result } from "../../base/failure.ts";
+import { groupBy } from "../../base/group_by.ts";
+import { type HistoryVersion, type Operation, touchedVersions } from "../../checker/history/history.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import { isWireKey } from "../../protocol/fields.ts";
+import type { OperationResult, Page, Receipt, Reply } from "../../protocol/reply.ts";
+import type { KeyRequest, Request, Transaction, WireKey } from "../../protocol/request.ts";
+import { parseContext } from "../../protocol/tokens.ts";
+import { covers } from "../../versions/version.ts";
+import { recordOperation, UNANSWERED } from "../clients/record.ts";
+import type { LoggedCall } from "./call_log.ts";
+import { type Content, effectsOf } from "./transactions.ts";
+
+type Answer = Result<Reply, Failure>;
+type Scan = Extract<Request, { op: "scan" }>;
+
+/** The errors of a request that is wrong whatever the state of the cluster. */
+const INVALID = ["malformed_request", "unknown_keyspace"];
+
+export interface ConversionOptions {
+  readonly keyspace: Keyspace;
+  /** The operations of the keyspace that were recorded elsewhere. */
+  readonly others: readonly Operation[];
+  /** Whether a value that was written at this time may have expired by now. */
+  readonly mayHaveExpired: (writtenMs: number, ttlMs: number) => boolean;
+}
+
+export class CallOperations {
+  /** The keys that may have changed in a way that no operation shows, each with the reason. */
+  readonly unknownKeys = new Map<string, string>();
+  /** The reasons why some reads have no operation. */
+  readonly unknownReads = new Set<string>();
+  /** What the calls have used, but no model checks. */
+  readonly unchecked = new Set<string>();
+  /** Gets whose answers have no receipt, and therefore may not list tombstones and siblings. */
+  readonly briefGets = new Set<Operation>();
+  readonly operations: Operation[] = [];
+  readonly #options: ConversionOptions;
+  /** The context tokens of writes, by their index in `operations`. */
+  readonly #contexts = new Map<number, string>();
+
+  constructor(calls: readonly LoggedCall[], options: ConversionOptions) {
+    this.#options = options;
+    for (const call of calls) if (call.request.op !== "scan") this.#addCall(call);
+    // Scans and contexts refer to keys and versions that only the other operations name.
+    const known = groupBy([...options.others, ...this.operations], ({ key }) => key);
+    for (const call of calls) if (call.request.op === "scan") this.#addScan(call, call.request, known);
+    for (const [at, token] of this.#contexts) {
+      const write = this.operations[at]!;
+      this.operations[at] = { ...write, context: this.#coveredBy(token, write.key, known.get(write.key)!) };
+    }
+  }
+
+  #addCall(call: LoggedCall): void {
+    const { request, end: { answer } = { answer: UNANSWERED } } = call;
+    if (call.isRecorded) return request.op === "put" ? this.#noteTtl(call, request) : undefined;
+    if (!answer.ok && INVALID.includes(answer.failure.code)) return;
+    if (request.op === "watch") return void this.unchecked.add("watches");
+    if (request.op === "get_many") return void this.unknownReads.add("get_many is not recorded");
+    if (request.op === "put_many") {
+      for (const [key] of request.entries) this.#setUnknown(key, "was written by put_many");
+    } else if (request.op === "increment" || request.op === "txn") {
+      this.#addTransaction(call, request, answer as Answer);
+    } else if (request.op === "get") {
+      if (call.end === undefined) return;
+      if (!answer.ok || answer.value.kind !== "found") this.#add(call, request, answer as Answer);
+      else this.#addGet(call, request.key, answer.value);
+    } else if (request.op !== "scan") this.#addWrite(call, request, answer as Answer);
+  }
+
+  #addWrite(call: LoggedCall, request: KeyRequest, answer: Answer): void {
+    const { op, key, expect } = request;
+    const isRefused = !answer.ok && isDefinite(answer.failure);
+    if (op === "put" && !isRefused) this.#noteTtl(call, request);
+    if (expect === undefined || op === "put" && !("version" in expect)) {
+      return this.#add(call, request, answer);
+    }
+    // A history has no conditional deletes, and no conditions on versions.
+    if (answer.ok && !("version" in expect)) this.#addGet(call, key, "value" in expect ? expect : {});
+    else this.unchecked.add("some conditions");
+    const isLost = !answer.ok && answer.failure.code === "conflict";
+    if (!isLost) this.#add(call, { ...request, expect: undefined }, answer);
+  }
+
+  #addTransaction(
+    call: LoggedCall,
+    request: Extract<Request, { op: "increment" | "txn" }>,
+    answer: Answer,
+  ): void {
+    const transaction: Transaction = request.op === "txn"
+      ? request
+      : { if: [], then: [{ op: "increment", key: request.key, by: request.by ?? 1 }], else: [] };
+    if (!answer.ok) return this.#addUnanswered(call, transaction, answer.failure);
+    const { succeeded, results, receipt } = outcomeOf(answer.value, transaction);
+    for (const each of succeeded ? transaction.then : transaction.else) {
+      if (each.op === "put") this.#noteTtl(call, each);
+    }
+    if (!succeeded || transaction.if.some((each) => "version" in each || "exists" in each)) {
+      this.unchecked.add("some conditions");
+    }
+    const effects = effectsOf(transaction, { succeeded, results }, (key) => this.#nameOf(key));
+    if (effects.length > 1) this.unchecked.add("the atomicity of transactions");
+    for (const { key, found, written } of effects) {
+      const value = written?.value;
+      if (found !== undefined && value === undefined) this.#addGet(call, key, found, receipt.coordinator);
+      if (written === undefined) continue;
+      const expect = found &&
+        (found.value === undefined ? { absent: true } as const : { value: found.value });
+      const write: KeyRequest = value === undefined
+        ? { op: "delete", key }
+        : { op: "put", key, value, expect };
+      this.#add(call, write, { ok: true, value: { kind: "written", receipt } });
+    }
+  }
+
+  /** Any write of either branch may have happened, unless the failure is definite. */
+  #addUnanswered(call: LoggedCall, transaction: Transaction, failure: Failure): void {
+    // A program without type checks may pass anything, and the library then throws instead of answering.
+    if (![transaction.then, transaction.else].every((list) => Array.isArray(list) && list.every(Boolean))) {
+      return;
+    }
+    const mayHaveHappened = !isDefinite(failure);
+    for (const each of [...transaction.then, ...transaction.else]) {
+      const { op, key } = each;
+      if (op === "put" || op === "delete") this.#addWrite(call, each as KeyRequest, { ok: false, failure });
+      else if (op === "increment" && mayHaveHappened) {
+        this.#setUnknown(key, "has an increment without an answer");
+      }
+    }
+  }
+
+  #addScan(call: LoggedCall, scan: Scan, known: ReadonlyMap<string, readonly Operation[]>): void {
+    const answer = call.end?.answer;
+    if (!answer?.ok || answer.value.kind !== "page") return;
+    if (scan.snapshot !== undefined) return void this.unknownReads.add("scans of snapshots are not recorded");
+    const { page } = answer.value;
+    // Scans ignore the session of their client.
+    const alone = { ...call, level: page.level, session: `scan@${call.invokedMs}` };
+    for (const { key, version, value = valueOf(version, known.get(String(key))) } of page.entries) {
+      if (value !== undefined) this.#addGet(alone, key, { value, version }, page.coordinator);
+      else this.unknownReads.add(`key ${key} was listed with a version whose value is unknown`);
+    }
+    const listed = new Set(page.entries.map(({ key }) => String(key)));
+    for (const key of known.keys()) {
+      if (!listed.has(key) && this.#isInPage(key, scan, page)) this.#addGet(alone, key, {}, page.coordinator);
+    }
+  }
+
+  #isInPage(key: string, { prefix = "", after }: Scan, { more, last }: Page): boolean {
+    const bytes = this.#bytesOf(key);
+    if (bytes === undefined || !key.startsWith(prefix)) return false;
+    return bytes > (this.#bytesOf(after) ?? "") && (!more || bytes <= this.#bytesOf(last)!);
+  }
+
+  #addGet(call: LoggedCall, key: WireKey, { value, version }: Content, coordinator = ""): void {
+    const get = this.#operationOf(call, { op: "get", key }, UNANSWERED);
+    if (get === undefined) return;
+    const name = version && { stamp: version.stamp, origin: version.origin };
+    const found: Operation = { ...get, outcome: "ok", code: undefined, coordinator, value, version: name };
+    this.operations.push(found);
+    this.briefGets.add(found);
+  }
+
+  #add(call: LoggedCall, request: KeyRequest, answer: Answer): void {
+    const operation = this.#operationOf(call, request, answer);
+    if (operation === undefined) return;
+    if (request.op !== "get" && this.#options.keyspace.config.siblings) {
+      this.#contexts.set(this.operations.length, request.context ?? "");
+    }
+    this.operations.push(operation);
+  }
+
+  /** Undefined if the key is invalid. */
+  #operationOf(call: LoggedCall, request: KeyRequest, answer: Answer): Operation | undefined {
+    const { client, session, level, copies, invokedMs, end } = call;
+    const key = this.#nameOf(request.key);
+    if (key === undefined) return;
+    const { coordinator = "" } = answer.ok ? (answer.value as { receipt: Receipt }).receipt : answer.failure;
+    const whole = { ...request, key, level, keyspace: this.#options.keyspace.name };
+    const endedMs = end?.atMs ?? invokedMs;
+    return recordOperation(
+      { client, session, coordinator, request: whole, copies, invokedMs, endedMs },
+      answer,
+    );
+  }
+
+  /** The versions of a key that a context token covers. */
+  #coveredBy(token: string, key: string, operations: readonly Operation[]): HistoryVersion[] {
+    const vector = parseContext(token, this.#options.keyspace.name, key) ?? {};
+    const covered = operations.flatMap(touchedVersions).filter(({ origin, stamp }) =>
+      covers(vector, origin, stamp)
+    );
+    return [
+      ...new Map(covered.map(({ origin, stamp }) => [`${origin}@${stamp}`, { stamp, origin }])).values(),
+    ];
+  }
+
+  #noteTtl(
+    { invokedMs }: LoggedCall,
+    { key, ttl_ms }: { readonly key: WireKey; readonly ttl_ms?: number },
+  ): void {
+    if (ttl_ms !== undefined && this.#options.mayHaveExpired(invokedMs, ttl_ms)) {
+      this.#setUnknown(key, "may have expired");
+    }
+  }
+
+  #setUnknown(key: WireKey, reason: string): void {
+    const name = this.#nameOf(key);
+    if (name !== undefined) this.unknownKeys.set(name, reason);
+  }
+
+  /** The name of a key in a history; undefined if the key is invalid. */
+  #nameOf(key: WireKey): string | undefined {
+    const bytes = this.#bytesOf(key);
+    return bytes === undefined ? undefined : String(this.#options.keyspace.wireKey(bytes));
+  }
+
+  #bytesOf(key: WireKey | undefined): ByteString | undefined {
+    const parsed = isWireKey(key) ? this.#options.keyspace.parseKey(key) : undefined;
+    return parsed?.ok ? parsed.value : undefined;
+  }
+}
+
+/** The reply to a transaction or an increment, as that of a transaction. */
+function outcomeOf(reply: Reply, { then: [first] }: Transaction): Extract<Reply, { kind: "transacted" }> {
+  if (reply.kind === "transacted") return reply;
+  assert(reply.kind === "value", `an increment was answered with ${reply.kind}`);
+  const { value, receipt } = reply;
+  const result: OperationResult = {
+    key: first!.key,
+    value,
+    version: receipt.version,
+    created: receipt.created,
+  };
+  return { kind: "transacted", succeeded: true, results: [result], receipt };
+}
+
+/** The value of a version, if an operation has shown it. */
+function valueOf(
+  { stamp, origin }: HistoryVersion,
+  operations: readonly Operation[] = [],
+): string | undefined {
+  return operations.flatMap(touchedVersions).find((each) => each.stamp === stamp && each.origin === origin)
+    ?.value ??
+    undefined;
+}

@@ -1,0 +1,103 @@
+/** The history of a test, and its verdict, which leaves out what the checkers would misjudge. @module */
+import { counted, listed } from "../../base/counted.ts";
+import { groupBy } from "../../base/group_by.ts";
+import type { History, Operation } from "../../checker/history/history.ts";
+import { judgeHistory, type Model } from "../../checker/judge.ts";
+import type { Verdict } from "../../checker/verdict.ts";
+import { CLIENT_STRIDE } from "../clients/record.ts";
+import type { SimRun } from "../sim_run.ts";
+import type { LoggedCall } from "./call_log.ts";
+import { CallOperations } from "./operations.ts";
+
+export interface Recorded {
+  readonly history: History;
+  readonly isStrong: boolean;
+  readonly calls: Pick<CallOperations, "unknownKeys" | "unknownReads" | "unchecked">;
+  /** Gets that may have read versions which their answers do not name. Only `linearizable` needs no versions. */
+  readonly vagueGets: ReadonlySet<Operation>;
+}
+
+/** The history of a keyspace, with the calls of applications; undefined if nothing was sent to the keyspace. */
+export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCall[]): Recorded | undefined {
+  const others = run.workload.operations.get(name) ?? [];
+  if (!run.config.keyspaces.has(name) || others.length + logged.length === 0) return undefined;
+  const { nemesis: { clockSpreadMs, counts }, world: { queue } } = run;
+  const keyspace = run.placedIn(name);
+  const calls = new CallOperations(logged, {
+    keyspace,
+    others,
+    mayHaveExpired: (writtenMs, ttlMs) =>
+      counts.has("clock") || writtenMs + ttlMs <= queue.nowMs + clockSpreadMs,
+  });
+  const deletes = groupBy([...others, ...calls.operations].filter(mayDelete), ({ key }) => key);
+  const isVague = ({ key, value, version, endedMs }: Operation): boolean =>
+    keyspace.config.siblings ||
+    value === undefined && version === undefined &&
+      (deletes.get(key) ?? []).some((each) => each.invokedMs < endedMs);
+  const numbered = withOwnClients(calls.operations);
+  const vagueGets = new Set([...calls.briefGets].filter(isVague).map((get) => numbered.get(get)!));
+  const history = run.histories(new Map([[name, [...numbered.values()]]])).get(name);
+  if (history === undefined) return undefined;
+  const isStrong = keyspace.config.mode === "strong";
+  // A strong keyspace keeps no tombstones.
+  return {
+    history: isStrong ? { ...history, collectsTombstones: true } : history,
+    isStrong,
+    calls,
+    vagueGets,
+  };
+}
+
+/** The verdict on a history. It is `ok` only if no call was left out. */
+export function judgeRecorded(recorded: Recorded, model: Model): Verdict {
+  const verdict = judgeKnown(recorded, model);
+  if (verdict.outcome !== "violated" || !recorded.isStrong) return verdict;
+  // A strong keyspace stores its state only periodically, so a write that the snapshots lack may be safe in the log.
+  const inconclusive = "the replicas have not stored the latest state; wait, or use the model linearizable";
+  return judgeKnown({ ...recorded, history: { ...recorded.history, snapshots: [], inconclusive } }, model);
+}
+
+/** Judges what can be judged. If anything is left out, the outcome is `violated` or `unknown`. */
+function judgeKnown({ history, calls, vagueGets }: Recorded, model: Model): Verdict {
+  const { unknownKeys, unknownReads, unchecked } = calls;
+  const skipped = model === "linearizable" ? new Set() : vagueGets;
+  const reasons = [...unknownReads].slice(0, 1);
+  for (const [key, reason] of [...unknownKeys].slice(0, 1)) {
+    reasons.push(`${counted(unknownKeys.size, "key")} cannot be judged: ${key} ${reason}`);
+  }
+  if (skipped.size > 0) {
+    reasons.push(
+      `${counted(skipped.size, "read")} cannot be judged by this model without tombstones or siblings`,
+    );
+  }
+  const verdict = judgeHistory({
+    ...history,
+    operations: history.operations.filter((each) => !unknownKeys.has(each.key) && !skipped.has(each)),
+    snapshots: history.snapshots?.map((snapshot) => ({
+      ...snapshot,
+      state: new Map([...snapshot.state].filter(([key]) => !unknownKeys.has(key))),
+    })),
+    inconclusive: reasons.length > 0
+      ? `${reasons.join("; ")}; the other calls show no violation`
+      : history.inconclusive,
+  }, model);
+  if (verdict.outcome !== "ok" || unchecked.size === 0) return verdict;
+  return { outcome: "ok", sentence: `${verdict.sentence}; no model checks ${listed([...unchecked])}` };
+}
+
+function mayDelete({ op, outcome }: Operation): boolean {
+  return op === "delete" && outcome !== "fail";
+}
+
+/** Maps each operation to a copy whose client has no other operation in progress, in the order of their beginnings. */
+function withOwnClients(operations: readonly Operation[]): Map<Operation, Operation> {
+  const busyUntilMs = new Map<number, number>();
+  const numbered = new Map<Operation, Operation>();
+  for (const operation of operations.toSorted((a, b) => a.invokedMs - b.invokedMs)) {
+    let { client } = operation;
+    while ((busyUntilMs.get(client) ?? -Infinity) >= operation.invokedMs) client += CLIENT_STRIDE;
+    busyUntilMs.set(client, operation.endedMs);
+    numbered.set(operation, { ...operation, client });
+  }
+  return numbered;
+}

@@ -1,0 +1,52 @@
+/** Reduces a transaction to its effect on each key, because the checkers know only single keys. @module */
+import { groupBy } from "../../base/group_by.ts";
+import type { OperationResult } from "../../protocol/reply.ts";
+import type { Operation, Transaction, WireKey } from "../../protocol/request.ts";
+
+/** The content of a key. It has no value if the key does not exist. */
+export type Content = Pick<OperationResult, "value" | "version">;
+
+export interface Effect {
+  readonly key: WireKey;
+  /** The content before the transaction; undefined if the transaction does not reveal it. */
+  readonly found: Content | undefined;
+  /** The content after the transaction; undefined if it has not written the key. */
+  readonly written: Content | undefined;
+}
+
+/** `nameOf` must return equal names for the different spellings of a key. */
+export function effectsOf(
+  transaction: Transaction,
+  { succeeded, results }: { readonly succeeded: boolean; readonly results: readonly OperationResult[] },
+  nameOf: (key: WireKey) => string | undefined,
+): Effect[] {
+  const conditions = succeeded ? transaction.if : [];
+  const checks = conditions.flatMap(({ key, ...condition }): Effect[] => {
+    if ("value" in condition) return [{ key, found: { value: condition.value }, written: undefined }];
+    return "absent" in condition ? [{ key, found: {}, written: undefined }] : [];
+  });
+  const steps = (succeeded ? transaction.then : transaction.else).map((each, at) =>
+    effectOf(each, results[at]!)
+  );
+  return [...groupBy([...checks, ...steps], ({ key }) => nameOf(key)).values()].map((effects) => ({
+    key: effects[0]!.key,
+    found: effects[0]!.found,
+    written: effects.findLast(({ written }) => written !== undefined)?.written,
+  }));
+}
+
+function effectOf(operation: Operation, { value, version, created }: OperationResult): Effect {
+  const { op, key } = operation;
+  switch (op) {
+    case "get":
+      return { key, found: { value, version }, written: undefined };
+    case "put":
+      return { key, found: undefined, written: { value: operation.value, version } };
+    case "delete":
+      return { key, found: undefined, written: {} };
+    case "increment": {
+      const found = created ? {} : { value: String(BigInt(value!) - BigInt(operation.by)) };
+      return { key, found, written: { value, version } };
+    }
+  }
+}
