@@ -8,19 +8,11 @@
 import type { KvClient } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
+import { KeyvOwnership, SEPARATOR, withoutMark } from "./keyv_ownership.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { deleteMatching, overwrite, writeIfPresent } from "./writes.ts";
 
 const SHARED = "two instances of Keyv with different namespaces share a store; give each its own KeyvStore";
-
-/** Keyv 6 puts this between a namespace and a key. */
-const SEPARATOR = "::";
-
-/**
- * A key without a namespace may contain the separator too. Its value then ends with this mark, so that `clear` and
- * the iterator can recognize it. The mark is white space, because release 0.5.0 passes it on to `JSON.parse`.
- */
-const NO_NAMESPACE = " \t\r\t\n";
 
 /** Where Keyv's values are kept. */
 export interface KeyvStoreOptions {
@@ -45,8 +37,7 @@ export class KeyvStore {
   readonly #checkKeyspace: () => void;
   readonly #listeners: ((error: unknown) => void)[] = [];
   #namespace: string | undefined;
-  /** The namespace of each instance of Keyv 6 that uses this store, or "" for none. Empty under Keyv 4 and 5. */
-  #keyv6Namespaces: string[] = [];
+  readonly #keyv6 = new KeyvOwnership();
   /** Each instance of Keyv 5 adds a listener, and then sets its namespace. */
   #hasNewListener = false;
   #isShared = false;
@@ -60,27 +51,23 @@ export class KeyvStore {
 
   /** Read by each instance of Keyv 6 when it takes the store. */
   get capabilities(): undefined {
-    // With these methods, Keyv 6 tells the store its namespace. Keyv 4 and 5 expect other results from them.
+    // Keyv 4 and 5 expect other results from these methods. With `has` too, Keyv 6 would leave namespaces to the
+    // store, which could then not tell several instances apart.
     Object.assign(this, {
-      has: async (key: string) => await this.#read(key) !== undefined,
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: KeyvEntry[]) => await this.#setMany(entries),
       deleteMany: async (keys: string[]) => await Promise.all(keys.map((key) => this.delete(key))),
     });
-    this.#keyv6Namespaces = [...new Set(this.#keyv6Namespaces), ""];
+    this.#keyv6.onInstance();
     return undefined;
   }
 
   /** Set by Keyv. */
   get namespace(): string | undefined {
-    return this.#isKeyv6 ? this.#keyv6Namespaces.at(-1) || undefined : this.#namespace;
+    return this.#namespace;
   }
 
   set namespace(namespace: string | undefined) {
-    if (this.#isKeyv6) {
-      this.#keyv6Namespaces.splice(-1, 1, namespace ?? "");
-      return;
-    }
     if (this.#hasNewListener && this.#namespace !== undefined && namespace !== this.#namespace) {
       this.#isShared = true;
       warn(SHARED);
@@ -92,7 +79,7 @@ export class KeyvStore {
   /** A failure rejects the promise of its call. Keyv 5 takes a failed `get` for a miss, so that is also emitted as "error". */
   on(event?: string, listener?: (error: unknown) => void): this {
     this.#hasNewListener = true;
-    if (event === "error" && listener !== undefined && !this.#isKeyv6) this.#listeners.push(listener);
+    if (event === "error" && listener !== undefined && !this.#keyv6.isInUse) this.#listeners.push(listener);
     return this;
   }
 
@@ -111,8 +98,7 @@ export class KeyvStore {
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
     this.#checkKeyspace();
-    const needsMark = typeof value === "string" && this.#isAmbiguous(key);
-    const stored = needsMark ? value + NO_NAMESPACE : value;
+    const stored = this.#keyv6.onSet(key, value);
     await overwrite(this.#client, this.#folder + key, stored, ttlMs ? clampTtl(ttlMs) : undefined);
   }
 
@@ -124,21 +110,35 @@ export class KeyvStore {
   async clear(): Promise<void> {
     if (this.#isShared) throw new Error(`nothing was cleared, because ${SHARED}`);
     const folder = this.#folder;
-    if (this.#seesOtherNamespaces) {
-      await deleteMatching(this.#client, folder, (entry) => this.#owns(entry, folder));
-    } else await this.#client.deletePrefix(folder);
+    if (!this.#keyv6.isInUse) {
+      await this.#client.deletePrefix(folder);
+      return;
+    }
+    // Keyv 6 calls this only without a namespace. It clears a namespace through the iterator.
+    this.#keyv6.onCall("");
+    await deleteMatching(
+      this.#client,
+      folder,
+      ({ key, value }) => this.#keyv6.isPlain(key.slice(folder.length), value),
+    );
   }
 
-  async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {
+  async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Awaited<Value>], void> {
     const folder = this.#folder;
-    for await (const entry of this.#client.scan(folder)) {
-      if (!this.#owns(entry, folder)) continue;
-      yield [entry.key.slice(folder.length), withoutMark(entry.value) as Awaited<Value>];
+    const prefix = this.#keyv6.isInUse && namespace ? namespace + SEPARATOR : "";
+    const isPlain = this.#keyv6.isInUse && prefix === "";
+    this.#keyv6.onCall(prefix);
+    for await (const entry of this.#client.scan(folder + prefix)) {
+      const key = entry.key.slice(folder.length);
+      if (!isPlain || this.#keyv6.isPlain(key, entry.value)) {
+        yield [key, withoutMark(entry.value) as Awaited<Value>];
+      }
     }
   }
 
   async #read<Value>(key: string): Promise<Value | undefined> {
     this.#checkKeyspace();
+    this.#keyv6.onCall(key);
     const stored = await this.#client.get(this.#folder + key);
     return (stored && withoutMark(stored)) as Value | undefined;
   }
@@ -149,33 +149,8 @@ export class KeyvStore {
     await Promise.all([...latest.values()].map(({ key, value, ttl }) => this.set(key, value, ttl)));
   }
 
-  get #isKeyv6(): boolean {
-    return this.#keyv6Namespaces.length > 0;
-  }
-
-  get #seesOtherNamespaces(): boolean {
-    return this.#isKeyv6 && this.namespace === undefined;
-  }
-
-  /** Whether this key is stored like one of another namespace. */
-  #isAmbiguous(key: string): boolean {
-    return this.#seesOtherNamespaces && String(key).includes(SEPARATOR);
-  }
-
-  #owns({ key, value }: KeyvEntry, folder: string): boolean {
-    return !this.#isAmbiguous(key.slice(folder.length)) || value.endsWith(NO_NAMESPACE);
-  }
-
   /** The beginning of each key. The namespace of Keyv 4 and 5 is escaped, so that no folder contains another. */
   get #folder(): string {
-    const folder = `${this.#prefix}${encodeURIComponent(this.#namespace ?? "")}/`;
-    const [namespace, ...others] = this.#keyv6Namespaces;
-    // A call does not say which instance has made it, so each would get the values of the other.
-    if (others.some((other) => other !== namespace)) throw new Error(SHARED);
-    return namespace ? folder + namespace + SEPARATOR : folder;
+    return `${this.#prefix}${encodeURIComponent(this.#namespace ?? "")}/`;
   }
-}
-
-function withoutMark(value: string): string {
-  return value.endsWith(NO_NAMESPACE) ? value.slice(0, -NO_NAMESPACE.length) : value;
 }

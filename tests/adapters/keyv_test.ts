@@ -1,5 +1,5 @@
 /** The namespaces and bulk calls of Keyv 6. `scripts/package_application.ts` repeats the main cases with the real package. @module */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { KeyvStore } from "../../src/adapters/keyv.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
@@ -17,30 +17,33 @@ interface Keyv6Store extends KeyvStore {
   deleteMany(keys: string[]): Promise<boolean[]>;
 }
 
-/** Does what the constructor of Keyv 6 does with its store. */
-function underKeyv6(store: KeyvStore, namespace?: string): Keyv6Store {
-  assertEquals([store.capabilities, store.namespace], [undefined, undefined]);
+/** Does what the constructor of Keyv 6 does with its store. Keyv puts its namespace before each key by itself. */
+function underKeyv6(store: KeyvStore): Keyv6Store {
+  assertEquals([store.capabilities, "has" in store], [undefined, false]);
   store.on("error", () => {});
-  if (namespace !== undefined) store.namespace = namespace;
   return store as Keyv6Store;
 }
 
-function open(client: KvClient, namespace?: string): Keyv6Store {
-  return underKeyv6(new KeyvStore({ client }), namespace);
+function open(client: KvClient): Keyv6Store {
+  return underKeyv6(new KeyvStore({ client }));
 }
 
 Deno.test("Without a namespace, clear and the iterator take all its keys, and none of other namespaces", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   for (const keyspace of Object.keys(KEYSPACE)) {
     const client = await cluster.connect({ keyspace });
-    const [plain, users] = [open(client), open(client, "users")];
-    await Promise.all([plain.set("home", "1"), plain.set("ip::1", "2"), users.set("a::b", "3")]);
+    const [plain, users] = [open(client), open(client)];
+    await Promise.all([plain.set("home", "1"), plain.set("ip::1", "2"), users.set("users::a::b", "3")]);
     assertEquals(await Array.fromAsync(plain.iterator()), [["home", "1"], ["ip::1", "2"]]);
     assertEquals(await plain.get("ip::1"), "2");
     assertEquals(await client.getJson("keyv//ip::1"), 2, "0.5.0 can parse the value");
     await open(client).clear();
     assertEquals(await Array.fromAsync(client.keys()), ["keyv//users::a::b"]);
-    assertEquals(await Array.fromAsync(users.iterator()), [["a::b", "3"]]);
+    assertEquals(await Array.fromAsync(users.iterator("users")), [["users::a::b", "3"]]);
+    const undecided = open(client);
+    await undecided.set("ip::2", "4");
+    await undecided.clear();
+    assertEquals(await Array.fromAsync(client.keys()), ["keyv//users::a::b"]);
   }
 });
 
@@ -48,17 +51,23 @@ Deno.test("What 0.5.0 stored under Keyv 5 and 6 is read, replaced and cleared in
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
   await client.batch(releasedEntries().map((entry) => ({ op: "put", ...entry })));
-  const [plain, users, odd] = [open(client), open(client, "users"), open(client, "a/b c")];
+  const [plain, users, odd] = [open(client), open(client), open(client)];
   const odd5 = Object.assign(new KeyvStore({ client }), { namespace: "a/b c" });
-  const reads = [plain.get("home"), plain.get("ip::1"), users.get("2"), odd.get("k"), odd5.get("a/b c:k")];
+  const reads = [
+    plain.get("home"),
+    plain.get("ip::1"),
+    users.get("users::2"),
+    odd.get("a/b c::k"),
+    odd5.get("a/b c:k"),
+  ];
   const values = (await Promise.all(reads)).map((text) => JSON.parse(String(text)).value);
   assertEquals(values, ["home 6", "ip 6", "bob 6", "odd 6", "odd 5"]);
 
-  await users.setMany([{ key: "1", value: "new", ttl: 1000 }]);
+  await users.setMany([{ key: "users::1", value: "new", ttl: 1000 }]);
   assertEquals(await client.get("keyv//users::1"), "new");
   await cluster.advance(2000);
-  assertEquals(await users.hasMany(["1", "2"]), [false, true]);
-  await users.clear();
+  assertEquals(await users.hasMany(["users::1", "users::2"]), [false, true]);
+  for await (const [key] of users.iterator("users")) await users.delete(key);
   await plain.clear();
   assertEquals(await Array.fromAsync(client.keys("keyv//")), ["keyv//a/b c::k", "keyv//ip::1"]);
   assertEquals(await client.count("keyv/users/"), 2);
@@ -73,8 +82,8 @@ Deno.test("Bulk calls and clear need no round trip for each key", async () => {
     await call();
     return cluster.nowMs - beginMs;
   };
-  for (const [keyspace, namespace] of [["ledger", "users"], ["items", undefined]] as const) {
-    const store = open(await cluster.connect({ keyspace }), namespace);
+  for (const keyspace of ["ledger", "items"]) {
+    const store = open(await cluster.connect({ keyspace }));
     const singleMs = await msOf(() => store.set("k0", "v"));
     const bulkMs = [
       await msOf(() => store.setMany(entries)),
@@ -88,14 +97,14 @@ Deno.test("Bulk calls and clear need no round trip for each key", async () => {
   }
 });
 
-Deno.test("Instances of Keyv 6 can share a store only if they have the same namespace", async () => {
+Deno.test("Instances of Keyv 6 can share a store, and one without a namespace clears no other", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
-  await underKeyv6(open(client, "users"), "users").set("1", "ann");
-  for (const [first, second] of [["users", "pages"], ["users", undefined], [undefined, "users"]]) {
-    const shared = underKeyv6(open(client, first), second);
-    await assertRejects(() => shared.get("1"), Error, "its own KeyvStore");
-    await assertRejects(() => shared.clear(), Error, "its own KeyvStore");
-  }
-  assertEquals(await open(client, "users").get("1"), "ann");
+  const shared = underKeyv6(open(client));
+  await shared.set("users::1", "ann");
+  await shared.set("home", "<p>");
+  await shared.set("users::2", "bob");
+  await shared.clear();
+  assertEquals(await Array.fromAsync(shared.iterator("users")), [["users::1", "ann"], ["users::2", "bob"]]);
+  assertEquals(await shared.get("home"), undefined);
 });

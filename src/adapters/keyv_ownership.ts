@@ -1,0 +1,63 @@
+/**
+ * Tells the keys of a Keyv 6 instance without a namespace from those of the namespaces.
+ *
+ * Keyv 6 passes the key "1" of the namespace "users" as `users::1`, and does not tell the store its namespace. A key
+ * without a namespace may contain `::` too. It belongs to no namespace if the only instance of a store has set it,
+ * and that instance turns out to have none.
+ * @module
+ */
+
+export const SEPARATOR = "::";
+
+/** Ends the value of such a key, for other processes. It is white space, because 0.5.0 passes it to `JSON.parse`. */
+const MARK = " \t\r\t\n";
+
+/** An instance whose keys have more beginnings than this has no namespace. */
+const BEGINNINGS_MAX = 64;
+
+export class KeyvOwnership {
+  #instanceCount = 0;
+  #hasNoNamespace = false;
+  /** What precedes the separator in the keys that were set while it could still be a namespace. */
+  readonly #beginnings = new Set<string>();
+
+  /** Whether an instance of Keyv 6 uses the store. */
+  get isInUse(): boolean {
+    return this.#instanceCount > 0;
+  }
+
+  onInstance(): void {
+    this.#instanceCount++;
+  }
+
+  /** Notes a call for this key, or for all keys that begin with it. */
+  onCall(key: string): void {
+    this.#hasNoNamespace ||= beginningOf(key) === undefined;
+  }
+
+  /** The value to store. */
+  onSet(key: string, value: string): string {
+    this.onCall(key);
+    const beginning = beginningOf(key);
+    if (beginning === undefined || this.#instanceCount !== 1) return value;
+    if (this.#hasNoNamespace) return typeof value === "string" ? value + MARK : value;
+    this.#hasNoNamespace = this.#beginnings.add(beginning).size > BEGINNINGS_MAX;
+    return value;
+  }
+
+  /** Whether a stored entry belongs to the instance without a namespace that is calling. */
+  isPlain(key: string, stored: string): boolean {
+    const beginning = beginningOf(key);
+    if (beginning === undefined || stored.endsWith(MARK)) return true;
+    return this.#instanceCount === 1 && this.#beginnings.has(beginning);
+  }
+}
+
+export function withoutMark(stored: string): string {
+  return stored.endsWith(MARK) ? stored.slice(0, -MARK.length) : stored;
+}
+
+function beginningOf(key: string): string | undefined {
+  const at = String(key).indexOf(SEPARATOR);
+  return at < 0 ? undefined : key.slice(0, at);
+}
