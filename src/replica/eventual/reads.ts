@@ -276,7 +276,7 @@ export class Reads {
       alive,
       { type: "read", keyspace: keyspace.name, key: keyspace.wireKey(key), vector },
       this.#askerFor(pending, {
-        leavesTime: (needsFresh || afterStamp !== undefined) && keyspace.config.readRepair === "blocking",
+        leavesTime: needsFresh ? keyspace.config.readRepair === "blocking" : afterStamp !== undefined,
       }),
     );
     if (isSelfAsked) this.#onLocal(pending, value);
@@ -300,7 +300,8 @@ export class Reads {
 
   /**
    * Creates the handlers for the answers to a read. With `leavesTime`, the read stops waiting after half of
-   * the timeout if the level is met by then. Why: the reply may still have to wait for a repair.
+   * the timeout if the level is met by then. Why: the reply may still have to wait for a repair, or this may be
+   * the second coordinator of a forwarded get.
    */
   #askerFor(pending: Pending, { leavesTime = false } = {}): Asker<Copy> {
     const asker = {

@@ -5,9 +5,9 @@ import type { Request } from "../../../src/protocol/request.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 /** r4 has no copies. */
-function start(coordination: string, nearMs = 0.01): Promise<SimCluster> {
+function start(coordination: string, settings = {}): Promise<SimCluster> {
   const main = { keys: "text", partitioner: "all", replication: 3, coordination, default_level: "ONE" };
-  return SimCluster.start({ keyspace: { main }, network: { near_ms: nearMs } });
+  return SimCluster.start({ keyspace: { main }, settings, network: { near_ms: 0.01 } });
 }
 
 async function ask(
@@ -70,6 +70,17 @@ Deno.test("A get does not wait for a write whose only copy is on a silent replic
   const begunMs = cluster.nowMs;
   for (let round = 0; round < 3; round++) await cluster.get("k", { through: "r4" });
   assert(cluster.nowMs - begunMs < 100, `three gets took ${cluster.nowMs - begunMs} ms`);
+});
+
+Deno.test("A get is answered if its first coordinator freezes with the only copy of a recent write", async () => {
+  await using cluster = await start("spread", { failure_timeout_ms: 3000 });
+  cluster.partition(["r1"], ["r2", "r3"]);
+  assertEquals((await ask(cluster, "r4", { op: "put", key: "k", value: "v" })).acked, ["r1"]);
+  cluster.fault({ kind: "pause", replicas: ["r1"] });
+  const results = await Promise.all(
+    [1, 2, 3].map(() => cluster.request({ op: "get", key: "k" }, { through: "r4" })),
+  );
+  assertEquals(results.map((result) => result.ok || result.failure.code), Array(3).fill("not_found"));
 });
 
 Deno.test("Without spread the writes of a key meet one coordinator, and the keys share the replicas", async () => {
