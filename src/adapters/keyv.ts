@@ -8,7 +8,7 @@
 import type { KvClient } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
-import { KeyvOwnership, SEPARATOR, withoutMark } from "./keyv_ownership.ts";
+import { KeyvOwnership, withoutMark } from "./keyv_ownership.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { deleteMatching, overwrite, writeIfPresent } from "./writes.ts";
 
@@ -125,9 +125,10 @@ export class KeyvStore {
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Awaited<Value>], void> {
     const folder = this.#folder;
-    const prefix = this.#keyv6.isInUse && namespace ? namespace + SEPARATOR : "";
+    // The separator is left out, because an application can choose another one. Keyv 6 drops the keys of longer names.
+    const prefix = this.#keyv6.isInUse ? namespace ?? "" : "";
     const isPlain = this.#keyv6.isInUse && prefix === "";
-    this.#keyv6.onCall(prefix);
+    if (isPlain) this.#keyv6.onCall("");
     for await (const entry of this.#client.scan(folder + prefix)) {
       const key = entry.key.slice(folder.length);
       if (!isPlain || this.#keyv6.isPlain(key, entry.value)) {

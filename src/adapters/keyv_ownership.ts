@@ -7,7 +7,7 @@
  * @module
  */
 
-export const SEPARATOR = "::";
+const SEPARATOR = "::";
 
 /** Ends the value of such a key, for other processes. It is white space, because 0.5.0 passes it to `JSON.parse`. */
 const MARK = " \t\r\t\n";

@@ -47,6 +47,13 @@ Deno.test("Without a namespace, clear and the iterator take all its keys, and no
   }
 });
 
+Deno.test("The iterator of a namespace lists its keys if Keyv was given another separator", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const users = open(await cluster.connect({ keyspace: "items" }));
+  await users.set("users:1", "ann");
+  assertEquals(await Array.fromAsync(users.iterator("users")), [["users:1", "ann"]]);
+});
+
 Deno.test("What 0.5.0 stored under Keyv 5 and 6 is read, replaced and cleared in its place", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
