@@ -142,7 +142,8 @@ async function backUp(
     await job.checkSameCluster();
     writer.end();
     const contents = await verified(draft.file, job.progress);
-    using old = await replacedBytes(path) > 0 ? openInput(path) : undefined;
+    const isCompared = !replace || job.call.isGuessed;
+    using old = isCompared && await replacedBytes(path) > 0 ? openInput(path) : undefined;
     // --replace is about the size of the backup. It does not confirm a cluster that the user has not named.
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
     if (old && !replace) aside ??= await setAside(old, draft, contents);
