@@ -12,14 +12,11 @@ const SEPARATOR = "::";
 /** Ends the value of such a key, for other processes. It is white space, because 0.5.0 passes it to `JSON.parse`. */
 const MARK = " \t\r\t\n";
 
-/** An instance whose keys have more beginnings than this has no namespace. */
-const BEGINNINGS_MAX = 64;
-
 export class KeyvOwnership {
   #instanceCount = 0;
   #hasNoNamespace = false;
-  /** What precedes the separator in the keys that were set while it could still be a namespace. */
-  readonly #beginnings = new Set<string>();
+  /** What precedes the separator in the first key that was set. It is the namespace, if there is one. */
+  #firstBeginning: string | undefined;
 
   /** Whether an instance of Keyv 6 uses the store. */
   get isInUse(): boolean {
@@ -40,16 +37,16 @@ export class KeyvOwnership {
     this.onCall(key);
     const beginning = beginningOf(key);
     if (beginning === undefined || this.#instanceCount !== 1) return value;
-    if (this.#hasNoNamespace) return typeof value === "string" ? value + MARK : value;
-    this.#hasNoNamespace = this.#beginnings.add(beginning).size > BEGINNINGS_MAX;
-    return value;
+    this.#firstBeginning ??= beginning;
+    this.#hasNoNamespace ||= beginning !== this.#firstBeginning;
+    return this.#hasNoNamespace && typeof value === "string" ? value + MARK : value;
   }
 
   /** Whether a stored entry belongs to the instance without a namespace that is calling. */
   isPlain(key: string, stored: string): boolean {
     const beginning = beginningOf(key);
     if (beginning === undefined || stored.endsWith(MARK)) return true;
-    return this.#instanceCount === 1 && this.#beginnings.has(beginning);
+    return this.#instanceCount === 1 && beginning === this.#firstBeginning;
   }
 }
 

@@ -42,6 +42,8 @@ Deno.test("Without a namespace, clear and the iterator take all its keys, and no
     assertEquals(await Array.fromAsync(users.iterator("users")), [["users::a::b", "3"]]);
     const undecided = open(client);
     await undecided.set("ip::2", "4");
+    await undecided.set("host::1", "5");
+    assertEquals(await Array.fromAsync(open(client).iterator()), [["host::1", "5"]]);
     await undecided.clear();
     assertEquals(await Array.fromAsync(client.keys()), ["keyv//users::a::b"]);
   }

@@ -275,9 +275,7 @@ export class Reads {
     questions.ask(
       alive,
       { type: "read", keyspace: keyspace.name, key: keyspace.wireKey(key), vector },
-      this.#askerFor(pending, {
-        leavesTime: needsFresh ? keyspace.config.readRepair === "blocking" : afterStamp !== undefined,
-      }),
+      this.#askerFor(pending, this.#patienceMs(keyspace, { needsFresh, afterStamp })),
     );
     if (isSelfAsked) this.#onLocal(pending, value);
     else pending.round.onFailure(selfId);
@@ -298,14 +296,24 @@ export class Reads {
     request.trace?.answered(selfId, held, { counts });
   }
 
-  /**
-   * Creates the handlers for the answers to a read. With `leavesTime`, the read stops waiting after half of
-   * the timeout if the level is met by then. Why: the reply may still have to wait for a repair, or this may be
-   * the second coordinator of a forwarded get.
-   */
-  #askerFor(pending: Pending, { leavesTime = false } = {}): Asker<Copy> {
+  /** How long a read waits for more answers than its level needs; undefined if until its deadline. */
+  #patienceMs(
+    { config }: Keyspace,
+    { needsFresh, afterStamp }: { readonly needsFresh: boolean; readonly afterStamp: Stamp | undefined },
+  ): number | undefined {
+    const { requestTimeoutMs, heartbeatIntervalMs } = this.#core.config.settings;
+    // The reply may still have to wait for a repair.
+    if (needsFresh) return config.readRepair === "blocking" ? requestTimeoutMs / 2 : undefined;
+    // The client has not asked for this wait, so it ends when the holder of the write would count as silent.
+    return afterStamp === undefined ? undefined : Math.min(requestTimeoutMs / 2, 2 * heartbeatIntervalMs);
+  }
+
+  /** Creates the handlers for the answers to a read. After `patienceMs` it stops waiting if the level is met. */
+  #askerFor(pending: Pending, patienceMs?: number): Asker<Copy> {
     const asker = {
-      deadlineMs: pending.deadlineMs - (leavesTime ? this.#core.config.settings.requestTimeoutMs / 2 : 0),
+      deadlineMs: patienceMs === undefined
+        ? pending.deadlineMs
+        : this.#core.queue.now.monotonicMs + patienceMs,
       onAnswer: (from: ReplicaId, answer: Copy) => this.#onAnswer(pending, from, answer),
       onFailure: (from: ReplicaId, why: NoAnswer) => this.#onFailure(pending, from, why),
       onDeadline: (waiting: readonly ReplicaId[]) => {
