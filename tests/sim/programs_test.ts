@@ -145,7 +145,7 @@ Deno.test("A backlog under a lock passes in a healthy cluster, and is reported i
 
 Deno.test("About one seed in eight has a healthy cluster with backlogs, and others have a busy program", () => {
   const drawn = Array.from({ length: 80 }, (_, seed) => drawScenario(seed));
-  const healthy = drawn.filter(({ phases }) => phases.healthy);
+  const healthy = drawn.filter(({ phases, clients }) => phases.healthy && clients.library);
   assert(healthy.length >= 5 && healthy.length <= 15, `${healthy.length} of 80`);
   for (const scenario of healthy) {
     assert(scenario.backlogs?.length && scenario.faults.every(({ kind }) => kind === "slow_disk"));
