@@ -3,6 +3,7 @@
  * keys has only the leaves of the cells that it has used.
  * @module
  */
+import { bitmapOf, type CellList, intersection, newBitmap, setBit } from "./cell_bitmap.ts";
 
 /** Changes are counted for groups of this many cells. Disk format: the store has one entry for each group. */
 export const GROUP_CELLS = 256;
@@ -27,6 +28,8 @@ export class LeafTable {
    * has all cells in their order.
    */
   #offsets: Map<number, number> | undefined = new Map();
+  /** A bit for each cell that has keys. Defined exactly when `#offsets` is not. */
+  #filled: Uint32Array | undefined;
 
   constructor(cellCount: number) {
     this.cellCount = cellCount;
@@ -61,6 +64,12 @@ export class LeafTable {
     return cells;
   }
 
+  /** Those of these cells that have keys, until the next change. Requires: the cells are ascending, and never modified. */
+  filledAmong(cells: Uint32Array): CellList {
+    if (this.#filled !== undefined) return intersection(this.#filled, bitmapOf(cells, this.cellCount));
+    return this.filledCells().filter((cell) => cells[lowerBound(cells, cell)] === cell);
+  }
+
   /** Whether any of these cells has keys. Requires: the cells are ascending. */
   hasKeysIn(cells: Uint32Array): boolean {
     if (this.#offsets !== undefined && this.#offsets.size < cells.length) {
@@ -79,6 +88,7 @@ export class LeafTable {
     const offset = this.#offsetOf(cell);
     this.#halves[offset]! ^= upper;
     this.#halves[offset + 1]! ^= lower;
+    if (this.#filled !== undefined) setBit(this.#filled, cell, this.hasKeys(cell));
     this.changes[Math.floor(cell / GROUP_CELLS)]!++;
     this.changeCount++;
   }
@@ -87,6 +97,7 @@ export class LeafTable {
   clear(): void {
     this.#halves = BLANK;
     this.#offsets = new Map();
+    this.#filled = undefined;
     for (let i = 0; i < this.changes.length; i++) if (this.changes[i] !== 0) this.changes[i]!++;
     this.changeCount++;
   }
@@ -101,6 +112,8 @@ export class LeafTable {
       this.#halves = new Uint32Array(2 * this.cellCount);
       for (const [used, offset] of offsets) this.#halves.set(before.subarray(offset, offset + 2), 2 * used);
       this.#offsets = undefined;
+      this.#filled = newBitmap(this.cellCount);
+      for (const used of offsets.keys()) setBit(this.#filled, used, this.hasKeys(used));
       return;
     }
     const offset = 2 * (offsets.size + 1);

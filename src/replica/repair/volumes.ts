@@ -39,6 +39,12 @@ const EMPTY_CELLS_MIN = 64;
  */
 const STRIDE = 104_729;
 
+/** The last result of `keysFilling`. */
+interface Filling {
+  cells: number;
+  keys: number;
+}
+
 /** The estimate for one keyspace. */
 interface Estimate {
   readonly keyspace: Keyspace;
@@ -46,6 +52,7 @@ interface Estimate {
   /** The cells for which this replica counts towards consistency levels. */
   readonly cells: Uint32Array;
   readonly sample: { cells: number; keys: number; bytes: number };
+  readonly filling: Filling;
   next: number;
   lookedMs: number;
   lookCount: number;
@@ -57,7 +64,6 @@ interface Estimate {
 export class Volumes {
   readonly #store: StoreReader;
   readonly #gauges: Gauges;
-  readonly #selfId: ReplicaId;
   readonly #estimates: readonly Estimate[];
   #lookedMs = -Infinity;
 
@@ -70,12 +76,12 @@ export class Volumes {
   }) {
     this.#store = store;
     this.#gauges = gauges;
-    this.#selfId = selfId;
     this.#estimates = keyspaces.filter((keyspace) => keyspace.isCountedOn(selfId)).map((keyspace) => ({
       keyspace,
       leaves: leaves.of(keyspace.name),
       cells: keyspace.cellsCountedOn(selfId),
       sample: { cells: 0, keys: 0, bytes: 0 },
+      filling: { cells: 0, keys: 0 },
       next: 0,
       lookedMs: -Infinity,
       lookCount: 0,
@@ -103,13 +109,11 @@ export class Volumes {
     const { keyspace, leaves, cells, sample } = estimate;
     estimate.changeCount = leaves.changeCount;
     estimate.lookCount++;
-    const filled = leaves.filledCells().filter((cell) =>
-      keyspace.replicasOfCell(cell).includes(this.#selfId)
-    );
+    const filled = leaves.filledAmong(cells);
     const filledCount = filled.length;
     for (let count = 0; count < Math.min(SAMPLED_CELLS, filledCount); count++) {
       estimate.next = (estimate.next + STRIDE) % filledCount;
-      const keys = leaves.keysOf(filled[estimate.next]!);
+      const keys = leaves.keysOf(filled.at(estimate.next)!);
       sample.cells++;
       sample.keys += keys.length;
       for (const key of keys) sample.bytes += this.#bytesOf(keyspace, key);
@@ -123,7 +127,7 @@ export class Volumes {
     const keys = filledCount === 0 || sample.keys === 0
       ? 0
       : isSpread
-      ? keysFilling(filledCount, cells.length)
+      ? keysFilling(estimate.filling, filledCount, cells.length)
       : filledCount * sample.keys / sample.cells;
     const bytes = keys === 0 ? 0 : keys * sample.bytes / sample.keys;
     this.#show(keyspace, keys, bytes);
@@ -140,9 +144,9 @@ export class Volumes {
   }
 }
 
-/** The expected number of random keys needed to make `filledCount` cells non-empty. */
-function keysFilling(filledCount: number, cellCount: number): number {
-  let keys = 0;
-  for (let count = 0; count < filledCount; count++) keys += cellCount / (cellCount - count);
-  return keys;
+/** The expected number of random keys needed to make `filledCount` cells non-empty. Continues the sum in `last`. */
+function keysFilling(last: Filling, filledCount: number, cellCount: number): number {
+  while (last.cells < filledCount) last.keys += cellCount / (cellCount - last.cells++);
+  while (last.cells > filledCount) last.keys -= cellCount / (cellCount - --last.cells);
+  return last.keys;
 }

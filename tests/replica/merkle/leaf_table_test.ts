@@ -7,6 +7,7 @@ Deno.test("A table of leaves equals a plain array, with few cells and with many"
   const random = new Random(1);
   const table = new LeafTable(1024);
   const cells = Array.from({ length: 1024 }, (_, cell) => cell);
+  const most = Uint32Array.from(cells.filter((cell) => cell % 3 !== 2));
   for (const changeCount of [100, 20]) {
     const expected = cells.map(() => [0, 0]);
     for (let count = 0; count < changeCount; count++) {
@@ -21,6 +22,9 @@ Deno.test("A table of leaves equals a plain array, with few cells and with many"
       assertEquals(table.filledCells(), filled);
       const some = Uint32Array.from(cells.filter(() => random.chance(30)));
       assertEquals(table.hasKeysIn(some), some.some((each) => filled.includes(each)));
+      const among = table.filledAmong(most);
+      const listed = Array.from({ length: among.length }, (_, at) => among.at(at));
+      assertEquals(listed, filled.filter((each) => most.includes(each)));
     }
     table.clear();
     assert(table.isBlank);
