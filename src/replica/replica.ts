@@ -136,6 +136,7 @@ export class Replica {
         this.#queue.onCompacted(event.ticket, event.result);
         break;
       case "turn":
+        this.#parts.requests.sendGets();
         if (!this.#queue.isStoring) this.#parts.frames.close();
         this.#parts.groups.endTurn();
         this.#parts.watches.endTurn();
@@ -232,6 +233,7 @@ export class Replica {
   #take(next: ClusterConfig, how: Taking): void {
     const { peers, disposal, shared: { config, leaves } } = this.#parts;
     const before = peers.ids();
+    this.#parts.requests.sendGets();
     disposal.close(how);
     changeLive(config, next);
     leaves.configure(config);

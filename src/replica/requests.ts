@@ -43,6 +43,7 @@ import type { Forwards } from "./eventual/forwards.ts";
 import type { Reads } from "./eventual/reads.ts";
 import type { RecentWrites } from "./eventual/recent_writes.ts";
 import type { Scans } from "./eventual/scans.ts";
+import { TurnGets } from "./eventual/turn_gets.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
 import type { Repairs } from "./repair/repairs.ts";
@@ -112,6 +113,7 @@ export class Requests {
   readonly #parts: RequestsOptions;
   readonly #compactions: Compactions;
   readonly #batches: Batches;
+  readonly #gets: TurnGets;
   /** The reason why a peer rejected this process; undefined if no peer did. */
   #rejection: string | undefined;
   /** The time at which the replica began to stop. */
@@ -124,6 +126,7 @@ export class Requests {
     this.#parts = parts;
     this.#compactions = new Compactions(parts.core);
     this.#batches = new Batches({ ...parts, alone: (id, request) => this.onRequest(id, request) });
+    this.#gets = new TurnGets(parts);
   }
 
   /**
@@ -203,6 +206,11 @@ export class Requests {
     }
     if (isAtLevel(request)) this.#core.counters.add(COUNTERS[request.op], 1);
     this.#serve(id, request, target.value, { mayForward: true });
+  }
+
+  /** See `TurnGets.send`. */
+  sendGets(): void {
+    this.#gets.send();
   }
 
   #putMany(id: RequestId, request: PutManyRequest): void {
@@ -301,7 +309,7 @@ export class Requests {
     this.#core.counters.add("coordinated", 1);
     if (request.op === "get") {
       const afterStamp = request.after_stamp;
-      return this.#parts.reads.start({ id, keyspace, key, level, trace, causal, afterStamp });
+      return this.#gets.start({ id, keyspace, key, level, trace, causal, afterStamp });
     }
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
     this.#parts.pushes.push(request.after_stamp);

@@ -369,6 +369,17 @@ export class ReplicaStage {
     return id;
   }
 
+  /** Feeds requests in one turn. */
+  requestTogether(requests: readonly Request[]): number[] {
+    const ids = requests.map((request) => {
+      const id = this.#nextId++;
+      this.#runner.feed({ kind: "request", id, request });
+      return id;
+    });
+    this.#runner.flush();
+    return ids;
+  }
+
   put(key: WireKey, value: string, level: Level = "ONE"): number {
     return this.request({ op: "put", key, value, level });
   }

@@ -1,7 +1,7 @@
 /**
- * The gets of one `get_many` that need other replicas. Each peer receives one `read_many` with its keys and the digests
- * of the local records and of their Merkle leaves, and sends only the records that differ. For a key that the coordinator does not hold, every
- * record differs.
+ * The gets of one `get_many`, or of one turn, that need other replicas. Each peer receives one `read_many` with its keys
+ * and the digests of the local records and of their Merkle leaves, and sends only the records that differ. For a key
+ * that the coordinator does not hold, every record differs.
  *
  * While the copies of a key agree, there is nothing to merge or repair, and its get only counts answers. At the first
  * answer that says anything else, even after the reply, `Reads` adopts the get with all answers so far. So levels,
@@ -29,22 +29,24 @@ import { leafDigest, readDigest, readManyBytesMax } from "./read_digest.ts";
 import { isSame } from "./read_round.ts";
 import type { Reads } from "./reads.ts";
 
-/** Each get ends with one call of `onAgreed` or `onAnswer`. `at` is its index in the `get_many`. */
+/** Each get ends with one call of `onAgreed` or `onAnswer`. `at` is the index that `add` was given. */
 interface JoinedReadsOptions {
   readonly core: Core;
   readonly reads: Reads;
   readonly leaves: Leaves;
   readonly keyspace: Keyspace;
   readonly level: Level;
-  readonly onAgreed: (at: number, versions: Held) => void;
+  /** `answered` lists the replicas that have these versions, in id order. */
+  readonly onAgreed: (at: number, versions: Held, answered: readonly ReplicaId[]) => void;
   readonly onAnswer: (at: number, answer: Result<Reply, Failure>) => void;
 }
 
 interface Get {
   readonly key: ByteString;
   readonly wireKey: WireKey;
-  /** Where the key occurs in the `get_many`. */
+  /** The indexes of the gets of this key. */
   readonly indexes: number[];
+  readonly replicas: readonly ReplicaId[];
   readonly peers: readonly ReplicaId[];
   /** Undefined if this replica does not hold the key. */
   readonly local: Copy | undefined;
@@ -79,6 +81,10 @@ export class JoinedReads {
     this.#deadlineMs = queue.now.monotonicMs + config.settings.requestTimeoutMs;
   }
 
+  has(key: ByteString): boolean {
+    return this.#gets.has(key);
+  }
+
   /** Returns false if the get must be a request of its own. */
   add(at: number, key: ByteString): boolean {
     if (this.#gets.get(key)?.indexes.push(at)) return true;
@@ -97,6 +103,7 @@ export class JoinedReads {
       key,
       wireKey: keyspace.wireKey(key),
       indexes: [at],
+      replicas,
       peers,
       local,
       digest: readDigest(record),
@@ -158,10 +165,13 @@ export class JoinedReads {
     get.outcomes[get.peers.indexOf(from)] = copy;
     get.agreed ??= copy.versions;
     if (get.neededCount === 0 || --get.neededCount > 0) return;
-    const { reads, onAgreed } = this.#options;
+    const { core: { selfId }, reads, onAgreed } = this.#options;
     reads.addLoad(-1, 0);
     const versions = reads.show(get.agreed);
-    for (const at of get.indexes) onAgreed(at, versions);
+    const answered = get.replicas.filter((id) =>
+      id === selfId || get.outcomes[get.peers.indexOf(id)] !== undefined
+    );
+    for (const at of get.indexes) onAgreed(at, versions, answered);
   }
 
   #onFailure(gets: readonly Get[], from: ReplicaId, why: NoAnswer): void {

@@ -95,7 +95,7 @@ export class Reads {
     if (afterStamp !== undefined) return this.#ask(request, { needsFresh, isLocalEnough: false, afterStamp });
     const held = needsFresh || trace !== undefined ? undefined : this.readLocal(keyspace, key, level);
     if (held !== undefined) {
-      return this.#sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
+      return this.sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
     }
     const isLocalEnough = !needsFresh && this.#isLocalEnough(keyspace, key, level) &&
       !this.#isComparisonDue(keyspace, key);
@@ -139,7 +139,7 @@ export class Reads {
     return this.#keyspaces.get(keyspace.name)?.placementHash === keyspace.placementHash;
   }
 
-  /** Counts the unanswered gets of `JoinedReads` and their local copies towards the limits. */
+  /** Counts the unanswered gets of `JoinedReads` and `TurnGets`, and their local copies, towards the limits. */
   addLoad(count: number, bytes: number): void {
     this.#unansweredCount += count;
     this.#heldBytes += bytes;
@@ -493,10 +493,11 @@ export class Reads {
     }
     const maybeStale = pending.blocking?.maybeStale ?? (pending.needsFresh && !pending.round.isFresh());
     if (maybeStale) mark("reads: answer may lack versions that the session has seen");
-    this.#sendReply(request, { held, required, answered, repaired, maybeStale });
+    this.sendReply(request, { held, required, answered, repaired, maybeStale });
   }
 
-  #sendReply(request: ReadRequest, outcome: ReadOutcome): void {
+  /** Answers a get that has reached its level. */
+  sendReply(request: ReadRequest, outcome: ReadOutcome): void {
     const { queue, selfId, peers } = this.#core;
     const causal = this.#withWritersOf(outcome.held, request);
     if (causal !== undefined) return this.start({ ...request, causal });

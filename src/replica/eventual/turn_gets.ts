@@ -1,0 +1,93 @@
+/**
+ * Lets the single gets of one turn share a message to each peer, as those of a `get_many` do. Messages leave only at
+ * the end of a turn, so this delays no get.
+ * @module
+ */
+import { mark } from "../../base/mark.ts";
+import { requiredCount } from "../../protocol/level.ts";
+import { PUT_MANY_MAX } from "../../protocol/limits.ts";
+import type { Core } from "../core/core.ts";
+import type { Leaves } from "../merkle/leaves.ts";
+import { UNTOLD } from "../sessions/tokens.ts";
+import { JoinedReads } from "./joined_reads.ts";
+import type { ReadRequest } from "./pending_read.ts";
+import type { Reads } from "./reads.ts";
+
+interface TurnGetsOptions {
+  readonly core: Core;
+  readonly reads: Reads;
+  readonly leaves: Leaves;
+}
+
+export class TurnGets {
+  readonly #options: TurnGetsOptions;
+  /** The gets of each group have the same keyspace and level. They count towards the load of `Reads`. */
+  readonly #groups: ReadRequest[][] = [];
+
+  constructor(options: TurnGetsOptions) {
+    this.#options = options;
+  }
+
+  /** Starts a get, or keeps it until `send` if it may share its messages. */
+  start(request: ReadRequest): void {
+    const { reads } = this.#options;
+    if (!this.#mayJoin(request)) return reads.start(request);
+    reads.addLoad(1, 0);
+    const group = this.#groups.findLast(([first]) =>
+      first!.keyspace === request.keyspace && first!.level === request.level
+    );
+    if (group !== undefined && group.length < PUT_MANY_MAX) group.push(request);
+    else this.#groups.push([request]);
+  }
+
+  /** Starts the gets that were kept. Call it at the end of each turn, and before the configuration changes. */
+  send(): void {
+    if (this.#groups.length === 0) return;
+    const { reads } = this.#options;
+    for (const group of this.#groups.splice(0)) {
+      reads.addLoad(-group.length, 0);
+      if (group.length === 1) reads.start(group[0]!);
+      else this.#join(group);
+    }
+  }
+
+  #mayJoin({ keyspace, key, level, trace, causal, afterStamp }: ReadRequest): boolean {
+    const isPlain = trace === undefined && causal === UNTOLD && afterStamp === undefined;
+    if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
+    const { siblings, also } = keyspace.config;
+    // Without a local copy the size of the value is unknown, and a large one would take a second round trip.
+    return !siblings && also === undefined && keyspace.replicasOf(key).includes(this.#options.core.selfId);
+  }
+
+  #join(group: readonly ReadRequest[]): void {
+    mark("turn gets: gets sent together");
+    const { core, core: { queue }, reads, leaves } = this.#options;
+    const { keyspace, level } = group[0]!;
+    const required = requiredCount(level, keyspace.copies);
+    // `JoinedReads` counts each key once towards the load, so further gets of a key are counted here.
+    const repeats = new Set<number>();
+    const end = (at: number): ReadRequest => {
+      if (repeats.has(at)) reads.addLoad(-1, 0);
+      return group[at]!;
+    };
+    const joined = new JoinedReads({
+      core,
+      reads,
+      leaves,
+      keyspace,
+      level,
+      onAgreed: (at, held, answered) => reads.sendReply(end(at), { held, required, answered, repaired: [] }),
+      onAnswer: (at, answer) => {
+        const { id } = end(at);
+        if (answer.ok) queue.reply(id, answer.value);
+        else queue.refuse(id, answer.failure);
+      },
+    });
+    group.forEach((request, at) => {
+      if (joined.has(request.key)) repeats.add(at);
+      if (!joined.add(at, request.key)) reads.start(request);
+    });
+    reads.addLoad(repeats.size, 0);
+    joined.send();
+  }
+}
