@@ -11,11 +11,12 @@ import { runScenario } from "../src/sim/simulation.ts";
 import { BUG_NAMES, type BugName } from "./planted/bugs.ts";
 import { isPlantedHere, PlantedCopy } from "./planted/planted_copy.ts";
 import { print, printError } from "./print.ts";
-import { type DrawFlags, drawOptionsOf } from "./sim/draw_flags.ts";
+import { type DrawFlags, drawOptionsOf, flagText } from "./sim/draw_flags.ts";
 import { describeKept, keepFailure } from "./sim/failure_directory.ts";
 import { runTask } from "./task.ts";
 
-const USAGE = `deno task sim SEED | FILE.toml [--toml | --shrink] [--strong] [--moves] [--planted BUG,…]
+const USAGE =
+  `deno task sim SEED | FILE.toml [--toml | --shrink] [--strong] [--moves] [--lease] [--planted BUG,…]
 deno task sim FIRST..LAST
 
 Runs one simulated cluster from a seed or a scenario file. It prints every message, request and fault with its time in
@@ -43,6 +44,7 @@ const FLAGS: Flags = {
   shrink: { help: "shrink a failure" },
   strong: { help: "make every keyspace strong" },
   moves: { help: "change the members and replication factors" },
+  lease: { help: "give every keyspace a leader lease, and aim faults at it" },
   planted: { value: "BUG,…", help: "plant bugs" },
   help: { help: "show this text", short: "h" },
 };
@@ -68,7 +70,12 @@ async function sim(args: readonly string[]): Promise<number> {
     await using copy = await PlantedCopy.make(bugs);
     return await copy.run("scripts/sim.ts", args);
   }
-  const drawFlags = { isStrong: flags.has("strong"), isMoving: flags.has("moves"), bugs };
+  const drawFlags = {
+    isStrong: flags.has("strong"),
+    isMoving: flags.has("moves"),
+    hasLease: flags.has("lease"),
+    bugs,
+  };
   const scenario = await scenarioFor(name, drawFlags);
   if (flags.has("toml")) {
     print(stringify(scenarioDocument(scenario)));
@@ -89,7 +96,7 @@ async function sim(args: readonly string[]): Promise<number> {
 
 function scenarioFor(name: string, flags: DrawFlags): Scenario | Promise<Scenario> {
   if (/^\d{1,15}$/.test(name)) return drawScenario(Number(name), drawOptionsOf(flags));
-  const flag = flags.isStrong ? "strong" : flags.isMoving ? "moves" : undefined;
+  const flag = flagText({ ...flags, bugs: [] }).split(" --")[1];
   if (flag === undefined) return scenarioOf(name);
   throw new UsageError(`--${flag} ${name}: this flag requires a seed, not a file`);
 }

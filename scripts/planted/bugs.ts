@@ -8,6 +8,7 @@ import type { Bug } from "./bug.ts";
 import { EVENTUAL_BUGS } from "./eventual_bugs.ts";
 import { FEED_BUGS } from "./feed_bugs.ts";
 import { LEAK_BUGS } from "./leak_bugs.ts";
+import { LEASE_BUGS } from "./lease_bugs.ts";
 import { LIBRARY_BUGS } from "./library_bugs.ts";
 import { MOVE_BUGS } from "./move_bugs.ts";
 import { OPERATOR_BUGS } from "./operator_bugs.ts";
@@ -20,6 +21,7 @@ const BUGS = {
   ...EVENTUAL_BUGS,
   ...FEED_BUGS,
   ...STRONG_BUGS,
+  ...LEASE_BUGS,
   ...MOVE_BUGS,
   ...OPERATOR_BUGS,
   ...LEAK_BUGS,

@@ -11,6 +11,8 @@ export interface DrawFlags {
   readonly isStrong?: boolean;
   /** Whether the members and replication factors change. */
   readonly isMoving?: boolean;
+  /** Whether every keyspace is strong, and begins with a lease. */
+  readonly hasLease?: boolean;
   /**
    * The bugs that are planted in the running code. The scenario includes the faults that expose the first
    * bug.
@@ -19,17 +21,20 @@ export interface DrawFlags {
 }
 
 /** Converts the flags to options for the scenario generator. */
-export function drawOptionsOf({ isStrong, isMoving, bugs: [bug] = [] }: DrawFlags): DrawOptions {
+export function drawOptionsOf({ isStrong, isMoving, hasLease, bugs: [bug] = [] }: DrawFlags): DrawOptions {
   return {
     ...(bug && drawFor(bug)),
     ...(isStrong && { mode: "strong" }),
     ...(isMoving && { moves: true }),
+    ...(hasLease && { lease: true }),
   };
 }
 
 /** The flags as text for `deno task sim SEED`, each preceded by a space. */
-export function flagText({ isStrong, isMoving, bugs = [] }: DrawFlags): string {
-  return `${isStrong ? " --strong" : ""}${isMoving ? " --moves" : ""}${plantText(bugs)}`;
+export function flagText({ isStrong, isMoving, hasLease, bugs = [] }: DrawFlags): string {
+  return `${isStrong ? " --strong" : ""}${isMoving ? " --moves" : ""}${hasLease ? " --lease" : ""}${
+    plantText(bugs)
+  }`;
 }
 
 /** The flag that plants these bugs, preceded by a space; empty without bugs. */
@@ -38,6 +43,12 @@ export function plantText(bugs: readonly BugName[]): string {
 }
 
 /** The name of the directory for a failure of this seed or scenario. */
-export function failureName(stem: string, { isStrong, isMoving, bugs = [] }: DrawFlags): string {
-  return [stem, ...(isStrong ? ["strong"] : []), ...(isMoving ? ["moves"] : []), ...bugs].join("-");
+export function failureName(stem: string, { isStrong, isMoving, hasLease, bugs = [] }: DrawFlags): string {
+  return [
+    stem,
+    ...(isStrong ? ["strong"] : []),
+    ...(isMoving ? ["moves"] : []),
+    ...(hasLease ? ["lease"] : []),
+    ...bugs,
+  ].join("-");
 }

@@ -9,6 +9,7 @@ const FLAGS: Flags = {
   from: { value: "SEED", help: "the first seed; default: 0" },
   strong: { help: "make every keyspace strong; otherwise about two runs in five have one strong keyspace" },
   moves: { help: "change the members and replication factors of each cluster under client load" },
+  lease: { help: "give every keyspace a leader lease, and aim faults at it" },
   bug: { value: "BUG", help: "run code with this bug, to see what a failure looks like" },
   keep: { value: "N", help: "shrink at most this many failures, which may take a minute each; default: 3" },
   cores: { value: "N", help: "number of processes; default: one for each core" },
@@ -44,6 +45,7 @@ export interface SoakOptions {
   readonly cores: number;
   readonly isStrong: boolean;
   readonly isMoving: boolean;
+  readonly hasLease: boolean;
   /** Limit on the number of failures to shrink. */
   readonly keep: number;
   /** The bug that is planted in every run, if any. */
@@ -82,6 +84,7 @@ export function parseSoakOptions(args: readonly string[]): SoakOptions {
     keep: number("keep", 3),
     isStrong: flags.has("strong"),
     isMoving: flags.has("moves"),
+    hasLease: flags.has("lease"),
     bugs: bug === undefined ? [] : [bug],
     isPlanted: flags.has("planted"),
     isJson: flags.has("json"),
@@ -91,12 +94,15 @@ export function parseSoakOptions(args: readonly string[]): SoakOptions {
 }
 
 /** The command-line flags that pass these options to a worker process. */
-export function runFlags({ seeds, seconds, from, cores, isStrong, isMoving, bugs }: SoakOptions): string[] {
+export function runFlags(
+  { seeds, seconds, from, cores, isStrong, isMoving, hasLease, bugs }: SoakOptions,
+): string[] {
   return [
     ...(seeds === Infinity ? [] : ["--seeds", String(seeds)]),
     ...(seconds === Infinity ? [] : ["--seconds", String(seconds)]),
     ...(isStrong ? ["--strong"] : []),
     ...(isMoving ? ["--moves"] : []),
+    ...(hasLease ? ["--lease"] : []),
     ...bugs.flatMap((bug) => ["--bug", bug]),
     ...["--from", String(from), "--cores", String(cores)],
   ];

@@ -39,6 +39,17 @@ export function withEdits(content: ClusterTable, edits: readonly Edit[]): Cluste
   return unflatten(values);
 }
 
+/** Removes `leader_lease = false`, because releases before 0.6.0 cannot start with that key. */
+export function withoutUnusedKeys(content: ClusterTable): ClusterTable {
+  const tables = Object.entries((content.keyspace ?? {}) as Record<string, ClusterTable | null>);
+  const isUnused = (table: ClusterTable | null): boolean =>
+    table?.mode === "strong" && table.leader_lease === false;
+  if (!tables.some(([, table]) => isUnused(table))) return content;
+  const without = ({ leader_lease: _, ...rest }: ClusterTable): ClusterTable => rest;
+  const keyspace = tables.map(([name, table]) => [name, isUnused(table) ? without(table!) : table]);
+  return { ...content, keyspace: Object.fromEntries(keyspace) };
+}
+
 /** The edits whose values a content does not have. */
 export function unmetEdits(content: ClusterTable, edits: readonly Edit[]): Edit[] {
   const values = flatten(content);

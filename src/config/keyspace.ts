@@ -53,6 +53,7 @@ export const KEYSPACE_KEYS = {
   siblings: { fallback: false, allowed: [true, false] },
   siblings_max: { fallback: 64, min: 1, max: SIBLINGS_CEILING },
   coordination: { fallback: "asked", allowed: COORDINATIONS },
+  leader_lease: { fallback: false, allowed: [true, false] },
 } as const satisfies Readonly<Record<string, Domain>>;
 
 /** The placement of the keys of one keyspace. */
@@ -93,6 +94,8 @@ export interface KeyspaceConfig extends Placed {
    * replica is able to coordinate. `spread`: round robin over the live replicas of the key.
    */
   readonly coordination: Coordination;
+  /** Whether the leader of a strong keyspace answers reads alone while it holds a lease (`consensus/lease.ts`). */
+  readonly leaderLease: boolean;
 }
 
 /** Reads a keyspace from its TOML table, and reports problems through `table.problem`. */
@@ -160,6 +163,10 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
     );
   }
   const siblingsMax = table.integer("siblings_max", KEYSPACE_KEYS.siblings_max);
+  const leaderLease = table.boolean("leader_lease", KEYSPACE_KEYS.leader_lease);
+  if (table.has("leader_lease") && !isStrong) {
+    table.problem("leader_lease", advised('has no effect without mode = "strong"', "remove it"));
+  }
   table.refuseUnknown(Object.keys(KEYSPACE_KEYS));
   return {
     name,
@@ -174,6 +181,7 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
     siblings,
     siblingsMax,
     coordination,
+    leaderLease,
   };
 }
 

@@ -69,6 +69,11 @@ export class ElectionTimer {
     this.#expiresMs = Math.max(this.#expiresMs, nowMs + partMs + this.#random.below(partMs + 1));
   }
 
+  /** Moves the end of the wait to shortly after `untilMs`. */
+  waitUntil(untilMs: number): void {
+    this.#expiresMs = untilMs + this.#random.below(Math.floor(this.#timeoutMs / SHORTENED_BY / 2) + 1);
+  }
+
   /** Shortens the wait, because there is probably no leader. */
   shorten(nowMs: number, cause: ElectionCause): void {
     this.cause = cause;

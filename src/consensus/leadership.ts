@@ -5,6 +5,7 @@
  */
 import { mark } from "../base/mark.ts";
 import type { BatchLimits, RaftEffect } from "./effect.ts";
+import { type LeaseOptions, leaseRequestAt, leftMsOf, PROMISE_MS_MAX } from "./lease.ts";
 import type { Append, Appended, Entry, MemberName } from "./messages.ts";
 import { Progress } from "./progress.ts";
 import { isMajority, majorityOf, reachedByMajority } from "./quorum.ts";
@@ -52,6 +53,9 @@ const LATE_MS_MIN = 10;
 /** Reads avoid a follower that takes this much more than twice the time of a majority. */
 const SLOW_MARGIN_MS = 50;
 
+/** A read renews a lease that has less than this part of a promise left. */
+const RENEWAL_SHARE = 0.25;
+
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
   readonly self: MemberName;
@@ -70,6 +74,7 @@ export interface LeadershipOptions<C> {
   readonly commit: () => number;
   readonly emit: (effect: RaftEffect<C>) => void;
   readonly isDown: (name: MemberName) => boolean;
+  readonly lease: LeaseOptions;
 }
 
 /** The part of `Leadership` that code outside `Raft` may use. */
@@ -99,6 +104,7 @@ export class Leadership<C> {
   #transfer: { readonly name: MemberName; readonly untilMs: number; isSent: boolean } | undefined;
   /** The time when the last transfer began. */
   #transferMs = -Infinity;
+  #hasSentTimeoutNow = false;
   /** The followers that no commit needs at present, and the time when they are chosen again. */
   #spares: readonly MemberName[] = [];
   #choiceMs = -Infinity;
@@ -263,6 +269,20 @@ export class Leadership<C> {
     this.#options.reads.add(ticket);
   }
 
+  /** Whether a read may be answered at this moment, from the state at the commit index (HAZARD H37). */
+  useLease(): boolean {
+    const { lease, self, reads, timeoutMs } = this.#options;
+    if (!lease.isOn() || !this.hasCommitted || this.#hasSentTimeoutNow) return false;
+    const now = lease.now();
+    const leftMs = reachedByMajority(
+      this.#log.membership,
+      (voter) => voter === self ? PROMISE_MS_MAX : leftMsOf(this.#progress.get(voter)!.promise, now),
+    );
+    if (leftMs <= 0) return false;
+    if (leftMs < RENEWAL_SHARE * Math.min(PROMISE_MS_MAX, timeoutMs)) reads.want();
+    return true;
+  }
+
   /**
    * Sends each member its next entries, or requests a snapshot for it. May start a ReadIndex round if reads
    * are waiting.
@@ -298,11 +318,12 @@ export class Leadership<C> {
   }
 
   /** Handles the answer to an append. The caller then advances the commit index. */
-  onAppended(from: MemberName, { match, round, rejected }: Appended): void {
+  onAppended(from: MemberName, { match, round, rejected, promise }: Appended): void {
     const progress = this.#progress.get(from);
     if (progress === undefined) return;
     const nowMs = this.#options.nowMs();
     progress.heardMs = nowMs;
+    progress.onPromise(promise);
     progress.onRoundConfirmed(round, nowMs);
     if (rejected === undefined) progress.onMatch(match, nowMs);
     else {
@@ -483,7 +504,7 @@ export class Leadership<C> {
   }
 
   #send(to: readonly MemberName[], previous: number, entries: readonly Entry<C>[]): void {
-    const { term, commit, reads, emit } = this.#options;
+    const { term, commit, reads, emit, lease } = this.#options;
     const isKnown = previous > 0 && to.every((name) => this.#progress.get(name)!.match >= previous);
     const message: Append<C> = {
       kind: "append",
@@ -494,6 +515,7 @@ export class Leadership<C> {
       commit: commit(),
       round: reads.latest,
       known: isKnown ? true : undefined,
+      lease: lease.isOn() ? leaseRequestAt(lease.now()) : undefined,
     };
     for (const name of to) this.#progress.get(name)!.onRoundSent(reads.latest, this.#options.nowMs());
     emit({ kind: "send", to, message });
@@ -534,6 +556,7 @@ export class Leadership<C> {
     if (transfer === undefined || transfer.isSent) return;
     if (this.#progress.get(transfer.name)?.match !== this.#log.lastIndex) return;
     transfer.isSent = true;
+    this.#hasSentTimeoutNow = true;
     const message = { kind: "timeout_now", term: this.#options.term } as const;
     this.#options.emit({ kind: "send", to: [transfer.name], message });
   }

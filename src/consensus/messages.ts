@@ -50,6 +50,18 @@ export interface Vote {
   readonly pre?: true;
 }
 
+/** Asks a follower for a promise (`lease.ts`). These are the leader's clocks before it sent the request. */
+export interface LeaseRequest {
+  readonly monotonic_ms: number;
+  readonly wall_ms: number;
+}
+
+/** The sender neither stands nor votes for `ms` after the request `sent` has reached it. */
+export interface LeasePromise {
+  readonly sent: LeaseRequest;
+  readonly ms: number;
+}
+
 /** Sends the entries after `previous_index`. An append without entries is a heartbeat. */
 export interface Append<C> {
   readonly kind: "append";
@@ -63,6 +75,7 @@ export interface Append<C> {
   readonly round: number;
   /** Set if all receivers have acknowledged the entry at `previous_index` in this term (HAZARD H29). */
   readonly known?: true;
+  readonly lease?: LeaseRequest;
 }
 
 /** A follower's answer to `Append`. */
@@ -74,6 +87,7 @@ export interface Appended {
   readonly round: number;
   /** Set if `previous_index` did not match. The leader continues from `next`. */
   readonly rejected?: { readonly index: number; readonly next: number };
+  readonly promise?: LeasePromise;
 }
 
 /** Asks the receiver to start an election immediately, in order to take over the leadership. */

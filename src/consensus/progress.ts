@@ -1,4 +1,5 @@
 /** A leader's view of one member: how much of the log it has, and which entries are in flight. @module */
+import type { LeasePromise } from "./messages.ts";
 
 /** The maximum number of appends with entries in flight to one member. Further entries wait. */
 const WINDOW = 4;
@@ -11,6 +12,8 @@ export class Progress {
   next: number;
   /** The latest ReadIndex round that the member has confirmed (HAZARD H18). */
   round = 0;
+  /** The member's latest promise in this term (HAZARD H37). */
+  promise: LeasePromise | undefined;
   /** The time of the member's last answer; before the first answer, the time when this object was created. */
   heardMs: number;
   /** The time of the last append to the member. */
@@ -84,6 +87,11 @@ export class Progress {
       this.#confirmsMs.push(nowMs - this.#timed.sentMs);
     }
     this.#timed = undefined;
+  }
+
+  onPromise(promise: LeasePromise | undefined): void {
+    if (promise === undefined) return;
+    if (promise.sent.monotonic_ms >= (this.promise?.sent.monotonic_ms ?? 0)) this.promise = promise;
   }
 
   /** Entries up to `last` were sent. */

@@ -28,6 +28,7 @@
  *   (4.2.3), and a candidate asks for pre-votes before raising its term (9.6). So a member that returns
  *   after a partition does not disrupt the group.
  * - A leader that loses contact with a majority steps down, so that its clients look for a new one (6.2).
+ * - A member that has promised its leader a lease neither stands nor votes until the promise ends (`lease.ts`).
  * - Entries that a full disk refused are written again later, and are not acknowledged until then.
  *
  * **References.** Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm*, 2014 (“Raft”).
@@ -41,6 +42,7 @@ import { contradictionIn } from "./contradiction.ts";
 import type { RaftEffect } from "./effect.ts";
 import { Following } from "./following.ts";
 import { Leadership, type LeaderView } from "./leadership.ts";
+import { Promises } from "./lease.ts";
 import type { Append, Entry, MemberName, Membership, RaftMessage, Vote, VoteRequest } from "./messages.ts";
 import { type ElectionCause, ElectionTimer } from "./election_timer.ts";
 import { isOneStep } from "./quorum.ts";
@@ -57,12 +59,14 @@ export class Raft<C> {
   readonly #saves: Saves;
   readonly #reads = new ReadRounds();
   readonly #timer: ElectionTimer;
+  readonly #promises: Promises;
   #nowMs = 0;
   #effects: RaftEffect<C>[] = [];
 
   #role: Role = "follower";
   #term: number;
   #vote: MemberName | undefined;
+  #makesPromises: true | undefined;
   #leader: MemberName | undefined;
   /** Invariant: every entry up to this index is on the disks of a majority, and never changes. */
   #commit: number;
@@ -80,7 +84,7 @@ export class Raft<C> {
   isComplete = true;
 
   constructor(options: RaftOptions<C>) {
-    const { state, log } = options;
+    const { state, log, lease } = options;
     this.#options = options;
     this.#self = options.self;
     this.#log = log;
@@ -88,7 +92,14 @@ export class Raft<C> {
     this.#term = state.term;
     this.#following = new Following(state.term);
     this.#vote = state.vote;
-    this.#saves = new Saves({ term: this.#term, vote: this.#vote }, log.lastIndex);
+    this.#makesPromises = state.makesPromises;
+    this.#promises = new Promises({
+      electionTimeoutMs: options.electionTimeoutMs,
+      startedMs: lease.now().monotonicMs,
+      // A directory that was put back from a copy may not know that it has made promises.
+      mayHavePromised: () => state.makesPromises === true || (state.term > 0 && lease.isOn()),
+    });
+    this.#saves = new Saves(this.state, log.lastIndex);
     this.#commit = options.commit ?? log.begin.index;
   }
 
@@ -102,7 +113,7 @@ export class Raft<C> {
 
   /** Invariant: term and vote are on disk before this member grants a vote or acknowledges entries. */
   get state(): HardState {
-    return { term: this.#term, vote: this.#vote };
+    return { term: this.#term, vote: this.#vote, ...(this.#makesPromises && { makesPromises: true }) };
   }
 
   /** The leader of this term, if known. */
@@ -222,6 +233,11 @@ export class Raft<C> {
     this.#leading.read(ticket);
   }
 
+  /** Whether this member leads, and may answer a read at this moment without `read`. */
+  useLease(): boolean {
+    return this.#leading?.useLease() ?? false;
+  }
+
   /**
    * Proposes a new membership. False if this member is not serving, if an earlier change is not committed
    * yet, or if the change needs several steps (thesis, 4.1).
@@ -312,7 +328,15 @@ export class Raft<C> {
     return this.isComplete && this.#log.isVoter(this.#self, this.#commit);
   }
 
+  get #isBound(): boolean {
+    return this.#nowMs < this.#promises.untilMs;
+  }
+
   #preCampaign(): void {
+    if (this.#isBound) {
+      mark("raft: an election waits for the end of a promise");
+      return this.#timer.waitUntil(this.#promises.untilMs);
+    }
     // An excluded member must notice too that nobody leads, because only an operator may be able to help.
     if (!this.isComplete) this.#leader = undefined;
     this.#timer.restart(this.#nowMs);
@@ -346,6 +370,11 @@ export class Raft<C> {
     const isLed = this.#leading !== undefined || this.#timer.hasLeader(this.#nowMs);
     if (isNewer && isLed && request.transfer !== true) {
       mark("raft: a candidate refused because there is a leader");
+      return this.#refuseVote(from, { isPre });
+    }
+    // A promise also holds against a candidate of the present term, which this member may have entered since.
+    if (this.#isBound && request.transfer !== true) {
+      mark("raft: a candidate refused because of a promise");
       return this.#refuseVote(from, { isPre });
     }
     if (isNewer && !isPre) this.#follow(term, undefined);
@@ -419,6 +448,7 @@ export class Raft<C> {
       commit: () => this.#commit,
       emit: (effect) => this.#effects.push(effect),
       isDown: this.#options.isDown ?? (() => false),
+      lease: this.#options.lease,
     });
   }
 
@@ -479,6 +509,10 @@ export class Raft<C> {
       this.#log.termAt(previous) === message.previous_term;
     if (!isFitting) return this.#reject(from, message);
     this.#append(previous, entries);
+    if (message.lease !== undefined) {
+      this.#makesPromises = true;
+      this.#following.promise = this.#promises.make(message.lease, this.#nowMs);
+    }
     this.#following.onAppend(previous + entries.length, message.round, this.#saves.index);
     const committed = Math.min(commit, this.#following.matched);
     if (committed > this.#commit) this.#commitUpTo(committed);
@@ -524,7 +558,10 @@ export class Raft<C> {
   #answerLeader(): void {
     if (this.#leader === undefined || !this.#isStateSaved()) return;
     const answer = this.#following.answer(this.#saves.index);
-    if (answer !== undefined) this.#send([this.#leader], answer);
+    if (answer === undefined) return;
+    // A promise may leave only if the next start will wait it out.
+    const promise = this.#saves.makesPromises && this.#isBound ? this.#following.promise : undefined;
+    this.#send([this.#leader], promise === undefined ? answer : { ...answer, promise });
   }
 
   #isStateSaved(): boolean {

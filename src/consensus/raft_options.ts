@@ -1,6 +1,7 @@
 /** The options of one member of a group. @module */
 import type { Random } from "../base/random.ts";
 import type { BatchLimits } from "./effect.ts";
+import type { LeaseOptions } from "./lease.ts";
 import type { MemberName } from "./messages.ts";
 import type { RaftLog } from "./raft_log.ts";
 import type { HardState } from "./saves.ts";
@@ -31,6 +32,7 @@ export interface RaftOptions<C> {
   readonly batch: BatchLimits<C>;
   /** Whether a failure detector takes a member for dead. A wrong answer only delays that member. */
   readonly isDown?: (name: MemberName) => boolean;
+  readonly lease: LeaseOptions;
   readonly witness?: RaftWitness<C>;
 }
 

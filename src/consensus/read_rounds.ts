@@ -19,6 +19,7 @@ export class ReadRounds {
   /** The latest round. Invariant: never decreases, even across terms. */
   #latest = 0;
   #collected: ReadTicket[] = [];
+  #isWanted = false;
   /** The rounds in flight. Invariant: in ascending order. */
   readonly #begun: { readonly round: number; readonly tickets: readonly ReadTicket[] }[] = [];
 
@@ -36,9 +37,15 @@ export class ReadRounds {
     this.#collected.push(ticket);
   }
 
+  /** Asks for a round even without reads, unless one is in flight. Its answers renew a lease. */
+  want(): void {
+    this.#isWanted = !this.isWaiting;
+  }
+
   /** Starts a round for the collected reads. False if there are none, or if too many rounds are in flight. */
   begin(): boolean {
-    if (this.#collected.length === 0 || this.#begun.length >= ROUNDS_MAX) return false;
+    if ((this.#collected.length === 0 && !this.#isWanted) || this.#begun.length >= ROUNDS_MAX) return false;
+    this.#isWanted = false;
     this.#latest++;
     this.#begun.push({ round: this.#latest, tickets: this.#collected });
     this.#collected = [];
@@ -59,6 +66,7 @@ export class ReadRounds {
   abandon(): readonly ReadTicket[] {
     const tickets = [...this.#begun.flatMap((each) => each.tickets), ...this.#collected];
     this.#begun.length = 0;
+    this.#isWanted = false;
     this.#collected = [];
     return tickets;
   }

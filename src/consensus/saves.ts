@@ -5,6 +5,8 @@ import type { MemberName } from "./messages.ts";
 export interface HardState {
   readonly term: number;
   readonly vote: MemberName | undefined;
+  /** Set for good once a leader has asked this member for a promise (`lease.ts`). */
+  readonly makesPromises?: true | undefined;
 }
 
 /** Identifies a save in progress. */
@@ -67,14 +69,20 @@ export class Saves {
     this.#isDiskFull = false;
   }
 
-  /** Whether this state is on disk. */
+  /** Whether the disk says that this member makes promises. */
+  get makesPromises(): boolean {
+    return this.#state.makesPromises === true;
+  }
+
+  /** Whether the term and vote of this state are on disk. */
   holds({ term, vote }: HardState): boolean {
     return this.#state.term === term && this.#state.vote === vote;
   }
 
   /** True only if this state is on disk or being written. */
-  isSubmitted({ term, vote }: HardState): boolean {
-    return this.#submitted.term === term && this.#submitted.vote === vote;
+  isSubmitted({ term, vote, makesPromises }: HardState): boolean {
+    const submitted = this.#submitted;
+    return submitted.term === term && submitted.vote === vote && submitted.makesPromises === makesPromises;
   }
 
   /**
@@ -87,7 +95,7 @@ export class Saves {
     // While the first write of the state is pending, the state is written again with new entries. Why: a full
     // disk may refuse the first write and accept the second, and no stored entry may have a later term than
     // the stored state.
-    const isNew = first > last ? !this.isSubmitted(state) : !this.holds(state);
+    const isNew = !this.isSubmitted(state) || (first <= last && !this.holds(state));
     if (!isNew && first > last) return undefined;
     const unsaved = isNew ? state : undefined;
     return { ticket: this.begin(unsaved, last), first, state: unsaved };

@@ -5,6 +5,7 @@
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type ClusterTable, configOf, isWithout, membersOf, memberTables } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
+import { withoutUnusedKeys } from "../config/edits.ts";
 import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Agreed, Grant } from "../protocol/agreed.ts";
@@ -41,7 +42,8 @@ interface Numbered {
  * replicas lose the chance to give away writes that were never acknowledged.
  */
 export function afterChange(agreed: Agreed, change: Change): Result<Agreed, string> {
-  const { content, purge = [] } = change;
+  const { purge = [] } = change;
+  const content = withoutUnusedKeys(change.content);
   const { step, former = agreed.content, moved } = agreed;
   const before = step === "copy" ? former : agreed.content;
   const configs: ClusterConfig[] = [];

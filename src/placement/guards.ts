@@ -27,8 +27,8 @@ export interface MemberFacts {
   readonly entryBytes: number;
   /** Why it has no certificate. */
   readonly tlsProblem: string | undefined;
-  /** Whether it may run a release before 0.6.0. */
-  readonly mayBeOld: boolean;
+  /** `older` is a release before 0.6.0. */
+  readonly release: "current" | "older" | "unknown";
 }
 
 type ReportedFacts = Pick<ConfigurationReport, "entry_bytes" | "no_tls">;
@@ -49,10 +49,10 @@ export function reportedFacts(
 export function factsIn(
   id: string,
   { entry_bytes = 0, no_tls }: ReportedFacts,
-  { isUp, mayBeOld }: { readonly isUp: boolean; readonly mayBeOld: boolean },
+  { isUp, release }: { readonly isUp: boolean } & Pick<MemberFacts, "release">,
 ): MemberFacts {
   const problem = "it has no usable certificate; quartet client status --json shows why";
-  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined, mayBeOld };
+  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined, release };
 }
 
 /** Why `next` must not follow `present`; undefined if it may. */
@@ -65,7 +65,8 @@ export function changeProblem(
     ringProblem(present, next, members);
   const [before, after] = [configOf({ content: present.content }), configOf({ content: next.content })];
   if (problem !== undefined || !before.ok || !after.ok) return problem;
-  return segmentProblem(before.value.settings, after.value.settings, members) ??
+  return leaseProblem(before.value, after.value, members, next) ??
+    segmentProblem(before.value.settings, after.value.settings, members) ??
     tlsProblem(before.value.settings, after.value.settings, members);
 }
 
@@ -76,9 +77,37 @@ export function forceProblem(present: Agreed, voting: readonly string[]): Object
   return { message: `nothing has changed: most of ${voters.join(" ")} answer, so leave out --force` };
 }
 
+/** The members that stay, and are not known to run 0.6.0 or later. */
+function mayBeOld(members: readonly MemberFacts[], next: Agreed): string[] {
+  return members.filter(({ id, release }) => release !== "current" && !next.gone?.includes(id)).map((
+    { id },
+  ) => id);
+}
+
+/** Releases before 0.6.0 cannot start with `leader_lease`. */
+function leaseProblem(
+  before: ClusterConfig,
+  after: ClusterConfig,
+  members: readonly MemberFacts[],
+  next: Agreed,
+): Objection | undefined {
+  const leased = [...after.keyspaces.values()].filter(({ leaderLease }) => leaderLease);
+  const isNew = leased.some(({ name }) => !before.keyspaces.get(name)?.leaderLease);
+  // Before its first change a cluster has agreed on nothing, so the key may come from the proposer's file alone.
+  const suspects = isNew ? members : members.filter(({ release }) => release === "older");
+  const old = leased.length > 0 ? mayBeOld(suspects, next) : [];
+  if (old.length === 0) return undefined;
+  return advised(
+    `nothing has changed: ${
+      old.join(" ")
+    } may run a release before 0.6.0, which cannot start with leader_lease`,
+    "upgrade and start all replicas first",
+  );
+}
+
 /** Releases before 0.6.0 no longer find byte keys whose cells have changed, and so lose them in a move (HAZARD H36). */
 function ringProblem(present: Agreed, next: Agreed, members: readonly MemberFacts[]): Objection | undefined {
-  const old = members.filter(({ id, mayBeOld }) => mayBeOld && !next.gone?.includes(id)).map(({ id }) => id);
+  const old = mayBeOld(members, next);
   const name = old.length > 0 ? keyspaceWithOtherCells(present, next) : undefined;
   if (name === undefined) return undefined;
   return advised(

@@ -45,6 +45,8 @@ export interface Failure {
   readonly context?: string;
   readonly session?: string;
   readonly maybe_stale?: true;
+  /** With `not_found`: see `Receipt.lease`. */
+  readonly lease?: true;
   /** With `compacted` in a strong keyspace: the oldest cursor from which the replica can resume, if any. */
   readonly next?: string;
   /** With a definite `timeout` of a write that has missed its `deadline_stamp`: the coordinator's clock. */

@@ -45,6 +45,8 @@ export interface Receipt {
   readonly session?: string;
   /** The answer may lack writes that the session has seen. */
   readonly maybe_stale?: true;
+  /** The leader has answered alone, because it held a lease (`leader_lease`). */
+  readonly lease?: true;
 }
 
 /** One version of a key, with its value. */

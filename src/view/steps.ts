@@ -9,7 +9,7 @@ const SENTENCES: Readonly<Record<TraceWord, (step: TraceStep) => string>> = {
   forwarded: (step) => `forwarded the request to ${names(step)}, the coordinator`,
   parked: () => "waits until its clock is saved to disk",
   logged: () => "appended the write to the log, as the leader",
-  confirmed: () => "confirmed its leadership with a majority",
+  confirmed: ({ message = "with a majority" }) => `confirmed its leadership ${message}`,
   stamped: (step) => `assigned version ${held(step)}`,
   asked: (step) => `asked ${names(step)}`,
   not_asked: (step) => `did not ask ${names(step)}: not alive`,

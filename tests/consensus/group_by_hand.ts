@@ -20,6 +20,8 @@ interface Member {
   /** Whether its saves wait for the command `save`. */
   isSlow: boolean;
   saves: Save[];
+  /** What its wall clock has gained on the monotonic one. */
+  wallMs: number;
   /** Its latest reported state. */
   reported: string;
 }
@@ -56,6 +58,8 @@ const HEARTBEAT_MS = 100;
  * | `slow r1`, `save r1`, `refuse r1` | the disk of r1 is slow, stores the pending writes, or has no room |
  * | `crash r1`, `start r1` | the process stops, or starts from its disk; a new name has an empty one |
  * | `propose r1 a b`, `read r1 x`, `transfer r1 r2`, `compact r1` | calls this method of r1 |
+ * | `leases on`, `lease r1` | switches the setting; reports whether r1 holds a lease |
+ * | `wall r1 500` | the wall clock of r1 jumps, as after a sleep |
  * | `members r1 voters=r1,r2 learners=r3` | proposes a new membership |
  *
  * A log is printed as the terms of its entries: in `[2] 3 3a 4*` two entries are compacted, then come the
@@ -68,6 +72,7 @@ export class GroupByHand {
   #nowMs = 0;
   #startCount = 0;
   #batch = 8;
+  #hasLeases = false;
   #inFlight: Parcel[] = [];
   readonly #cut = new Set<MemberName>();
   /** By ticket: the name of each read, and the commit index when it arrived. */
@@ -157,6 +162,15 @@ export class GroupByHand {
         return this.#act(first, (raft) => {
           if (!raft.transfer(second || undefined)) this.#lines.push(`${first} refuses the transfer`);
         });
+      case "leases":
+        this.#hasLeases = first === "on";
+        return;
+      case "lease":
+        this.#lines.push(`${first} has ${this.#member(first).raft!.useLease() ? "a" : "no"} lease`);
+        return;
+      case "wall":
+        this.#member(first).wallMs += Number(second);
+        return;
       case "compact":
         return this.#compact(this.#member(first));
       case "members": {
@@ -186,7 +200,15 @@ export class GroupByHand {
 
   #add(name: MemberName, begin: LogBegin): void {
     const disk = { state: { term: 0, vote: undefined }, begin, entries: [] };
-    this.#members.set(name, { name, raft: undefined, disk, isSlow: false, saves: [], reported: "" });
+    this.#members.set(name, {
+      name,
+      raft: undefined,
+      disk,
+      isSlow: false,
+      saves: [],
+      wallMs: 0,
+      reported: "",
+    });
   }
 
   #member(name: MemberName): Member {
@@ -206,6 +228,10 @@ export class GroupByHand {
       random: Random.of(this.#seed, `start ${++this.#startCount}`),
       electionTimeoutMs: TIMEOUT_MS,
       batch: { countMax: this.#batch, bytesMax: 1000, sizeOf: () => 10 },
+      lease: {
+        isOn: () => this.#hasLeases,
+        now: () => ({ monotonicMs: this.#nowMs, wallMs: this.#nowMs + member.wallMs }),
+      },
       witness: this.#watch,
     });
     this.#act(name, (raft) => raft.tick(this.#nowMs));

@@ -88,6 +88,7 @@ export class RaftStage {
       random: this.random.fork(),
       electionTimeoutMs: TIMEOUT_MS,
       batch: { countMax: 8, bytesMax: 1000, sizeOf: () => 10 },
+      lease: { isOn: () => false, now: () => ({ monotonicMs: this.queue.nowMs, wallMs: this.queue.nowMs }) },
       witness: this.watch,
     });
     const tick = (): void => {

@@ -1,7 +1,7 @@
 /** Tests of `src/placement/guards.ts`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { afterChange } from "../../src/placement/changes.ts";
-import { changeProblem } from "../../src/placement/guards.ts";
+import { changeProblem, type MemberFacts } from "../../src/placement/guards.ts";
 import type { Agreed } from "../../src/protocol/agreed.ts";
 
 function contentOf(ids: string): Agreed["content"] {
@@ -38,4 +38,20 @@ Deno.test("All replicas of a key cannot be declared gone, neither at once nor on
   const [moving, refusal] = change(four, "r2 r3 r4", ["r1"]);
   assertEquals(refusal, undefined);
   assertStringIncludes(change(moving, "r3 r4", ["r2"])[1]!, "an empty one as r2");
+});
+
+Deno.test("A lease is refused until all members are known to run 0.6.0, and switching it off removes its key", () => {
+  const ledger = (more: object): Agreed["content"] => ({
+    ...contentOf("r1 r2"),
+    keyspace: { main: { mode: "strong", ...more } },
+  });
+  const [off, on] = [{ content: ledger({}) }, { content: ledger({ leader_lease: true }) }];
+  const refusalOf = (present: Agreed, next: Agreed, release: MemberFacts["release"]): string | undefined =>
+    changeProblem(present, next, [{ id: "r2", entryBytes: 0, tlsProblem: undefined, release }])?.message;
+  assertStringIncludes(refusalOf(off, on, "older")!, "r2 may run a release before 0.6.0");
+  assertStringIncludes(refusalOf(off, on, "unknown")!, "leader_lease");
+  assertStringIncludes(refusalOf(on, on, "older")!, "leader_lease");
+  assertEquals([refusalOf(off, on, "current"), refusalOf(on, on, "unknown")], [undefined, undefined]);
+  assertEquals(refusalOf(on, off, "older"), undefined);
+  assertEquals(afterChange(on, { content: ledger({ leader_lease: false }) }), { ok: true, value: off });
 });

@@ -16,7 +16,7 @@ import {
   membersOf,
 } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { type Edit, editsBetween, editsText, withEdits } from "../../config/edits.ts";
+import { type Edit, editsBetween, editsText, withEdits, withoutUnusedKeys } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
@@ -117,7 +117,11 @@ export async function changeConfiguration(
   const current = newest.value;
   const content = edit(current, views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id));
   if (!content.ok) return refuse(content.failure);
-  const planned = await planChange(call, { current, content: content.value, views }, options);
+  const planned = await planChange(
+    call,
+    { current, content: withoutUnusedKeys(content.value), views },
+    options,
+  );
   if (!planned.ok) return refuse(planned.failure);
   const { plan, request, replicas, refusal } = planned.value;
   const wereDown = views.filter(isDown).map(({ replica }) => replica.id);
@@ -292,7 +296,7 @@ async function planChange(
     id,
     entryBytes: storage?.entry_bytes_max ?? 0,
     tlsProblem: security?.problem,
-    mayBeOld: /^0\.[1-5]\./.test(version),
+    release: /^0\.[1-5]\./.test(version) ? "older" as const : "current" as const,
   }));
   const next = afterChange(current, { content, gone, purge, accept_loss: incomplete });
   if (next.ok && before.members.some(({ id }) => !replicas.includes(id))) {

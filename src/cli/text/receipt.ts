@@ -62,13 +62,15 @@ export function receiptText(
   return joinParts(parts, widthMax);
 }
 
+const BY_LEASE = "by lease";
 const OWN_COPY = "ONE: its own copy, may be stale";
 
 /** The level, such as `TWO of 4`, or `LINEARIZABLE, 2 of 3 needed` for a write to a strong keyspace. */
 function levelText(
-  { level, required, copies }: Receipt,
+  { level, required, copies, lease }: Receipt,
   { isRead, isOwnCopy }: { readonly isRead: boolean; readonly isOwnCopy: boolean },
 ): string {
+  if (lease) return `${level}, ${BY_LEASE}`;
   if (level === "LINEARIZABLE") return isRead ? level : `${level}, ${required} of ${copies} needed`;
   return isOwnCopy ? OWN_COPY : `${level} of ${copies}`;
 }
@@ -116,7 +118,8 @@ export function failureText(
 ): string {
   const parts = [`${paint.red(failure.code)}: ${printable(failure.message)}`];
   if (failure.acked !== undefined && failure.acked.length > 0) {
-    parts.push(`${ackedText(failure.acked, isRead)}${isOwnCopy ? ` (${OWN_COPY})` : ""}`);
+    const how = failure.lease ? BY_LEASE : isOwnCopy && OWN_COPY;
+    parts.push(`${ackedText(failure.acked, isRead)}${how ? ` (${how})` : ""}`);
   }
   if (failure.version !== undefined) {
     const isWritten = failure.code === "conflict" || failure.version.expires_ms !== undefined;

@@ -30,6 +30,7 @@ export function keyspaceOf(placement: PlacementConfig, members: readonly Replica
     siblings: false,
     siblingsMax: 1,
     coordination: "asked",
+    leaderLease: false,
   } as const;
   return new Keyspace({ ...placement, ...rest }, members);
 }

@@ -55,6 +55,8 @@ const STEPS = {
   description: "the steps of the request; only with `trace=true`",
 };
 
+const LEASE = { const: true, description: "the leader answered alone, because it held a lease" };
+
 const RECEIPT: SchemasOf<Receipt> = {
   coordinator: text,
   keyspace: text,
@@ -78,6 +80,7 @@ const RECEIPT: SchemasOf<Receipt> = {
     const: true,
     description: "the response may lack writes of the session: no live replica had all of them",
   },
+  "lease?": LEASE,
 };
 
 const KEY = { oneOf: [text, count], description: "text, or a number if the keyspace has byte keys" };
@@ -192,6 +195,7 @@ const FAILURE: SchemasOf<Omit<Failure, "definite" | "clock_stamp"> & { readonly 
   "context?": text,
   "session?": text,
   "maybe_stale?": { const: true },
+  "lease?": LEASE,
   "next?": { ...text, description: "with `compacted`: the oldest cursor that works" },
   "trace?": STEPS,
 };

@@ -20,7 +20,14 @@ import {
   memberTables,
 } from "../../config/agreed.ts";
 import { asChosen, type ClusterConfig, isLoopback } from "../../config/cluster.ts";
-import { type Edit, editGroups, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
+import {
+  type Edit,
+  editGroups,
+  editsBetween,
+  placingEdits,
+  withEdits,
+  withoutUnusedKeys,
+} from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -252,7 +259,9 @@ export function withLearned(
 function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredConfiguration {
   const edits = editsBetween(stored.file, file);
   const { content } = stored.vote.chosen.value;
-  const open = editsBetween(content, withEdits(content, edits)).map(({ path }) => path.join());
+  const open = editsBetween(content, withoutUnusedKeys(withEdits(content, edits))).map(({ path }) =>
+    path.join()
+  );
   return { ...stored, file: withEdits(stored.file, edits.filter(({ path }) => !open.includes(path.join()))) };
 }
 

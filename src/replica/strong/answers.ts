@@ -33,6 +33,14 @@ export interface LogPlace {
   readonly index: number;
   readonly acked: readonly ReplicaId[];
   readonly owed: readonly ReplicaId[];
+  /** Whether a transaction that only reads was answered under a lease. */
+  readonly isLeased?: boolean;
+}
+
+/** What the receipt of a get says about its answer. */
+export interface ReadKind {
+  readonly maybeStale?: boolean;
+  readonly isLeased?: boolean;
 }
 
 /** Builds the answer to a write or a read-only transaction from its outcome. */
@@ -90,7 +98,7 @@ function nameOf({ stamp, origin, expires }: Partial<HeldValue>): VersionName | u
 function receiptOfWrite(
   asked: AnsweredRequest,
   version: Partial<HeldValue>,
-  { index, acked, owed }: LogPlace,
+  { index, acked, owed, isLeased }: LogPlace,
   { isNew, seen = 0 }: {
     readonly isNew: boolean;
     /** The greatest stamp of the versions that the request has read. */
@@ -103,6 +111,7 @@ function receiptOfWrite(
     owed,
     version: nameOf(version),
     created: isNew || undefined,
+    lease: isLeased || undefined,
     session: sessionAfter(asked, stamp, index),
   };
 }
@@ -148,11 +157,16 @@ function conflictText(expect: Expectation | undefined, stamp: Stamp | undefined)
 export function valueAnswer(
   asked: AnsweredRequest,
   held: HeldValue | undefined,
-  { index, maybeStale }: { readonly index: number; readonly maybeStale: boolean },
+  index: number,
+  { maybeStale, isLeased }: ReadKind,
 ): Result<Reply, Failure> {
   const { causal, key, level, keyspace, selfId } = asked;
   const stamp = Math.max(greatestOf(causal), held?.stamp ?? 0) + 1;
-  const tokens = { session: sessionAfter(asked, stamp, index), maybe_stale: maybeStale || undefined };
+  const tokens = {
+    session: sessionAfter(asked, stamp, index),
+    maybe_stale: maybeStale || undefined,
+    lease: isLeased || undefined,
+  };
   if (held !== undefined) {
     const receipt = { ...receiptOf(asked, [selfId]), version: versionName(held), ...tokens };
     return ok({ kind: "value", value: held.value, receipt });

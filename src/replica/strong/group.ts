@@ -35,6 +35,9 @@ import type { Problem } from "./states.ts";
 /** A group that has a majority elects a leader within this many election timeouts. */
 const LISTENED_ELECTIONS = 4;
 
+/** Why a leader may answer a read; `lost` if it no longer leads. */
+export type ReadProof = "lease" | "round" | "lost";
+
 /** One group on one replica. */
 export class Group {
   readonly #options: GroupOptions;
@@ -284,14 +287,20 @@ export class Group {
   }
 
   /**
-   * Runs `then(true)` when a majority has confirmed this leader and all earlier commits are applied, or
-   * `then(false)` when the leadership is lost. Returns false if this replica is not the leader.
+   * Runs `then` when this replica's state is known to be the latest: at once under a lease, and otherwise when a
+   * majority has confirmed this leader and all earlier commits are applied. `then` must read the state before it
+   * returns, because a lease may end at any time. Requires: this replica is serving.
    */
-  read(then: (isRead: boolean) => void, waiting: Waiting): boolean {
-    if (this.#member.raft?.role !== "leader") return false;
-    const ticket = this.#member.waits.addRead(then, waiting);
-    this.#member.act((raft) => raft.read(ticket));
-    return true;
+  read(then: (proof: ReadProof) => void, waiting: Waiting): void {
+    const member = this.#member;
+    const raft = member.raft!;
+    if (member.appliedIndex >= raft.commit && raft.useLease()) {
+      // The end of this turn may have to renew the lease.
+      this.#options.wake();
+      return then("lease");
+    }
+    const ticket = member.waits.addRead((isRead) => then(isRead ? "round" : "lost"), waiting);
+    member.act(() => raft.read(ticket));
   }
 
   /** Runs `then` when the entry at `index` is applied. */

@@ -63,7 +63,7 @@ export function directoryOf(
 
 /** Creates the `Raft` of a member from its stored state. */
 export function raftOf(
-  { core, seed, witness }: GroupOptions,
+  { core, keyspace: { name }, seed, witness }: GroupOptions,
   { self, state, log, commit }: {
     readonly self: MemberName;
     readonly state: HardState;
@@ -85,6 +85,10 @@ export function raftOf(
       sizeOf: entryBytes,
     },
     isDown: (name) => !core.peers.isAlive(replicaOf(name)),
+    lease: {
+      isOn: () => core.config.keyspaces.get(name)?.leaderLease === true,
+      now: () => core.queue.now,
+    },
     witness,
   });
 }

@@ -26,7 +26,7 @@ import { type HeldEntry, pageBounds, pageEntry, parseScanRange, readPage } from 
 import type { Decision, TransactionCommand } from "../../messages/command.ts";
 import type { ForwardedMessage } from "../../messages/copies.ts";
 import { greatestOf } from "../sessions/tokens.ts";
-import { isDecision, pageAnswer, valueAnswer, writeAnswer } from "./answers.ts";
+import { isDecision, pageAnswer, type ReadKind, valueAnswer, writeAnswer } from "./answers.ts";
 import { hasLevel, seenIndex, type StrongAsked, valueChars } from "./asked.ts";
 import type { Group } from "./group.ts";
 import { Expirations } from "./expirations.ts";
@@ -44,6 +44,8 @@ const FIRST_TIMEOUTS = 5;
 
 /** Added to the first request id (`round`), so that the ids differ from those of other requests to peers. */
 const ROUNDS_BEGIN = 2 ** 50;
+
+const BY_LEASE = "by its lease";
 
 const NOT_SENT: Pending["open"] = [];
 
@@ -315,7 +317,7 @@ export class StrongRequests {
     pending.isLocal = true;
     group.onceApplied(seen, () => {
       if (pending.asked.request.op === "scan") this.#page(pending, group);
-      else this.#value(pending, group, { maybeStale: false });
+      else this.#value(pending, group, {});
     }, pending);
   }
 
@@ -326,13 +328,14 @@ export class StrongRequests {
     switch (request.op) {
       case "get":
       case "scan":
-        group.read((isRead) => {
-          if (!isRead) return this.#onLeadershipLost(pending);
-          pending.asked.trace?.step("confirmed");
+        group.read((proof) => {
+          if (proof === "lost") return this.#onLeadershipLost(pending);
+          const isLeased = proof === "lease";
+          pending.asked.trace?.step("confirmed", isLeased ? { message: BY_LEASE } : {});
           if (request.op === "scan") return this.#page(pending, group);
           const key = pending.asked.keyspace.wireKey(pending.asked.key);
           this.#expirations.settle(group, [key], (lost) => {
-            if (lost === undefined) this.#value(pending, group, { maybeStale: false });
+            if (lost === undefined) this.#value(pending, group, { isLeased });
             else this.#onNotApplied(pending, lost);
           });
         }, pending);
@@ -379,12 +382,12 @@ export class StrongRequests {
   /** Answers a transaction that only reads, without adding an entry to the log. */
   #evaluate(pending: Pending, group: Group, transaction: TransactionCommand): void {
     const { selfId } = this.#core;
-    group.read((isRead) => {
-      if (!isRead) return this.#onLeadershipLost(pending);
+    group.read((proof) => {
+      if (proof === "lost") return this.#onLeadershipLost(pending);
       this.#expirations.settle(group, keysIn(transaction), (unsettled) => {
         if (unsettled !== undefined) return this.#onNotApplied(pending, unsettled);
         const { outcome } = group.state.evaluate(transaction);
-        const place = { index: group.appliedIndex, acked: [selfId], owed: [] };
+        const place = { index: group.appliedIndex, acked: [selfId], owed: [], isLeased: proof === "lease" };
         const { request } = pending.asked;
         if (request.op === "txn") {
           this.#end(pending, writeAnswer(this.#answeredRequest(pending), request, outcome, place));
@@ -435,10 +438,10 @@ export class StrongRequests {
     this.#end(pending, ok({ kind: "led", keyspace: keyspace.name, leader, term }));
   }
 
-  #value(pending: Pending, group: Group, { maybeStale }: { readonly maybeStale: boolean }): void {
+  #value(pending: Pending, group: Group, how: ReadKind): void {
     const asked = this.#answeredRequest(pending);
     const index = group.appliedIndex;
-    this.#end(pending, valueAnswer(asked, group.state.get(asked.key), { index, maybeStale }));
+    this.#end(pending, valueAnswer(asked, group.state.get(asked.key), index, how));
   }
 
   #page(pending: Pending, group: Group): void {

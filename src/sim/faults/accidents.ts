@@ -138,6 +138,13 @@ export class Accidents {
         this.note(fault, "paused");
         for (const replica of victims) replica.pause();
         return this.#end(fault, () => victims.forEach((replica) => replica.resume()));
+      case "sleep":
+        this.note(fault, "asleep");
+        for (const replica of victims) replica.sleep();
+        return this.#end(fault, () => victims.forEach((replica) => replica.resume()));
+      case "handover":
+        this.note(fault, "asked to hand over");
+        return victims.forEach((replica) => replica.handOver());
       case "partition":
         return this.#cut(fault, { isBothWays: true });
       case "one_way":

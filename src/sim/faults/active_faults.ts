@@ -32,6 +32,7 @@ const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?
   restore: { as: "down" },
   edit: { as: "down" },
   pause: { as: "paused" },
+  sleep: { as: "asleep" },
   partition: { as: "cut", way: "from" },
   one_way: { as: "cut one way", way: "to" },
   slow_link: { as: "slow", way: "to" },
@@ -43,7 +44,7 @@ const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?
 };
 
 /** Kinds of faults that end when the replica's process exits. */
-const OF_PROCESSES = ["pause", "delay", "drop"];
+const OF_PROCESSES = ["pause", "sleep", "delay", "drop"];
 
 /** The active faults of one cluster. */
 export class ActiveFaults {

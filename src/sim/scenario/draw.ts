@@ -14,6 +14,7 @@ import { withClockSteps } from "./draw_clock_steps.ts";
 import { ConfigDraw, editsOf, type Tables, type Values } from "./draw_config.ts";
 import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS, withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
+import { withLeaseFaults } from "./draw_lease.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
 import { withBusyProgram, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
@@ -61,6 +62,8 @@ export interface DrawOptions {
   readonly library?: boolean;
   /** Whether replicas are far apart, and refilled. By default only if no option but `moves` is given. */
   readonly regions?: boolean;
+  /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
+  readonly lease?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
   /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
@@ -112,6 +115,9 @@ const WITHOUT_FILE: DrawOptions = {
 
 /** Share of the seeds without any option that have such a cluster, with no fault and equal clocks. */
 const CALM_WITHOUT_FILE_PER_MILLE = 30;
+
+/** Share of the seeds without any option whose faults aim at a lease. Other seeds may draw the setting too. */
+const LEASE_PER_MILLE = 60;
 
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
@@ -176,14 +182,20 @@ interface DrawnKeyspace extends StepKeyspace {
 
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
+  if (given.lease) return drawLeased(seed, given);
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
   if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) {
     return withBacklogs(drawWithOptions(seed, { library: true, faults: [] }));
   }
   if (Random.of(seed, "calm").chance(CALM_WITHOUT_FILE_PER_MILLE)) return drawCalmWithoutFile(seed);
+  if (Random.of(seed, "has lease").chance(LEASE_PER_MILLE)) return drawLeased(seed, { lease: true });
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : scenario;
+}
+
+function drawLeased(seed: number, given: DrawOptions): Scenario {
+  return withLeaseFaults(drawWithOptions(seed, { mode: "strong", ...given }));
 }
 
 /** A cluster of a course: requests at ONE, coordinated in turns, by replicas or through proxies. */
@@ -333,7 +345,11 @@ function drawCluster(seed: number, options: DrawOptions): DrawnCluster {
     const suitsLibrary = options.library === true && random.chance(SUITS_LIBRARY_PER_MILLE);
     const suited = { keys: "text", partitioner: "all", coordination: "asked", replication: replicas };
     const given = options.mode === "strong" || !suitsLibrary ? {} : suited;
-    return draw.withKeyspace(tables, name, { mode: options.mode ?? "eventual", ...given });
+    return draw.withKeyspace(tables, name, {
+      mode: options.mode ?? "eventual",
+      leader_lease: options.lease,
+      ...given,
+    });
   };
   let first = withKeyspace(draw.first(replicas), "main");
   if (random.chance(300)) first = withKeyspace(first, "items");

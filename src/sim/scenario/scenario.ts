@@ -209,6 +209,10 @@ export const FAULT_KINDS = [
   "move",
   /** `replicas` restart with the files that they have, in which one timeout is changed. */
   "edit",
+  /** The machine sleeps: a pause during which its monotonic clock stands still. */
+  "sleep",
+  /** `replicas` hand over the strong keyspaces that they lead. */
+  "handover",
 ] as const;
 
 /** A kind of fault. */

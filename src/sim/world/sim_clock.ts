@@ -1,6 +1,6 @@
 /**
- * The monotonic clock and the wall clock of a simulated machine. Both clocks may drift, and the wall clock
- * can be set.
+ * The monotonic clock and the wall clock of a simulated machine. Both clocks run at the machine's own rate. The
+ * wall clock can be set, and the monotonic clock stands still while the machine sleeps.
  * @module
  */
 import type { Now } from "../../ports.ts";
@@ -12,6 +12,9 @@ export const SIM_EPOCH_MS = 1_750_000_000_000;
 export class SimClock {
   readonly #driftPpm: number;
   #skewMs: number;
+  #sleptMs = 0;
+  /** The reading of the monotonic clock, while the machine sleeps. */
+  #stoppedMs: number | undefined;
   /** Invariant: the minimum and maximum of all skews sampled so far. */
   #leastMs: number;
   #greatestMs: number;
@@ -26,7 +29,22 @@ export class SimClock {
   /** The readings of both clocks at the true time `trueMs`. */
   now(trueMs: number): Now {
     const passedMs = trueMs + trueMs * this.#driftPpm / 1_000_000;
-    return { monotonicMs: passedMs, wallMs: Math.floor(SIM_EPOCH_MS + passedMs + this.#skewMs) };
+    return {
+      monotonicMs: this.#stoppedMs ?? passedMs - this.#sleptMs,
+      wallMs: Math.floor(SIM_EPOCH_MS + passedMs + this.#skewMs),
+    };
+  }
+
+  sleep(trueMs: number): void {
+    this.#stoppedMs = this.now(trueMs).monotonicMs;
+  }
+
+  /** Ends a sleep, if there is one. */
+  wake(trueMs: number): void {
+    const stoppedMs = this.#stoppedMs;
+    if (stoppedMs === undefined) return;
+    this.#stoppedMs = undefined;
+    this.#sleptMs += this.now(trueMs).monotonicMs - stoppedMs;
   }
 
   /** Sets the wall clock to `skewMs` ahead of true time. */

@@ -155,6 +155,8 @@ export class SimReplica implements SimEndpoint {
   #isUp = false;
   #isStarting = false;
   #isPaused = false;
+  /** Requests without a client have negative ids. */
+  #lastOwnId = 0;
   #hintsDropped = 0;
   #damage = new SimDamage();
   #shown: Shown = new Map();
@@ -455,6 +457,7 @@ export class SimReplica implements SimEndpoint {
     this.#isUp = false;
     this.#isStarting = false;
     this.#isPaused = false;
+    this.clock.wake(this.#world.queue.nowMs);
     this.#missed = [];
     this.#engine = undefined;
     this.#leaves = undefined;
@@ -484,8 +487,22 @@ export class SimReplica implements SimEndpoint {
     if (this.#isUp) this.#isPaused = true;
   }
 
+  /** Pauses the whole machine, whose monotonic clock then stands still. */
+  sleep(): void {
+    this.pause();
+    if (this.#isPaused) this.clock.sleep(this.#world.queue.nowMs);
+  }
+
+  /** Asks for a leadership transfer in each strong keyspace that this replica leads. */
+  handOver(): void {
+    for (const { keyspace } of this.groups.filter(({ role }) => role === "leader")) {
+      this.#feed({ kind: "request", id: --this.#lastOwnId, request: { op: "transfer", keyspace } });
+    }
+  }
+
   /** Resumes a paused process. */
   resume(): void {
+    this.clock.wake(this.#world.queue.nowMs);
     this.#isPaused = false;
     for (const run of this.#missed.splice(0)) run();
   }

@@ -5,7 +5,8 @@
  * Wire format: only append.
  * @module
  */
-import type { Entry, Membership } from "../../consensus/messages.ts";
+import { PROMISE_MS_MAX } from "../../consensus/lease.ts";
+import type { Entry, LeasePromise, LeaseRequest, Membership } from "../../consensus/messages.ts";
 import { ENTRIES_MAX, EXPIRED_KEYS_MAX, MEMBERS_MAX, SNAPSHOT_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Expectation, Once } from "../../protocol/request.ts";
 import type { Command } from "../../messages/command.ts";
@@ -69,9 +70,11 @@ function isBody(body: Fields): body is Fields & GroupBody {
     case "append":
       return isCount(body.term) && isCount(body.previous_index) && isCount(body.previous_term) &&
         isCount(body.commit) && isCount(body.round) && isOptional(body.known, isTrue) &&
+        isOptional(body.lease, isLeaseRequest) &&
         areEntries(body.entries);
     case "appended":
       return isCount(body.term) && isCount(body.match) && isCount(body.round) &&
+        isOptional(body.promise, isPromise) &&
         (body.rejected === undefined ||
           isFields(body.rejected) && isCount(body.rejected.index) && isCount(body.rejected.next));
     case "request_vote":
@@ -87,6 +90,14 @@ function isBody(body: Fields): body is Fields & GroupBody {
     default:
       return SMALL_BODIES.some((shape) => shape.is(body));
   }
+}
+
+function isLeaseRequest(value: unknown): value is LeaseRequest {
+  return isFields(value) && isCount(value.monotonic_ms) && isCount(value.wall_ms);
+}
+
+function isPromise(value: unknown): value is LeasePromise {
+  return isFields(value) && isLeaseRequest(value.sent) && isCount(value.ms) && value.ms <= PROMISE_MS_MAX;
 }
 
 function areEntries(value: unknown): value is readonly Entry<Command>[] {

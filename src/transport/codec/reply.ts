@@ -172,6 +172,7 @@ const RARE_FIELDS = Object.keys(
     context: true,
     session: true,
     maybe_stale: true,
+    lease: true,
   } satisfies Record<RareField, true>,
 ) as RareField[];
 
@@ -209,6 +210,7 @@ function failureFields(id: WireId | null | undefined, failure: Failure): Fields 
     context: failure.context,
     session: failure.session,
     maybe_stale: failure.maybe_stale,
+    lease: failure.lease,
     advice: failure.advice,
     remedy: failure.remedy,
     next: failure.next,
@@ -266,6 +268,7 @@ function decodeFailure(input: Fields): Result<Reply, Failure> | undefined {
     siblings,
     trace,
     ...causal,
+    lease: flag(input.lease),
     next: input.next,
     clock_stamp: isCount(input.clock_stamp) ? input.clock_stamp : undefined,
     advice: isString(input.advice) ? input.advice : undefined,
@@ -381,6 +384,7 @@ function decodeReceipt(input: Fields): Receipt | undefined {
     superseded_by,
     trace,
     ...causal,
+    lease: flag(input.lease),
   });
 }
 

@@ -1,0 +1,114 @@
+/**
+ * Aims faults at a leader lease (HAZARD H37). Each episode tries to get a second leader elected while the first one
+ * still answers. Meanwhile one key is read through every replica, and written through every replica.
+ * @module
+ */
+import { Random } from "../../base/random.ts";
+import { loadSteps } from "../clients/load.ts";
+import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
+
+/** Two clocks then differ by up to 8 %, and the margin of a lease is 10 %. */
+const DRIFT_PPM_MAX = 40_000;
+
+const FIRST_MS = 3000;
+const EPISODE_MS = 5500;
+
+/** The probes begin shortly before an episode, so that the leader has a lease. */
+const PROBES = { beforeMs: 150, forMs: 1650, getEveryMs: 55, putEveryMs: 165 };
+const PROBE_CLIENTS_FROM = 100;
+
+/** The share of the other requests that stays. */
+const KEPT_PER_MILLE = 300;
+
+type Partly = Pick<Fault, "kind"> & Partial<Fault>;
+
+const LEADER = ["leader"];
+
+/** The faults of each kind of episode, with times from its beginning. */
+const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
+  // The followers lose their connections, and would elect another leader at once.
+  () => [...brokenConnections(), { kind: "partition", replicas: LEADER, atMs: 1, forMs: 2000 }],
+  // All followers restart, and forget what they have promised.
+  (random) => [
+    { kind: "partition", replicas: LEADER, forMs: 2000 },
+    {
+      kind: "kill",
+      replicas: ["follower", "follower", "follower", "follower"],
+      atMs: 1,
+      forMs: 1 + random.below(50),
+    },
+  ],
+  (random) => [{ kind: "sleep", replicas: LEADER, forMs: 500 + random.below(2500) }],
+  (
+    random,
+  ) => [...brokenConnections(), { kind: "sleep", replicas: LEADER, atMs: 1, forMs: 600 + random.below(600) }],
+  (
+    random,
+  ) => [...brokenConnections(), {
+    kind: "pause",
+    replicas: LEADER,
+    atMs: 1,
+    forMs: 300 + random.below(1200),
+  }],
+  // The leader does not learn whether its successor has won.
+  (random) => [
+    { kind: "handover", replicas: LEADER },
+    { kind: "partition", replicas: LEADER, atMs: 1 + random.below(20), forMs: 2000 },
+  ],
+  // The request to take over arrives after the leader has given up on it.
+  (random) => [
+    { kind: "slow_link", replicas: LEADER, delayMs: random.pick([200, 600, 1100]), forMs: 30 },
+    { kind: "handover", replicas: LEADER, atMs: 1 },
+  ],
+];
+
+function brokenConnections(): Partly[] {
+  return [{ kind: "reset", replicas: ["follower", "follower", "follower", "follower"] }];
+}
+
+/** Requires: the keyspace `main` is strong. */
+export function withLeaseFaults(scenario: Scenario): Scenario {
+  const { seed, cluster, phases: { faultsMs } } = scenario;
+  const random = Random.of(seed, "lease");
+  const ids = Array.from({ length: cluster.replicas }, (_, index) => replicaName(index));
+  const faults: Fault[] = [];
+  const steps = scenario.steps.filter(() => random.chance(KEPT_PER_MILLE));
+  for (let fromMs = FIRST_MS; fromMs + EPISODE_MS <= faultsMs; fromMs += EPISODE_MS) {
+    const atMs = fromMs + random.below(1000);
+    for (const fault of random.pick(EPISODES)(random)) {
+      faults.push({ ...NO_FAULT, ...fault, atMs: atMs + (fault.atMs ?? 0) });
+    }
+    steps.push(...probesAt(atMs - PROBES.beforeMs, ids, scenario));
+  }
+  const driftPpmMax = random.pick([0, DRIFT_PPM_MAX]);
+  const clocks = scenario.clocks.map((clock) => ({
+    ...clock,
+    driftPpm: random.between(-driftPpmMax, driftPpmMax),
+  }));
+  return { ...scenario, clocks, faults: [...scenario.faults, ...faults], steps };
+}
+
+/** Each replica has a reader and a writer of its own, so that a request that hangs at one does not stop the others. */
+function probesAt(fromMs: number, ids: readonly string[], { seed, steps }: Scenario): Step[] {
+  const { key } = steps.find(({ keyspace }) => keyspace === "main")!;
+  return ids.flatMap((coordinator, index) =>
+    [PROBES.getEveryMs, PROBES.putEveryMs].flatMap((everyMs, isWriter) => {
+      const requests = PROBES.forMs / everyMs;
+      const load = {
+        requests,
+        fromMs,
+        getPerMille: isWriter ? 0 : 1000,
+        clients: 1,
+        keys: 1,
+        keyspace: "main",
+      };
+      return loadSteps(load, { seed, endMs: fromMs + PROBES.forMs }).map((step) => ({
+        ...step,
+        key,
+        coordinator,
+        client: PROBE_CLIENTS_FROM + 2 * index + isWriter,
+        value: isWriter ? `${coordinator} at ${step.atMs}` : "",
+      }));
+    })
+  );
+}
