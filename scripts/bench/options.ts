@@ -42,6 +42,7 @@ const FLAGS: Flags = {
       "only measure scans, count and backup, beside Redis and the checkout in DIR (. for none); defaults as for --engine",
   },
   ycsb: { value: "W,W", help: "only run these workloads of YCSB: A to F, U (uniform gets), or all" },
+  lease: { help: "give the strong keyspace a leader lease; not with --ycsb" },
   strong: { help: "with --ycsb: use the strong keyspace" },
   checkout: { value: "DIR", help: "with --ycsb: also compare with the checkout in DIR" },
   replicas: { value: "N", help: "with --ycsb: replicas that share the three copies; default: 3" },
@@ -123,9 +124,9 @@ export const parseBenchOptions = (args: readonly string[]) => {
     throw new UsageError(`--${stray} needs --ycsb`);
   }
   const hasRecords = mode === "ycsb" || mode === "grow";
-  const unused = ["ops", "connections", "coordinator", "generators", "binary", "syncs"].find((name) =>
-    flags.has(name)
-  );
+  const unused = ["ops", "connections", "coordinator", "generators", "binary", "syncs", "lease"].find((
+    name,
+  ) => flags.has(name));
   if (hasRecords && unused !== undefined) {
     throw new UsageError(`--${mode} and --${unused} cannot be combined`);
   }
@@ -145,6 +146,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
       : replicaIds.length,
     workloads: letters.filter((letter) => chosen.includes(letter) || chosen.includes("all")),
     isStrong: flags.has("strong"),
+    hasLease: flags.has("lease"),
     operations: operationNames.split(",").map((name) => operationOf(name)!),
     clientCounts: integers(
       "clients",

@@ -52,10 +52,14 @@ export function headerLines(machine: Machine, binary: string): string[] {
 }
 
 /** One line that describes the load. */
-function loadLine({ rounds, seconds, connections, coordinator, generatorCount }: Results["load"]): string {
+function loadLine(
+  { rounds, seconds, connections, coordinator, generatorCount, hasLease }: Results["load"],
+): string {
   const processes = `${generatorCount} load process${generatorCount === 1 ? "" : "es"}`;
   const target = `connections: ${connections}, coordinator: ${coordinator}`;
-  return `${plural(rounds, "round")} of ${seconds} s, ${target}, ${processes}`;
+  return `${plural(rounds, "round")} of ${seconds} s, ${target}, ${processes}${
+    hasLease ? ", with a lease" : ""
+  }`;
 }
 
 /** Formats the load parameters and the results table, followed by the warnings. */

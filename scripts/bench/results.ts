@@ -20,6 +20,7 @@ export interface Results {
     readonly coordinator: string;
     /** Whether client libraries have made the requests. */
     readonly isLibrary?: true;
+    readonly hasLease?: true;
     /** The file name of the compiled binary, or `source`. */
     readonly binary: string;
   };
@@ -54,6 +55,7 @@ export function resultsOf(machine: Machine, options: BenchOptions, rows: readonl
       options.isLibrary ? "one at random" : "each in turn",
     ),
     ...options.isLibrary && { isLibrary: true as const },
+    ...options.hasLease && { hasLease: true as const },
     binary: basename(binary ?? "source"),
   };
   return { format: FORMAT, takenAt: new Date().toISOString(), machine, load, rows };

@@ -59,7 +59,15 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
     http: true,
     keyspaces: {
       [KEYSPACE]: { keys: "text", replication: replicas },
-      ...(hasLedger && { [LEDGER]: { mode: "strong", keys: "text", replication: 3 } }),
+      ...(hasLedger &&
+        {
+          [LEDGER]: {
+            mode: "strong",
+            keys: "text",
+            replication: 3,
+            ...(options.hasLease && { leader_lease: true }),
+          },
+        }),
     },
   });
   const client = new ClusterClient({ places: cluster.places, secret });
