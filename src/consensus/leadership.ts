@@ -5,8 +5,8 @@
  */
 import { mark } from "../base/mark.ts";
 import type { BatchLimits, RaftEffect } from "./effect.ts";
-import { type LeaseOptions, leaseRequestAt, leftMsOf, PROMISE_MS_MAX } from "./lease.ts";
-import type { Append, Appended, Entry, MemberName } from "./messages.ts";
+import { type LeaseOptions, leaseRequestAt, leftMsOf } from "./lease.ts";
+import { type Append, type Appended, type Entry, type MemberName, PROMISE_MS_MAX } from "./messages.ts";
 import { Progress } from "./progress.ts";
 import { isMajority, majorityOf, reachedByMajority } from "./quorum.ts";
 import type { RaftLog } from "./raft_log.ts";

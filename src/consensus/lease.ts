@@ -24,17 +24,19 @@
  *   has no lease for the rest of its term.
  * @module
  */
-import type { Now } from "../ports.ts";
-import type { LeasePromise, LeaseRequest } from "./messages.ts";
-
-/** The longest promise. Never raise it: a member that has just started relies on this limit. */
-export const PROMISE_MS_MAX = 500;
+import { type LeasePromise, type LeaseRequest, PROMISE_MS_MAX } from "./messages.ts";
 
 /** The part of a promise that the leader uses. The rest allows for clocks that run at different rates. */
 export const LEASE_SHARE = 0.9;
 
 /** A wall clock that has lost more than this time was set back, and may hide a sleep. */
 const SET_BACK_MS = 20;
+
+/** The readings of a machine's two clocks. */
+interface Now {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
 
 /** What a group needs for leases. */
 export interface LeaseOptions {

@@ -56,6 +56,9 @@ export interface LeaseRequest {
   readonly wall_ms: number;
 }
 
+/** The longest promise. Never raise it: a member that has just started relies on this limit. */
+export const PROMISE_MS_MAX = 500;
+
 /** The sender neither stands nor votes for `ms` after the request `sent` has reached it. */
 export interface LeasePromise {
   readonly sent: LeaseRequest;

@@ -43,6 +43,7 @@ Deno.test("A small document gets its defaults", () => {
     siblings: false,
     siblingsMax: 64,
     coordination: "asked",
+    leaderLease: false,
   });
   assertEquals([settings.requestTimeoutMs, settings.valueBytesMax], [2000, 1024 * 1024]);
   assert(settings.lineBytesMax >= 6 * settings.valueBytesMax + 64 * 1024);

@@ -106,7 +106,7 @@ Deno.test("H37: after a restart a member waits out the longest promise, whatever
 Deno.test("H37: so does a member from an older copy, but not one that never had leases", () => {
   const grants = (isOn: boolean): boolean =>
     new Follower({ term: 1, vote: undefined }, { isOn }).grants(1, { term: 2 });
-  assertEquals([grants(true), grants(false)], [false, true]);
+  assertEquals([true, false].map(grants), [false, true]);
 });
 
 Deno.test("H37: a follower promises only when its disk says so, and an answer without a promise gives no lease", () => {

@@ -5,8 +5,13 @@
  * Wire format: only append.
  * @module
  */
-import { PROMISE_MS_MAX } from "../../consensus/lease.ts";
-import type { Entry, LeasePromise, LeaseRequest, Membership } from "../../consensus/messages.ts";
+import {
+  type Entry,
+  type LeasePromise,
+  type LeaseRequest,
+  type Membership,
+  PROMISE_MS_MAX,
+} from "../../consensus/messages.ts";
 import { ENTRIES_MAX, EXPIRED_KEYS_MAX, MEMBERS_MAX, SNAPSHOT_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Expectation, Once } from "../../protocol/request.ts";
 import type { Command } from "../../messages/command.ts";

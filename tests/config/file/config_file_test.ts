@@ -170,7 +170,7 @@ Deno.test("the error for a mistyped key suggests the right one", () => {
   assertEquals(
     problems(GOOD.replace("default_level", "defualt_level")),
     "cluster.toml:31: keyspace.main.defualt_level: unknown key; did you mean default_level? known here: mode, keys, " +
-      "partitioner, replication, default_level, read_repair, hinted_handoff, anti_entropy, siblings, siblings_max, coordination",
+      "partitioner, replication, default_level, read_repair, hinted_handoff, anti_entropy, siblings, siblings_max, coordination, leader_lease",
   );
 });
 

@@ -4,7 +4,7 @@ import type { Message } from "../../../src/messages/envelope.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
-async function start(leader_lease: boolean, sent: Message[] = []): Promise<SimCluster> {
+async function start(sent: Message[] = [], { leader_lease } = { leader_lease: true }): Promise<SimCluster> {
   const cluster = await SimCluster.start({
     replicas: 3,
     keyspace: { main: { mode: "strong", keys: "text", leader_lease } },
@@ -26,7 +26,7 @@ const GET = { op: "get", key: "k" } as const;
 
 Deno.test("Under a lease the receipts of reads say so, and a stream of gets costs few messages", async () => {
   const sent: Message[] = [];
-  await using cluster = await start(true, sent);
+  await using cluster = await start(sent);
   const follower = cluster.leader === "r1" ? "r2" : "r1";
   assert(await isLeased(cluster, GET, follower));
   assert(await isLeased(cluster, { op: "get", key: "missing" }, follower));
@@ -42,14 +42,14 @@ Deno.test("Under a lease the receipts of reads say so, and a stream of gets cost
 
 Deno.test("Without the setting no message and no receipt mentions a lease", async () => {
   const sent: Message[] = [];
-  await using cluster = await start(false, sent);
+  await using cluster = await start(sent, { leader_lease: false });
   assertEquals([await isLeased(cluster, GET), await isLeased(cluster, GET)], [false, false]);
   assert(!/lease|promise/.test(JSON.stringify(sent)));
 });
 
 Deno.test("H37: Beats renew no lease, so an idle group sleeps, and its next get takes a round", async () => {
   const sent: Message[] = [];
-  await using cluster = await start(true, sent);
+  await using cluster = await start(sent);
   await cluster.advance(3000);
   sent.length = 0;
   await cluster.advance(2000);
@@ -62,7 +62,7 @@ Deno.test("H37: Beats renew no lease, so an idle group sleeps, and its next get 
 });
 
 Deno.test("H37: a leader uses no lease while commits are not applied", async () => {
-  await using cluster = await start(true);
+  await using cluster = await start();
   const leader = cluster.leader!;
   const follower = leader === "r1" ? "r2" : "r1";
   cluster.fault({ kind: "slow_disk", replicas: [leader], firstMs: 300, lastMs: 300 });
@@ -80,7 +80,7 @@ Deno.test("H37: a leader uses no lease while commits are not applied", async () 
 });
 
 Deno.test("H37: a leader that has slept does not answer from its old state", async () => {
-  await using cluster = await start(true);
+  await using cluster = await start();
   const leader = cluster.leader!;
   assert(await isLeased(cluster, GET));
   cluster.fault({ kind: "sleep", replicas: [leader], forMs: 4000 });
