@@ -142,6 +142,11 @@ export class Block {
     this.#end = bytes.length - 4 * this.count;
   }
 
+  /** Whether a data block has at most `WHOLE_KEY_EVERY` keys. */
+  get hasFewKeys(): boolean {
+    return this.count === 1;
+  }
+
   /** The table that the block belongs to. */
   get table(): number {
     return this.#view.getUint32(8);

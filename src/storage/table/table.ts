@@ -172,9 +172,15 @@ export class Table {
 
   /** A cursor at the first key that is not less than `begin`. With `isOnce`, data blocks bypass the cache. */
   from(begin: ByteString, { isOnce = false } = {}): TableCursor {
-    let left = isOnce ? 0 : CACHED_BLOCKS_MAX;
+    let count = 0;
     const readAhead = this.#sequentialReader();
-    const read = (place: Place): Block => left-- > 0 ? this.#cached(place) : readAhead(place);
+    const read = (place: Place): Block => {
+      if (isOnce || ++count > CACHED_BLOCKS_MAX) return readAhead(place);
+      const block = this.#cached(place);
+      // A scan passes a block with few keys so quickly that reading several at once is cheaper than caching them.
+      if (block.hasFewKeys) count = CACHED_BLOCKS_MAX;
+      return block;
+    };
     return new TableCursor(this.#indexBlock(), read, begin);
   }
 
