@@ -61,8 +61,8 @@ export class LineChannel {
   #output = NOTHING;
   /** The bytes being written, if any. */
   #writing: Uint8Array | undefined;
-  /** The rest of the text being written, which is not encoded yet. */
-  #text = "";
+  /** The rest of the output being written, which is not encoded yet. The next text is the last. */
+  #texts: string[] = [];
   #isClosed = false;
   /** Whether a read of the socket is pending. */
   #isReading = false;
@@ -183,11 +183,11 @@ export class LineChannel {
   /** Writes the queue. A pending write continues until the queue is empty, so no second write is started. */
   flush(): void {
     if (this.#writing !== undefined || this.#isClosed) return;
-    const text = this.#obstruction === undefined
+    const texts = this.#obstruction === undefined
       ? this.outbox.take()
       : this.#takeObstructed(this.#obstruction);
-    if (text === "") return;
-    this.#text = text;
+    if (texts.length === 0) return;
+    this.#texts = texts.reverse();
     this.#write(this.#encodeMore());
   }
 
@@ -255,7 +255,7 @@ export class LineChannel {
     this.#obstruction?.close();
     this.#obstruction = undefined;
     this.#splitter.drop();
-    this.#text = "";
+    this.#texts = [];
     this.outbox.drop();
     this.#received(LOST);
     this.#options.onChange();
@@ -287,13 +287,13 @@ export class LineChannel {
   }
 
   /** Passes queued output through the injected fault, and returns the output that is due. */
-  #takeObstructed(obstruction: Obstruction): string {
-    obstruction.pushOutput(this.outbox.take());
+  #takeObstructed(obstruction: Obstruction): string[] {
+    obstruction.pushOutput(this.outbox.take().join(""));
     const text = obstruction.takeOutput();
     this.outbox.onHeld(obstruction.outputChars + text.length);
     obstruction.arm();
     if (text === "") this.#options.onChange();
-    return text;
+    return text === "" ? [] : [text];
   }
 
   /**
@@ -330,7 +330,7 @@ export class LineChannel {
       this.#writing = undefined;
       if (this.#isClosed) return;
       if (count < bytes.length) return this.#write(bytes.subarray(count));
-      if (this.#text !== "") return this.#continue();
+      if (this.#texts.length > 0) return this.#continue();
       this.outbox.onWritten();
       this.#options.onChange();
       this.flush();
@@ -348,13 +348,23 @@ export class LineChannel {
     outputTurns.next(WRITE_BYTES_MAX, () => this.#isClosed || this.#write(this.#encodeMore()));
   }
 
-  /** Encodes as much of the text as fits in the buffer. The encoder never splits a surrogate pair. */
+  /** Encodes as much of the output as fits in the buffer. The encoder never splits a surrogate pair. */
   #encodeMore(): Uint8Array {
-    const piece = this.#text.slice(0, WRITE_BYTES_MAX);
-    const bytesMax = Math.min(WRITE_BYTES_MAX, BYTES_PER_UNIT_MAX * piece.length);
+    const texts = this.#texts;
+    let chars = 0;
+    for (let at = texts.length - 1; at >= 0 && chars < WRITE_BYTES_MAX; at--) chars += texts[at]!.length;
+    const bytesMax = Math.min(WRITE_BYTES_MAX, BYTES_PER_UNIT_MAX * chars);
     if (bytesMax > this.#output.length) this.#output = new Uint8Array(Math.max(WRITE_BYTES_MIN, bytesMax));
-    const { read, written } = encoder.encodeInto(piece, this.#output);
-    this.#text = this.#text.slice(read);
-    return this.#output.subarray(0, written);
+    const output = this.#output;
+    let end = 0;
+    for (let text = texts.pop(); text !== undefined; text = texts.pop()) {
+      const room = end === 0 ? output : output.subarray(end);
+      const { read, written } = encoder.encodeInto(text.slice(0, room.length), room);
+      end += written;
+      if (read === text.length) continue;
+      texts.push(text.slice(read));
+      break;
+    }
+    return output.subarray(0, end);
   }
 }

@@ -5,6 +5,9 @@
 import { PEER_QUEUE_BYTES_MAX, PEER_QUEUE_BYTES_SMALL, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import { joinMessages } from "../codec/ndjson.ts";
 
+/** A line of this length is cheaper to encode on its own than to copy into a longer text. */
+const LONG_LINE_CHARS = 4 * 1024;
+
 /** Collects output between writes, so that many messages share one write. */
 export class Outbox {
   readonly #lineBytesMax: number;
@@ -46,23 +49,20 @@ export class Outbox {
   }
 
   /**
-   * Empties the queue and returns its content, which may be an empty string. The text still counts towards
+   * Empties the queue and returns its content as consecutive texts, none of them empty. They still count towards
    * `chars` until `onWritten` is called.
    */
-  take(): string {
-    if (this.#waitingChars === 0) return "";
-    let text = "";
-    if (this.#lines.length > 0) {
-      text = this.#lines.length === 1 ? `${this.#lines[0]}\n` : `${this.#lines.join("\n")}\n`;
-      this.#lines.length = 0;
-    }
+  take(): string[] {
+    if (this.#waitingChars === 0) return [];
+    const texts = textsOf(this.#lines);
+    this.#lines.length = 0;
     if (this.#messages.length > 0) {
-      text += joinMessages(this.#messages, this.#lineBytesMax);
+      texts.push(joinMessages(this.#messages, this.#lineBytesMax));
       this.#messages = [];
     }
     this.#takenChars += this.#waitingChars;
     this.#waitingChars = 0;
-    return text;
+    return texts;
   }
 
   /** Discards the queue after the connection is lost. */
@@ -82,4 +82,17 @@ export class Outbox {
   onWritten(): void {
     this.#takenChars = 0;
   }
+}
+
+/** The lines with their newlines. Consecutive short lines are joined. */
+function textsOf(lines: readonly string[]): string[] {
+  const texts: string[] = [];
+  let end = 0;
+  while (end < lines.length) {
+    const begin = end;
+    while (end < lines.length && lines[end]!.length < LONG_LINE_CHARS) end++;
+    if (end === begin) texts.push(lines[end++]!, "\n");
+    else texts.push(`${end - begin === 1 ? lines[begin] : lines.slice(begin, end).join("\n")}\n`);
+  }
+  return texts;
 }

@@ -15,14 +15,14 @@ Deno.test("Output counts until it is written or dropped", () => {
   outbox.pushLine("a line");
   const waiting = outbox.chars;
   assert(waiting > 0);
-  assertEquals(outbox.take(), 'a line\n[{"type":"written","round":7}]\n');
-  assertEquals([outbox.chars, outbox.take()], [waiting, ""]);
+  assertEquals(outbox.take().join(""), 'a line\n[{"type":"written","round":7}]\n');
+  assertEquals([outbox.chars, outbox.take()], [waiting, []]);
   outbox.onWritten();
   assertEquals(outbox.chars, 0);
   outbox.pushMessage('{"type":"written","round":8}');
   outbox.drop();
   outbox.pushLine("next");
-  assertEquals(outbox.take(), "next\n", "the dropped acknowledgement is not sent");
+  assertEquals(outbox.take(), ["next\n"], "the dropped acknowledgement is not sent");
 });
 
 Deno.test("The last part of a queue is for small messages, and an empty queue accepts any message", () => {
