@@ -50,12 +50,18 @@ export function withoutUnusedKeys(content: ClusterTable): ClusterTable {
   return { ...content, keyspace: Object.fromEntries(keyspace) };
 }
 
+/** The value that an agreed content has after this edit: see `withoutUnusedKeys`. */
+export function agreedValue({ path, value }: Edit): unknown {
+  return path[0] === "keyspace" && path[2] === "leader_lease" && value === false ? undefined : value;
+}
+
 /** The edits whose values a content does not have. */
 export function unmetEdits(content: ClusterTable, edits: readonly Edit[]): Edit[] {
   const values = flatten(content);
-  return edits.filter(({ path, value }) =>
-    JSON.stringify(values.get(JSON.stringify(path))) !== JSON.stringify(value)
-  );
+  return edits.filter((edit) => {
+    const held = { ...edit, value: values.get(JSON.stringify(edit.path)) };
+    return JSON.stringify(agreedValue(held)) !== JSON.stringify(agreedValue(edit));
+  });
 }
 
 /** The edits that change members, keyspaces or the placement of keys. */

@@ -90,6 +90,31 @@ guardTest("backup: the command and the file say what is left out", async (run, a
   await run("backup @/b --keyspace main", "left out: carts, ledger");
 });
 
+clusterTest(
+  "restore creates a keyspace whose backup says leader_lease = false",
+  {
+    inProcess: true,
+    replicas: 1,
+    keyspaces: { main: { keys: "text", mode: "strong", leader_lease: false } },
+  },
+  async ({ config }) => {
+    const directory = await Deno.makeTempDir({ prefix: "quartet-backup-" });
+    const run = async (...words: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await runInProcess(["client", "--config", config, ...words], "", {});
+      assertEquals(code, 0, stderr);
+      return stdout.trim();
+    };
+    try {
+      await run("put", "k", "v");
+      await run("backup", `${directory}/b`);
+      await run("restore", `${directory}/b`, "--keyspace", "main", "--into", "copy");
+      assertEquals(await run("get", "k", "--keyspace", "copy"), "v");
+    } finally {
+      await Deno.remove(directory, { recursive: true });
+    }
+  },
+);
+
 guardTest("export: a file that has much more is kept", async (run) => {
   for (const line of ["put a 1", "export @/e.csv", "delete a"]) await run(line);
   await run("export @/e.csv", "--replace", 2);

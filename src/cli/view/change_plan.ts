@@ -17,6 +17,7 @@ const OPTIONS = [
   "antiEntropy",
   "siblingsMax",
   "coordination",
+  "leaderLease",
 ] as const;
 
 /** A planned change. */

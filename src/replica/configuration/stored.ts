@@ -21,6 +21,7 @@ import {
 } from "../../config/agreed.ts";
 import { asChosen, type ClusterConfig, isLoopback } from "../../config/cluster.ts";
 import {
+  agreedValue,
   type Edit,
   editGroups,
   editsBetween,
@@ -221,8 +222,8 @@ function essentialEdits(group: readonly Edit[]): readonly Edit[] {
   return group[0]!.value === undefined ? group.slice(0, 1) : group;
 }
 
-function editHash({ path, value }: Edit): string {
-  return contentHash({ path, value });
+function editHash(edit: Edit): string {
+  return contentHash({ path: edit.path, value: agreedValue(edit) });
 }
 
 function withEdited(before: StoredConfiguration, content: ClusterTable): StoredConfiguration {

@@ -26,6 +26,10 @@ Deno.test("A plan names members, keyspaces, settings and the keys that replicas 
   assertEquals(planFrom({}, { main: { read_repair: "off" } }).changes, [
     "keyspace main: read_repair background → off",
   ]);
+  const strong = { mode: "strong" } as const;
+  assertEquals(planFrom({ main: strong }, { main: { ...strong, leader_lease: true } }).changes, [
+    "keyspace main: leader_lease false → true",
+  ]);
   assertEquals(planFrom({}, {}, ["r9"]).changes, ["r9 is forgotten"]);
 });
 

@@ -101,3 +101,22 @@ Deno.test("A member without a cluster file is not told about one when its enviro
   const { text } = stage.status().warnings!.find(({ name }) => name === "edit")!;
   assert(text.includes("earlier VIEW and K") && !text.includes("file"), text);
 });
+
+const [ON, OFF, UNSET] = [{ leader_lease: true }, { leader_lease: false }, {}].map((option) =>
+  table({ others: { ledger: { mode: "strong", ...option } } })
+) as [ClusterTable, ClusterTable, ClusterTable];
+
+Deno.test("An edit to leader_lease = false is not logged when the cluster agrees on the removal of the key", () => {
+  const stage = ReplicaStage.whole({ file: ON });
+  agree(stage, ON);
+  assertEquals(restartWith(stage, OFF), []);
+  agree(stage, UNSET);
+  assertEquals(ignoredIn(stage), []);
+});
+
+Deno.test("An edit to leader_lease = false that repeats an earlier command does not undo a later one", () => {
+  const stage = ReplicaStage.whole({ file: ON });
+  agree(stage, UNSET, ON);
+  assertOnce(restartWith(stage, OFF), /ledger.leader_lease\) is ignored, because .*outdated/);
+  assert(stage.config.keyspaces.get("ledger")!.leaderLease);
+});

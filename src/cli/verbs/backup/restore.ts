@@ -8,6 +8,7 @@ import type { Part } from "../../../backup/read.ts";
 import { type Comparison, type Crowding, hasKeys, type Written } from "../../../backup/write.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { type ClusterTable, configOf, contentHash } from "../../../config/agreed.ts";
+import { withoutUnusedKeys } from "../../../config/edits.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
 import { problemsText } from "../../../config/table.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
@@ -418,7 +419,7 @@ async function recordRestores(
     { ...job.call, timeoutMs: Math.max(CHANGE_MS, job.cluster.patienceMs) },
     base.value,
     {
-      content: withKeyspaces(base.value.content, tables),
+      content: withoutUnusedKeys(withKeyspaces(base.value.content, tables)),
       restores: Object.fromEntries(restores),
     },
   );
