@@ -122,10 +122,10 @@ export const LEASE_BUGS = {
     { file: LEASE, find: PASSED, put: "wallMs" },
     { file: LEASE, find: "wallMs < monotonicMs - SET_BACK_MS", put: "false" },
   ),
-  lease_checked_earlier: searched(inRaft("from the time of its request", {
+  lease_checked_earlier: inRaft("from the time of its request", {
     file: LEADERSHIP,
     find: "const now = lease.now();",
     put:
       "const now = { monotonicMs: this.#options.nowMs(), wallMs: this.#options.nowMs() + lease.now().wallMs - lease.now().monotonicMs };",
-  })),
+  }),
 } satisfies Record<string, Bug>;

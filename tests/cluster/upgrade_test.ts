@@ -91,6 +91,8 @@ async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }
         assertEquals(early.code, 5, early.stderr);
         assertStringIncludes(early.stderr, "nothing has changed: r3 still ran an earlier release");
         assertEquals((await cluster.client("upgrade", "finish", "--gone", "r3", "--dry-run")).code, 0);
+        const refused = await cluster.client("setting", "ledger.leader_lease", "true");
+        assertStringIncludes(refused.stderr, "nothing has changed: r3 may run a release before 0.6.0");
         // Each release proposes a change on which the other one votes.
         if (hasChanged) { for (const through of ["r1", "r3"]) await changeThrough(through); }
         else for (const through of ["r1", "r3"]) await assertExpireWorks(cluster, through);
@@ -103,6 +105,15 @@ async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }
       [0, hasChanged ? "" : `the cluster gets format ${FORMAT}\n`],
       finished.stderr,
     );
+    for (const value of ["true", "false"]) {
+      const switched = await cluster.client("setting", "ledger.leader_lease", value);
+      assertEquals(switched.code, 0, switched.stderr);
+      await work();
+      await eventually(async () => {
+        const { stderr } = await cluster.client("--keyspace", "ledger", "get", "none");
+        return stderr.includes("by lease") === (value === "true");
+      }, { withinMs: 20_000, what: `gets follow leader_lease = ${value}` });
+    }
     // The way back stays open, and keys move between the two releases.
     await restart("r2", "last");
     await installation.install("present");

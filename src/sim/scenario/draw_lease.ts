@@ -39,17 +39,17 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
     },
   ],
   (random) => [{ kind: "sleep", replicas: LEADER, forMs: 500 + random.below(2500) }],
-  (
-    random,
-  ) => [...brokenConnections(), { kind: "sleep", replicas: LEADER, atMs: 1, forMs: 600 + random.below(600) }],
-  (
-    random,
-  ) => [...brokenConnections(), {
-    kind: "pause",
-    replicas: LEADER,
-    atMs: 1,
-    forMs: 300 + random.below(1200),
-  }],
+  // The leader wakes after the election, and hears nothing of it.
+  (random) => [
+    ...brokenConnections(),
+    { kind: "partition", replicas: LEADER, atMs: 1, forMs: 2000 },
+    {
+      kind: random.pick(["sleep", "sleep", "pause"]),
+      replicas: LEADER,
+      atMs: 1,
+      forMs: 600 + random.below(700),
+    },
+  ],
   // The leader does not learn whether its successor has won.
   (random) => [
     { kind: "handover", replicas: LEADER },
