@@ -23,6 +23,7 @@ const KEPT_PER_MILLE = 300;
 type Partly = Pick<Fault, "kind"> & Partial<Fault>;
 
 const LEADER = ["leader"];
+const FOLLOWERS = Array<string>(7).fill("follower");
 
 /** The faults of each kind of episode, with times from its beginning. */
 const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
@@ -33,7 +34,7 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
     { kind: "partition", replicas: LEADER, forMs: 2000 },
     {
       kind: "kill",
-      replicas: ["follower", "follower", "follower", "follower"],
+      replicas: FOLLOWERS,
       atMs: 1,
       forMs: 1 + random.below(50),
     },
@@ -55,15 +56,16 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
     { kind: "handover", replicas: LEADER },
     { kind: "partition", replicas: LEADER, atMs: 1 + random.below(20), forMs: 2000 },
   ],
-  // The request to take over arrives after the leader has given up on it.
+  // The request to take over arrives after the leader has given up on it, and has stopped hearing the others.
   (random) => [
-    { kind: "slow_link", replicas: LEADER, delayMs: random.pick([200, 600, 1100]), forMs: 30 },
+    { kind: "slow_link", replicas: LEADER, delayMs: random.pick([200, 1200, 1200]), forMs: 30 },
     { kind: "handover", replicas: LEADER, atMs: 1 },
+    { kind: "one_way", replicas: FOLLOWERS, atMs: 1190, forMs: 1000 },
   ],
 ];
 
 function brokenConnections(): Partly[] {
-  return [{ kind: "reset", replicas: ["follower", "follower", "follower", "follower"] }];
+  return [{ kind: "reset", replicas: FOLLOWERS }];
 }
 
 /** Requires: the keyspace `main` is strong. */
