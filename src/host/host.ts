@@ -106,8 +106,6 @@ export class Host {
   #transport: TcpTransport;
   #http: HttpServer | undefined;
   #api: HttpApi | undefined;
-  /** Events up to the next flush usually share one timestamp, because reading the clocks for each event is slow. */
-  #turnNow: Now | undefined;
   /** Resolves when the last write of the configuration has ended. */
   #kept: Promise<void> = Promise.resolve();
   /** Until when refused HTTP requests are repeated; 0 once the replica is ready. */
@@ -287,7 +285,8 @@ export class Host {
 
   #newRunner(): Runner {
     return new Runner(this.#replica, this.#store.engine, {
-      now: () => this.#turnNow ??= this.#clock.now(),
+      // Each event gets its own reading. A lease must not be checked at a time before its request arrived.
+      now: () => this.#clock.now(),
       send: (envelope) => this.#transport.send(envelope),
       reply: (id, result) => this.#local.onReply(id, result) || this.#reply(id, result),
       flush: () => this.#transport.flush(),
@@ -409,11 +408,7 @@ export class Host {
     if (!this.#isOver) this.#runner.feed(event);
   }
 
-  readonly #flush = (): void =>
-    this.#guard(() => {
-      this.#ticker.endTurn(() => this.#runner.flush());
-      this.#turnNow = undefined;
-    });
+  readonly #flush = (): void => this.#guard(() => this.#ticker.endTurn(() => this.#runner.flush()));
 
   #tick(count: number): void {
     this.#chores.tick(performance.now());
@@ -521,7 +516,6 @@ export class Host {
   #onFaults(): void {
     const { skewMs, isPaused } = this.#faults!;
     this.#clock.skewMs = skewMs;
-    this.#turnNow = undefined;
     if (this.#isPaused !== isPaused) {
       this.#isPaused = isPaused;
       for (const part of [this.#runner, this.#http]) isPaused ? part?.pause() : part?.resume();

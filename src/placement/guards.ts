@@ -27,8 +27,8 @@ export interface MemberFacts {
   readonly entryBytes: number;
   /** Why it has no certificate. */
   readonly tlsProblem: string | undefined;
-  /** `older` is a release before 0.6.0. */
-  readonly release: "current" | "older" | "unknown";
+  /** Whether it may run a release before 0.6.0. */
+  readonly mayBeOld: boolean;
 }
 
 type ReportedFacts = Pick<ConfigurationReport, "entry_bytes" | "no_tls">;
@@ -49,10 +49,10 @@ export function reportedFacts(
 export function factsIn(
   id: string,
   { entry_bytes = 0, no_tls }: ReportedFacts,
-  { isUp, release }: { readonly isUp: boolean } & Pick<MemberFacts, "release">,
+  { isUp, mayBeOld }: { readonly isUp: boolean; readonly mayBeOld: boolean },
 ): MemberFacts {
   const problem = "it has no usable certificate; quartet client status --json shows why";
-  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined, release };
+  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined, mayBeOld };
 }
 
 /** Why `next` must not follow `present`; undefined if it may. */
@@ -65,7 +65,12 @@ export function changeProblem(
     ringProblem(present, next, members);
   const [before, after] = [configOf({ content: present.content }), configOf({ content: next.content })];
   if (problem !== undefined || !before.ok || !after.ok) return problem;
-  return leaseProblem(before.value, after.value, members, next) ??
+  return leaseProblem(
+    present.identity === undefined ? undefined : before.value,
+    after.value,
+    members,
+    next,
+  ) ??
     segmentProblem(before.value.settings, after.value.settings, members) ??
     tlsProblem(before.value.settings, after.value.settings, members);
 }
@@ -78,24 +83,26 @@ export function forceProblem(present: Agreed, voting: readonly string[]): Object
 }
 
 /** The members that stay, and are not known to run 0.6.0 or later. */
-function mayBeOld(members: readonly MemberFacts[], next: Agreed): string[] {
-  return members.filter(({ id, release }) => release !== "current" && !next.gone?.includes(id)).map((
+function oldMembers(members: readonly MemberFacts[], next: Agreed): string[] {
+  return members.filter(({ id, mayBeOld }) => mayBeOld && !next.gone?.includes(id)).map((
     { id },
   ) => id);
 }
 
-/** Releases before 0.6.0 cannot start with `leader_lease`. */
+/**
+ * Releases before 0.6.0 cannot start with `leader_lease`. `agreed` is undefined before the first change, when the key
+ * may come from the proposer's file alone.
+ */
 function leaseProblem(
-  before: ClusterConfig,
+  agreed: ClusterConfig | undefined,
   after: ClusterConfig,
   members: readonly MemberFacts[],
   next: Agreed,
 ): Objection | undefined {
-  const leased = [...after.keyspaces.values()].filter(({ leaderLease }) => leaderLease);
-  const isNew = leased.some(({ name }) => !before.keyspaces.get(name)?.leaderLease);
-  // Before its first change a cluster has agreed on nothing, so the key may come from the proposer's file alone.
-  const suspects = isNew ? members : members.filter(({ release }) => release === "older");
-  const old = leased.length > 0 ? mayBeOld(suspects, next) : [];
+  const isNew = [...after.keyspaces.values()].some(({ name, leaderLease }) =>
+    leaderLease && !agreed?.keyspaces.get(name)?.leaderLease
+  );
+  const old = isNew ? oldMembers(members, next) : [];
   if (old.length === 0) return undefined;
   return advised(
     `nothing has changed: ${
@@ -107,7 +114,7 @@ function leaseProblem(
 
 /** Releases before 0.6.0 no longer find byte keys whose cells have changed, and so lose them in a move (HAZARD H36). */
 function ringProblem(present: Agreed, next: Agreed, members: readonly MemberFacts[]): Objection | undefined {
-  const old = mayBeOld(members, next);
+  const old = oldMembers(members, next);
   const name = old.length > 0 ? keyspaceWithOtherCells(present, next) : undefined;
   if (name === undefined) return undefined;
   return advised(

@@ -1,7 +1,7 @@
 /** Tests of `src/placement/guards.ts`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { afterChange } from "../../src/placement/changes.ts";
-import { changeProblem, type MemberFacts } from "../../src/placement/guards.ts";
+import { changeProblem } from "../../src/placement/guards.ts";
 import type { Agreed } from "../../src/protocol/agreed.ts";
 
 function contentOf(ids: string): Agreed["content"] {
@@ -46,12 +46,11 @@ Deno.test("A lease is refused until all members are known to run 0.6.0, and swit
     keyspace: { main: { mode: "strong", ...more } },
   });
   const [off, on] = [{ content: ledger({}) }, { content: ledger({ leader_lease: true }) }];
-  const refusalOf = (present: Agreed, next: Agreed, release: MemberFacts["release"]): string | undefined =>
-    changeProblem(present, next, [{ id: "r2", entryBytes: 0, tlsProblem: undefined, release }])?.message;
-  assertStringIncludes(refusalOf(off, on, "older")!, "r2 may run a release before 0.6.0");
-  assertStringIncludes(refusalOf(off, on, "unknown")!, "leader_lease");
-  assertStringIncludes(refusalOf(on, on, "older")!, "leader_lease");
-  assertEquals([refusalOf(off, on, "current"), refusalOf(on, on, "unknown")], [undefined, undefined]);
-  assertEquals(refusalOf(on, off, "older"), undefined);
+  const refusalOf = (present: Agreed, next: Agreed, { mayBeOld } = { mayBeOld: true }): string | undefined =>
+    changeProblem(present, next, [{ id: "r2", entryBytes: 0, tlsProblem: undefined, mayBeOld }])?.message;
+  assertStringIncludes(refusalOf({ ...off, identity: "c1" }, on)!, "r2 may run a release before 0.6.0");
+  assertStringIncludes(refusalOf(on, on)!, "leader_lease", "a file alone is no agreement");
+  assertEquals(refusalOf({ ...on, identity: "c1" }, on), undefined);
+  assertEquals([refusalOf(off, on, { mayBeOld: false }), refusalOf(on, off)], [undefined, undefined]);
   assertEquals(afterChange(on, { content: ledger({ leader_lease: false }) }), { ok: true, value: off });
 });

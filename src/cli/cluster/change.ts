@@ -296,7 +296,7 @@ async function planChange(
     id,
     entryBytes: storage?.entry_bytes_max ?? 0,
     tlsProblem: security?.problem,
-    release: /^0\.[1-5]\./.test(version) ? "older" as const : "current" as const,
+    mayBeOld: /^0\.[1-5]\./.test(version),
   }));
   const next = afterChange(current, { content, gone, purge, accept_loss: incomplete });
   if (next.ok && before.members.some(({ id }) => !replicas.includes(id))) {

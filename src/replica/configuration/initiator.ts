@@ -86,7 +86,7 @@ export class Initiator {
       id,
       entryBytes: store.entryBytesMax ?? 0,
       tlsProblem: this.#options.tlsProblem(),
-      release: "current",
+      mayBeOld: false,
     };
   }
 
@@ -177,7 +177,7 @@ export class Initiator {
     const others = this.#core.peers.ids().map((id) =>
       factsIn(id, this.#reports.of(id) ?? {}, {
         isUp: this.#isUp(id),
-        release: this.#releaseOf(id),
+        mayBeOld: !this.#core.peers.speaks(id, BYTE_CELLS_VERSION),
       })
     );
     const objection = changeProblem(value, next.value, [this.facts, ...others]);
@@ -194,12 +194,6 @@ export class Initiator {
       identity: value.identity ?? this.#newIdentity(membersOf(value)),
       ...(value.identity === undefined && { founders: membersOf(value) }),
     });
-  }
-
-  #releaseOf(id: ReplicaId): MemberFacts["release"] {
-    const { peers } = this.#core;
-    if (peers.speaks(id, BYTE_CELLS_VERSION)) return "current";
-    return peers.olderThan(BYTE_CELLS_VERSION).includes(id) ? "older" : "unknown";
   }
 
   #newIdentity(members: readonly ReplicaId[]): string {
