@@ -19,7 +19,6 @@ import {
   type HttpResponse,
 } from "../http/server/exchange.ts";
 import { HttpServer } from "../http/server/http_server.ts";
-import type { Now } from "../ports.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
 import type { Reply } from "../protocol/reply.ts";
