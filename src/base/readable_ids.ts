@@ -4,18 +4,19 @@
  * @module
  */
 
-/** An id that stands alone, and not in a path or a longer name. */
-const ADDRESS_ID = /(?<![\w/\\-])(\d{3}-\d{3}-\d{3}-\d{3}|localhost)_(\d{5})(?![\w/\\-])/g;
+/** Quoted text, or an id that is not part of a path or of a longer name. */
+const ADDRESS_ID = /"(?:[^"\\]|\\.)*"|(?<![\w/\\-])(\d{3}-\d{3}-\d{3}-\d{3}|localhost)_(\d{5})(?![\w/\\-])/g;
 
 /** The name of a replica for people. */
 export function readableId(id: string): string {
   return withReadableIds(id);
 }
 
-/** A sentence with readable names. Requires: it has no keys or values of users. */
+/** A sentence with readable names. Text in double quotes, such as a key or a value, stays as it is. */
 export function withReadableIds(text: string): string {
-  if (!text.includes("_")) return text;
-  return text.replace(ADDRESS_ID, (_id, host: string, port: string) => {
+  if (!/_\d{5}/.test(text)) return text;
+  return text.replace(ADDRESS_ID, (found, host: string | undefined, port: string) => {
+    if (host === undefined) return found;
     const name = host === "localhost" ? host : host.split("-").map(Number).join(".");
     return `${name}:${Number(port)}`;
   });

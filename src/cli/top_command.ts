@@ -114,7 +114,7 @@ function help(about: string | undefined, output: Output): number {
     return EXIT_MISUSE;
   }
   if (reference !== undefined) showHelp(reference(), output, { isAsked: true });
-  if (page !== undefined) output.line(reference === undefined ? page.trimEnd() : `\n${page.trimEnd()}`);
+  if (page !== undefined) output.verbatim(reference === undefined ? page.trimEnd() : `\n${page.trimEnd()}`);
   return 0;
 }
 

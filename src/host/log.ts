@@ -1,4 +1,5 @@
 /** The log of one process: one line for each entry, in a file or on stderr. @module */
+import { withReadableIds } from "../base/readable_ids.ts";
 import type { Log, LogLevel } from "../ports.ts";
 import { LineQueue, writeOrDrop } from "./line_queue.ts";
 
@@ -15,7 +16,7 @@ export function formatLogLine(
     const shown = String(value);
     line += ` ${name}=${/^[^\s"=\p{Cc}]+$/u.test(shown) ? shown : JSON.stringify(shown)}`;
   }
-  return line;
+  return withReadableIds(line);
 }
 
 /** The same as one JSON object. */

@@ -2,6 +2,7 @@
  * Draws the space-time diagram as inline SVG: clients above, replicas below, time from left to right.
  * @module
  */
+import { readableId } from "../../base/readable_ids.ts";
 import type { Operation } from "../history/history.ts";
 import { type BarOptions, drawBars } from "./bars.ts";
 import { type Lane, type Layout, layOut, type PictureSize, type Span } from "./lanes.ts";
@@ -134,7 +135,8 @@ function laneGrounds(layout: Layout, width: number): Markup {
   ]);
 }
 
-function laneName({ height, name, y }: Lane): Markup {
+function laneName({ height, name: id, y }: Lane): Markup {
+  const name = readableId(id);
   return element(
     "text",
     { class: "lane", x: 8, y: y + height / 2 + 4 },

@@ -1,4 +1,5 @@
 /** Finds the cluster that a command should connect to, and the cluster's secret. @module */
+import { idInFlag } from "../text/typed_id.ts";
 import { Caller, type CallerOptions } from "../../client/caller.ts";
 import { type ReplicaAddress, TcpLink } from "../../client/tcp_link.ts";
 import {
@@ -78,7 +79,7 @@ export async function accessOf(
 ): Promise<Access> {
   output.invocation = { flags };
   const connect = flags.get("connect");
-  const coordinator = flags.get("coordinator");
+  const coordinator = idInFlag(flags, "coordinator");
   if (connect !== undefined) {
     if (coordinator !== undefined) {
       throw new UsageError(
@@ -120,7 +121,7 @@ async function searchedAccess(search: Search): Promise<Access> {
     timeoutMs: timeoutMs ?? TIMEOUT_DEFAULT_MS,
   });
   if (own !== undefined && !running?.isService) return await ownAccess(own, search);
-  const coordinator = flags.get("coordinator");
+  const coordinator = idInFlag(flags, "coordinator");
   return { credentials, ...runningAccess(running, credentials, { coordinator, timeoutMs, output }) };
 }
 
@@ -141,7 +142,7 @@ async function ownAccess({ file, choiceCount, hasDefaultPort }: OwnCluster, sear
 
 /** `where` names the cluster in the error for an unknown coordinator. */
 async function fileAccess(path: string, { flags, timeoutMs, output }: Search, where = path): Promise<Access> {
-  const coordinator = flags.get("coordinator");
+  const coordinator = idInFlag(flags, "coordinator");
   const config = await configOf(path);
   const { members, cluster, settings } = config;
   const local = await ownLocalCluster(config, path);

@@ -62,7 +62,7 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
   if (!checked.ok) throw new UsageError(checked.failure.join("\n"));
   if (flags.has("stdout")) {
     if (output.isJson) throw new UsageError("init takes --stdout or --json, not both");
-    output.line(text.trimEnd());
+    output.verbatim(text.trimEnd());
     return 0;
   }
   try {

@@ -68,7 +68,7 @@ async function completionCommand({ words, flags }: Arguments, output: Output): P
     const typed = joinAssignments(rest);
     const completion = completeShell(typed, await knowledgeOf(typed));
     if (completion === "files") output.line(FILES_MARK);
-    else for (const { text, summary } of completion) output.line(`${text}\t${summary ?? ""}`);
+    else for (const { text, summary } of completion) output.verbatim(`${text}\t${summary ?? ""}`);
     return 0;
   }
   const shell = SHELLS.find((name) => name === what);

@@ -1,4 +1,5 @@
 /** The interactive console: prompt, line editing, history, completion and Ctrl-C for a session. @module */
+import { withReadableIds } from "../../base/readable_ids.ts";
 import process from "node:process";
 import { clearScreenDown, createInterface, cursorTo, type Interface, moveCursor } from "node:readline";
 import { Output, widthOfTerminal } from "../text/output.ts";
@@ -98,7 +99,7 @@ class Console {
   /** The prompt. Inside a multi-line quoted value, the prompt shows the open quote. */
   get #promptText(): string {
     const { openQuote } = this.#command;
-    return openQuote === undefined ? this.#session.state.prompt : `${openQuote}> `;
+    return openQuote === undefined ? withReadableIds(this.#session.state.prompt) : `${openQuote}> `;
   }
 
   async #work(): Promise<void> {

@@ -1,4 +1,5 @@
 /** The verbs that control a session, such as `use`, `level` and `help`. @module */
+import { typedId } from "../text/typed_id.ts";
 import { plainWord } from "../../base/typed_text.ts";
 import { parseLevel } from "../../protocol/level.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
@@ -96,7 +97,7 @@ const COORDINATOR: SessionVerb = {
   isAboutCluster: true,
   async run(words, session, output): Promise<number> {
     const { state } = session;
-    const [id] = atMostOne(this, words).map(plainWord);
+    const [id] = atMostOne(this, words).map(plainWord).map(typedId);
     if (id !== undefined) {
       if (!state.cluster.replicas.includes(id)) {
         throw new UsageError(`unknown replica "${id}"; known: ${state.cluster.replicas.join(" ")}`);
@@ -149,7 +150,7 @@ EXAMPLES
     else {
       const width = String(lines.length).length;
       for (const [index, line] of lines.slice(first).entries()) {
-        output.line(`${String(first + index + 1).padStart(width)}  ${printable(line)}`);
+        output.verbatim(`${String(first + index + 1).padStart(width)}  ${printable(line)}`);
       }
     }
     return 0;

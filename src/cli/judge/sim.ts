@@ -71,7 +71,7 @@ EXAMPLES
     const scenario = await scenarioOf(name);
     const result = await runScenario(
       scenario,
-      isTraced ? { onTrace: (atMs, line) => output.line(traceLine(atMs, line)) } : {},
+      isTraced ? { onTrace: (atMs, line) => output.verbatim(traceLine(atMs, line)) } : {},
     );
     const page = flags.get("timeline");
     if (page !== undefined) await writePage(page, result);

@@ -1,4 +1,5 @@
 /** `quartet replica`: runs or checks one replica, or runs `--local`, `verify` or `dump`. @module */
+import { idInFlag } from "../text/typed_id.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { DirectoryInUseError, openLockedDisk } from "../../host/data_directory.ts";
 import { DirectoryLostError } from "../../host/deno_disk.ts";
@@ -154,7 +155,7 @@ async function check(flags: Arguments["flags"]): Promise<number> {
   const path = flags.get("config") ?? await defaultFile();
   const findings = await checkReplica({
     path,
-    id: flags.get("id"),
+    id: idInFlag(flags, "id"),
     dataDirectory: (id) => dataDirectoryOf(flags, path, id),
     log: flags.get("log"),
     isInsecure: flags.has("insecure"),
@@ -187,7 +188,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
       : "";
     throw new UsageError(config.failure.join("\n       ") + advice);
   }
-  const id = flags.get("id");
+  const id = idInFlag(flags, "id");
   if (id === undefined) throw new UsageError(idProblem(id, config.value, path).message);
   const problem = secretProblem(config.value, { isInsecure: flags.has("insecure"), listen: listenIn(flags) });
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);

@@ -35,7 +35,7 @@ export function showHelp(source: string, output: Output, { isAsked }: { isAsked:
   const page = withExamplesFirst(source);
   const { paintOut, paintErr, widthOut, widthErr } = output;
   if (output.isJson) output.json({ ok: true, help: page.trim() });
-  else if (isAsked) output.line(helpText(page, { paint: paintOut, widthMax: widthOut }));
+  else if (isAsked) output.verbatim(helpText(page, { paint: paintOut, widthMax: widthOut }));
   else output.note(helpText(page, { paint: paintErr, widthMax: widthErr }));
 }
 

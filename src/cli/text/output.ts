@@ -2,6 +2,7 @@
  * Output of the commands: results go to stdout, everything else to stderr, colours to terminals only.
  * @module
  */
+import { withReadableIds } from "../../base/readable_ids.ts";
 import type pc from "picocolors";
 import { escaped, printable, printableLines, UNSAFE } from "../../base/printable.ts";
 import { colours } from "./late_packages.cjs";
@@ -66,8 +67,13 @@ export class Output {
     return this.#isSilenced || this.#isReaderGone;
   }
 
-  /** Writes a line of the result. */
+  /** Writes a line of the result, with readable names for replicas. */
   line(text: string): void {
+    this.verbatim(withReadableIds(text));
+  }
+
+  /** Writes a line that has keys or values of users, or that programs read. */
+  verbatim(text: string): void {
     if (!this.#isSilenced) this.#write(text + "\n");
   }
 
@@ -75,7 +81,9 @@ export class Output {
   note(text: string, { isWrapped = true } = {}): void {
     if (this.isJson || this.#isSilenced) return;
     const widthMax = isWrapped ? this.widthErr : undefined;
-    this.#aside(() => writeNote(text.split("\n").map((line) => wrapLine(line, widthMax)).join("\n")));
+    this.#aside(() =>
+      writeNote(withReadableIds(text).split("\n").map((line) => wrapLine(line, widthMax)).join("\n"))
+    );
   }
 
   /**
@@ -83,7 +91,7 @@ export class Output {
    * escaped.
    */
   value(text: string): void {
-    this.line(Deno.stdout.isTerminal() ? printableLines(text) : text);
+    this.verbatim(Deno.stdout.isTerminal() ? printableLines(text) : text);
   }
 
   /** Writes bytes unchanged. */
@@ -172,7 +180,7 @@ interface Writable {
 /** Writes a line to stderr. Errors are ignored, because there is nowhere to report them. */
 export function writeNote(text: string): void {
   try {
-    writeAll(Deno.stderr, text + "\n");
+    writeAll(Deno.stderr, withReadableIds(text) + "\n");
   } catch (cause) {
     if (!(cause instanceof OutputLostError)) throw cause;
   }

@@ -1,4 +1,5 @@
 /** One line on a terminal that shows how far long work has come. @module */
+import { withReadableIds } from "../../base/readable_ids.ts";
 import { bytesText } from "../../view/machines.ts";
 import { type Output, writeAll } from "./output.ts";
 import { cut } from "./table.ts";
@@ -34,7 +35,7 @@ export class Progress {
     if (widthErr === undefined || isJson || performance.now() - this.#drawnMs < DRAW_MS) return;
     this.#drawnMs = performance.now();
     this.#isShown = true;
-    writeAll(Deno.stderr, `\r${cut(text(), widthErr - 1)}\x1b[K`);
+    writeAll(Deno.stderr, `\r${cut(withReadableIds(text()), widthErr - 1)}\x1b[K`);
   }
 
   [Symbol.dispose](): void {

@@ -1,4 +1,5 @@
 /** Draws a page repeatedly: in place on a terminal, one page after another in a pipe or a file. @module */
+import { withReadableIds } from "../../base/readable_ids.ts";
 import { writeAll, writeWhole } from "./output.ts";
 import type { StopSignal } from "./stop_signal.ts";
 
@@ -24,7 +25,8 @@ export class Screen implements Disposable {
   }
 
   /** Shows these lines, as many as fit. Throws `OutputLostError`. */
-  draw(lines: readonly string[]): void {
+  draw(texts: readonly string[]): void {
+    const lines = texts.map(withReadableIds);
     const { size } = this;
     if (size === undefined) {
       const page = `${this.#hasBegun ? "\n" : ""}${lines.join("\n")}\n`;

@@ -3,6 +3,7 @@
  * combining marks none.
  * @module
  */
+import { withReadableIds } from "../../base/readable_ids.ts";
 import { stringWidth } from "./late_packages.cjs";
 
 /** Spaces between two cells or parts. */
@@ -41,7 +42,7 @@ export function cut(text: string, widthMax: number): string {
 /** Joins parts with two spaces. A line that is wider than `widthMax` is broken between parts. */
 export function joinParts(parts: readonly string[], widthMax = Infinity): string {
   const lines: string[] = [];
-  for (const part of parts) {
+  for (const part of parts.map(withReadableIds)) {
     const line = lines.at(-1);
     const longer = line === undefined ? part : `${line}${" ".repeat(GAP)}${part}`;
     if (line === undefined || widthOf(longer) > widthMax) {
@@ -52,7 +53,8 @@ export function joinParts(parts: readonly string[], widthMax = Infinity): string
 }
 
 /** Breaks a line between words if the line is wider than `widthMax`. */
-export function wrapLine(line: string, widthMax = Infinity): string {
+export function wrapLine(text: string, widthMax = Infinity): string {
+  const line = withReadableIds(text);
   if (widthOf(line) <= widthMax) return line;
   const lines: string[] = [];
   // Splits at single spaces, not at runs of spaces. Why: two spaces separate parts and must be kept.
@@ -69,15 +71,20 @@ export function wrapLine(line: string, widthMax = Infinity): string {
 export interface TableOptions {
   /** The terminal width in columns. If absent, no cell is truncated. */
   readonly widthMax?: number | undefined;
+  /** Whether the first column has keys, in which nothing is the id of a replica. */
+  readonly hasKeys?: boolean;
   /** Colours a cell without changing its width. The first row is row 0. */
   readonly paint?: (text: string, row: number, column: number) => string;
 }
 
 /** Formats rows as columns, two spaces apart. Requires: cells without colours. */
 export function formatTable(
-  rows: readonly (readonly string[])[],
-  { widthMax = Infinity, paint = (text): string => text }: TableOptions = {},
+  cells: readonly (readonly string[])[],
+  { widthMax = Infinity, hasKeys = false, paint = (text): string => text }: TableOptions = {},
 ): string[] {
+  const rows = cells.map((row) =>
+    row.map((cell, column) => hasKeys && column === 0 ? cell : withReadableIds(cell))
+  );
   const widths = columnWidths(rows, widthMax);
   return rows.map((row, rowIndex) => {
     let left = widthMax;

@@ -1,4 +1,5 @@
 /** `compact`: makes replicas give back the disk space of deleted, expired and replaced values now. @module */
+import { typedId } from "../text/typed_id.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { ask } from "../../client/ask.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
@@ -36,7 +37,7 @@ EXAMPLES
   quartet client --json compact`,
   operands: { ids: OTHER_WORDS },
   flags: {},
-  prepare: ({ ids }) => (call) => compact(call, ids),
+  prepare: ({ ids }) => (call) => compact(call, ids.map(typedId)),
 });
 
 /** The size of a replica's data before and after. */

@@ -44,6 +44,6 @@ async function showConfig(call: Call): Promise<number> {
     if (number !== config.number) output.line(`# ${replica} runs with configuration ${number}`);
   }
   if (move !== undefined) { for (const line of moveLines(move)) output.line(`# ${line}`); }
-  output.line(stringify(config.content).trimEnd());
+  output.verbatim(stringify(config.content).trimEnd());
   return 0;
 }

@@ -1,4 +1,5 @@
 /** `inspect`: shows each replica's copy of a key, side by side. @module */
+import { readableId } from "../../base/readable_ids.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Held } from "../../protocol/reply.ts";
@@ -77,7 +78,9 @@ EXAMPLES
       if (output.isJson) {
         output.json(holdingsObject(view, shown));
       } else {
-        for (const line of holdingsLines(view, shown, output.paintOut, output.widthOut)) output.line(line);
+        for (const line of holdingsLines(view, shown, output.paintOut, output.widthOut)) {
+          output.verbatim(line);
+        }
         output.note(summaryText(view));
       }
       return 0;
@@ -116,7 +119,7 @@ export function holdingsLines(
   if (widthMax !== undefined && Math.max(...formatTable(rows).map(widthOf)) > widthMax) {
     const keyWidth = Math.max(...rows.map(([key]) => widthOf(key!)));
     const cellWidth = Math.floor((widthMax - keyWidth) / view.replicas.length) - 2;
-    const idWidth = Math.max(...view.replicas.map(widthOf));
+    const idWidth = Math.max(...view.replicas.map(readableId).map(widthOf));
     const valueWidthMax = cellWidth - idWidth - STAMP_DIGITS - 3;
     const versions = shown.flatMap(({ held }) => [...held.values()].flatMap((each) => each ?? []));
     // An expiry time does not fit into a narrow column.
@@ -126,6 +129,7 @@ export function holdingsLines(
   }
   return formatTable(rows, {
     widthMax,
+    hasKeys: true,
     paint: (text, row, column) => {
       if (row === 0) return paint.bold(text);
       return column > 0 && !shown[row - 1]!.isEqual && text.trim() !== NO_COPY ? paint.yellow(text) : text;
@@ -164,6 +168,7 @@ function copyLines(
   const rows = rowsOf(form);
   return formatTable(table(form), {
     widthMax,
+    hasKeys: true,
     paint: (text, row, column) => {
       if (row === 0) return paint.bold(text);
       return column > 0 && !rows[row - 1]!.isEqual ? paint.yellow(text) : text;

@@ -1,4 +1,5 @@
 /** `transfer-leader` and `watch-leader`: change and monitor the leader of a strong keyspace. @module */
+import { typedId } from "../text/typed_id.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { plainWord } from "../../base/typed_text.ts";
 import { silenceMs } from "../../client/ask.ts";
@@ -36,7 +37,7 @@ EXAMPLES
   quartet client transfer-leader
   quartet client transfer-leader ledger --to r2`,
   operands: { word: optional(plainWord) },
-  flags: { to: { value: "ID", help: "the new leader" } },
+  flags: { to: { value: "ID", help: "the new leader", parse: typedId } },
   prepare({ word }, { to }): Action {
     return async (call) => {
       const { caller, output } = call;

@@ -76,7 +76,7 @@ async function locate(call: Call, key: string): Promise<number> {
   }
   if (output.isJson) output.json(locationObject(view.value));
   else {
-    for (const line of locationLines(view.value, output.paintOut, output.widthOut)) output.line(line);
+    for (const line of locationLines(view.value, output.paintOut, output.widthOut)) output.verbatim(line);
     output.note(levelsText(view.value));
   }
   return 0;

@@ -1,4 +1,5 @@
 /** `member`: adds, removes and replaces replicas of the running cluster. @module */
+import { typedId } from "../text/typed_id.ts";
 import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type ClusterTable, isWithout, memberTables, votersOf } from "../../config/agreed.ts";
@@ -59,19 +60,20 @@ EXAMPLES
     },
     force: { help: "change without a majority, because the other replicas are lost too" },
   },
-  prepare({ command, ids }, flags, typed): Action {
+  prepare({ command, ids: words }, flags, typed): Action {
+    const ids = words.map(typedId);
     const form = COMMANDS[command];
     if (command === "remove" ? ids.length === 0 : ids.length !== form.split(" ").length) {
-      throw wordCountError({ name: `member ${command}`, words: form }, ids);
+      throw wordCountError({ name: `member ${command}`, words: form }, words);
     }
     if (flags["fewer-copies"] && command !== "remove") {
       throw new UsageError("--fewer-copies applies only to member remove");
     }
     const isNew = command === "add" || command === "replace";
     const { http } = flags;
-    if (isNew) parseAddress(ids.at(-1)!);
+    if (isNew) parseAddress(words.at(-1)!);
     if (http !== undefined) parseAddress(http, "http");
-    const joining = isNew ? { id: ids.at(-2)!, address: ids.at(-1)!, http } : undefined;
+    const joining = isNew ? { id: ids.at(-2)!, address: words.at(-1)!, http } : undefined;
     const leaving = command === "remove" ? [...new Set(ids)] : command === "add" ? [] : [ids[0]!];
     const edit: ContentEdit = (current, down) => {
       if (joining !== undefined) return afterJoining(current.content, joining, leaving[0]);

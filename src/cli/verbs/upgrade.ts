@@ -1,4 +1,5 @@
 /** `upgrade`: ends an upgrade from an earlier release. @module */
+import { typedId } from "../text/typed_id.ts";
 import { fail, ok } from "../../base/failure.ts";
 import { membersOf } from "../../config/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
@@ -22,7 +23,7 @@ EXAMPLES
   quartet client upgrade finish
   quartet client upgrade finish --gone r3  # r3 is down for good`,
   commands: ["finish"],
-  operands: { gone: optional((ids) => ids.split(",")) },
+  operands: { gone: optional((ids) => ids.split(",").map(typedId)) },
   flags: {
     ...CHANGE_FLAGS,
     gone: { help: "the replicas IDS, such as r3,r4, need not be upgraded first" },

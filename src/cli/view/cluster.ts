@@ -1,4 +1,5 @@
 /** Asks replicas for their status, their keyspaces, and their stored versions. @module */
+import { typedId } from "../text/typed_id.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { plainWord } from "../../base/typed_text.ts";
@@ -53,7 +54,7 @@ export function pickReplicas(
 
 /** The members named in a list such as `r1,r2`, in member order. Throws `UsageError` for an unknown id. */
 export function idsIn(word: string, members: readonly string[]): string[] {
-  const wanted = word.split(",").map(plainWord);
+  const wanted = word.split(",").map(plainWord).map(typedId);
   const unknown = wanted.find((id) => !members.includes(id));
   if (unknown !== undefined) {
     throw new UsageError(`"${unknown}" is not a replica of this cluster; known: ${members.join(",")}`);

@@ -96,7 +96,7 @@ async function showEntries(
   let count = 0;
   let part = "";
   const flush = (): void => {
-    if (part !== "") output.line(part.slice(0, -1));
+    if (part !== "") output.verbatim(part.slice(0, -1));
     part = "";
   };
   for await (const entry of entries) {

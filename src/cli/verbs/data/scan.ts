@@ -151,7 +151,7 @@ function askPage(
 function show(output: Output, page: RangePage): void {
   if (output.isJson) output.json({ ok: true, ...page });
   else if (page.entries.length > 0) {
-    output.line(entryLines(page.entries, output).join("\n"));
+    output.verbatim(entryLines(page.entries, output).join("\n"));
   }
 }
 

@@ -120,7 +120,7 @@ async function transact(call: Call, request: TransactionRequest): Promise<number
 /** Prints the values of gets and increments, and names the keys that a get did not find. */
 function showResults(output: Output, results: readonly OperationResult[]): void {
   const found = results.filter(({ value }) => value !== undefined);
-  if (found.length > 0) output.line(entryLines(found, output).join("\n"));
+  if (found.length > 0) output.verbatim(entryLines(found, output).join("\n"));
   for (const { key, value, version } of results) {
     if (value === undefined && version === undefined) {
       output.note(`${output.inLine(String(key))} does not exist`);

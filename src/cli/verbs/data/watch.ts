@@ -137,7 +137,7 @@ function show(
         : "changes arrive in time again",
     );
   }
-  for (const change of changes.slice(0, limit)) output.line(lineOf(change, output));
+  for (const change of changes.slice(0, limit)) output.verbatim(lineOf(change, output));
 }
 
 /**
