@@ -11,6 +11,7 @@
  * request goes to the first one that opens, and is never in flight to two replicas.
  * @module
  */
+import { isAddress } from "../base/address.ts";
 import { advised } from "../base/problem.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
@@ -40,7 +41,7 @@ export type AttemptEnd =
   /** The connection was replaced, and the request has had no effect. A new connection may take it. */
   | { readonly kind: "replaced" }
   /** No connection could be made, so the request was not sent. `reason` is a short phrase. */
-  | { readonly kind: "unreachable"; readonly reason: string };
+  | { readonly kind: "unreachable"; readonly reason: string; readonly isPortClosed?: boolean };
 
 /** The wait for a connection. */
 export interface Opening {
@@ -115,6 +116,7 @@ export interface SendOptions {
 
 /** A replica that did not take a request. `refusal` is set if the handshake was refused. */
 interface Miss {
+  readonly isPortClosed: boolean;
   readonly replica: string;
   readonly reason: string;
   readonly refusal?: Failure;
@@ -389,8 +391,11 @@ function addMiss(pending: Pending, replica: string, end: AttemptEnd): void {
   if (end.kind === "answered") pending.outOfService ??= { result: end.result, replica };
   const reason = end.kind === "unreachable" ? end.reason : "out of service";
   const refusal = end.kind === "refused" ? end.failure : undefined;
+  const isPortClosed = end.kind === "unreachable" && end.isPortClosed === true;
   const rankOf = (miss: Miss): number => pending.candidates.indexOf(miss.replica);
-  pending.misses = [...pending.misses, { replica, reason, refusal }].sort((a, b) => rankOf(a) - rankOf(b));
+  pending.misses = [...pending.misses, { replica, reason, refusal, isPortClosed }].sort((a, b) =>
+    rankOf(a) - rankOf(b)
+  );
 }
 
 /** The end of an attempt whose connection has not opened in time. */
@@ -429,7 +434,7 @@ function unreachable({ request, candidates, at, misses }: Pending, wayOut: strin
   const untried = candidates.slice(at + 1);
   const rest = untried.length === 0 ? "" : `; no time was left for ${untried.join(" ")}`;
   // With --connect, the id of a replica is its address.
-  const running = reasons.includes(candidates[at]!) ? "a replica running there" : `${candidates[at]} running`;
+  const running = isAddress(candidates[at]!) ? "a replica running there" : `${candidates[at]} running`;
   const unsent = isWrite(request) ? " Nothing was sent." : "";
   return {
     code: "unavailable",
@@ -437,6 +442,7 @@ function unreachable({ request, candidates, at, misses }: Pending, wayOut: strin
       ? advised(`no replica can be reached (${reasons}${rest})`, `is the cluster running?${advice}${unsent}`)
       : advised(reasons, `is ${running}?${unsent}`),
     definite: true,
+    ...(untried.length === 0 && misses.every((miss) => miss.isPortClosed) && { down: true }),
   };
 }
 

@@ -67,9 +67,12 @@ export class ConnectError extends ProblemError {
   readonly kind: "refused" | "timeout" | "aborted" | "rejected";
   /** The failure of the handshake; present only if `kind` is `rejected`. */
   readonly failure?: Failure;
+  /** Whether the machine has answered that no process listens on the port. */
+  readonly isPortClosed: boolean;
 
-  constructor(kind: ConnectError["kind"], reason: Problem | Failure) {
+  constructor(kind: ConnectError["kind"], reason: Problem | Failure, { isPortClosed = false } = {}) {
     super(reason);
+    this.isPortClosed = isPortClosed;
     this.kind = kind;
     if ("code" in reason) this.failure = reason;
   }
@@ -457,6 +460,7 @@ async function dial(options: ConnectOptions, address: string, signal: AbortSigna
     throw new ConnectError(
       "refused",
       advised(`cannot connect to ${address} (${reason})`, "is a replica running there?"),
+      { isPortClosed: error instanceof Error && error.name === "ConnectionRefused" },
     );
   }
 }

@@ -300,11 +300,8 @@ function endOf(
     const isRefusal = ERRORS[code].exit === ERRORS.unauthorized.exit;
     return isRefusal ? { kind: "refused", failure } : { kind: "answered", result: fail(failure) };
   }
-  return {
-    kind: "unreachable",
-    // The client adds its own advice.
-    reason: error.message.includes("ConnectionRefused")
-      ? `connection refused by ${placeText(place)}`
-      : causeOf(error),
-  };
+  const { isPortClosed } = error;
+  // The client adds its own advice.
+  const reason = isPortClosed ? `connection refused by ${placeText(place)}` : causeOf(error);
+  return { kind: "unreachable", reason, isPortClosed };
 }

@@ -332,7 +332,7 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   for (const [name, table] of top.namedTables("keyspace")) {
     keyspaces.set(name, parseKeyspace(name, table, members.length));
   }
-  if (keyspaces.size === 0) top.problem("keyspace", "missing: declare at least one [keyspace.NAME]");
+  if (keyspaces.size === 0) top.missing("keyspace", "declare at least one [keyspace.NAME]");
   if (keyspaces.size > KEYSPACES_MAX) {
     top.problem("keyspace", advised(`${keyspaces.size} keyspaces`, `at most ${KEYSPACES_MAX} are allowed`));
   }
@@ -402,7 +402,7 @@ function parseLocal(
   const missing = paths.filter(([, path]) => path === undefined);
   if (missing.length < paths.length) {
     for (const [name] of missing) {
-      top.problem(`tls_${name}`, "missing: tls_certificate, tls_key and tls_authority belong together");
+      top.missing(`tls_${name}`, "tls_certificate, tls_key and tls_authority belong together");
     }
   }
   const tlsFiles = missing.length === 0 ? Object.fromEntries(paths) : undefined;
@@ -471,14 +471,17 @@ function parseHttpKeyspace(top: Table, keyspaces: ReadonlyMap<string, KeyspaceCo
 }
 
 function checkMembers(members: readonly Member[], top: Table): void {
-  if (members.length === 0) top.problem("replica", "missing: declare at least one [[replica]]");
+  if (members.length === 0) top.missing("replica", "declare at least one [[replica]]");
   if (members.length > MEMBERS_MAX) {
     top.problem("replica", advised(`${members.length} replicas`, `at most ${MEMBERS_MAX} are allowed`));
   }
   for (let i = 1; i < members.length; i++) {
     const { id } = members[i]!;
     if (id === "" || id !== members[i - 1]!.id) continue;
-    top.problem("replica.id", advised(`"${id}" is declared twice`, "each replica needs its own id"));
+    top.problem("replica.id", {
+      ...advised(`"${id}" is declared twice`, "each replica needs its own id"),
+      value: id,
+    });
   }
   const byPlace = new Map<string, string>();
   for (const { id, host, port, http } of members) {
@@ -488,7 +491,10 @@ function checkMembers(members: readonly Member[], top: Table): void {
       const user = name === "http" ? `${id} (http)` : id;
       const other = byPlace.get(address);
       if (other !== undefined) {
-        top.problem(`replica.${name}`, `"${address}" belongs to both ${other} and ${user}`);
+        top.problem(`replica.${name}`, {
+          message: `"${address}" belongs to both ${other} and ${user}`,
+          value: address,
+        });
       }
       byPlace.set(address, user);
     }

@@ -10,6 +10,10 @@ export interface ConfigProblem extends Problem {
   readonly path: string;
   /** For an unknown key: the keys that its table may have. */
   readonly known?: readonly string[];
+  /** Set for the problems that get other advice than a correction of their line. */
+  readonly kind?: "missing" | "no table";
+  /** If several entries have the path: the value of the wrong one. */
+  readonly value?: string;
 }
 
 /** The allowed range of a number, and its default. */
@@ -38,7 +42,9 @@ export class Table {
     this.#path = path;
     this.#problems = problems;
     const isTable = typeof value === "object" && value !== null && !Array.isArray(value);
-    if (!isTable && value !== undefined) this.problem("", `${show(value)} is not a table`);
+    if (!isTable && value !== undefined) {
+      this.problem("", { message: `${show(value)} is not a table`, kind: "no table" });
+    }
     this.#fields = isTable ? value as Record<string, unknown> : {};
   }
 
@@ -52,6 +58,11 @@ export class Table {
       path,
       ...problemWithoutSecrets(typeof given === "string" ? { message: given } : given),
     });
+  }
+
+  /** Reports that something required is absent. */
+  missing(name: string, rule: string): void {
+    this.problem(name, { message: `missing: ${rule}`, kind: "missing" });
   }
 
   text(name: string, form: RegExp, allowed: string): string {

@@ -41,6 +41,7 @@ export class Faults implements LineFaults {
   /** Cache of `obstacleTo`, cleared by each change. */
   readonly #obstacles = new Map<ReplicaId, Obstacle | undefined>();
   #cancelTimer: () => void = () => {};
+  #healedMs: number | undefined;
 
   constructor(options: FaultsOptions) {
     this.#options = options;
@@ -94,6 +95,11 @@ export class Faults implements LineFaults {
       ...fault,
       left_ms: Math.max(0, Math.round(endMs - nowMs)),
     }));
+  }
+
+  /** The time since a fault that disturbed links has last ended; undefined if none has. */
+  get healedMsAgo(): number | undefined {
+    return this.#healedMs === undefined ? undefined : Math.round(this.nowMs() - this.#healedMs);
   }
 
   get isPaused(): boolean {
@@ -160,6 +166,8 @@ export class Faults implements LineFaults {
   }
 
   #change(entries: Entry[]): void {
+    const ended = this.#entries.filter((entry) => !entries.includes(entry));
+    if (ended.some(({ fault }) => fault.kind !== "skew")) this.#healedMs = this.nowMs();
     this.#entries = entries;
     this.#obstacles.clear();
     this.#cancelTimer();

@@ -277,7 +277,8 @@ export class Host {
         },
         security: this.#security(),
         storage: storageStatus(engine.size, engine.counters),
-        ...(this.#allowedFaults && { faults: this.#allowedFaults.list() }),
+        ...(this.#allowedFaults &&
+          { faults: this.#allowedFaults.list(), healed_ms_ago: this.#allowedFaults.healedMsAgo }),
       }),
     });
   }

@@ -189,6 +189,8 @@ export const HEARTBEAT = record({
   "checked?": count(),
   /** Why the sender does not count or vote, and what to do about it. */
   "reason?": text(),
+  /** With `reason`: whether only a start with a flag ends it. Absent before version 0.6.0. */
+  "needs_operator?": flag(),
   /** Absent if the sender runs with a fixed configuration, as in tests. */
   "configuration?": CONFIGURATION_REPORT,
   /** Members that the sender cannot reach. The receiver is asked which of them it can reach. */

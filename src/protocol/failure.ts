@@ -27,6 +27,8 @@ export interface Failure {
   readonly leader?: string;
   /** Another replica may accept the request; this replica would probably refuse it again. */
   readonly elsewhere?: true;
+  /** With `unavailable`, set by the client: no process listens at the address of any replica that it could ask. */
+  readonly down?: true;
   /**
    * With `not_found`: the version of the delete or expired value, if known. With `conflict` after a
    * compare-and-set: the current version, if there is one.

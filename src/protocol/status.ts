@@ -162,6 +162,20 @@ const UNSERVED = record({
   "partly?": list(word(), "those of `levels` that work for these other keys"),
   "default_level?": oneOf([true], "requests that name no level fail too"),
   reason: text(),
+  "obstacles?": record({
+    unreached: list(word(), "replicas of the keyspace that this one cannot reach"),
+    gone: list(word(), "those that were declared gone"),
+    lagging: list(word(), "those that must still catch up"),
+    leaderless: flag("whether no leader is known"),
+  }, "the facts of `reason`; absent before version 0.6.0"),
+});
+
+const WARNING = record({
+  name: word(),
+  text: text(),
+  "kind?": word("what is wrong, such as `damaged_copy`; absent before version 0.6.0"),
+  "replicas?": list(word(), "the replicas that the warning is about"),
+  "advice?": text("the end of `text` that says what to do, if the replica has set it apart"),
 });
 
 /** The codec checks the fields of each kind of fault. */
@@ -218,11 +232,8 @@ export const STATUS = record({
   "machine?": MACHINE,
   "security?": SECURITY,
   "storage?": STORAGE,
-  "warnings?": list(record({ name: word(), text: text() }), "problems that need an operator"),
-  "symptoms?": list(
-    record({ name: word(), text: text() }),
-    "warnings that follow from measurements, and are not logged",
-  ),
+  "warnings?": list(WARNING, "problems that need an operator"),
+  "symptoms?": list(WARNING, "warnings that follow from measurements, and are not logged"),
   "unserved?": list(
     UNSERVED,
     "the keyspaces in which this replica cannot coordinate requests at some levels",
@@ -233,6 +244,7 @@ export const STATUS = record({
   ),
   "events?": list(record({ wall_ms: number(), text: text() }), "the last elections, deaths and changes"),
   "faults?": FAULTS,
+  "healed_ms_ago?": number("time since the end of the last injected fault that disturbed links"),
   peers: list(PEER, "the other replicas", ["peer", "id"]),
   "tombstones?": list(TOMBSTONES, "the removal of tombstones, by keyspace"),
   "groups?": list(GROUP, "the Raft groups of the strong keyspaces on this replica", ["keyspace", "keyspace"]),
@@ -252,3 +264,5 @@ export type StorageStatus = NonNullable<Status["storage"]>;
 export type TombstoneStatus = NonNullable<Status["tombstones"]>[number];
 export type GroupStatus = NonNullable<Status["groups"]>[number];
 export type RequestStatus = NonNullable<Status["requests"]>[number];
+export type UnservedStatus = NonNullable<Status["unserved"]>[number];
+export type WarningStatus = NonNullable<Status["warnings"]>[number];

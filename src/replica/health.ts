@@ -1,9 +1,11 @@
 /** What a replica can tell about the health of the cluster from its own status. @module */
 import { listed } from "../base/counted.ts";
+import { advised } from "../base/problem.ts";
+import { type Warning, type WarningFacts, type WarningName, warningOf } from "../base/warnings.ts";
 import type { Settings } from "../config/cluster.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import { EVENTUAL_LEVELS, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
-import type { GroupStatus, Status } from "../protocol/status.ts";
+import type { GroupStatus, Status, UnservedStatus } from "../protocol/status.ts";
 import { DELAY_KINDS, type Delays, type Slowness } from "./core/slowness.ts";
 
 /** A round trip or a sync is slow from this share of `request_timeout_ms` on. */
@@ -22,8 +24,6 @@ interface Measured {
   readonly slowness: Slowness;
 }
 
-type Unserved = NonNullable<Status["unserved"]>[number];
-
 export function healthOf(
   status: Status,
   keyspaces: Iterable<Keyspace>,
@@ -35,30 +35,34 @@ export function healthOf(
   const unserved = [...keyspaces].flatMap((keyspace) =>
     unservedIn(keyspace, status, groups.get(keyspace.name), counted) ?? []
   );
-  const symptoms = [...symptomsOf(status, SLOW_SHARE * settings.requestTimeoutMs)];
-  const cause = causeOfSlowness(measured, SLOW_SHARE * settings.requestTimeoutMs);
-  if (cause !== undefined) {
-    symptoms.push({ name: "slow_replica", text: `much slower than the other replicas: ${cause}` });
-  }
+  const slowMs = SLOW_SHARE * settings.requestTimeoutMs;
+  const symptoms = [...symptomsOf(status, slowMs), ...slownessOf(measured, slowMs)];
   if (measured.leadMs > settings.clockSkewMaxMs) {
-    symptoms.push({
-      name: "clock_ahead",
-      text: "writes are refused, because the clock is too far ahead of the others; set it",
-    });
+    const text = "writes are refused, because the clock is too far ahead of the others";
+    symptoms.push(symptom("clock_ahead", text, "set it"));
   }
   return { ...(unserved.length > 0 && { unserved }), ...(symptoms.length > 0 && { symptoms }) };
 }
 
-function causeOfSlowness({ delays, slowness }: Measured, slowMs: number): string | undefined {
-  const kind = DELAY_KINDS.find((each) => slowness.slowForMs(each) >= SLOW_FOR_MS);
-  const ms = (kind && delays[kind]) ?? 0;
+function symptom(name: WarningName, cause: string, advice: string, facts?: WarningFacts): Warning {
+  return warningOf(name, advised(cause, advice).message, { ...facts, advice });
+}
+
+function slownessOf({ delays, slowness }: Measured, slowMs: number): Warning[] {
+  const delay = DELAY_KINDS.find((each) => slowness.slowForMs(each) >= SLOW_FOR_MS);
+  const ms = (delay && delays[delay]) ?? 0;
   // A replica may be far away on purpose, so a link has the same limit as any round trip.
-  if (ms < (kind === "link" ? slowMs : slowMs / 4)) return undefined;
-  if (kind === "pause") {
-    return "the process has stood still again and again; check for swapping and CPU limits";
-  }
-  if (kind === "disk") return `a write takes ${ms} ms; check the disk`;
-  return `a round trip to a majority takes ${ms} ms; check its network`;
+  if (delay === undefined || ms < (delay === "link" ? slowMs : slowMs / 4)) return [];
+  const [kind, cause, advice] = ({
+    pause: [
+      "slow_replica",
+      "the process has stood still again and again",
+      "check for swapping and CPU limits",
+    ],
+    disk: ["slow_writes", `a write takes ${ms} ms`, "check the disk"],
+    link: ["slow_network", `a round trip to a majority takes ${ms} ms`, "check its network"],
+  } as const)[delay];
+  return [symptom("slow_replica", `much slower than the other replicas: ${cause}`, advice, { kind })];
 }
 
 function unservedIn(
@@ -66,7 +70,7 @@ function unservedIn(
   { id, recovering, peers }: Status,
   group: GroupStatus | undefined,
   counted: Map<string, readonly number[]>,
-): Unserved | undefined {
+): UnservedStatus | undefined {
   const { name, mode, defaultLevel } = keyspace.config;
   const down = peers.filter(({ alive }) => !alive).map((peer) => peer.id);
   const lacking = [{ id, recovering, alive: true }, ...peers]
@@ -88,15 +92,13 @@ function unservedIn(
     return required <= keyspace.copies && required > fewest || level === "LINEARIZABLE" && lacksLeader;
   });
   if (levels.length === 0) return undefined;
-  const named = (ids: readonly string[], what: string): string[] => {
-    const holders = ids.filter((each) => keyspace.isCountedOn(each));
-    return holders.length === 0 ? [] : [`${listed(holders)} ${what}`];
+  const holders = (ids: readonly string[]): string[] => ids.filter((each) => keyspace.isCountedOn(each));
+  const obstacles = {
+    unreached: holders(down),
+    gone: holders(gone),
+    lagging: holders(lacking),
+    leaderless: lacksLeader,
   };
-  const reasons = [
-    ...named(down, "cannot be reached"),
-    ...named(gone, gone.length === 1 ? "is gone" : "are gone"),
-    ...named(lacking, "must still catch up"),
-  ];
   return {
     keyspace: name,
     levels,
@@ -106,30 +108,43 @@ function unservedIn(
         partly: levels.filter((level) => requiredCount(level, keyspace.copies) <= Math.max(...counts)),
       }),
     ...(levels.includes(mode === "strong" ? "LINEARIZABLE" : defaultLevel) && { default_level: true }),
-    reason: [...reasons, ...lacksLeader ? ["no leader is known"] : []].join(", and "),
+    reason: obstaclesText(obstacles),
+    obstacles,
   };
 }
 
-function symptomsOf({ peers, machine, failures }: Status, slowMs: number): NonNullable<Status["symptoms"]> {
-  const symptoms = peers.filter(({ alive, round_trip_ms = 0 }) => alive && round_trip_ms >= slowMs).map((
-    peer,
-  ) => ({
-    name: `slow_peer:${peer.id}`,
-    text: `a round trip to ${peer.id} takes ${
-      Math.round(peer.round_trip_ms!)
-    } ms; check the network, and the load of both`,
-  }));
-  if ((machine?.sync_ms ?? 0) >= slowMs) {
-    const text = `a sync to disk takes ${
-      Math.round(machine!.sync_ms!)
-    } ms, and every write waits for one; check the disk`;
-    symptoms.push({ name: "slow_disk", text });
+/** Clients of version 0.5.0 find the replicas in these words. */
+function obstaclesText(
+  { unreached, gone, lagging, leaderless }: NonNullable<UnservedStatus["obstacles"]>,
+): string {
+  const named = (ids: readonly string[], what: string): string[] =>
+    ids.length === 0 ? [] : [`${listed(ids)} ${what}`];
+  return [
+    ...named(unreached, "cannot be reached"),
+    ...named(gone, gone.length === 1 ? "is gone" : "are gone"),
+    ...named(lagging, "must still catch up"),
+    ...leaderless ? ["no leader is known"] : [],
+  ].join(", and ");
+}
+
+function symptomsOf({ peers, machine, failures }: Status, slowMs: number): Warning[] {
+  const symptoms: Warning[] = [];
+  for (const { id, alive, round_trip_ms = 0 } of peers) {
+    if (!alive || round_trip_ms < slowMs) continue;
+    const text = `a round trip to ${id} takes ${Math.round(round_trip_ms)} ms`;
+    symptoms.push(
+      symptom(`slow_peer:${id}`, text, "check the network, and the load of both", { replicas: [id] }),
+    );
+  }
+  const syncMs = machine?.sync_ms ?? 0;
+  if (syncMs >= slowMs) {
+    const text = `a sync to disk takes ${Math.round(syncMs)} ms, and every write waits for one`;
+    symptoms.push(symptom("slow_disk", text, "check the disk"));
   }
   if (failures !== undefined && failures.count >= FAILURES_MIN) {
     const text =
-      `${failures.count} requests have failed in the last seconds, the last one with ${failures.code}; ` +
-      "see quartet help troubleshooting";
-    symptoms.push({ name: "failing_requests", text });
+      `${failures.count} requests have failed in the last seconds, the last one with ${failures.code}`;
+    symptoms.push(symptom("failing_requests", text, "see quartet help troubleshooting"));
   }
   return symptoms;
 }

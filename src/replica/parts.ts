@@ -12,6 +12,9 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import { DATA_RANGE } from "../placement/store_keys.ts";
 import { entriesOf } from "../placement/store_pages.ts";
 import type { Status } from "../protocol/status.ts";
+import type { Heartbeat } from "../messages/heartbeat.ts";
+import type { Reason } from "./core/failures.ts";
+import { isFinal } from "./directory/states.ts";
 import type { Taking } from "./configuration/adoption.ts";
 import { Configuration } from "./configuration/configuration.ts";
 import { Disposal } from "./configuration/disposal.ts";
@@ -129,7 +132,7 @@ export class Parts extends Services {
         ...this.positions.reportFor(peer),
         ...this.lineage.reportFor(peer),
         ...this.pushes.report(),
-        ...this.reason(),
+        ...this.#reasonReport(),
         ...(this.configuration && { configuration: this.configuration.report }),
       },
     account: (peer) => this.floorTables.encode(peer, this.floors.report()),
@@ -278,11 +281,15 @@ export class Parts extends Services {
   }
 
   /** Why this replica does not count or vote, and what to do. */
-  reason(): Pick<Status, "reason"> {
-    const reason = [this.directory.reason, this.groups.reason].filter((each) => each !== undefined).join(
-      ". ",
-    );
-    return reason === "" ? {} : { reason };
+  reason(): Reason | undefined {
+    const text = [this.directory.reason, this.groups.reason].filter((each) => each !== undefined).join(". ");
+    if (text === "") return undefined;
+    return { text, needsOperator: isFinal(this.directory.state) || this.groups.remedies.length > 0 };
+  }
+
+  #reasonReport(): Pick<Heartbeat, "reason" | "needs_operator"> {
+    const reason = this.reason();
+    return reason === undefined ? {} : { reason: reason.text, needs_operator: reason.needsOperator };
   }
 
   /** Raises the ceiling of the clock, so that after a restart the clock is not behind the stored stamps. */
@@ -294,8 +301,8 @@ export class Parts extends Services {
     const { peers, questions, kept, floors, collecting } = this;
     const { selfId, epoch, config, queue, store, counters, warnings, nextRound, isRecovering } = this.#base;
     const isCounted = (id: ReplicaId): boolean => id === selfId ? !isRecovering() : peers.isCounted(id);
-    const reasonOf = (id: ReplicaId): string | undefined =>
-      id === selfId ? this.reason().reason : peers.reasonOf(id);
+    const reasonOf = (id: ReplicaId): Reason | undefined =>
+      id === selfId ? this.reason() : peers.reasonOf(id);
     return {
       selfId,
       epoch,

@@ -395,6 +395,7 @@ export class Replica {
     const { config, id, epoch, version, command } = this.#options;
     const http = config.members.some((member) => member.id === id && member.http !== undefined);
     const warnings = shared.warnings.list();
+    const reason = this.#parts.reason();
     const remedies = [
       ...configuration?.remedies ?? [],
       ...directory.remedies,
@@ -409,7 +410,7 @@ export class Replica {
       version,
       ready: requests.refusal === undefined,
       recovering: !directory.counts,
-      ...this.#parts.reason(),
+      ...(reason && { reason: reason.text }),
       ...(command !== undefined && { start: { command, file: !config.isFromEnvironment, http } }),
       ...(remedies.length > 0 && { remedies }),
       disk_full: this.#queue.lacksSpace,

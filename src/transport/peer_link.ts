@@ -58,8 +58,8 @@ export interface LinkContext {
   onRejected(reason: string): void;
   /** The peer, if connected to this replica, and the approximate time at which the peer last sent bytes. */
   callerOf(member: Member): (Caller & { readonly heardMs: number }) | undefined;
-  /** Sets a warning for the operator, or clears it if `text` is undefined. */
-  onWarning(name: string, text: string | undefined): void;
+  /** Sets the warning that a peer cannot be reached, or clears it if `text` is undefined. */
+  onUnreachable(id: ReplicaId, text: string | undefined): void;
   /** Logs a warning. */
   warn(text: string, fields: Readonly<Record<string, string | number>>): void;
   halt(cause: unknown): void;
@@ -403,7 +403,7 @@ export class PeerLink {
     this.#isUp = true;
     this.#lastReason = "";
     this.#failing = undefined;
-    this.#context.onWarning(this.#warningName, undefined);
+    this.#context.onUnreachable(this.#member.id, undefined);
     this.#context.onState(this.#member, "up", this.#peerVersion);
     this.#endFirstDial();
     return await this.#serve(channel, rest);
@@ -492,9 +492,9 @@ export class PeerLink {
     // Warns only after the failure timeout. Why: a peer that has just started, or is stopping, is connected
     // for a moment without listening.
     if (caller !== undefined && isUnreached && heardMs - this.#failing.sinceMs >= settings.failureTimeoutMs) {
-      this.#context.onWarning(this.#warningName, unreachableText(self.id, this.#member, caller));
+      this.#context.onUnreachable(this.#member.id, unreachableText(self.id, this.#member, caller));
     } else if (this.#context.nowMs() - heardMs >= Math.max(settings.failureTimeoutMs, this.#quietMsMax)) {
-      this.#context.onWarning(this.#warningName, undefined);
+      this.#context.onUnreachable(this.#member.id, undefined);
     }
   }
 
@@ -502,10 +502,6 @@ export class PeerLink {
   get #quietMsMax(): number {
     const { self, settings } = this.#context;
     return quietMsMax(self.memberIds.size - 1, settings.heartbeatIntervalMs);
-  }
-
-  get #warningName(): string {
-    return `unreachable:${this.#member.id}`;
   }
 
   /** Logs why the link is down, unless the reason has not changed. */

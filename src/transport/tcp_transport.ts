@@ -444,7 +444,7 @@ export class TcpTransport {
       admit: (caller) => claims().ports.admit(caller),
       callerOf: (member) => claims().ports.callerOf(member),
       onRejected: (reason) => claims().ports.onRejected(reason),
-      onWarning: (name, text) => claims().ports.onWarning(name, text),
+      onUnreachable: (id, text) => claims().ports.onUnreachable(id, text),
       onPeer: (id, connection) => this.#onPeer(id, connection),
       onState: (member, state, version) => {
         if (state === "up") options().log.write("info", "link up", { peer: member.id });

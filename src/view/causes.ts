@@ -7,20 +7,24 @@
  * @module
  */
 import { listed } from "../base/counted.ts";
+import { impactOf } from "./impact.ts";
 import { cuts, type Injected, injectedText } from "./injected.ts";
-import { boundariesOf, endsOf, joins, type Link, linksText } from "./links.ts";
-import type { Problem } from "./problem_text.ts";
+import { boundariesOf, endsOf, joins, type Link, linksText, sorted } from "./links.ts";
+import { kindsWith, traitsOf } from "./problem_kinds.ts";
+import type { Effect, Problem } from "./problem_text.ts";
 
 /** One thing that has failed. The texts come from other processes, and may contain anything. */
 export interface Cause {
-  readonly kind: string;
+  readonly kind: Problem["kind"];
   /** The replica that has failed, or the ends of the links. */
   readonly replicas: readonly string[];
   /** What has failed. */
   readonly text: string;
   /** What to do. */
   readonly remedy?: string;
-  /** What no longer works. An effect of several causes is listed only with the last of them. */
+  /** The command that carries out the remedy, if the client knows all of it. */
+  readonly command?: string;
+  /** The details of what no longer works. An effect of several causes is listed only with the last of them. */
   readonly effects: readonly string[];
 }
 
@@ -28,66 +32,38 @@ export interface Cause {
 interface Root extends Problem {
   replicas: readonly string[];
   links?: readonly Link[] | undefined;
-  readonly effects: string[];
+  readonly effects: Effect[];
 }
 
-/** These put data at risk. They come first, and are never the effect of another cause. */
-const GRAVE = ["split", "fork", "stray", "keys_lost", "damaged_copy", "copies_differ", "log_contradicted"];
-
-/** The causes that keep replicas apart. If several explain a link, the first one counts. */
-const SEPARATING = ["stray", "down", "injected", "files_differ", "rejected", "address", "unreachable", "cut"];
-
-/** The causes that can make requests fail or prevent an election. */
-const DISRUPTING = [
-  ...SEPARATING,
-  ...[
-    "split",
-    "fork",
-    "starting",
-    "recovering",
-    "copy_renewed",
-    "disk_full",
-    "memory",
-    "clock",
-    "clock_ahead",
-  ],
-  ...["slow_disk", "slow_writes", "stalled", "slow_replica", "slow_network", "slow_link", "leaderless"],
-];
-
-/** The kinds of problems that may follow from another problem of the same replica, with the kinds of that one. */
-const FOLLOWS_FROM = new Map([
-  ["copy_renewed", ["damaged_copy", "recovering", "copy_renewed"]],
-  ["clock_ahead", ["clock"]],
-  ["slow_writes", ["slow_disk"]],
-  ["stalled", ["slow_disk", "slow_writes", "disk_full"]],
-]);
-
-/** Warnings about the whole cluster, which several replicas give in the same words. */
-const OF_CLUSTER = ["restore", "edit", "configuration", "copies_differ"];
-
-/** The kinds of problems that may follow from those of other replicas. */
-const WAITING = ["unserved", "leaderless", "hints_dropped", "tombstones", "surplus", "failing_requests"];
-
-export function causesOf(problems: readonly Problem[], injected: readonly Injected[]): Cause[] {
-  const ofKinds = (kinds: Iterable<string>): Problem[] =>
-    [...kinds].flatMap((kind) => problems.filter((problem) => problem.kind === kind));
-  const dependent = ["cut", "slow_peer", ...FOLLOWS_FROM.keys(), ...WAITING];
+/** The causes, the gravest first, and the summary of their effects. */
+export function causesOf(
+  problems: readonly Problem[],
+  injected: readonly Injected[],
+): { readonly causes: Cause[]; readonly impact: string[] } {
+  const ofKinds = (kinds: readonly Problem["kind"][]): Problem[] =>
+    kinds.flatMap((kind) => problems.filter((problem) => problem.kind === kind));
+  const dependent: Problem["kind"][] = ["cut", "slow_peer", ...kindsWith("follows"), ...kindsWith("waits")];
   const roots = injected.map(injectedRoot);
   for (const problem of problems) {
     if (!dependent.includes(problem.kind)) add(roots, problem);
   }
-  for (const problem of ofKinds(FOLLOWS_FROM.keys())) add(roots, problem);
+  for (const problem of ofKinds(kindsWith("follows"))) add(roots, problem);
   addCutLinks(roots, ofKinds(["cut"]));
   addSlowLinks(roots, ofKinds(["slow_peer"]));
   roots.sort((a, b) => rankOf(a) - rankOf(b));
-  for (const problem of ofKinds(WAITING)) {
+  for (const problem of ofKinds(kindsWith("waits"))) {
     const root = awaitedRoot(roots, problem);
     if (root === undefined) roots.push({ ...problem, effects: [] });
-    else root.effects.push(problem.text);
+    else root.effects.push(problem);
   }
-  return roots.map(({ kind, replicas, text, remedy, effects }) => (
-    { kind, replicas, text, ...(remedy !== undefined && { remedy }), effects: [...new Set(effects)] }
-  ));
+  const causes = roots.map(({ kind, replicas, text, remedy, effects }) => ({
+    kind,
+    replicas,
+    text,
+    ...(remedy !== undefined && { remedy }),
+    effects: [...new Set(effects.map((effect) => effect.text))],
+  }));
+  return { causes, impact: impactOf(roots.flatMap(({ effects }) => effects)) };
 }
 
 function injectedRoot(fault: Injected): Root {
@@ -103,8 +79,7 @@ function injectedRoot(fault: Injected): Root {
 }
 
 function rankOf({ kind }: Root): number {
-  const rank = [...GRAVE, ...SEPARATING].indexOf(kind);
-  return rank < 0 ? GRAVE.length + SEPARATING.length : rank;
+  return traitsOf(kind).rank ?? Number.MAX_SAFE_INTEGER;
 }
 
 /** Adds a problem as the effect of an injected fault or of an earlier problem, or else as a cause. */
@@ -117,16 +92,15 @@ function add(roots: Root[], problem: Problem): void {
     return;
   }
   const isRepeated = isSameReport(problem, root);
-  if (problem.kind !== "down" && !isRepeated) root.effects.push(problem.text);
+  if (problem.kind !== "down" && !isRepeated) root.effects.push(problem);
   if (root.kind === "clock" || isRepeated) {
     root.replicas = [...new Set([...root.replicas, ...problem.replicas])];
   }
 }
 
 function isSameReport(problem: Problem, root: Root): boolean {
-  const withoutReporter = ({ text }: Problem): string => text.slice(text.indexOf(": "));
-  return problem.kind === root.kind && OF_CLUSTER.includes(root.kind) &&
-    withoutReporter(problem) === withoutReporter(root);
+  return problem.kind === root.kind && traitsOf(root.kind).isShared === true &&
+    problem.subject === root.subject;
 }
 
 function follows({ kind, replicas, links = [] }: Problem, root: Root): boolean {
@@ -137,14 +111,15 @@ function follows({ kind, replicas, links = [] }: Problem, root: Root): boolean {
   if (kind === "clock") {
     return root.kind === kind && links.length === 1 && root.replicas.includes(links[0]!.to);
   }
-  return isSameReplica && (FOLLOWS_FROM.get(kind)?.includes(root.kind) ?? false);
+  return isSameReplica && (traitsOf(kind).follows?.some((each) => each === root.kind) ?? false);
 }
 
 /** The cause for which a link is down. */
 function cutterOf(roots: readonly Root[], link: Link): Root | undefined {
   const explains = ({ kind, fault, links, replicas }: Root): boolean => {
-    const isConnecting = (kind === "starting" || kind === "recovering") && links !== undefined;
-    if (!SEPARATING.includes(kind) && !isConnecting) return false;
+    const isConnecting = (kind === "starting" || kind === "recovering" || kind === "healing") &&
+      links !== undefined;
+    if (!traitsOf(kind).separates && !isConnecting) return false;
     if (fault !== undefined) return cuts(fault, link);
     return links?.some((each) => joins(each, link.from, link.to)) ??
       (replicas.includes(link.from) || replicas.includes(link.to));
@@ -159,9 +134,9 @@ function addCutLinks(roots: Root[], problems: readonly Problem[]): void {
   const byRoot = Map.groupBy(problems.flatMap(({ links = [] }) => links), (link) => cutterOf(roots, link));
   for (const [root, links] of byRoot) {
     const namesLinks = root?.links !== undefined || root?.fault?.fault.kind === "cut";
-    if (!namesLinks) root?.effects.push(linksText(links, "down"));
+    if (!namesLinks) root?.effects.push({ kind: "cut", text: linksText(links, "down") });
   }
-  const unexplained = byRoot.get(undefined) ?? [];
+  const unexplained = withoutHealing(roots, byRoot.get(undefined) ?? [], "down");
   const connecting = unexplained.filter(({ from, to }) =>
     unexplained.some((link) => link.starting !== undefined && joins(link, from, to))
   );
@@ -173,6 +148,22 @@ function addCutLinks(roots: Root[], problems: readonly Problem[]): void {
   }
 }
 
+/** Makes the links that still recover from an injected fault effects of one cause, and returns the others. */
+function withoutHealing(roots: Root[], all: readonly Link[], state: "down" | "slow"): Link[] {
+  const links = all.filter(({ healed = [] }) => healed.length > 0);
+  if (links.length === 0) return [...all];
+  let root = roots.find(({ kind }) => kind === "healing");
+  if (root === undefined) {
+    const text = "an injected fault has just ended, and its links have not recovered yet";
+    root = { kind: "healing", replicas: [], text, remedy: "wait a few seconds", effects: [] };
+    roots.push(root);
+  }
+  root.replicas = sorted([...new Set([...root.replicas, ...links.flatMap(({ healed = [] }) => healed)])]);
+  root.links = [...root.links ?? [], ...links];
+  root.effects.push({ kind: state === "down" ? "cut" : "slow_link", text: linksText(links, state) });
+  return all.filter((link) => !links.includes(link));
+}
+
 function addStarting(roots: Root[], links: readonly Link[]): void {
   const replicas = [...new Set(links.flatMap(({ starting }) => starting ?? []))];
   const text = `${listed(replicas)} ${replicas.length === 1 ? "has" : "have"} just started`;
@@ -182,13 +173,13 @@ function addStarting(roots: Root[], links: readonly Link[]): void {
     roots.push(root);
   }
   root.links = links;
-  root.effects.push(linksText(links, "down"));
+  root.effects.push({ kind: "cut", text: linksText(links, "down") });
 }
 
 function addSlowLinks(roots: Root[], problems: readonly Problem[]): void {
   const rootOf = ({ fault, links = [] }: Problem): Root | undefined =>
     roots.find((root) =>
-      fault ? root.fault === fault : ["slow_replica", "slow_network"].includes(root.kind) &&
+      fault ? root.fault === fault : (root.kind === "slow_replica" || root.kind === "slow_network") &&
         endsOf(links).includes(root.replicas[0]!)
     );
   const textOf = (links: readonly Link[]): string => {
@@ -197,8 +188,10 @@ function addSlowLinks(roots: Root[], problems: readonly Problem[]): void {
   };
   for (const [root, same] of Map.groupBy(problems, rootOf)) {
     const links = same.flatMap(({ links = [] }) => links);
-    if (root !== undefined) root.effects.push(textOf(links));
-    for (const { links: set } of root === undefined ? boundariesOf(links) : []) {
+    if (root !== undefined) root.effects.push({ kind: "slow_link", text: textOf(links) });
+    for (
+      const { links: set } of root === undefined ? boundariesOf(withoutHealing(roots, links, "slow")) : []
+    ) {
       const remedy = "check the network, and the load of these replicas";
       roots.push({
         kind: "slow_link",
@@ -221,9 +214,10 @@ function awaitedRoot(roots: readonly Root[], { kind, links = [], lagging = [] }:
   if (awaited.length > 0) return roots.findLast((root) => awaited.includes(root));
   if (kind !== "failing_requests" && kind !== "leaderless") return undefined;
   const isClock = ({ kind, fault }: Root): boolean =>
-    kind.startsWith("clock") || fault?.fault.kind === "skew";
+    kind === "clock" || kind === "clock_ahead" || fault?.fault.kind === "skew";
   // Elections do not depend on wall clocks, and a clock makes requests fail only if it has effects.
   const disrupts = (root: Root): boolean =>
-    DISRUPTING.includes(root.kind) && (!isClock(root) || (kind !== "leaderless" && root.effects.length > 0));
+    traitsOf(root.kind).disrupts === true &&
+    (!isClock(root) || (kind !== "leaderless" && root.effects.length > 0));
   return roots.findLast(disrupts) ?? roots.find((root) => root.kind === kind);
 }

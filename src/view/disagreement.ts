@@ -16,7 +16,7 @@ export function differingFields(statuses: readonly Status[]): Problem[] {
   if (statuses.some(({ identity }) => identity !== undefined)) return [];
   const known = statuses.filter(({ digest }) => digest !== undefined);
   const names = new Set(known.flatMap(({ digest }) => Object.keys(digest!)));
-  return [...names].flatMap((name) => {
+  return [...names].flatMap((name): Problem[] => {
     const holders = new Map<string, string[]>();
     for (const { id, digest } of known) {
       const value = Object.hasOwn(digest!, name) ? JSON.stringify(digest![name]) : "absent";

@@ -23,6 +23,8 @@ export interface Health {
   readonly problems: readonly string[];
   /** The same problems, grouped by what has failed. Also has the injected faults that do no harm yet. */
   readonly causes: readonly Cause[];
+  /** What no longer works, in one or two lines: the summary of the effects of all causes. Absent if all works. */
+  readonly impact?: readonly string[];
   /** What to do, the least harmful first. Absent if nothing is wrong, or if waiting is all that helps. */
   readonly remedies?: readonly Remedy[];
   /** What is worth knowing, but needs no action. Absent if there is nothing. */
@@ -38,6 +40,7 @@ export function healthIn(views: readonly StatusView[]): Health {
   const state = health.state === "healthy" ? "unknown" : health.state;
   const text = "the token lacks the right monitor, so most problems and numbers are hidden";
   return {
+    ...(health.impact && { impact: health.impact }),
     ...(health.notes && { notes: health.notes }),
     state,
     summary: health.summary.replace(health.state, state),
@@ -54,7 +57,7 @@ export function healthOf(
 ): Health & { readonly state: typeof HEALTH_STATES[number] } {
   const injected = injectedIn([...statuses, ...silent]);
   const problems = problemsIn(asked, statuses, injected);
-  const causes = causesOf(problems, injected);
+  const { causes, impact } = causesOf(problems, injected);
   const ready = statuses.filter((status) => status.ready && !status.recovering);
   const failing = statuses.filter(({ unserved = [], symptoms = [], disk_full }) =>
     disk_full || unserved.some((each) => each.default_level) ||
@@ -78,6 +81,7 @@ export function healthOf(
     summary: `${state}: ${failure ?? `${ready.length} of ${asked.length} replicas are ready`}${more}`,
     problems: problems.map(problemText),
     causes,
+    ...(impact.length > 0 && { impact }),
     ...(remedies.length > 0 && { remedies }),
     ...(aheadMs > 0 && { notes: [stampsAheadText(aheadMs)] }),
   };

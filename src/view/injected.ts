@@ -7,6 +7,8 @@ import { endsOf, joins, type Link, linksText, sorted } from "./links.ts";
 
 export const HEAL_ADVICE = "a fault is active; quartet client fault heal ends it";
 
+export const HEALED_ADVICE = "an injected fault has just ended; wait a few seconds";
+
 /** One command reaches all its replicas within this time. */
 const SAME_COMMAND_MS = 500;
 

@@ -9,6 +9,8 @@ export interface Link {
   readonly peer?: PeerStatus;
   /** An end that has just started, and has not been connected to the other one yet. */
   readonly starting?: string | undefined;
+  /** The ends on which an injected fault has just ended. The link needs some seconds to recover. */
+  readonly healed?: readonly string[];
 }
 
 /** The replicas with the most links come first. */

@@ -1,10 +1,18 @@
 /** One thing that is wrong in a cluster, and its sentence. @module */
+import type { UnservedStatus } from "../protocol/status.ts";
 import { HEAL_ADVICE, type Injected } from "./injected.ts";
 import type { Link } from "./links.ts";
+import type { LaterKind, ProblemKind } from "./problem_kinds.ts";
 
+/** Levels of a keyspace that a replica cannot serve. */
+export type Unserved = UnservedStatus & { readonly replica: string };
+
+/** A problem that a cause explains. */
+export type Effect = Pick<Problem, "kind" | "text" | "unserved">;
+
+/** Programs decide by the kind and the other facts. `text` and `remedy` are only shown. */
 export interface Problem {
-  /** For a warning of a replica, its name up to the colon. */
-  readonly kind: string;
+  readonly kind: ProblemKind | LaterKind;
   readonly replicas: readonly string[];
   readonly text: string;
   readonly remedy?: string | undefined;
@@ -12,12 +20,15 @@ export interface Problem {
   readonly links?: readonly Link[] | undefined;
   /** The replicas that must first catch up. */
   readonly lagging?: readonly string[];
+  readonly unserved?: readonly Unserved[];
+  /** Equal for warnings that different replicas give about the same thing. */
+  readonly subject?: string;
   /** The injected fault that explains a measurement. */
   readonly fault?: Injected | undefined;
 }
 
 /** The kinds whose remedy follows a colon. */
-const WITH_COLON = ["down", "cut", "address"];
+const WITH_COLON: readonly Problem["kind"][] = ["down", "cut", "address"];
 
 /** What is wrong, and what to do. */
 export function problemText(

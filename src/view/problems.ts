@@ -1,10 +1,12 @@
 /** Everything that is wrong in the statuses of a cluster, with the facts by which `causes.ts` groups it. @module */
 import { listed } from "../base/counted.ts";
 import { buildText } from "../base/quartet_version.ts";
-import type { PeerStatus, Status } from "../protocol/status.ts";
+import { causeOf } from "../base/problem.ts";
+import { obstaclesOf, withWarningFacts } from "../protocol/older_sentences.ts";
+import type { PeerStatus, Status, WarningStatus } from "../protocol/status.ts";
 import { brokenLinks, differingFields } from "./disagreement.ts";
 import { splitGroups } from "./groups.ts";
-import { cuts, HEAL_ADVICE, type Injected, slows } from "./injected.ts";
+import { cuts, HEAL_ADVICE, HEALED_ADVICE, type Injected, slows } from "./injected.ts";
 import type { Link } from "./links.ts";
 import { bytesText, clockLeadMs } from "./machines.ts";
 import type { Problem } from "./problem_text.ts";
@@ -16,8 +18,8 @@ const CLOCK_WARNING_MS = 1000;
 /** The time after its start in which a replica connects to its peers. */
 const CONNECTING_MS = 3000;
 
-/** The warnings whose text ends with a semicolon and a remedy. */
-const WITH_REMEDY = ["slow_peer", "slow_disk", "slow_replica", "clock", "clock_ahead", "failing_requests"];
+/** The time after an injected fault in which links are dialled again, and round trips are measured again. */
+const HEALING_MS = 5000;
 
 export function problemsIn(
   asked: readonly string[],
@@ -28,7 +30,7 @@ export function problemsIn(
   return [
     ...contradictions(statuses),
     ...unservedLevels(statuses),
-    ...silent.map((id) => ({
+    ...silent.map((id): Problem => ({
       kind: "down",
       replicas: [id],
       text: `${id} does not answer`,
@@ -40,10 +42,28 @@ export function problemsIn(
     ...differingFields(statuses),
     ...brokenLinks(statuses, injected),
     ...mixedVersions(statuses),
-  ].map((problem: Problem) => ({
-    ...problem,
-    links: problem.links?.map((link) => withStart(link, statuses)),
+  ].map((problem) => withRecentEvents(problem, statuses, injected));
+}
+
+function withRecentEvents(
+  problem: Problem,
+  statuses: readonly Status[],
+  injected: readonly Injected[],
+): Problem {
+  const links = problem.links?.map((link) => ({
+    ...withStart(link, statuses),
+    healed: healedEnds(link, statuses),
   }));
+  const isHealing = (problem.kind === "cut" || problem.kind === "slow_peer") &&
+    links?.every((link) => link.healed.length > 0 && !injected.some((fault) => cuts(fault, link)));
+  return { ...problem, links, ...(isHealing && { remedy: HEALED_ADVICE }) };
+}
+
+function healedEnds({ from, to }: Link, statuses: readonly Status[]): string[] {
+  return statuses.filter(({ id, healed_ms_ago = Infinity }) =>
+    (id === from || id === to) && healed_ms_ago < HEALING_MS
+  )
+    .map(({ id }) => id);
 }
 
 function withStart(link: Link, statuses: readonly Status[]): Link {
@@ -58,7 +78,7 @@ function contradictions(statuses: readonly Status[]): Problem[] {
   // Before the first change, `differingFields` says how the files differ.
   const strays = statuses.some(({ identity }) => identity !== undefined) ? straysAmong(statuses) : [];
   return [
-    ...Array.from(splitGroups(statuses), ([keyspace, sides]) => ({
+    ...Array.from(splitGroups(statuses), ([keyspace, sides]): Problem => ({
       kind: "split",
       replicas: sides.flat(),
       text: `${keyspace} has separate groups on ${
@@ -66,7 +86,7 @@ function contradictions(statuses: readonly Status[]): Problem[] {
       }, which may contradict each other`,
       remedy: "start the replicas of the wrong one with --rebuild",
     })),
-    ...forksAmong(statuses).map(({ id, configuration }) => ({
+    ...forksAmong(statuses).map(({ id, configuration }): Problem => ({
       kind: "fork",
       replicas: [id],
       text: `${id} has another configuration ${
@@ -74,7 +94,7 @@ function contradictions(statuses: readonly Status[]): Problem[] {
       } than the others, because their directories are from different times`,
       remedy,
     })),
-    ...strays.map((id) => ({
+    ...strays.map((id): Problem => ({
       kind: "stray",
       replicas: [id],
       text: `${id} belongs to another cluster of the same name`,
@@ -85,35 +105,49 @@ function contradictions(statuses: readonly Status[]): Problem[] {
 
 /** One problem for all keyspaces and replicas that lack the same levels for the same reason. */
 function unservedLevels(statuses: readonly Status[]): Problem[] {
-  const all = statuses.flatMap((status) => (status.unserved ?? []).map((each) => ({ status, ...each })));
-  const alike = Map.groupBy(all, ({ levels, partly, reason }) => [levels, partly, reason].join(";"));
+  const all = statuses.flatMap((status) =>
+    (status.unserved ?? []).map((each) => ({
+      ...each,
+      status,
+      replica: status.id,
+      obstacles: obstaclesOf(each),
+    }))
+  );
+  const alike = Map.groupBy(
+    all,
+    ({ levels, partly, obstacles }) => JSON.stringify([levels, partly, obstacles]),
+  );
   return [...alike.values()].flatMap((same) => {
     const byKeyspace = [...Map.groupBy(same, ({ keyspace }) => keyspace)];
     const byReplicas = Map.groupBy(byKeyspace, ([, of]) => listed(of.map(({ status }) => status.id)));
-    const { levels, some_keys, partly = some_keys ? levels : [], reason } = same[0]!;
+    const { levels, some_keys, partly = some_keys ? levels : [], reason, obstacles } = same[0]!;
+    const awaited = [...obstacles.unreached, ...obstacles.gone, ...obstacles.lagging];
     const never = levels.filter((level) => !partly.includes(level));
     const some = `can serve ${listed(partly)} only for some keys`;
-    return Array.from(byReplicas, ([ids, keyspaces]) => {
+    return Array.from(byReplicas, ([ids, keyspaces]): Problem => {
       const names = listed(keyspaces.map(([name]) => name));
       const lack = never.length === 0
         ? `${some} of ${names}`
         : `cannot serve ${listed(never, "or")} in ${names}${partly.length > 0 ? `, and ${some}` : ""}`;
       const reporters = keyspaces[0]![1].map(({ status }) => status);
-      const kind = reason === "no leader is known" ? "leaderless" : "unserved";
-      return { kind, text: `${ids} ${lack}: ${reason}`, ...awaitedBy(reporters, reason) };
+      return {
+        kind: obstacles.leaderless && awaited.length === 0 ? "leaderless" : "unserved",
+        text: `${ids} ${lack}: ${reason}`,
+        unserved: keyspaces.flatMap(([, of]) => of),
+        ...awaitedBy(reporters, awaited),
+      };
     });
   });
 }
 
-/** The replicas that a sentence of these reporters names, and that are out of reach or must catch up. */
+/** Those of `ids` that these reporters cannot reach, or that must catch up. */
 function awaitedBy(
   reporters: readonly Status[],
-  text: string,
+  ids: readonly string[],
 ): Pick<Problem, "replicas" | "links" | "lagging"> {
-  const words = text.split(/[,;]? /);
-  const links = reporters.flatMap(linksOf).filter(({ to, peer }) => !peer.alive && words.includes(to));
+  const links = reporters.flatMap(linksOf).filter(({ to, peer }) => !peer.alive && ids.includes(to));
   const lagging = reporters.flatMap((status) => [status, ...status.peers.filter(({ alive }) => alive)])
-    .filter(({ id, recovering }) => recovering && words.includes(id)).map(({ id }) => id);
+    .filter(({ id, recovering }) => recovering && ids.includes(id)).map(({ id }) => id);
   return { replicas: reporters.map(({ id }) => id), links, lagging };
 }
 
@@ -152,7 +186,7 @@ function ownProblems(status: Status, injected: readonly Injected[]): Problem[] {
   const { id, warnings = [], symptoms = [], reason, storage, disk_full } = status;
   const problems = [...warnings, ...symptoms].map((warning) => warningProblem(status, warning, injected));
   const replicas = [id];
-  if (disk_full && !warnings.some(({ name }) => name.startsWith("disk"))) {
+  if (disk_full) {
     const text = `${id}: the disk is full, so writes are refused`;
     problems.push({ kind: "disk_full", replicas, text, remedy: "delete keys or free space" });
   }
@@ -164,34 +198,26 @@ function ownProblems(status: Status, injected: readonly Injected[]): Problem[] {
   return reason === undefined ? problems : [...problems, { kind: "recovering", replicas, text: reason }];
 }
 
-function warningProblem(
-  status: Status,
-  { name, text }: { readonly name: string; readonly text: string },
-  injected: readonly Injected[],
-): Problem {
-  // The id of a member without a cluster file has a colon too.
-  const [kind = "", ...rest] = name.split(":");
-  const end = WITH_REMEDY.includes(kind) ? text.lastIndexOf("; ") : -1;
-  const problem = {
-    kind,
+function warningProblem(status: Status, warning: WarningStatus, injected: readonly Injected[]): Problem {
+  const { name, kind, text, advice, replicas = [] } = withWarningFacts(warning, status);
+  const problem: Problem = {
+    kind: kind as Problem["kind"],
     replicas: [status.id],
-    text: `${status.id}: ${end < 0 ? text : text.slice(0, end)}`,
-    remedy: end < 0 ? undefined : text.slice(end + 2),
+    text: `${status.id}: ${causeOf({ message: text, advice })}`,
+    remedy: advice,
+    subject: [name, ...replicas].join(" "),
   };
-  const links = linksOf(status).filter(({ to }) => to === rest.join(":"));
+  const links = linksOf(status).filter(({ to }) => replicas.includes(to));
   const delayOn = (slow: readonly Link[]): Injected | undefined =>
     injected.find((fault) => slow.length > 0 && slow.every((link) => slows(fault, link)));
-  switch (kind) {
+  switch (problem.kind) {
     case "unreachable":
       return { ...problem, links };
     case "slow_peer":
       return { ...problem, links, fault: delayOn(links) };
-    case "slow_replica": {
-      // Only the sentence tells whether the links, the disk or the process are slow.
-      if (text.includes("disk")) return { ...problem, kind: "slow_writes" };
-      if (!text.includes("round trip")) return problem;
+    case "slow_network": {
       const measured = linksOf(status).filter(({ peer }) => peer.round_trip_ms !== undefined);
-      return { ...problem, kind: "slow_network", fault: delayOn(measured) };
+      return { ...problem, fault: delayOn(measured) };
     }
     case "clock":
     case "clock_ahead":
@@ -203,12 +229,10 @@ function warningProblem(
     case "hints_dropped":
     case "tombstones":
     case "surplus":
-      return { ...problem, ...awaitedBy([status], text) };
-    case "copy_renewed": {
-      const words = text.split(" ");
-      const replicas = [status, ...status.peers].map(({ id }) => id).filter((id) => words.includes(id));
-      return { ...problem, kind: text.includes("Check the disk") ? "damaged_copy" : kind, replicas };
-    }
+      return { ...problem, ...awaitedBy([status], replicas) };
+    case "copy_renewed":
+    case "damaged_copy":
+      return { ...problem, replicas };
     default:
       return problem;
   }
@@ -242,6 +266,17 @@ function mixedVersions(statuses: readonly Status[]): Problem[] {
     kind: "versions",
     replicas: statuses.map(({ id }) => id),
     text: `the replicas run different versions: ${sides.join(", ")}`,
-    remedy: "finish the upgrade",
+    remedy: upgradeAdvice(statuses),
   }];
+}
+
+/** `upgrade finish` refuses while a replica runs an earlier release, so the advice names these replicas. */
+function upgradeAdvice(statuses: readonly Status[]): string {
+  const newest =
+    statuses.map(({ version }) => version).sort((a, b) => b.localeCompare(a, "en", { numeric: true }))[0];
+  const older = statuses.filter(({ version }) => version !== newest).map(({ id }) => id);
+  if (older.length === 0) return "restart them with the same build, one after the other";
+  return `restart ${listed(older)} with ${newest}${
+    older.length > 1 ? ", one after the other" : ""
+  }; see quartet help upgrade`;
 }

@@ -10,12 +10,12 @@ Deno.test("a warning is reported when it starts, changes and ends, but not when 
   warnings.set("clock:r2", "r2 is late");
   warnings.set("memory", "95 % used");
   assertEquals(warnings.list(), [
-    { name: "memory", text: "95 % used" },
-    { name: "clock:r2", text: "r2 is late" },
+    { name: "memory", text: "95 % used", kind: "memory" },
+    { name: "clock:r2", text: "r2 is late", kind: "clock" },
   ]);
   warnings.clear("memory");
   warnings.clear("memory");
-  assertEquals(warnings.list(), [{ name: "clock:r2", text: "r2 is late" }]);
+  assertEquals(warnings.list(), [{ name: "clock:r2", text: "r2 is late", kind: "clock" }]);
   assertEquals(told, [
     ["memory", "90 % used"],
     ["clock:r2", "r2 is late"],

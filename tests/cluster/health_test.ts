@@ -34,7 +34,7 @@ clusterTest(
       5,
     );
     assertMatch(
-      await until("r3 cannot serve TWO, THREE, QUORUM or ALL in main", 5),
+      await until("requests at the default level fail in main", 5),
       /^failing: requests fail through .*r3/m,
     );
     assertEquals((await cluster.client("status")).code, 0);
@@ -44,7 +44,7 @@ clusterTest(
 
     await cluster.client("fault", "heal");
     await cluster.client("fault", "delay", "r2", "150ms");
-    await until("r2 has slow links to r1 and r3: a round trip takes", 5);
+    await until("requests are slower", 5);
   },
 );
 

@@ -1,4 +1,5 @@
 /** The causes that `status` names for each kind of fault, alone and in pairs. `QUARTET_CAUSE_PAIRS=1` tries all pairs. @module */
+import { reworded, verdictOf } from "../harness/reworded.ts";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fail, ok } from "../../src/base/failure.ts";
 import { parseFaultPlan } from "../../src/cli/verbs/fault_words.ts";
@@ -92,7 +93,8 @@ class Cluster {
     return this.#run.replicas.map(({ id, isUp, isPaused, status }) => {
       const replica = { id, host: "", port: 0 };
       const faults = isUp ? this.#faults.get(id)!.list() : undefined;
-      if (isUp && !isPaused) return { replica, result: ok({ ...status!, faults }) };
+      const healed_ms_ago = this.#faults.get(id)!.healedMsAgo;
+      if (isUp && !isPaused) return { replica, result: ok({ ...status!, faults, healed_ms_ago }) };
       return { replica, result: fail({ code: "timeout", message: "no answer" }), faults };
     });
   }
@@ -182,8 +184,17 @@ async function check(cases: readonly Case[], seed: number): Promise<void> {
     assertEquals(problems.filter((text) => /check |restart|timedatectl/.test(text)), [], shown);
     for (const { remedy } of causes) assertMatch(remedy!, /fault heal/);
   }
+  assertEquals(verdictOf(reworded(cluster.views)), verdictOf(cluster.views), shown);
+  assert((cluster.health.impact ?? []).length <= 2, shown);
   cluster.heal();
-  for (let i = 0; i < 60 && cluster.health.causes.length > 0; i++) await cluster.pass(500);
+  for (let i = 0; i < 60 && cluster.health.causes.length > 0; i++) {
+    if (cases.every(({ name }) => name.startsWith("fault"))) {
+      const { causes, problems } = cluster.health;
+      const advice = JSON.stringify([causes, problems]);
+      assert(!advice.includes("check the network"), advice);
+    }
+    await cluster.pass(500);
+  }
   assertEquals(cluster.health.causes, [], shown);
 }
 

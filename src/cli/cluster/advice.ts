@@ -16,9 +16,9 @@ export function noteAdvice(call: Call, failure: Failure, question: Question): vo
   if (advice !== undefined) call.output.note(advice);
 }
 
-/** Without a cluster file, asks the cluster for its keyspaces if a byte keyspace has refused a word. */
-export async function withKeyspaces(call: Call, { message }: Failure): Promise<Call> {
-  if (call.config !== undefined || !message.includes("is not a byte key")) return call;
+/** Without a cluster file, asks the cluster for its keyspaces if another keyspace might take the request. */
+export async function withKeyspaces(call: Call, { code }: Failure): Promise<Call> {
+  if (call.config !== undefined || code !== "malformed_request") return call;
   // Imported late, so that a successful get or put does not load them.
   const { newestConfiguration } = await import("./newest.ts");
   const { configOf } = await import("../../config/agreed.ts");

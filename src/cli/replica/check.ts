@@ -13,7 +13,7 @@ import {
   type ConfigurationStart,
   runningConfig,
 } from "../../replica/configuration/stored.ts";
-import { isNoFile, loadConfigFile } from "../../config/file/config_file.ts";
+import { type FileProblem, loadConfigFile } from "../../config/file/config_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
 import { clockFindings } from "./clock_check.ts";
@@ -41,7 +41,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const loaded = await loadConfigFile(path);
   if (!loaded.ok) {
     return loaded.failure.map((problem) =>
-      failing("config", ...causeAndFix(problem, mendOf(problem.message)), FAIL_EXIT.change)
+      failing("config", ...causeAndFix(problem, mendOf(problem)), FAIL_EXIT.change)
     );
   }
   const { config: file, secretFrom } = loaded.value;
@@ -122,9 +122,9 @@ export function idProblem(id: string | undefined, { members }: ClusterConfig, pa
 }
 
 /** The fix to suggest for a problem in the cluster file, if the error message suggests none. */
-function mendOf(problem: string): string {
-  if (isNoFile(problem)) return "name the cluster file with --config FILE";
-  return /: missing\b/.test(problem) ? "add it" : "correct that line";
+function mendOf({ kind }: FileProblem): string {
+  if (kind === "no file") return "name the cluster file with --config FILE";
+  return kind === "missing" ? "add it" : "correct that line";
 }
 
 function configText({ cluster, members, keyspaces }: ClusterConfig): string {

@@ -25,7 +25,7 @@ import {
 } from "../../replica/configuration/stored.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { DirectoryError } from "../../storage/identity.ts";
-import { isNoFile, readConfigFile } from "../../config/file/config_file.ts";
+import { loadConfigFile } from "../../config/file/config_file.ts";
 import { defaultFile } from "../cluster/default_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { findSecret, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
@@ -180,21 +180,22 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   }
   if (isViewStart(flags, environment())) return await runView(flags);
   const path = flags.get("config") ?? await defaultFile();
-  const config = await readConfigFile(path);
-  if (!config.ok) {
-    const isMissing = !flags.has("config") && config.failure.some(isNoFile);
+  const loaded = await loadConfigFile(path);
+  if (!loaded.ok) {
+    const isMissing = !flags.has("config") && loaded.failure.some(({ kind }) => kind === "no file");
     const advice = isMissing
       ? "; name it with --config FILE, or start a cluster on this machine with --local 3"
       : "";
-    throw new UsageError(config.failure.join("\n       ") + advice);
+    throw new UsageError(loaded.failure.map(({ message }) => message).join("\n       ") + advice);
   }
+  const { config } = loaded.value;
   const id = idInFlag(flags, "id");
-  if (id === undefined) throw new UsageError(idProblem(id, config.value, path).message);
-  const problem = secretProblem(config.value, { isInsecure: flags.has("insecure"), listen: listenIn(flags) });
+  if (id === undefined) throw new UsageError(idProblem(id, config, path).message);
+  const problem = secretProblem(config, { isInsecure: flags.has("insecure"), listen: listenIn(flags) });
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
   const dataDirectory = dataDirectoryOf(flags, path, id);
   await finishEmptying(dataDirectory);
-  return await runReplica({ id, dataDirectory, file: config.value }, { flags, path });
+  return await runReplica({ id, dataDirectory, file: config }, { flags, path });
 }
 
 function environment(): ReadonlyMap<string, string> {

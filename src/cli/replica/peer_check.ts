@@ -116,8 +116,7 @@ async function statusOf(connection: Connection): Promise<{ readonly value: Statu
 }
 
 function connectProblem(error: ConnectError): string {
-  const { kind, message } = error;
-  if (kind === "timeout") return `no answer within ${WAIT_MS} ms`;
-  if (message.includes("ConnectionRefused")) return "connection refused";
+  if (error.kind === "timeout") return `no answer within ${WAIT_MS} ms`;
+  if (error.isPortClosed) return "connection refused";
   return causeOf(error);
 }

@@ -177,7 +177,7 @@ export function replyObject(reply: Reply): Record<string, unknown> {
 
 /** Converts a failure to a JSON object with the fields of the wire protocol. */
 export function failureObject(failure: Failure): Record<string, unknown> {
-  const { code, message, definite: _, ...counts } = failure;
+  const { code, message, definite: _, down: _down, ...counts } = failure;
   return { ok: false, error: code, message, definite: isDefinite(failure), ...counts };
 }
 

@@ -37,8 +37,14 @@ export function typedRemedy(
     const start = isLocal ? startedBy(remedy, `quartet replica --local start${local.words}`) : remedy;
     return withSecrets(start, secrets);
   }
-  if (!isLocal || !local.hasSupervisor) return remedy;
-  return startedBy(remedy, `quartet replica --local restart ${on.join(" ")}${local.words}`);
+  const restart = localRestart(on, { flags, local });
+  return restart === undefined ? remedy : startedBy(remedy, restart);
+}
+
+/** The command that starts these replicas, dead or paused; undefined unless the user's supervisor runs them. */
+export function localRestart(ids: readonly string[], { local }: Invocation): string | undefined {
+  if (!local?.hasSupervisor || !ids.every((id) => local.ids.includes(id))) return undefined;
+  return `quartet replica --local restart ${ids.join(" ")}${local.words}`;
 }
 
 /** A message names only the flag that a start needs. These lines have the whole command; other remedies get none. */

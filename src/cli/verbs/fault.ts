@@ -114,7 +114,7 @@ function report(
   answers: readonly FaultAnswer[],
   { needsAll, none }: { readonly needsAll: boolean; readonly none: string },
 ): number {
-  const isDown = ({ message }: Failure): boolean => !needsAll && message.startsWith("connection refused");
+  const isDown = ({ down }: Failure): boolean => !needsAll && down === true;
   const views = answers.flatMap(({ id, result }) => result.ok ? [{ id, faults: result.value }] : []);
   const failures = answers.flatMap(({ id, result }) => result.ok ? [] : [{ id, failure: result.failure }]);
   // For heal and list, an unreachable replica is not an error, unless no replica answers. Why: an unreachable

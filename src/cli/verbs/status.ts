@@ -43,7 +43,7 @@ export const STATUS: Verb = defineVerb({
   on fault       faults injected with the fault verb
 
 The verdict follows the first table: healthy, degraded, or failing if requests at the default level of a keyspace fail. Below it is each
-cause with its remedy, then the effects, such as levels that cannot be served, and the progress of any key move. The last lines
+cause with its remedy, then what no longer works (--json has the details), and the progress of any key move. The last lines
 name cluster files that differ from the agreed configuration. With a token that lacks the right monitor, the verdict is unknown instead
 of healthy, and --check then exits with 8.
 

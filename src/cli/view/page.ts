@@ -3,9 +3,10 @@ import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
 import { statusesIn, type StatusView } from "../../view/statuses.ts";
+import type { Cause } from "../../view/causes.ts";
 import { type Health, healthIn } from "../../view/health.ts";
 import { problemText } from "../../view/problem_text.ts";
-import { type Invocation, typedRemedy } from "../text/remedy_text.ts";
+import { type Invocation, localRestart, typedRemedy } from "../text/remedy_text.ts";
 import { faultRows } from "../../view/faults.ts";
 import { groupRows, isLeaderlessCell } from "../../view/groups.ts";
 import { CLOCK_COLUMN, machineRows } from "../../view/machines.ts";
@@ -44,28 +45,36 @@ export function typedHealth(
   const health = healthIn(views);
   const isAnyUp = statusesIn(views).length > 0;
   const remedies = health.remedies?.map((remedy) => typedRemedy(remedy, invocation, { isAnyUp }));
-  const causes = health.causes.map((cause) => {
-    const { text, remedy: command } = cause;
-    if (!command?.startsWith("quartet client ")) return cause;
-    return { ...cause, remedy: typedRemedy({ text, command }, invocation).command };
-  });
+  const causes = health.causes.map((cause) => typedCause(cause, invocation));
   return { ...health, causes, ...(remedies && { remedies }) };
 }
 
-/** The verdict, each cause with its remedy, and then the effects, which several causes may share. */
+function typedCause(cause: Cause, invocation: Invocation): Cause {
+  const { kind, replicas, text, remedy = "" } = cause;
+  if (kind === "injected") {
+    return { ...cause, remedy: typedRemedy({ text, command: remedy }, invocation).command };
+  }
+  const command = kind === "down" ? localRestart(replicas, invocation) : undefined;
+  return command === undefined ? cause : { ...cause, remedy: "start it again", command };
+}
+
+/** The verdict, each cause with its remedy, and then the summary of the effects. */
 export function healthLines(
-  { state, summary, causes, notes = [] }: Health,
+  { state, summary, causes, impact = [], notes = [] }: Health,
   { paint, widthMax = Infinity }: PageStyle,
 ): string[] {
-  const effects = causes.flatMap((cause) => cause.effects);
   const wrapped = (text: string, width: number): string[] => wrapLine(printable(text), width).split("\n");
   return [
     paint[({ healthy: "green", unknown: "yellow", degraded: "yellow", failing: "red" } as const)[state]](
       summary,
     ),
-    ...causes.flatMap((cause) => wrapped(problemText(cause), widthMax)).map((line) => paint.yellow(line)),
-    ...effects.length > 0 ? ["as a result:"] : [],
-    ...effects.flatMap((text) => wrapped(text, widthMax - 2)).map((line) => `  ${line}`),
+    ...causes.flatMap((cause) => [
+      ...wrapped(problemText(cause), widthMax).map((line) => paint.yellow(line)),
+      // A wrapped command could not be pasted.
+      ...cause.command === undefined ? [] : [`  ${printable(cause.command)}`],
+    ]),
+    ...impact.length > 0 ? ["as a result (details with --json):"] : [],
+    ...impact.flatMap((text) => wrapped(text, widthMax - 2)).map((line) => `  ${line}`),
     ...notes.flatMap((text) => wrapped(`note: ${text}`, widthMax)),
   ];
 }

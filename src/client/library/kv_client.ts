@@ -324,7 +324,7 @@ export class KvClient implements AsyncDisposable {
       const { key } = operation;
       const result = latest.get(String(key))?.then(({ error }) =>
         error !== undefined && isTemporary(error.failure)
-          ? { key, error: error.failure.message.startsWith(NOT_SENT) ? error : notSentAfter(error) }
+          ? { key, error: notSentAfter(error) }
           : this.#carryOut(operation, options)
       ) ?? this.#carryOut(operation, options);
       latest.set(String(key), result);
@@ -758,10 +758,15 @@ export class KvClient implements AsyncDisposable {
 /** A scan asks for its next page early, and uses it if the program wants it within this time. */
 const AHEAD_MS = 100;
 
-const NOT_SENT = "not sent, because an earlier operation on this key has failed";
+/** The errors that `notSentAfter` has made. All later operations on the key share one. */
+const notSent = new WeakSet<QuartetError>();
 
-function notSentAfter({ code, message }: QuartetError): QuartetError {
-  return new QuartetError({ code, message: `${NOT_SENT}: ${message}`, definite: true });
+function notSentAfter(earlier: QuartetError): QuartetError {
+  if (notSent.has(earlier)) return earlier;
+  const message = `not sent, because an earlier operation on this key has failed: ${earlier.message}`;
+  const error = new QuartetError({ code: earlier.code, message, definite: true });
+  notSent.add(error);
+  return error;
 }
 
 /** Throws `QuartetError` if there is a problem. */

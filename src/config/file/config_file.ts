@@ -24,7 +24,10 @@ import { parseToml, withPlainComments } from "./toml_text.ts";
 /** Maximum size of a cluster file. Even a file with 64 members and many keyspaces is much smaller. */
 const FILE_BYTES_MAX = 1024 * 1024;
 
-const NO_FILE = "no such file";
+/** A problem of the cluster file, or of a file that it names. */
+export interface FileProblem extends Problem {
+  readonly kind?: ConfigProblem["kind"] | "no file";
+}
 
 /** A configuration with its secret. */
 export interface LoadedConfig {
@@ -51,7 +54,7 @@ export async function readConfigFile(
 export async function loadConfigFile(
   path: string,
   { isOwnOnly = false }: Reading = {},
-): Promise<Result<LoadedConfig, readonly Problem[]>> {
+): Promise<Result<LoadedConfig, readonly FileProblem[]>> {
   const parsed = await parseConfigFile(path);
   if (!parsed.ok) return fail(parsed.failure.map(problemWithoutSecrets));
   const given = await findSecret(parsed.value, path);
@@ -85,13 +88,8 @@ async function withAuthority(
   return { tlsFiles, authority: await Deno.readFile(tlsFiles.authority).then(textOf).catch(() => undefined) };
 }
 
-/** Whether the problem is that the file does not exist. */
-export function isNoFile(problem: string): boolean {
-  return problem.endsWith(NO_FILE);
-}
-
 /** Reads only what the file itself says. */
-export async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly Problem[]>> {
+export async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly FileProblem[]>> {
   let text: string;
   try {
     const { isFile, size } = await Deno.stat(path);
@@ -108,7 +106,7 @@ export async function parseConfigFile(path: string): Promise<Result<ClusterConfi
     text = textOf(withPlainComments(await Deno.readFile(path)));
   } catch (cause) {
     if (cause instanceof Deno.errors.NotFound) {
-      return fail([{ message: `${path}: ${NO_FILE}` }]);
+      return fail([{ message: `${path}: no such file`, kind: "no file" }]);
     }
     return fail([
       prefixed(`${path}: cannot be read: `, cause instanceof Error ? cause : { message: String(cause) }),
@@ -123,7 +121,7 @@ export function parseConfigText(text: string, name: string): Result<ClusterConfi
   return config.ok ? config : fail(config.failure.map(({ message }) => message));
 }
 
-function configIn(text: string, name: string): Result<ClusterConfig, readonly Problem[]> {
+function configIn(text: string, name: string): Result<ClusterConfig, readonly FileProblem[]> {
   const document = parseToml(text);
   if (!document.ok) {
     return fail(document.failure.map((each) => prefixed(`${name}:${each.line}:${each.column}: `, each)));
@@ -134,7 +132,8 @@ function configIn(text: string, name: string): Result<ClusterConfig, readonly Pr
   const lines = text.split("\n");
   return fail(problems.map((problem) => {
     const line = lineOf(problem, lines);
-    return prefixed(`${name}${line === undefined ? "" : `:${line}`}: ${problem.path}: `, suggest(problem));
+    const place = `${name}${line === undefined ? "" : `:${line}`}: ${problem.path}: `;
+    return { ...prefixed(place, suggest(problem)), kind: problem.kind };
   }));
 }
 
@@ -144,6 +143,7 @@ function addressProblems({ members }: ClusterConfig): ConfigProblem[] {
     ([["address", { host, port }], ["http", http]] as const).flatMap(([name, place]) =>
       place === undefined || !/^(0(\.0){0,3}|[0:]*:[0:]*)$/.test(place.host) ? [] : [{
         path: `replica.${name}`,
+        value: placeText(place),
         ...advised(
           `"${placeText(place)}" is not an address that other replicas can connect to`,
           `use the address of ${id}'s machine`,
@@ -155,8 +155,8 @@ function addressProblems({ members }: ClusterConfig): ConfigProblem[] {
 
 /** Reports a `[keyspace]` without a name as one problem instead of many. */
 function withoutNameless(problems: readonly ConfigProblem[]): readonly ConfigProblem[] {
-  const isOfNameless = ({ path, message }: ConfigProblem): boolean =>
-    /^keyspace\.[^.]+$/.test(path) && message.endsWith(" is not a table");
+  const isOfNameless = ({ path, kind }: ConfigProblem): boolean =>
+    /^keyspace\.[^.]+$/.test(path) && kind === "no table";
   if (!problems.some(isOfNameless)) return problems;
   return [
     { path: "keyspace", ...advised("the name is missing", "write [keyspace.NAME], such as [keyspace.main]") },
@@ -190,10 +190,10 @@ function lineOf(problem: ConfigProblem, lines: readonly string[]): number | unde
   const places = placesIn(lines);
   const exact = places.filter(({ path }) => path === problem.path);
   // Some problems, such as two replicas with the same id, have a path without an index: `replica.id`. Report
-  // such a problem at the last entry that contains the value quoted in the message.
+  // such a problem at the last entry that contains its value.
   const loose = places.filter(({ path }) => path.replace(/\[\d+\]/g, "") === problem.path);
-  const value = /^"[^"]*"/.exec(problem.message)?.[0];
-  const named = loose.filter(({ text }) => value !== undefined && text.includes(value));
+  const { value } = problem;
+  const named = loose.filter(({ text }) => value !== undefined && text.includes(`"${value}"`));
   const found = exact[0] ?? named.at(-1) ?? loose.at(-1);
   if (found !== undefined) return found.line;
   const parent = problem.path.slice(0, Math.max(0, problem.path.lastIndexOf(".")));

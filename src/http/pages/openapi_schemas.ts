@@ -175,7 +175,9 @@ const RESULT: SchemasOf<OperationResult> = {
 };
 
 // Requests over HTTP have no deadline, so their failures have no `clock_stamp`.
-const FAILURE: SchemasOf<Omit<Failure, "definite" | "clock_stamp"> & { readonly definite: boolean }> = {
+const FAILURE: SchemasOf<
+  Omit<Failure, "definite" | "clock_stamp" | "down"> & { readonly definite: boolean }
+> = {
   code: { type: "string", enum: Object.keys(ERRORS) },
   message: text,
   definite: { ...boolean, description: "`true`: the request had no effect, and will have none" },

@@ -176,7 +176,7 @@ export class Adoption {
 
   #take(chosen: Known, next: ClusterConfig): void {
     const { core: { queue, warnings }, log, take } = this.#options;
-    for (const name of ["configuration", "second_cluster"]) warnings.clear(name);
+    for (const name of ["configuration", "second_cluster"] as const) warnings.clear(name);
     log.write("info", "the configuration has changed", {
       configuration: chosen.number,
       move: chosen.value.step,
@@ -246,6 +246,6 @@ export class Adoption {
         `restarted with this change; to take it back, restart ${selfId} with its earlier VIEW and K`
       : `the cluster file of ${selfId} was edited (${placingText}), which takes effect when all ` +
         "replicas have been restarted with this edit; quartet client apply makes the change at once";
-    warnings.set("edit", text);
+    warnings.set("edit", text, { replicas: [selfId] });
   }
 }

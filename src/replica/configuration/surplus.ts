@@ -207,6 +207,7 @@ export class Surplus {
       warnings.set(
         "surplus",
         `keys that have moved away stay here until ${failing.join(" ")} has stored them`,
+        { replicas: failing },
       );
     }
     if (awaited.length > 0) return;

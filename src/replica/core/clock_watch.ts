@@ -3,6 +3,7 @@
  * @module
  */
 import { spanText } from "../../base/span_text.ts";
+import { advised, type Problem } from "../../base/problem.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 
@@ -68,14 +69,18 @@ export class ClockWatch {
       Math.abs(leadMs - this.#warnedLeadMs) < Math.max(DIFFERENCE_MS_MIN, Math.abs(this.#warnedLeadMs) / 10);
     if (isKnown) return;
     this.#warnedLeadMs = leadMs;
-    this.#warnings.set(NAME, this.#text(leadMs, [...clocks.keys()]));
+    const { message, advice } = this.#problem(leadMs, [...clocks.keys()]);
+    this.#warnings.set(NAME, message, { advice });
   }
 
-  #text(leadMs: number, peers: readonly ReplicaId[]): string {
+  #problem(leadMs: number, peers: readonly ReplicaId[]): Problem {
     const off = `${spanText(Math.abs(leadMs))} ${leadMs > 0 ? "ahead of" : "behind"}`;
     const [others, wrong] = peers.length === 1
       ? [`the clock of ${peers[0]}`, "the wrong clock"]
       : [`the median of the clocks of ${[...peers, this.#selfId].sort().join(" ")}`, "it"];
-    return `the clock of ${this.#selfId} is ${off} ${others}; correct ${wrong}, for example with timedatectl set-ntp true`;
+    return advised(
+      `the clock of ${this.#selfId} is ${off} ${others}`,
+      `correct ${wrong}, for example with timedatectl set-ntp true`,
+    );
   }
 }

@@ -5,7 +5,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { StoreView } from "../../ports.ts";
 import type { Counters } from "./counters.ts";
 import type { EffectQueue } from "./effect_queue.ts";
-import type { Uncounted } from "./failures.ts";
+import type { Reason, Uncounted } from "./failures.ts";
 import type { Peers } from "./peers.ts";
 import type { Questions } from "./questions.ts";
 
@@ -41,5 +41,5 @@ export interface Core {
   /** The live replicas in `replicas` whose answers do not count towards levels yet, in the same order. */
   readonly uncounted: (replicas: readonly ReplicaId[]) => Uncounted[];
   /** Why a live replica does not count or vote, and what to do; undefined if it does, or does not say. */
-  readonly reasonOf: (id: ReplicaId) => string | undefined;
+  readonly reasonOf: (id: ReplicaId) => Reason | undefined;
 }

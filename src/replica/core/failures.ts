@@ -18,10 +18,17 @@ interface Standing {
   readonly uncounted: readonly Uncounted[];
 }
 
+/** Why a replica does not count or vote. */
+export interface Reason {
+  readonly text: string;
+  /** Whether only a start with a flag makes it count or vote again. */
+  readonly needsOperator: boolean;
+}
+
 /** A live replica whose answers do not count, and the reason that it gives. */
 export interface Uncounted {
   readonly id: ReplicaId;
-  readonly reason: string | undefined;
+  readonly reason: Reason | undefined;
 }
 
 /** A key has too few live replicas for the level; no replica was asked. */
@@ -62,9 +69,8 @@ function tooFewLive(
     } answers ` +
       `do not count towards the level yet${reasonsText(uncounted.map(({ reason }) => reason))}`;
   const areAllUp = live.length + uncounted.length >= copies;
-  const whenAllUp = needsOperator(uncounted.map(({ reason }) => reason))
-    ? "follow the advice of status"
-    : "try again later";
+  const isStuck = needsOperator(uncounted.map(({ reason }) => reason));
+  const whenAllUp = isStuck ? "follow the advice of status" : "try again later";
   return {
     code: "unavailable",
     ...advised(
@@ -74,20 +80,20 @@ function tooFewLive(
     ),
     required,
     live: live.length,
+    ...(isStuck && { remedy: SHOW_STATUS }),
   };
 }
 
-/** Whether a replica says that only a start with a flag makes it count or vote again. */
-function needsOperator(reasons: readonly (string | undefined)[]): boolean {
-  return reasons.some((reason) => / --(accept-loss|rebuild|restore)\b/.test(reason ?? ""));
+function needsOperator(reasons: readonly (Reason | undefined)[]): boolean {
+  return reasons.some((reason) => reason?.needsOperator);
 }
 
 /** The most reasons in one message; `status` has them all. */
 const REASONS_MAX = 2;
 
-function reasonsText(reasons: readonly (string | undefined)[]): string {
+function reasonsText(reasons: readonly (Reason | undefined)[]): string {
   return reasons.filter((reason) => reason !== undefined).slice(0, REASONS_MAX).map((reason) =>
-    ` (${reason})`
+    ` (${reason.text})`
   ).join("");
 }
 
@@ -333,6 +339,7 @@ export function leftOut(id: ReplicaId): Failure {
       `${id} has missed deletes that the others no longer remember: its directory is an older copy, or it was outside ` +
       `the cluster. If the other replicas have all data, start ${id} with --rebuild. If they were restored from copies too, ` +
       "stop all replicas, and start each once with --restore",
+    remedy: SHOW_STATUS,
   };
 }
 
@@ -572,7 +579,7 @@ export function noLeader(
     /** This replica, if it has not joined the group. It then cannot know which voters are lost. */
     readonly outsider: ReplicaId | undefined;
     /** Why live replicas do not vote. */
-    readonly reasons: readonly (string | undefined)[];
+    readonly reasons: readonly (Reason | undefined)[];
     readonly timeoutMs: number;
   },
 ): Failure {
@@ -581,6 +588,7 @@ export function noLeader(
   const voting = live.filter((id) => !lost.includes(id));
   const names = voting.length === 0 ? "" : ` (${voting.join(" ")})`;
   const isMajorityLost = keyspace.copies - lost.length < required;
+  const isUnsure = voting.length >= required && (outsider !== undefined || known === undefined);
   const explain = (): readonly [why: string, advice: string] => {
     if (isMajorityLost) {
       return [
@@ -615,7 +623,7 @@ export function noLeader(
     required,
     live: voting.length,
     // Only `status` compares the copies, and knows on which replica --accept-loss loses the least.
-    ...(isMajorityLost &&
+    ...((isMajorityLost || isUnsure || needsOperator(reasons)) &&
       { remedy: SHOW_STATUS }),
   };
 }

@@ -1,4 +1,6 @@
 /** The state of the other members: liveness, recovery, clock offset and data directory. @module */
+import { namesStartFlag } from "../../protocol/older_sentences.ts";
+import type { Reason } from "./failures.ts";
 import { decodeText, encodeText } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
@@ -48,7 +50,7 @@ interface Peer {
   hasSentRaft?: boolean;
   delays?: Delays | undefined;
   /** Why the member does not count or vote, according to its last heartbeat. */
-  reason?: string | undefined;
+  reason?: Reason | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
   wasToldRecovering: boolean;
   wasAlive: boolean;
@@ -67,7 +69,7 @@ type ReachFields = Pick<Heartbeat, "unreached" | "reached">;
 type OwnFields =
   & CompleteFields
   & LineageFields
-  & Pick<Heartbeat, "reason" | "configuration" | "push_limit" | "abandoned">;
+  & Pick<Heartbeat, "reason" | "needs_operator" | "configuration" | "push_limit" | "abandoned">;
 
 /** Tracks the state of the other members, and exchanges heartbeats with them. */
 export class Peers {
@@ -241,7 +243,7 @@ export class Peers {
   }
 
   /** Why a live peer does not count or vote; undefined if it does, or runs a version that does not say. */
-  reasonOf(id: ReplicaId): string | undefined {
+  reasonOf(id: ReplicaId): Reason | undefined {
     return this.isAlive(id) ? this.#peers.get(id)?.reason : undefined;
   }
 
@@ -336,7 +338,7 @@ export class Peers {
     peer.delays = heartbeat.delays;
     peer.isRecovering = heartbeat.recovering;
     peer.isStopping = heartbeat.stopping === true;
-    peer.reason = heartbeat.reason;
+    peer.reason = reasonIn(heartbeat);
     peer.epoch = heartbeat.epoch;
     if (!peer.epochs.includes(heartbeat.epoch)) this.#remember(peer, heartbeat.epoch);
     if (heartbeat.reached !== undefined) this.#reach.onAnswer(id, heartbeat.reached);
@@ -635,4 +637,9 @@ function newPeer(member: Member): Peer {
     wasEverAlive: false,
     changedMs: undefined,
   };
+}
+
+function reasonIn({ reason, needs_operator }: Heartbeat): Reason | undefined {
+  if (reason === undefined) return undefined;
+  return { text: reason, needsOperator: needs_operator ?? namesStartFlag(reason) };
 }

@@ -16,6 +16,7 @@ export function noteTombstones(
     `at least ${roundDown(count)} tombstones of deleted or expired keys wait for ${ids.join(" and ")}; ` +
       "they take disk space until every member is up and has caught up; " +
       "if a member will never return, see quartet client help member",
+    { replicas: ids },
   );
 }
 
@@ -26,6 +27,7 @@ export function noteDroppedHints(warnings: Warnings, id: ReplicaId, count: numbe
     `hints_dropped:${id}`,
     `at least ${roundDown(count)} hints for ${id} were dropped, because ${id} has missed more writes than ` +
       `the hint settings allow; when it is back, only anti-entropy and read repair bring it these writes`,
+    { replicas: [id] },
   );
 }
 

@@ -9,6 +9,7 @@
  * there is no way to tell which copy is wrong, and no member is excluded.
  * @module
  */
+import type { WarningKind } from "../../base/warnings.ts";
 import { mark } from "../../base/mark.ts";
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import { isMajority } from "../../consensus/quorum.ts";
@@ -50,7 +51,7 @@ export interface CopyWatchOptions {
 
 /** Compares the copies of one keyspace. */
 export class CopyWatch {
-  readonly #warned = new Set<string>();
+  readonly #warned = new Set<WarningKind>();
   readonly #options: CopyWatchOptions;
   #reportedIndex = 0;
   #reportedMs = -Infinity;
@@ -181,6 +182,7 @@ export class CopyWatch {
       (ids) =>
         `keyspace ${keyspace}: the copy of ${ids} is excluded until it is rebuilt from the others` +
         (suspects && `. Check the disk of ${suspects}, which has lost or changed data`),
+      suspects === "" ? "copy_renewed" : "damaged_copy",
     );
     const isOld = this.#split !== undefined && this.#nowMs - this.#split.sinceMs >= DOUBT_MS;
     this.#say(
@@ -201,11 +203,17 @@ export class CopyWatch {
     );
   }
 
-  #say(name: string, members: readonly MemberName[], textFor: (ids: string) => string): void {
+  #say(
+    name: WarningKind,
+    members: readonly MemberName[],
+    textFor: (ids: string) => string,
+    kind = name,
+  ): void {
     const { core: { warnings }, keyspace } = this.#options.group;
     if (members.length > 0) {
       this.#warned.add(name);
-      warnings.set(`${name}:${keyspace.name}`, textFor(members.map(replicaOf).sort().join(" and ")));
+      const replicas = members.map(replicaOf).sort();
+      warnings.set(`${name}:${keyspace.name}`, textFor(replicas.join(" and ")), { kind, replicas });
     } else if (this.#warned.delete(name)) warnings.clear(`${name}:${keyspace.name}`);
   }
 

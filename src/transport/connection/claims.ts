@@ -36,16 +36,17 @@ export interface Connected {
 /** Tracks which process holds each replica id, and rejects a second process that claims the same id. */
 export class Claims {
   /** Callbacks for peer links and inbound connections. */
-  readonly ports: Pick<LinkContext & InboundContext, "admit" | "callerOf" | "onRejected" | "onWarning"> = {
-    admit: (caller) => this.#admit(caller),
-    callerOf: ({ id }) => this.#callerOf(id),
-    onRejected: (reason) => this.#onRejected(reason),
-    onWarning: (name, text) => {
-      const { warnings } = this.#options;
-      if (text === undefined) warnings?.clear(name);
-      else warnings?.set(name, text);
-    },
-  };
+  readonly ports: Pick<LinkContext & InboundContext, "admit" | "callerOf" | "onRejected" | "onUnreachable"> =
+    {
+      admit: (caller) => this.#admit(caller),
+      callerOf: ({ id }) => this.#callerOf(id),
+      onRejected: (reason) => this.#onRejected(reason),
+      onUnreachable: (id, text) => {
+        const { warnings } = this.#options;
+        if (text === undefined) warnings?.clear(`unreachable:${id}`);
+        else warnings?.set(`unreachable:${id}`, text, { replicas: [id] });
+      },
+    };
   /** The identity of this replica in handshakes. */
   self: Self;
   readonly #options: TransportOptions;

@@ -68,8 +68,6 @@ Deno.test("status shows which replicas reach each other since when, and the mach
     `
 degraded: 2 of 3 replicas are ready; 1 problem
 r3 does not answer: start, resume or restart it; after a lost disk or machine, see quartet help troubleshooting
-as a result:
-  the link between r2 and r3 is down
 
 sees  r1     r2     r3
 r1    -      up 3m  DOWN 12s

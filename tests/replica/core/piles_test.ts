@@ -22,6 +22,7 @@ Deno.test("Status names the absent member while tombstones and dropped hints pil
   const [tombstones, hints] = stage.status().warnings!;
   assertMatch(tombstones!.text, /^at least 10000 tombstones .* wait for r2;/);
   assertMatch(hints!.text, /^at least 10000 hints for r2 were dropped/);
+  assertEquals([tombstones!.replicas, hints!.replicas], [["r2"], ["r2"]]);
   cluster.start("r2");
   cluster.tick(500);
   assertEquals(names(), []);

@@ -159,7 +159,7 @@ Deno.test("A replica that peers reject as a duplicate refuses requests with the 
       assertEquals([stage.outcome(id), message, elsewhere], ["unavailable definite", text, true]);
     }
     const { ready, warnings } = stage.status();
-    assertEquals([ready, warnings], [false, [{ name: "rejected", text }]]);
+    assertEquals([ready, warnings], [false, [{ name: "rejected", kind: "rejected", text }]]);
   }
 });
 

@@ -85,8 +85,8 @@ function expectRenewed(cluster: StagedCluster, id: string, value: string): void 
     `the copy of ${id} is replaced`,
     () =>
       [...cluster.stages.keys()].some((each) =>
-        statusOf(cluster, each).warnings?.some(({ name, text }) =>
-          name === "copy_renewed:main" && text.includes(id)
+        statusOf(cluster, each).warnings?.some(({ name, replicas }) =>
+          name === "copy_renewed:main" && replicas?.includes(id)
         )
       ),
   );
@@ -111,6 +111,8 @@ Deno.test("H29: a follower whose disk changed or lost a value is found without a
     cluster.crash(id);
     damage(cluster, id, change);
     cluster.start(id);
+    const warnings = () => ["r1", "r2", "r3"].flatMap((each) => statusOf(cluster, each).warnings ?? []);
+    until(cluster, "the damage is reported", () => warnings().some(({ kind }) => kind === "damaged_copy"));
     expectRenewed(cluster, id, "old");
   }
 });

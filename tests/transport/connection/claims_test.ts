@@ -106,6 +106,8 @@ Deno.test("A connected peer that cannot be reached causes a warning with both ad
     await r1.until(() => r1.warnings.list().length > 0);
     assertEquals(r1.warnings.list(), [{
       name: "unreachable:r2",
+      kind: "unreachable",
+      replicas: ["r2"],
       text:
         `r1 cannot reach r2 at 127.0.0.1:${ports.r2}, the address in the configuration of r1, although r2 is ` +
         `connected to r1; the configuration of r2 says 127.0.0.1:${elsewhere}; correct the address, and restart ` +

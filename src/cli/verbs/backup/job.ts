@@ -1,4 +1,5 @@
 /** What the verbs that read or write whole keyspaces share: the cluster, progress, files and errors. @module */
+import { namesStartFlag } from "../../../protocol/older_sentences.ts";
 import { causeOf } from "../../../base/problem.ts";
 import type { Cluster } from "../../../backup/cluster.ts";
 import type { Entry } from "../../../backup/entry.ts";
@@ -382,7 +383,7 @@ export async function writeOutput<T>(path: string, write: (draft: Draft) => Prom
 }
 
 /** The advice of a failure that may not pass until an operator restarts a replica with a flag. */
-export function operatorAdvice({ message }: Failure): string | undefined {
-  const flag = / (--(?:accept-loss|rebuild|restore))\b/.exec(message)?.[1];
-  return flag && `see in quartet client status whether a replica must be restarted with ${flag}`;
+export function operatorAdvice({ message, remedy }: Failure): string | undefined {
+  if (remedy === undefined && !namesStartFlag(message)) return undefined;
+  return "see in quartet client status whether a replica must be restarted with a flag";
 }

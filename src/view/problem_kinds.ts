@@ -1,0 +1,122 @@
+/** The kinds of problems, and the one table of their ranks and effects. @module */
+import type { WarningKind } from "../base/warnings.ts";
+
+/** What a replica reports, and what only the statuses of all replicas show. */
+export type ProblemKind =
+  | WarningKind
+  | "address"
+  | "cut"
+  | "disk_full"
+  | "down"
+  | "files_differ"
+  | "fork"
+  | "healing"
+  | "injected"
+  | "leaderless"
+  | "limited"
+  | "recovering"
+  | "slow_link"
+  | "split"
+  | "stalled"
+  | "starting"
+  | "stray"
+  | "unserved"
+  | "versions";
+
+/** The kind of a warning that only a later version of quartet knows. It has no traits. */
+export type LaterKind = string & { readonly __kind: "later" };
+
+interface Traits {
+  /** Causes are listed by rank, and those without one last. If several explain a link, the first one counts. */
+  readonly rank?: number;
+  /** It keeps replicas apart. */
+  readonly separates?: true;
+  /** It can make requests fail or prevent an election. */
+  readonly disrupts?: true;
+  /** It may follow from a problem of these kinds on the same replica. */
+  readonly follows?: readonly ProblemKind[];
+  /** It may follow from the problems of other replicas. */
+  readonly waits?: true;
+  /** It concerns the whole cluster, so several replicas report the same one. */
+  readonly isShared?: true;
+  /** What users notice, for the summary of the effects. */
+  readonly effect?: string;
+}
+
+const SEPARATING = { separates: true, disrupts: true } as const;
+const SLOW = { disrupts: true, effect: "requests are slower" } as const;
+
+const TRAITS: Readonly<Record<ProblemKind, Traits>> = {
+  // These put data at risk. They come first, and are never the effect of another kind.
+  split: { rank: 1, disrupts: true },
+  fork: { rank: 2, disrupts: true },
+  stray: { rank: 3, ...SEPARATING },
+  keys_lost: { rank: 4 },
+  damaged_copy: { rank: 5 },
+  copies_differ: { rank: 6, isShared: true },
+  log_contradicted: { rank: 7 },
+
+  down: { rank: 8, ...SEPARATING },
+  injected: { rank: 9, ...SEPARATING },
+  files_differ: { rank: 10, ...SEPARATING },
+  rejected: { rank: 11, ...SEPARATING },
+  address: { rank: 12, ...SEPARATING },
+  unreachable: { rank: 13, ...SEPARATING },
+  cut: { rank: 14, ...SEPARATING },
+
+  healing: { disrupts: true },
+  starting: { disrupts: true },
+  recovering: { disrupts: true },
+  disk_full: { disrupts: true },
+  memory: { disrupts: true },
+  clock: { disrupts: true },
+  slow_disk: SLOW,
+  slow_replica: SLOW,
+  slow_network: SLOW,
+  slow_link: SLOW,
+  slow_peer: {},
+
+  copy_renewed: {
+    disrupts: true,
+    follows: ["damaged_copy", "recovering", "copy_renewed"],
+    effect: "a copy is excluded until it is rebuilt",
+  },
+  clock_ahead: {
+    disrupts: true,
+    follows: ["clock"],
+    effect: "a replica whose clock is ahead refuses writes",
+  },
+  slow_writes: { ...SLOW, follows: ["slow_disk"] },
+  stalled: {
+    disrupts: true,
+    follows: ["slow_disk", "slow_writes", "disk_full"],
+    effect: "writes wait for a disk",
+  },
+
+  unserved: { waits: true },
+  leaderless: { waits: true, disrupts: true },
+  hints_dropped: { waits: true, effect: "hints are dropped" },
+  tombstones: { waits: true, effect: "tombstones pile up" },
+  surplus: { waits: true, effect: "keys that have moved are not yet deleted" },
+  failing_requests: { waits: true, effect: "requests have failed in the last seconds" },
+
+  restore: { isShared: true },
+  edit: { isShared: true },
+  configuration: { isShared: true },
+  certificate: {},
+  connections: {},
+  consent: {},
+  limited: {},
+  open_files: {},
+  second_cluster: {},
+  versions: {},
+};
+
+export function traitsOf(kind: ProblemKind | LaterKind): Traits {
+  return Object.hasOwn(TRAITS, kind) ? TRAITS[kind as ProblemKind] : {};
+}
+
+/** The kinds that have a trait, in the order of the table. */
+export function kindsWith(trait: keyof Traits): ProblemKind[] {
+  return (Object.keys(TRAITS) as ProblemKind[]).filter((kind) => TRAITS[kind][trait] !== undefined);
+}
