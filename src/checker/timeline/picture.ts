@@ -137,11 +137,13 @@ function laneGrounds(layout: Layout, width: number): Markup {
 
 function laneName({ height, name: id, y }: Lane): Markup {
   const name = readableId(id);
+  // Addresses differ at their ends.
+  const label = name !== id && name.length > LABEL_COLUMNS ? `…${name.slice(1 - LABEL_COLUMNS)}` : name;
   return element(
     "text",
     { class: "lane", x: 8, y: y + height / 2 + 4 },
     element("title", {}, escapeText(name)),
-    escapeText(cutText(visibleText(name), LABEL_COLUMNS)),
+    escapeText(cutText(visibleText(label), LABEL_COLUMNS)),
   );
 }
 
