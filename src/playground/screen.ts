@@ -1,5 +1,6 @@
 /** The whole page, as a function of the player's state. @module */
 import { counted } from "../base/counted.ts";
+import { printable, printableLines } from "../base/printable.ts";
 import { headlineOf } from "../checker/headline.ts";
 import type { Violation } from "../checker/verdict.ts";
 import { clusterPicture, type DrawnReplica } from "../view/pictures/cluster.ts";
@@ -65,7 +66,15 @@ export function screen(player: Player): Markup[] {
       `Seed ${run.plan.seed}, trace `,
       h("code", { id: "trace" }, player.isPlaying ? "…" : run.sim.world.traceHash),
     ),
-  ];
+  ].map(withPrintableTexts);
+}
+
+/** Keys and values appear in many texts, and a character that changes the direction would reverse what follows. */
+function withPrintableTexts(markup: Markup): Markup {
+  const children = markup.children.map((child) =>
+    typeof child === "string" ? printableLines(child) : withPrintableTexts(child)
+  );
+  return { ...markup, children };
 }
 
 function button(label: string, onclick: () => void, more: Markup["attributes"] = {}): Markup {
@@ -173,7 +182,7 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
       group?.voter && group.leader === undefined && "no leader",
     ].filter((each) => typeof each === "string");
     const election = run.replica(id).election(KEYSPACE);
-    const copy = live.length > 0 ? live : values.length > 0 ? "deleted" : "no copy";
+    const copy = live.length > 0 ? live.map(printable) : values.length > 0 ? "deleted" : "no copy";
     return { id, status, isChosen: id === through, ...status && { faults, copy, election } };
   });
   const atMs = run.originMs + Math.min(shownMs, run.nowMs);

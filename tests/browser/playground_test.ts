@@ -7,7 +7,7 @@ import { CHALLENGES } from "../../src/playground/challenges.ts";
 import { parseLink } from "../../src/playground/plan.ts";
 import { Run } from "../../src/playground/run.ts";
 import { SOLVED } from "../../src/playground/solutions.ts";
-import { browserTest, launch } from "./chromium.ts";
+import { assertAccessible, browserTest, launch } from "./chromium.ts";
 
 /** For each challenge, the clicks of a near miss, and those that then solve it. `old` and `new` are the leaders. */
 const CLICKS: Readonly<Record<string, readonly [string, string]>> = {
@@ -49,6 +49,7 @@ async function solveAll(page: Page): Promise<void> {
       assertEquals(await page.locator("#miss").count(), 1 - count, `${name}: ${clicks}`);
     }
     if (name === "stale") assertMatch(await page.innerText(".verdict"), /Not linearizable.*r3 got blue.*orange/);
+    if (["stale", "siblings", "deposed"].includes(name)) await assertAccessible(page);
     await click(page, "Read the manual");
     await page.locator(`dialog #${CHALLENGES[name]!.manual[1]}`).waitFor();
     await page.keyboard.press("Escape");
@@ -80,6 +81,9 @@ async function refuseMarkup(page: Page, url: string): Promise<void> {
   await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,%3Cimg%20src=x%3E`);
   await page.locator(".versions .chip", { hasText: "<img src=x>" }).nth(2).waitFor();
   assertEquals(await page.locator("img").count(), 0);
+  await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,a%E2%80%AEb`);
+  await page.locator(".versions .chip", { hasText: "a\\u202eb" }).nth(2).waitFor();
+  assert(!(await page.textContent("#root"))!.includes("\u202e"), "an override would reverse the text after it");
 }
 
 async function useKeyboard(page: Page): Promise<void> {

@@ -1,5 +1,6 @@
 /** The picture of a cluster: replicas on a circle, their links, and messages on the way. @module */
 import { counted, listed } from "../../base/counted.ts";
+import { readableId } from "../../base/readable_ids.ts";
 import type { Status } from "../../protocol/status.ts";
 import { stateOf } from "../statuses.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
@@ -43,6 +44,13 @@ interface Point {
 /** Larger clusters get a larger picture, with only the broken links. */
 const ROOMY_MAX = 7;
 
+/** Long names widen all cards. */
+const CARD_WIDTH = 106;
+
+function nameOf(id: string): string {
+  return shortened(readableId(id), 21);
+}
+
 export function clusterPicture(
   replicas: readonly DrawnReplica[],
   { isCut, mayCut, messages = [], namesKeyspaces = false }: {
@@ -53,7 +61,8 @@ export function clusterPicture(
     readonly namesKeyspaces?: boolean;
   },
 ): Markup {
-  const { points, size } = layOut(replicas.map(({ id }) => id));
+  const width = Math.max(CARD_WIDTH, ...replicas.map(({ id }) => 7.6 * nameOf(id).length + 14));
+  const { points, size } = layOut(replicas.map(({ id }) => id), width);
   const links = replicas.flatMap((a, first) =>
     replicas.slice(first + 1).map((b, distance) => {
       const state = isCut(a.id, b.id) ? "cut" : sees(a, b) && sees(b, a) ? "up" : "silent";
@@ -65,7 +74,9 @@ export function clusterPicture(
         to,
         2 * (distance + 1) === replicas.length && replicas.length > 2 ? 0.37 : 0.5,
       );
-      const label = `${state === "cut" ? "Heal" : "Cut"} the link between ${a.id} and ${b.id}`;
+      const label = `${state === "cut" ? "Heal" : "Cut"} the link between ${readableId(a.id)} and ${
+        readableId(b.id)
+      }`;
       const line = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
       return h(
         `g.link.${state}`,
@@ -93,7 +104,7 @@ export function clusterPicture(
       r: message.kind === "heartbeat" ? 3 : 6.5,
     });
   });
-  const cards = replicas.map((each) => card(each, points.get(each.id)!, namesKeyspaces));
+  const cards = replicas.map((each) => card(each, points.get(each.id)!, { width, namesKeyspaces }));
   return picture("cluster", size, "The cluster", h("g", {}, links), h("g", {}, dots), h("g", {}, cards));
 }
 
@@ -112,7 +123,7 @@ function sees({ status }: DrawnReplica, peer: DrawnReplica): boolean {
 function card(
   { id, status, faults = [], copy, isChosen, election }: DrawnReplica,
   { x, y }: Point,
-  namesKeyspaces: boolean,
+  { width, namesKeyspaces }: { readonly width: number; readonly namesKeyspaces: boolean },
 ): Markup {
   const troubles = status === undefined
     ? faults.length > 0 ? faults : ["down"]
@@ -127,15 +138,14 @@ function card(
   const badge = status && badgeOf(status, namesKeyspaces);
   const badgeWidth = Math.max(76, 7.2 * (badge?.text.length ?? 0) + 12);
   const shown = copy ?? troubles[0] ?? "ready";
-  const label = [id, badge?.title, shown, ...troubles].flat().filter(Boolean).join(", ");
   const button = isChosen !== undefined &&
-    { ...pressable(label), "data-pick": id, "aria-pressed": String(isChosen) };
+    { role: "button", tabindex: 0, "data-pick": id, "aria-pressed": String(isChosen) };
   return h(
     `g.replica.${look}`,
     { transform: `translate(${x} ${y})`, ...button },
-    h("rect.halo", { x: -58, y: -39, width: 116, height: 78, rx: 19 }),
-    h("rect.box", { x: -53, y: -34, width: 106, height: 68, rx: 14 }),
-    h(id.length > 8 ? "text" : "text.name", { y: -12 }, shortened(id, 12)),
+    h("rect.halo", { x: -width / 2 - 5, y: -39, width: width + 10, height: 78, rx: 19 }),
+    h("rect.box", { x: -width / 2, y: -34, width, height: 68, rx: 14 }),
+    h(id.length > 8 ? "text.name.long" : "text.name", { y: -12 }, nameOf(id)),
     typeof shown === "string" ? h("text.faint", { y: 15 }, shown) : h("g", {}, pills(shown)),
     election && electionMarks(election),
     badge &&
@@ -205,11 +215,14 @@ function pressable(label: string): Markup["attributes"] {
   return { role: "button", tabindex: 0, "aria-label": label };
 }
 
-function layOut(ids: readonly string[]): { points: Map<string, Point>; size: [number, number] } {
-  const scale = Math.max(1, ids.length / 5.5);
+function layOut(
+  ids: readonly string[],
+  cardWidth: number,
+): { points: Map<string, Point>; size: [number, number] } {
+  const scale = Math.max(1, ids.length / 5.5) * (ids.length > 5 ? cardWidth / CARD_WIDTH : 1);
   const angles = ids.map((_, at) => 2 * Math.PI * (at - (ids.length % 2 === 0 ? 0.5 : 0)) / ids.length);
   const ys = angles.map((angle) => -Math.cos(angle) * scale * (ids.length < 5 ? 165 : 148));
-  const [top, width] = [Math.min(...ys), 370 * scale + 130];
+  const [top, width] = [Math.min(...ys), 370 * scale + 24 + cardWidth];
   const points = ids.map((
     id,
     at,

@@ -1,4 +1,5 @@
 /** The picture of a Raft group: the ends of its logs, side by side. @module */
+import { readableId } from "../../base/readable_ids.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
 
@@ -24,6 +25,9 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
   const xOf = (index: number): number => LEFT + (index - first) * WIDTH;
   const rows = logs.map(({ id, group, entries }, row) => {
     const { last = 0, commit = 0, role = "down", term } = group ?? {};
+    const [name, word] = [readableId(id), role.replace("pre_candidate", "pre-vote")];
+    // A long name takes the whole first line.
+    const isLong = name.length > 5;
     const cells = indexes.filter((index) => index <= last).map((index) => {
       const entry = entries?.get(index);
       return h(
@@ -40,11 +44,15 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
       "g",
       { transform: `translate(0 ${40 + row * HEIGHT})` },
       h(
-        role === "leader" ? "text.start.strong" : "text.start",
+        `text.start${role === "leader" ? ".strong" : ""}${isLong ? ".small" : ""}`,
         { y: -7 },
-        `${shortened(id, 5)} ${role.replace("pre_candidate", "pre-vote")}`,
+        isLong ? shortened(name, 16) : `${name} ${word}`,
       ),
-      group && h("text.start.faint.small", { y: 9 }, `term ${term}`),
+      h(
+        "text.start.faint.small",
+        { y: 9 },
+        [isLong && word, group && `term ${term}`].filter(Boolean).join(", "),
+      ),
       group && last < first && h("text.start.faint", { x: LEFT + 4 }, `the log ends at ${last}`),
       commit >= first && h("line.mark", { x1: xOf(commit + 1), x2: xOf(commit + 1), y1: -19, y2: 19 }),
       cells,

@@ -1,5 +1,6 @@
 /** The pictures of a ring, with one track for each replica, and of a move. @module */
 import { counted } from "../../base/counted.ts";
+import { readableId } from "../../base/readable_ids.ts";
 import type { CopyProgress } from "../../placement/copies.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
@@ -43,7 +44,7 @@ export function ringPicture(
       h(
         "text.start",
         { x: 292, y },
-        `${shortened(id, 10)}: ${Math.round(100 * share)} %${
+        `${shortened(readableId(id), 16)}: ${Math.round(100 * share)} %${
           stored ? `, ${counted(stored.length, "key")}` : ""
         }`,
       ),
@@ -56,7 +57,7 @@ export function ringPicture(
     `The ring of ${keyspace.name}`,
     chosen && h("line.mark", { x1: inner!.cx, y1: inner!.cy, x2: outer!.cx, y2: outer!.cy }),
     h("text", { x: CENTER, y: holders ? CENTER - 8 : CENTER }, shortened(chosen?.name ?? keyspace.name, 10)),
-    h("text.faint", { x: CENTER, y: CENTER + 10 }, holders?.join(" ")),
+    h("text.faint", { x: CENTER, y: CENTER + 10 }, holders?.map(readableId).join(" ")),
     tracks,
   );
 }
@@ -87,8 +88,8 @@ export function movePicture(
       h(
         "g.tint0",
         { transform: `translate(0 ${28 * at + 14})` },
-        h("text.start", {}, shortened(replica, 8)),
-        meter(64, 170, copied_keys / Math.max(1, keys)),
+        h("text.start", {}, shortened(readableId(replica), 16)),
+        meter(124, 110, copied_keys / Math.max(1, keys)),
         h("text.start.faint", { x: 244 }, `${copied_keys} of about ${counted(keys, "key")}`),
       )
     ),
