@@ -4,18 +4,20 @@
  * @module
  */
 
-/** Quoted text, or an id that is not part of a path or of a longer name. */
-const ADDRESS_ID = /"(?:[^"\\]|\\.)*"|(?<![\w/\\-])(\d{3}-\d{3}-\d{3}-\d{3}|localhost)_(\d{5})(?![\w/\\-])/g;
-
 /** The name of a replica for people. */
 export function readableId(id: string): string {
   return withReadableIds(id);
 }
 
-/** A sentence with readable names. Text in double quotes, such as a key or a value, stays as it is. */
+/**
+ * A sentence with readable names. Text in double quotes, such as a key or a value, stays as it is. The dashboard's
+ * script contains the source of this function, so it must use nothing else.
+ */
 export function withReadableIds(text: string): string {
   if (!/_\d{5}/.test(text)) return text;
-  return text.replace(ADDRESS_ID, (found, host: string | undefined, port: string) => {
+  // Quoted text, or an id that is not part of a path or of a longer name.
+  const pattern = /"(?:[^"\\]|\\.)*"|(?<![\w/\\-])(\d{3}-\d{3}-\d{3}-\d{3}|localhost)_(\d{5})(?![\w/\\-])/g;
+  return text.replace(pattern, (found, host: string | undefined, port: string) => {
     if (host === undefined) return found;
     const name = host === "localhost" ? host : host.split("-").map(Number).join(".");
     return `${name}:${Number(port)}`;

@@ -64,6 +64,7 @@ export class Gate {
       );
     return {
       ...backend,
+      bearer,
       ask: (request) => pass(request, () => backend.ask(request)),
       askMember: (member, request, timeoutMs) =>
         pass(request, () => backend.askMember(member, request, timeoutMs)),

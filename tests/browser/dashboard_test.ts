@@ -1,13 +1,15 @@
 /**
  * Tests of the dashboard in a real browser. With `SCREENSHOTS=FOLDER` they also save the manual's picture,
- * `dashboard.png`.
+ * `dashboard.png`, and pictures of other states in two widths.
  * @module
  */
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertAlmostEquals, assertEquals, assertMatch } from "@std/assert";
 import type { Locator, Page } from "playwright-core";
 import { type ClusterOptions, PATIENT } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { LocalCluster } from "../harness/processes.ts";
-import { browserTest, launch } from "./chromium.ts";
+import { ask, Members, met, pickView } from "../harness/view_members.ts";
+import { assertAccessible, browserTest, launch } from "./chromium.ts";
 
 const KEYSPACES = {
   // Only a get repairs a copy here.
@@ -15,6 +17,7 @@ const KEYSPACES = {
   main: { keys: "byte" },
   ledger: { mode: "strong", keys: "text" },
 };
+const JSON_TYPE = { "Content-Type": "application/json" };
 const SECRET = "9f8e7d6c correct horse battery";
 
 /** Defines a test with the dashboard of r1. It fails if the page throws, breaks its policy, or asks another host. */
@@ -51,8 +54,40 @@ function press(page: Page, name: string): Promise<void> {
   return page.getByRole("button", { name, exact: true }).click();
 }
 
-function field(page: Page, label: "Key" | "Value"): Locator {
-  return page.locator(label === "Key" ? ".request input" : ".request textarea");
+function field(page: Page, label: "Key" | "Value" | "Expires"): Locator {
+  return page.locator(".request").getByRole("textbox", { name: label });
+}
+
+/** Checks the page with axe-core on a phone and on a laptop. */
+async function inspectPage(page: Page, name: string): Promise<void> {
+  const folder = Deno.env.get("SCREENSHOTS");
+  for (const width of [390, 1366]) {
+    await page.setViewportSize({ width, height: 768 });
+    if (folder !== undefined) await page.screenshot({ path: `${folder}/${name}-${width}.png`, fullPage: true });
+    assert(await page.evaluate<number>("document.documentElement.scrollWidth") <= width);
+    await assertAccessible(page);
+  }
+}
+
+/** Waits until the form has a value. */
+async function showsValue(page: Page, value: string): Promise<void> {
+  await eventually(async () => await field(page, "Value").inputValue() === value, {
+    withinMs: 20_000,
+    what: `the form shows ${JSON.stringify(value)}`,
+  });
+}
+
+async function append(page: Page, text: string): Promise<void> {
+  await field(page, "Value").press("Control+End");
+  await page.keyboard.insertText(text);
+}
+
+/** Sends a request for a key beside the page. */
+// deno-lint-ignore no-explicit-any -- Why: answers have many types.
+async function beside(page: Page, method: string, path: string, body?: object): Promise<any> {
+  const [keyspace, key] = path.split("/");
+  const url = new URL(`/v1/keyspaces/${keyspace}/keys/${key}`, page.url());
+  return await (await fetch(url, { method, body: JSON.stringify(body), headers: JSON_TYPE })).json();
 }
 
 async function put(page: Page, key: string, value: string, level: string): Promise<void> {
@@ -115,20 +150,24 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await put(page, "color", "blue", "ALL");
   await page.getByLabel("Duration of new faults").selectOption("300000");
   await page.locator('.replica[data-pick="r3"]').click();
+  const places = (): Promise<unknown> =>
+    page.evaluate(`[...document.querySelectorAll(".handle, .keys, .faults .bar")]
+      .map((each) => each.getBoundingClientRect()).map(({ x, y }) => [x + scrollX, y + scrollY].map(Math.round))`);
+  const before = await places();
   await press(page, "Isolate");
   await sees(page, ".stage .replica.apart", "r3");
+  await sees(page, ".causes", "r3");
+  assertEquals(await places(), before, "the picture and the keys stay in place");
   await client(cluster, "put", "session", "ada", "TWO", "--ttl", "1h", "--coordinator", "r1");
   await put(page, "color", "orange", "TWO");
   await sees(page, ".keys [data-replica=r3] .stale", "blue");
   await sees(page, ".keys tr", /^sessionadain (59|60) minadaadamissing$/);
   const folder = Deno.env.get("SCREENSHOTS");
   if (folder !== undefined) {
-    const clip = { x: 40, y: 0, width: 1286, height: 572 };
+    const clip = { x: 40, y: 0, width: 1286, height: 590 };
     await page.screenshot({ path: `${folder}/dashboard.png`, fullPage: true, clip });
   }
-  await page.setViewportSize({ width: 390, height: 800 });
-  assertEquals(await page.evaluate("document.documentElement.scrollWidth"), 390);
-  await page.setViewportSize({ width: 1366, height: 768 });
+  await inspectPage(page, "stale");
 
   // Looking repairs nothing, although the links are up again.
   await page.getByLabel("Heal the link between r1 and r3").click();
@@ -137,6 +176,9 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await linksAreUp(page);
   await press(page, "session");
   await press(page, "color");
+  assertEquals(await page.locator(".keys tbody th").allTextContents(), ["color", "session"]);
+  await press(page, "Show tombstones");
+  await sees(page, ".keys [data-replica=r3]", "deleted");
   await press(page, "Count");
   await sees(page, ".keys output", /^2 keys$/);
   await field(page, "Value").fill("half typed");
@@ -148,6 +190,8 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await page.getByLabel("Level").selectOption("ALL");
   await press(page, "Get");
   await sees(page, "#receipt", "repaired r3");
+  await sees(page, ".trace td.notable", /^answered with .*: stale$/);
+  assertEquals(await page.locator(".trace circle.notable").count(), 1);
   await sees(page, ".keys [data-replica=r3] .current", "orange");
 
   await cluster.kill9("r3");
@@ -159,6 +203,9 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await page.getByRole("tab", { name: "Replicas" }).click();
   await sees(page, "[role=tabpanel] td.bad", "connection refused");
   await sees(page, "[role=tabpanel] td.notable", "for r3");
+  await page.getByLabel("Cut the link between r1 and r2").click();
+  await sees(page, ".verdict", "2 problems");
+  await inspectPage(page, "two-faults");
 });
 
 dashboardTest("The dashboard browses 100,000 keys, and asks only for those that it shows", {
@@ -218,7 +265,7 @@ dashboardTest("The dashboard browses 100,000 keys, and asks only for those that 
 
 dashboardTest("With a secret, the dashboard asks for it or a token, and shows only what the token may read", {
   replicas: 1,
-  top: { secret: SECRET },
+  top: { secret: SECRET, faults: true },
 }, async (page, cluster) => {
   const give = async (secret: string): Promise<void> => {
     await page.getByLabel("Token").fill(secret);
@@ -228,17 +275,21 @@ dashboardTest("With a secret, the dashboard asks for it or a token, and shows on
   await sees(page, "[role=alert]", "neither the secret nor a token");
   await give(SECRET);
   await sees(page, ".verdict", "1 of 1 replicas are ready");
-  assertEquals(await page.locator(".login, .faults").count(), 0, "faults are not allowed");
+  assertEquals(await page.locator(".login").count(), 0);
+  await sees(page, ".faults", "Slow");
   await put(page, "open", "yes", "ONE");
   await page.reload();
   await sees(page, ".keys tr", "open");
   assertEquals(await page.evaluate("localStorage.length + document.cookie.length"), 0);
 
   await client(cluster, "--keyspace", "ledger", "put", "hidden", "no");
-  const created = await client(cluster, "token", "create", "viewer", "--monitor", "--read", "items");
+  const created = await client(cluster, "token", "create", "viewer", "--monitor", "--read", "main");
+  await client(cluster, "--keyspace", "main", "put", "7", "seven");
   await page.evaluate("sessionStorage.clear()");
   await give(/quartet-token\.\S+/.exec(created)![0]);
-  await sees(page, ".keys tr", "open");
+  await sees(page, ".keys tr", "seven");
+  await page.getByRole("tab", { name: "Repair" }).click();
+  assertEquals(await page.getByRole("button", { name: /^(Put|Delete|Compare|Slow|Heal)/ }).count(), 0);
   await page.getByLabel("Keyspace").selectOption("ledger");
   await sees(page, ".keys p", 'needs the right read for the keyspace "ledger"');
   await field(page, "Key").fill("hidden");
@@ -271,7 +322,7 @@ dashboardTest("A request of the dashboard has the keyspace, level, key and value
   await page.keyboard.press("Enter");
   assertEquals(await shown(), ["b", "of b"]);
   await press(page, "long");
-  assertEquals(await shown(), ["long", ""], "the table has only the beginning of this value");
+  await showsValue(page, "x".repeat(300));
   await page.locator(".keys button", { hasText: "lines" }).click();
   assertEquals(await shown(), ["two\\u000alines", "of two"]);
 
@@ -285,7 +336,118 @@ dashboardTest("A request of the dashboard has the keyspace, level, key and value
   for (const value of ["milk", "eggs"]) await client(cluster, "--keyspace", "pairs", "put", "cart", value);
   await sees(page, ".keys .newest", "eggs | milk");
   await press(page, "cart");
+  await sees(page, "#about-value", "the latest of 2 siblings. Put adds a sibling");
   await press(page, "Delete");
   await sees(page, "#receipt", /^ok/);
   assertMatch((await cluster.client("--keyspace", "pairs", "get", "cart", "--json")).stdout, /not_found/);
+});
+
+dashboardTest("Put keeps what was not edited: the expiry, a long value, line ends and control characters", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  const long = "A line of a long value, with a \\ in it.\n".repeat(60);
+  // The stored value, the text of the field, and the stored value after "!\n" was appended.
+  const cases = [
+    ["a\r\nb\r\n", "a\nb\n", "a\r\nb\r\n!\r\n"],
+    ["a\rb\r\nc\n", "a\\u000db\\u000d\nc\n", "a\rb\r\nc\n!\n"],
+    ["\0\x1b\u202e\\u0041", "\\u0000\\u001b\\u202e\\\\u0041", "\0\x1b\u202e\\u0041!\n"],
+    [long, long, `${long}!\n`],
+  ] as const;
+  // The remaining time must not depend on the clock of the browser.
+  await page.clock.setSystemTime(Date.now() + 600_000);
+  for (const [at, [value, text, edited]] of cases.entries()) {
+    const { version } = await beside(page, "PUT", `items/k${at}`, { value, ttl: "1h" });
+    await press(page, `k${at}`);
+    await showsValue(page, text);
+    await sees(page, "#about-value", /expires in (59|60) min/);
+    await append(page, "!\n");
+    await press(page, "Put");
+    await sees(page, "#receipt", /^ok/);
+    const stored = await beside(page, "GET", `items/k${at}`);
+    assertEquals(stored.value, edited);
+    assertAlmostEquals(stored.version.expires_ms, version.expires_ms, 5000);
+  }
+  await page.reload();
+  await showsValue(page, `${long}!\n`);
+  await inspectPage(page, "form");
+  await field(page, "Expires").fill("never");
+  await press(page, "Put");
+  await sees(page, "#receipt", /^ok/);
+  const { value, version } = await beside(page, "GET", "items/k3");
+  assertEquals([value, version.expires_ms], [`${long}!\n`, undefined]);
+
+  // The value of one key does not go to a key that is typed, and an edit waits for the return to its key.
+  await field(page, "Key").fill("k0");
+  await showsValue(page, "a\nb\n!\n");
+  await append(page, "half");
+  await press(page, "k3");
+  await page.getByLabel("Keyspace").selectOption("ledger");
+  await showsValue(page, "");
+  await press(page, "k0 in items");
+  await showsValue(page, "a\nb\n!\nhalf");
+  await press(page, "Discard the edit");
+  await showsValue(page, "a\nb\n!\n");
+});
+
+dashboardTest("Put and Delete do not replace a change that the form has not shown", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  for (const keyspace of ["items", "ledger"]) {
+    const path = `${keyspace}/k`;
+    await page.getByLabel("Keyspace").selectOption(keyspace);
+    await beside(page, "PUT", path, { value: "first" });
+    await press(page, "k");
+    await beside(page, "PUT", path, { value: "second" });
+    await showsValue(page, "second");
+    await append(page, ", edited");
+    await beside(page, "PUT", path, { value: "third" });
+    await sees(page, ".request .notable", "has changed since you began to edit");
+    await press(page, "Put");
+    await sees(page, "#receipt", "Nothing was written: the key has changed");
+    assertEquals((await beside(page, "GET", path)).value, "third");
+    await press(page, "Put");
+    await sees(page, "#receipt", /^ok/);
+    assertEquals((await beside(page, "GET", path)).value, "second, edited");
+
+    await append(page, " twice");
+    await beside(page, "PUT", path, { value: "brief", ttl: "1ms" });
+    await press(page, "Put");
+    await sees(page, "#receipt", "Nothing was written: the key has expired");
+    await press(page, "Discard the edit");
+  }
+
+  // In a strong keyspace, also a change between the check and the write is safe.
+  await page.route(/ledger\/keys\?/, async (route) => {
+    await beside(page, "PUT", "ledger/k", { value: route.request().method() });
+    await route.continue();
+  });
+  for (const name of ["Put", "Delete", "Put"]) {
+    await Promise.all([page.waitForResponse(/ledger\/keys\?/), press(page, name)]);
+    await sees(page, "#receipt", /^conflict/);
+    await showsValue(page, name.toUpperCase());
+  }
+});
+
+browserTest("The dashboard names the members of a cluster without a file by their addresses", async () => {
+  await using members = new Members();
+  const view = pickView(4);
+  for (const own of view) members.start({ VIEW: view.join(), IPPORT: own, K: "3", QUARTET_FAULTS: "true" });
+  await met(view);
+  await ask(view[0]!, "PUT", "/kv-store/peer", { val: "010-000-000-001_08082", causal_payload: "" });
+  await using browser = await launch();
+  const page = await browser.newPage();
+  await page.goto(`http://${view[0]}/`);
+  await sees(page, ".keys .newest", "010-000-000-001_08082");
+  await put(page, "color", "blue", "ALL");
+  await page.getByLabel(`Cut the link between ${view[0]} and ${view[1]}`).click();
+  await sees(page, ".causes", view[1]!);
+  await sees(page, ".stage .name", view[3]!);
+  await inspectPage(page, "port");
+  for (const tab of await page.getByRole("tab").all()) {
+    await tab.click();
+    await page.locator("[role=tabpanel] :is(td, .note)").first().waitFor();
+    assertEquals((await page.textContent("#root"))!.match(/.{0,40}127-.{0,40}/g), null);
+  }
 });

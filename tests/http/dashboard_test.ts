@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fail, ok, type Result } from "../../src/base/failure.ts";
 import { ClusterView } from "../../src/http/dashboard/cluster_view.ts";
-import { type CopiesPage, copiesPage, type CopiesRange } from "../../src/http/dashboard/copies.ts";
+import { type CopiesPage, copiesPage, type CopiesRange, livePage } from "../../src/http/dashboard/copies.ts";
 import type { Backend } from "../../src/http/routes/route.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import { compareKeys } from "../../src/protocol/key_order.ts";
@@ -139,7 +139,8 @@ function version(stamp: number, more: Partial<Sibling> = { value: `v${stamp}` })
  */
 async function listed(
   stores: Stores,
-  { keyspace = {}, range = {}, applied = {} }: {
+  { keyspace = {}, range = {}, applied = {}, list = copiesPage }: {
+    readonly list?: typeof copiesPage;
     readonly keyspace?: Readonly<Record<string, string | number | boolean>>;
     readonly range?: Partial<CopiesRange>;
     readonly applied?: Readonly<Record<string, number>>;
@@ -160,7 +161,7 @@ async function listed(
     return ok({ kind: "held", replica: id, entries, more: entries.length < all.length });
   };
   const backend = { config, askMember } as unknown as Backend;
-  const page = await copiesPage(backend, {
+  const page = await list(backend, {
     keyspace: "items",
     prefix: "",
     after: undefined,
@@ -233,6 +234,18 @@ Deno.test("The pages of a prefix have each of its keys once, whichever member ha
   assertEquals(pages, ["b b1 b2", "b3 b4 b5", "b6 b\uffff b😀"]);
 });
 
+Deno.test("A page without deleted keys is full, and has the deletes that a member has missed", async () => {
+  const deleted = (prefix: string, count: number): Stores[string] =>
+    Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, [version(2, {})]]));
+  const r1 = { ...deleted("a", 30), b: [version(1)], ...deleted("c", 30), d: [version(1)] };
+  const stores = { r1, r2: { ...r1, a7: [version(1)] } };
+  const first = await listed(stores, { list: livePage, range: { limit: 2 } });
+  assertEquals(statesOf(first), ["a7: current stale no_answer", "b: current current no_answer"]);
+  assertEquals([first.more, first.last], [true, "b"]);
+  const second = await listed(stores, { list: livePage, range: { limit: 2, after: "b" } });
+  assertEquals([second.entries.map(({ key }) => key), second.more], [["d"], false]);
+});
+
 Deno.test("Numeric keys are listed by number, and a wrong range is refused", async () => {
   const http = new StagedApi();
   for (const key of [100, 9, 20]) {
@@ -240,7 +253,7 @@ Deno.test("Numeric keys are listed by number, and a wrong range is refused", asy
   }
   const { json } = await http.ask("GET", "/v1/keyspaces/main/copies?after=8&limit=2");
   assertEquals([statesOf(json), json.more], [["9: current", "20: current"], true]);
-  for (const query of ["prefix=1", "after=256", "limit=0", "limit=x", "level=ONE"]) {
+  for (const query of ["prefix=1", "after=256", "limit=0", "limit=x", "deleted=no", "level=ONE"]) {
     assertEquals((await http.ask("GET", `/v1/keyspaces/main/copies?${query}`)).status, 400, query);
   }
 });

@@ -11,6 +11,7 @@ import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { type CopyProgress, copyProgress } from "../../placement/copies.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
+import { type Right, rightProblem } from "../../protocol/rights.ts";
 import type { Status } from "../../protocol/status.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import { faultRows } from "../../view/faults.ts";
@@ -64,7 +65,20 @@ export interface ClusterState {
     readonly default_level: string;
   }[];
   readonly replicas: readonly MemberView[];
-  readonly shown: Texts & { readonly pictures: ReturnType<typeof picturesOf> };
+  readonly shown: Texts & {
+    readonly pictures: ReturnType<typeof picturesOf>;
+    readonly rights: Rights;
+    /** The keyspaces that keep siblings. */
+    readonly with_siblings: readonly string[];
+  };
+}
+
+/** What the page may offer. `read` and `write` name keyspaces. */
+interface Rights {
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly faults: boolean;
+  readonly repair: boolean;
 }
 
 type TableName = "links" | "agreement" | "timing" | "groups" | "faults" | "rates";
@@ -110,6 +124,7 @@ export class ClusterView {
       http: http && placeText(http),
       ...await this.#askMember(id),
     })));
+    const rights = rightsOf(this.#backend);
     return jsonResponse(
       200,
       {
@@ -128,7 +143,11 @@ export class ClusterView {
         replicas,
         shown: {
           ...this.#shown(replicas),
-          pictures: picturesOf(config, replicas, await this.#copies(replicas)),
+          pictures: picturesOf(config, replicas, await this.#copies(replicas), { mayCut: rights.faults }),
+          rights,
+          with_siblings: [...config.keyspaces.values()].filter(({ siblings }) => siblings).map(({ name }) =>
+            name
+          ),
         },
       } satisfies ClusterState,
     );
@@ -186,6 +205,18 @@ export class ClusterView {
     const listed = await askMember(id, { op: "fault", action: "list" }, FAULTS_MS);
     return { error, faults: listed.ok && listed.value.kind === "faults" ? listed.value.faults : undefined };
   }
+}
+
+function rightsOf({ config, bearer }: Backend): Rights {
+  const has = (right: Right, keyspace = ""): boolean =>
+    bearer === undefined || rightProblem(bearer, config, { right, keyspace, what: "" }) === undefined;
+  const names = [...config.keyspaces.keys()];
+  return {
+    read: names.filter((name) => has("read", name)),
+    write: names.filter((name) => has("write", name)),
+    faults: config.faults && has("secret"),
+    repair: has("secret"),
+  };
 }
 
 function cardOf(

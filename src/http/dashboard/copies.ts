@@ -20,6 +20,9 @@ export const MEMBER_MS = 1000;
 /** A page has only the beginning of each value. */
 export const VALUE_CHARS_LISTED = 200;
 
+/** A page ends early after this many deleted keys. */
+const SKIPPED_MAX = 2000;
+
 /** Error codes that mean the request is invalid or not allowed. Such an error from any member is returned. */
 const REQUEST_ERRORS: ReadonlySet<string> = new Set([
   "malformed_request",
@@ -50,6 +53,10 @@ export interface KeyCopies {
 export interface CopiesPage {
   readonly entries: readonly KeyCopies[];
   readonly more: boolean;
+  /** With `more`: the key after which the next page begins. */
+  readonly last?: WireKey | undefined;
+  /** The number of deleted keys that were left out. */
+  readonly skipped?: number;
   /** The members that did not answer. Keys that only they have are not listed. */
   readonly silent: readonly string[];
 }
@@ -97,8 +104,44 @@ export async function copiesPage(backend: Backend, range: CopiesRange): Promise<
   return ok({
     entries: await compare(backend, placed.value, keys.slice(0, range.limit), answers.value),
     more: keys.length > range.limit,
+    last: keys.length > range.limit ? keys[range.limit - 1] : undefined,
     silent: answers.value.filter(({ result }) => !result.ok).map(({ id }) => id),
   });
+}
+
+/** A page without the keys of which no member has a value. */
+export async function livePage(backend: Backend, range: CopiesRange): Promise<Result<CopiesPage, Failure>> {
+  const patient = { ...backend, askMember: askingUntilFailure(backend) };
+  const entries: KeyCopies[] = [];
+  let { after } = range;
+  let skipped = 0;
+  while (true) {
+    const limit = Math.min(PAGE_COUNT_MAX, range.limit + 1 + skipped);
+    const page = await copiesPage(patient, { ...range, after, limit });
+    if (!page.ok) return page;
+    const { more, last, silent } = page.value;
+    for (const row of page.value.entries) {
+      if (!hasValue(row)) skipped++;
+      else if (entries.length < range.limit) entries.push(row);
+      else return ok({ entries, more: true, last: entries.at(-1)!.key, silent, skipped });
+    }
+    if (!more || skipped >= SKIPPED_MAX) return ok({ entries, more, last, silent, skipped });
+    after = String(last);
+  }
+}
+
+function hasValue({ copies }: KeyCopies): boolean {
+  return copies.some(({ versions = [] }) => versions.some(({ value }) => value !== undefined));
+}
+
+/** Repeats the first failure of a member, so that a silent one costs only one timeout. */
+function askingUntilFailure({ askMember }: Backend): Backend["askMember"] {
+  const failures = new Map<string, Failure>();
+  return async (id, request, timeoutMs) => {
+    const result = failures.has(id) ? fail(failures.get(id)!) : await askMember(id, request, timeoutMs);
+    if (!result.ok) failures.set(id, result.failure);
+    return result;
+  };
 }
 
 function keyspaceOf({ config }: Backend, name: string): Result<Keyspace, Failure> {

@@ -5,6 +5,7 @@
  * @module
  */
 import type { HttpResponse } from "../server/exchange.ts";
+import { withReadableIds } from "../../base/readable_ids.ts";
 import { htmlResponse } from "../pages/html.ts";
 import draw from "../../view/pictures/draw.js" with { type: "text" };
 import { h } from "../../view/pictures/markup.ts";
@@ -13,9 +14,12 @@ import pictures from "../../view/pictures/pictures.css" with { type: "text" };
 import style from "./page/page.css" with { type: "text" };
 import controls from "./page/controls.js" with { type: "text" };
 import copies from "./page/copies.js" with { type: "text" };
+import draft from "./page/draft.js" with { type: "text" };
 import faults from "./page/faults.js" with { type: "text" };
+import form from "./page/form.js" with { type: "text" };
 import key from "./page/key.js" with { type: "text" };
 import keys from "./page/keys.js" with { type: "text" };
+import receipt from "./page/receipt.js" with { type: "text" };
 import requests from "./page/requests.js" with { type: "text" };
 import screen from "./page/screen.js" with { type: "text" };
 import start from "./page/start.js" with { type: "text" };
@@ -23,9 +27,10 @@ import state from "./page/state.js" with { type: "text" };
 import tabs from "./page/tabs.js" with { type: "text" };
 import trace from "./page/trace.js" with { type: "text" };
 
-/** The modules of the script. Each module comes after its imports. A browser cannot load `markup.ts` itself. */
+/** The modules of the script. Each module comes after its imports. A browser cannot load TypeScript itself. */
 const MODULES: readonly string[] = [
   `const h = ${h};`,
+  `const withReadableIds = ${withReadableIds};`,
   draw,
   state,
   requests,
@@ -33,8 +38,11 @@ const MODULES: readonly string[] = [
   faults,
   copies,
   trace,
+  draft,
+  receipt,
   key,
   keys,
+  form,
   tabs,
   screen,
   start,

@@ -21,6 +21,7 @@ export function picturesOf(
     readonly faults?: readonly ActiveFault[];
   }[],
   copies: readonly CopyProgress[],
+  { mayCut }: { readonly mayCut: boolean },
 ): Readonly<Record<"cluster" | "keyspaces", Markup[]>> {
   const active = new Map(members.map(({ id, status, faults = [] }) => [id, status?.faults ?? faults]));
   const cuts = (id: string, peer: string): boolean =>
@@ -30,7 +31,7 @@ export function picturesOf(
     status,
     faults: active.get(id)!.flatMap(({ kind }) => kind === "cut" ? [] : kind),
     // The page marks the replica that its buttons for faults apply to.
-    isChosen: config.faults ? false : undefined,
+    isChosen: mayCut ? false : undefined,
   }));
   const all = [...keyspacesOf(config).values()];
   const spread = Map.groupBy(
@@ -56,7 +57,7 @@ export function picturesOf(
   );
   const cluster = clusterPicture(replicas, {
     isCut: (a, b) => cuts(a, b) || cuts(b, a),
-    mayCut: config.faults,
+    mayCut,
     namesKeyspaces: true,
   });
   return {

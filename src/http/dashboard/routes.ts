@@ -18,7 +18,7 @@ import {
   responsesWith,
   textResponse,
 } from "../pages/openapi_responses.ts";
-import { integerOf, replyResponse } from "../routes/key_request.ts";
+import { booleanOf, integerOf, replyResponse } from "../routes/key_request.ts";
 import type { Backend, Route } from "../routes/route.ts";
 import {
   errorResponse,
@@ -29,7 +29,7 @@ import {
 } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
 import { ClusterView } from "./cluster_view.ts";
-import { copiesOfKey, copiesPage, MEMBER_MS, VALUE_CHARS_LISTED } from "./copies.ts";
+import { copiesOfKey, copiesPage, livePage, MEMBER_MS, VALUE_CHARS_LISTED } from "./copies.ts";
 import { DASHBOARD_PAGE } from "./page.ts";
 
 const COMPARISON_MS = 10_000;
@@ -44,7 +44,14 @@ const SHOW_FIELDS = [
   { name: "key", description: "for clocks", schema: { type: "string" } },
 ];
 
-const COPIES_FIELDS = PAGE_FIELDS.filter(({ name }) => ["prefix", "after", "limit"].includes(name));
+const COPIES_FIELDS = [
+  ...PAGE_FIELDS.filter(({ name }) => ["prefix", "after", "limit"].includes(name)),
+  {
+    name: "deleted",
+    description: "`false` leaves out the keys of which no member has a value; a page may then be short",
+    schema: { type: "boolean", default: true },
+  },
+];
 const COPIES_LIMIT_DEFAULT = 20;
 
 /** The fields of a request that injects a fault. */
@@ -91,7 +98,7 @@ export function dashboardRoutes(backend: Backend): Route[] {
         summary: "List keys with their versions on every member, one page at a time",
         description:
           `Repairs nothing, includes deleted keys, and truncates values to ${VALUE_CHARS_LISTED} characters. ` +
-          `While \`more\` is true, pass the last key as \`after\`. The default \`limit\` is ${COPIES_LIMIT_DEFAULT}.`,
+          `While \`more\` is true, pass \`last\` as \`after\`. The default \`limit\` is ${COPIES_LIMIT_DEFAULT}.`,
         parameters: parametersOf(...COPIES_FIELDS),
         responses: readResponses("CopiesPage", NO_KEYSPACE),
       },
@@ -107,7 +114,9 @@ export function dashboardRoutes(backend: Backend): Route[] {
       },
       answer: async (_request, { keyspace = "", key = "" }) => {
         const copies = await copiesOfKey(backend, keyspace, key);
-        return copies.ok ? jsonResponse(200, { keyspace, ...copies.value }) : errorResponse(copies.failure);
+        return copies.ok
+          ? jsonResponse(200, { keyspace, ...copies.value, now_ms: backend.status().wall_ms })
+          : errorResponse(copies.failure);
       },
     },
     {
@@ -177,13 +186,17 @@ async function listCopies(backend: Backend, keyspace: string, request: HttpReque
   if (!isPageCount(limit)) {
     return errorResponse(wrongField("limit", given.limit, `an integer from 1 to ${PAGE_COUNT_MAX}`));
   }
-  const page = await copiesPage(backend, {
+  const deleted = booleanOf(given.deleted ?? true);
+  if (typeof deleted !== "boolean") return errorResponse(wrongField("deleted", deleted, "true, false"));
+  const page = await (deleted ? copiesPage : livePage)(backend, {
     keyspace,
     prefix: given.prefix ?? "",
     after: given.after || undefined,
     limit,
   });
-  return page.ok ? jsonResponse(200, { keyspace, ...page.value }) : errorResponse(page.failure);
+  return page.ok
+    ? jsonResponse(200, { keyspace, ...page.value, now_ms: backend.status().wall_ms })
+    : errorResponse(page.failure);
 }
 
 async function answerFault(

@@ -207,6 +207,8 @@ const LISTED_VERSIONS = {
   items: object({ ...SIBLING, "value_length?": { ...count, description: "set if `value` is truncated" } }),
 };
 
+const NOW = { type: "number", description: "the wall clock of the replica, to compare with `expires_ms`" };
+
 const KEY_COPIES = {
   key: { oneOf: [text, count] },
   newest: { ...LISTED_VERSIONS, description: "the versions that the replicas will agree on" },
@@ -349,12 +351,15 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     tables: list(record({ rows: list(list(anyText()), "the header comes first"), "notes?": list(anyText()) }))
       .schema,
   }),
-  Copies: object({ keyspace: text, ...KEY_COPIES }),
+  Copies: object({ keyspace: text, ...KEY_COPIES, "now_ms?": NOW }),
   CopiesPage: object({
     keyspace: text,
     entries: { type: "array", items: object(KEY_COPIES) },
     more: boolean,
+    "last?": { ...KEY_COPIES.key, description: "with `more`: the `after` of the next page" },
+    "skipped?": { ...count, description: "with `deleted=false`: the number of keys that were left out" },
     silent: { ...replicaIds, description: "the members that did not answer" },
+    "now_ms?": NOW,
   }),
   SetFault: object({
     fault: object({

@@ -62,6 +62,8 @@ export interface Backend {
   /** Aborted when the replica has stopped. This ends the calls that routes have left running. */
   readonly ended?: AbortController;
   metrics(): ReplicaMetrics & HostMetrics;
+  /** Set if the requests have only the rights of this token. */
+  readonly bearer?: Bearer;
   /** The same replica with only the rights of a token. Without this function, tokens are refused. */
   readonly limitedTo?: (bearer: Bearer) => Backend;
   /** Called with the host of a client that has sent the old secret. */

@@ -1,9 +1,13 @@
 /** Buttons, fields and tables. */
 /** @import { Child, Markup } from "../../../view/pictures/markup.ts" */
+import { withReadableIds } from "../../../base/readable_ids.ts";
 import { h } from "../../../view/pictures/markup.ts";
 
 /** The attributes of a field for keys or values, which a browser must not correct. */
 export const VERBATIM = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
+
+/** An id or a sentence, with the names of replicas as people read them. */
+export const readable = withReadableIds;
 
 /** @type {(label: string, onclick: () => void, more?: Markup["attributes"]) => Markup} */
 export const button = (label, onclick, more = {}) => h("button", { type: "button", onclick, ...more }, label);
@@ -41,10 +45,14 @@ export function table([header, ...rows], lookOf = () => false) {
           scope: at === 0 && "row",
           class: typeof cell === "string" && lookOf(cell, at),
           colspan: at === row.length - 1 && header.length - at,
-        }, cell)
+        }, typeof cell === "string" ? readable(cell) : cell)
       ),
     )
   );
-  const head = h("tr", {}, header.map((cell) => h("th", { scope: "col" }, cell)));
-  return h("div.scroll", {}, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
+  const head = h(
+    "tr",
+    {},
+    header.map((cell) => h("th", { scope: "col" }, typeof cell === "string" ? readable(cell) : cell)),
+  );
+  return h("div.scroll", { tabindex: 0 }, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
 }

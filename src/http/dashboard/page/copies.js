@@ -2,7 +2,9 @@
 /** @import { Copy, KeyCopies, ListedVersion } from "../copies.ts" */
 /** @import { Child, Markup } from "../../../view/pictures/markup.ts" */
 import { h } from "../../../view/pictures/markup.ts";
+import { readable } from "./controls.js";
 import { POLL_MS } from "./requests.js";
+import { clusterNowMs } from "./state.js";
 
 const VALUE_CHARS_SHOWN = 2000;
 
@@ -37,6 +39,14 @@ export const visible = (text) =>
 /** @type {(wallMs: number) => string} */
 export const timeText = (wallMs) => new Date(wallMs).toLocaleString();
 
+/** @param {number} expiresMs */
+export function expiryText(expiresMs) {
+  const seconds = Math.max(0, Math.ceil((expiresMs - clusterNowMs()) / 1000));
+  if (seconds < 120) return `in ${seconds} s`;
+  if (seconds < 7200) return `in ${Math.floor(seconds / 60)} min`;
+  return seconds < 172_800 ? `in ${Math.floor(seconds / 3600)} h` : `in ${Math.floor(seconds / 86_400)} d`;
+}
+
 /**
  * A value, or a word in its place.
  * @type {(version: ListedVersion) => Markup}
@@ -46,7 +56,7 @@ function valueOf({ value, expires_ms, value_length = value?.length ?? 0 }) {
   if (value === "") return h("i", {}, "empty");
   const shown = value.slice(0, VALUE_CHARS_SHOWN);
   const rest = value_length - shown.length;
-  return h("span", {}, visible(shown), rest > 0 && h("i", {}, `… and ${rest} more characters`));
+  return h("span", {}, h("bdi", {}, visible(shown)), rest > 0 && h("i", {}, `… and ${rest} more characters`));
 }
 
 /**
@@ -59,17 +69,20 @@ export const valuesOf = (versions) =>
 /** @type {(version: ListedVersion) => string} */
 function versionText({ stamp, origin, wall_ms, expires_ms }) {
   const expiry = expires_ms === undefined ? "" : `, expiry ${timeText(expires_ms)}`;
-  return `version ${stamp} ${origin.split(".")[0]}, written ${timeText(wall_ms)}${expiry}`;
+  return `version ${stamp} ${readable(origin.split(".")[0] ?? "")}, written ${timeText(wall_ms)}${expiry}`;
 }
 
 /** @type {(copy: Copy) => Markup} */
 export function copyCell({ id, state, versions = [], error }) {
   const word = STATE_WORDS[state] || (versions.length > 1 && `${versions.length} siblings`);
   const isLive = versions.some(({ value }) => value !== undefined);
-  const title = error?.message ?? versions.map(versionText).join("\n");
+  const lines = versions.map((each) =>
+    `${visible(each.value ?? "no value").slice(0, 200)}\n${versionText(each)}`
+  );
+  const title = error ? readable(error.message) : lines.join("\n");
   return h(
     "td",
-    { "data-replica": id, title },
+    { "data-replica": readable(id), title },
     h(
       `div.copy.${state}${isLive ? "" : ".void"}`,
       {},
@@ -86,15 +99,20 @@ export function copyList({ copies }) {
     h(
       "li",
       {},
-      h("b", {}, id),
+      h("b", {}, readable(id)),
       h(
         "div",
         {},
         STATE_WORDS[state] && h(`span.copy.${state}`, {}, h("b", {}, STATE_WORDS[state])),
-        error && h("span.note", {}, ` ${error.message}`),
+        error && h("span.note", {}, ` ${readable(error.message)}`),
         state === "current" && versions.length === 0 && h("i", {}, "no such key"),
         versions.map((each) =>
-          h("div", {}, h("p.value", {}, valueOf(each)), h("p.note", {}, versionText(each)))
+          h(
+            "div",
+            {},
+            h("p.value", { tabindex: /[^]{200}|\n/.test(each.value ?? "") && 0 }, valueOf(each)),
+            h("p.note", {}, versionText(each)),
+          )
         ),
       ),
     )

@@ -2,7 +2,7 @@
 /** @import { Fault } from "../../../protocol/fault.ts" */
 /** @import { MemberView } from "../cluster_view.ts" */
 import { h } from "../../../view/pictures/markup.ts";
-import { button, select } from "./controls.js";
+import { button, readable, select } from "./controls.js";
 import { ask } from "./requests.js";
 import { state, update } from "./state.js";
 
@@ -103,11 +103,12 @@ export function faultControls({ replicas, asked }) {
     h(
       "div.row.bar",
       {},
-      h("b", {}, id),
+      h("b", {}, readable(id)),
       button("Isolate", isolate, { disabled: others.length === 0 }),
       button("Pause", () => inject([setFault(id, { kind: "pause" })], `Paused ${id}`), {
         disabled: id === asked,
-        title: id === asked && `This page comes from ${id}. To pause ${id}, use the page of another replica.`,
+        title: id === asked &&
+          readable(`This page comes from ${id}. To pause it, use the page of another replica.`),
       }),
       button("Slow", slow),
       select(
@@ -120,13 +121,13 @@ export function faultControls({ replicas, asked }) {
     h(
       "div.row",
       {},
-      button(`Heal ${id}`, heal),
+      button(`Heal ${readable(id)}`, heal),
       button("Heal all", () => send(answering, "Healed all replicas that answer.")),
     ),
     h(
       "p.note",
       { role: "status" },
-      state.faultResult || "Click a link to cut it, or a replica to choose it.",
+      readable(state.faultResult) || "Click a link to cut it, or a replica to choose it.",
     ),
   );
 }

@@ -1,30 +1,48 @@
-/** The form that sends requests for one key, with their receipts and the copies of the key. */
+/** The chosen key: its copies, and the requests for it. */
 /** @import { KeyCopies } from "../copies.ts" */
-/** @import { Receipt, Sibling } from "../../../protocol/reply.ts" */
-/** @import { Step } from "./state.js" */
-import { h } from "../../../view/pictures/markup.ts";
-import { button, form, select, VERBATIM } from "./controls.js";
-import { copiesIntervalMs, copyList, timeText } from "./copies.js";
+/** @import { Base, Draft } from "./draft.js" */
+/** @import { KeyAnswer } from "./receipt.js" */
+import { readable } from "./controls.js";
+import { copiesIntervalMs } from "./copies.js";
+import { baseOf, baseOfCopies, isEdited, shownField, storedText, ttlFields } from "./draft.js";
+import { receiptOf } from "./receipt.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
-import { chosenKeyspace, state, update } from "./state.js";
-import { traceDiagram } from "./trace.js";
-
-/** @typedef {Omit<Receipt, "trace"> & { trace?: Step[], value?: string, siblings?: Sibling[] }} KeyReply */
-/** @typedef {import("./requests.js").Answer<KeyReply>} KeyAnswer */
-
-const LEVELS = { eventual: ["ONE", "TWO", "THREE", "QUORUM", "ALL"], strong: ["LINEARIZABLE", "ONE"] };
+import { chosenKeyspace, hasSiblings, state, update } from "./state.js";
 
 /** Increases with each request and each choice of a key, so that a late receipt is dropped. */
 let requestSerial = 0;
+
+/** The serial of the last write, until it has ended. */
+let writeSerial = -1;
+
+/** The name of the newest versions at the last poll. The answer to a get stays in the form until it changes. */
+let polledName = /** @type {string | undefined} */ (undefined);
 
 /** @type {Poll<KeyCopies>} */
 export const copiesPoll = new Poll({
   target: () => state.key === "" ? undefined : keyPath("copies"),
   show({ json, error }) {
     update({ copies: error ? error.message : json });
+    const base = json && baseOfCopies(json);
+    if (base) follow(base);
     return copiesIntervalMs(json ? [json] : []);
   },
 });
+
+/**
+ * The form follows the stored value until the user edits it.
+ * @param {Base} base
+ */
+function follow(base) {
+  const { draft, isLoading } = state;
+  const isNews = base.name !== polledName;
+  polledName = base.name;
+  if (draft.base !== undefined && (isEdited(draft) || !isNews)) return;
+  update({ draft: { ...draft, base }, isLoading: false });
+  // Whoever has typed a key and moved to the empty field is about to type a whole value.
+  const field = document.activeElement;
+  if (field instanceof HTMLTextAreaElement && !draft.base && !draft.edit && !isLoading) field.select();
+}
 
 export function keyspacePath() {
   return `/v1/keyspaces/${encodeURIComponent(state.keyspace)}`;
@@ -38,12 +56,115 @@ function keyPath(collection) {
   return `${keyspacePath()}/${collection}?${new URLSearchParams({ key: state.key })}`;
 }
 
-/** @param {string} key */
-export function chooseKey(key, delayMs = 0) {
-  if (key === state.key) return;
+/**
+ * Opens a key in the form, and sets an unfinished edit aside.
+ * @type {(keyspace: string, key: string, base?: Base) => void}
+ */
+export function chooseKey(keyspace, key, base) {
+  if (keyspace === state.keyspace && key === state.key) return;
+  const { draft, unsaved } = state;
+  if (isEdited(draft)) unsaved.push({ keyspace: state.keyspace, key: state.key, draft });
+  const at = unsaved.findLastIndex((each) => each.keyspace === keyspace && each.key === key);
+  const kept = at < 0 ? undefined : unsaved.splice(at, 1)[0]?.draft;
+  openKey({ keyspace, key, draft: kept ?? { base, ttl: "" }, isLoading: key !== "" && !kept && !base }, 0);
+}
+
+/**
+ * What the user has typed into the other fields stays. The value of the previous key does not.
+ * @param {string} key
+ */
+export function typeKey(key) {
+  const { edit, ttl } = state.draft;
+  if (key !== state.key) openKey({ key, draft: { edit, ttl }, isLoading: false }, TYPING_MS);
+}
+
+/** @type {(changes: Partial<typeof state>, delayMs: number) => void} */
+function openKey(changes, delayMs) {
   requestSerial++;
-  update({ key, context: undefined, receipt: undefined, copies: "" });
+  polledName = undefined;
+  update({ ...changes, receipt: undefined, copies: "" });
   copiesPoll.restart(delayMs);
+}
+
+export function discardEdit() {
+  const { copies, draft } = state;
+  const base = typeof copies === "string" ? undefined : baseOfCopies(copies);
+  update({ draft: { base: base ?? draft.base, ttl: "", context: draft.context }, receipt: undefined });
+}
+
+function beginRequest() {
+  update({ receipt: { text: "waiting…", look: "note", trace: [] } });
+  const target = `${keyPath("keys")}&${new URLSearchParams({ level: state.level, trace: "true" })}`;
+  return { serial: ++requestSerial, target };
+}
+
+export async function getKey() {
+  const { serial, target } = beginRequest();
+  const { copies } = state;
+  const begunMs = performance.now();
+  /** @type {KeyAnswer} */
+  const answer = await ask("GET", target);
+  if (serial !== requestSerial) return;
+  const { json, error } = answer;
+  const draft = { ...state.draft, context: (error ?? json).context ?? state.draft.context };
+  if (json?.version && !isEdited(draft)) {
+    draft.base = baseOf(json.siblings ?? [{ ...json.version, value: json.value }]);
+  }
+  const before = typeof copies === "string" ? undefined : copies;
+  update({ draft, receipt: receiptOf("GET", answer, begunMs, before) });
+  copiesPoll.restart();
+}
+
+/**
+ * Writes unless the key has changed since the form showed it. Only a strong keyspace makes the check and the
+ * write one step.
+ * @param {"PUT" | "DELETE"} method
+ */
+export async function writeKey(method) {
+  if (writeSerial === requestSerial) return;
+  const { draft } = state;
+  const isStrong = chosenKeyspace()?.mode === "strong";
+  const losesNothing = method === "PUT" && hasSiblings();
+  const { serial, target } = beginRequest();
+  writeSerial = serial;
+  /** @type {import("./requests.js").Answer<KeyCopies>} */
+  const { json: copies, error } = await ask("GET", keyPath("copies"));
+  const stored = copies && baseOfCopies(copies);
+  // A key and a value that were typed faster than the page loads replace the value in an eventual keyspace.
+  const isBlind = !draft.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
+  const isUnseen = stored && stored.name !== (draft.base?.name ?? "") && !isBlind &&
+    !(losesNothing && draft.base?.live[0] && stored.live[0]);
+  const base = isUnseen ? stored : draft.base ?? stored;
+  if (base === undefined || isUnseen) {
+    const reason = base ? changeText(base, method) : error?.message ?? "no replica of the key has answered.";
+    const receipt = { text: `Nothing was written: ${readable(reason)}`, look: "bad", trace: [] };
+    return endWrite(serial, receipt, { base }, copies);
+  }
+  const begunMs = performance.now();
+  const answer = await sendWrite(method, target, { ...draft, base }, isStrong);
+  if (answer.json) state.unsaved = state.unsaved.filter((each) => each.draft !== draft);
+  endWrite(serial, receiptOf(method, answer, begunMs), draftAfter(method, answer, draft));
+}
+
+/** @type {(stored: Base, method: string) => string} */
+function changeText(stored, method) {
+  if (stored.live[0] === undefined) {
+    return `the key has expired or was deleted.${method === "PUT" ? " Put again to create it anew." : ""}`;
+  }
+  const again = method === "PUT" ? "Put again to replace it" : "Delete again to remove it";
+  return `the key has changed since the form showed it. Its value is below. ${again}.`;
+}
+
+/** @type {(method: "PUT" | "DELETE", target: string, draft: Draft, isStrong: boolean) => Promise<KeyAnswer>} */
+function sendWrite(method, target, draft, isStrong) {
+  const { base, ttl, context } = draft;
+  const stamp = base?.live[0]?.stamp;
+  /** @type {Record<string, string>} */
+  const condition = stamp === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${stamp}"` };
+  const headers = isStrong ? condition : {};
+  if (method === "DELETE") return isStrong ? ask(method, target, { headers }) : deleteKey(target, context);
+  const body = { value: storedText(shownField(draft)), context, ...ttlFields(ttl, base) };
+  return ask(method, target, { body, headers });
 }
 
 /**
@@ -62,85 +183,28 @@ async function deleteKey(target, context) {
   return seen === undefined ? read : deleteKey(target, seen);
 }
 
-/** @param {"GET" | "PUT" | "DELETE"} method */
-async function sendRequest(method) {
-  const { context, value, level } = state;
-  const target = `${keyPath("keys")}&${new URLSearchParams({ level, trace: "true" })}`;
-  const body = method === "PUT" ? { value, context } : undefined;
-  const serial = ++requestSerial;
-  const begunMs = performance.now();
-  update({ receipt: { text: "waiting…", look: "note", trace: [] } });
-  /** @type {KeyAnswer} */
-  const { json, error } =
-    await (method === "DELETE" ? deleteKey(target, context) : ask(method, target, { body }));
+/**
+ * The changes to the form after the answer to a write of `sent`. What the user has typed meanwhile stays.
+ * @type {(method: "PUT" | "DELETE", answer: KeyAnswer, sent: Draft) => Partial<Draft>}
+ */
+function draftAfter(method, { json, error }, sent) {
+  const context = (error ?? json).context ?? sent.context;
+  if (error) return { context };
+  if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]) };
+  const { edit, ttl } = state.draft;
+  return {
+    context,
+    base: baseOf([{ ...json.version, value: storedText(shownField(sent)) }]),
+    edit: edit === sent.edit ? undefined : edit,
+    ttl: ttl === sent.ttl ? "" : ttl,
+  };
+}
+
+/** @type {(serial: number, receipt: typeof state.receipt, changes: Partial<Draft>, copies?: KeyCopies) => void} */
+function endWrite(serial, receipt, changes, copies) {
   if (serial !== requestSerial) return;
-  const verb = method === "GET" ? "answered" : "acked";
-  const parts = error
-    ? [`${error.code}: ${error.message}`, error.acked?.length && `${verb} ${error.acked.join(" ")}`]
-    : [...receiptParts(json, verb), `${(performance.now() - begunMs).toFixed(1)} ms`];
-  const failureLook = error?.code === "not_found" ? "note" : "bad";
-  const { trace = [], context: nextContext = context } = error ?? json;
-  update({
-    context: nextContext,
-    receipt: { text: parts.filter(Boolean).join(" · "), look: error ? failureLook : "good", trace },
-    // What the user has typed meanwhile stays.
-    value: state.value === value ? json?.value ?? value : state.value,
-  });
+  writeSerial = -1;
+  polledName = undefined;
+  update({ receipt, draft: { ...state.draft, ...changes }, copies: copies ?? state.copies });
   copiesPoll.restart();
-}
-
-/** @type {(reply: KeyReply, verb: string) => (string | false | undefined)[]} */
-function receiptParts({ acked, level, copies, owed, repaired, siblings, version, coordinator }, verb) {
-  return [
-    "ok",
-    `${verb} ${acked.join(" ")} (${level} of ${copies})`,
-    siblings && `${siblings.length} siblings`,
-    owed.length > 0 && `owed ${owed.join(" ")}`,
-    repaired.length > 0 && `repaired ${repaired.join(" ")}`,
-    verb === "answered" && version && `written ${timeText(version.wall_ms)}`,
-    `coordinator ${coordinator}`,
-  ];
-}
-
-/** @param {import("../cluster_view.ts").ClusterState} view */
-export function requestForm({ asked }) {
-  const { key, value, level, copies, receipt } = state;
-  const { mode = "eventual", copies: count = 1, keys } = chosenKeyspace() ?? {};
-  const levels = LEVELS[mode].filter((each) => ["ONE", "TWO", "THREE"].indexOf(each) < count);
-  const disabled = key === "";
-  const keyField = h("input", {
-    ...VERBATIM,
-    // The field would drop line breaks, and so show another key.
-    value: key.replaceAll("\n", "\\u000a").replaceAll("\r", "\\u000d"),
-    placeholder: keys === "byte" && "0 to 255",
-    oninput: ({ target }) => chooseKey(target.value, TYPING_MS),
-  });
-  const valueField = h("textarea", {
-    ...VERBATIM,
-    rows: 1,
-    value,
-    oninput: ({ target }) => update({ value: target.value }),
-  });
-  return h(
-    "section.request",
-    {},
-    h("h2", {}, "Send a request through ", h("b", {}, asked)),
-    form(
-      "form.row",
-      () => sendRequest("GET"),
-      h("label", {}, "Key", keyField),
-      h("label", {}, "Value", valueField),
-      h(
-        "div.row",
-        {},
-        select("Level", level, levels.map((each) => [each]), (level) => update({ level })),
-        button("Put", () => sendRequest("PUT"), { class: "primary", disabled }),
-        h("button.primary", { disabled }, "Get"),
-        button("Delete", () => sendRequest("DELETE"), { disabled }),
-      ),
-    ),
-    h("p", { id: "receipt", role: "status", class: receipt?.look }, receipt?.text),
-    typeof copies === "string" ? copies && h("p.notable", {}, copies) : copyList(copies),
-    receipt && receipt.trace.length > 0 && traceDiagram(receipt.trace),
-  );
 }

@@ -2,13 +2,17 @@
 /** @import { ClusterState } from "../cluster_view.ts" */
 /** @import { CopiesPage, KeyCopies } from "../copies.ts" */
 import { h } from "../../../view/pictures/markup.ts";
-import { button, select, VERBATIM } from "./controls.js";
-import { copiesIntervalMs, copyCell, timeText, valuesOf, visible } from "./copies.js";
+import { button, readable, select, VERBATIM } from "./controls.js";
+import { copiesIntervalMs, copyCell, expiryText, timeText, valuesOf, visible } from "./copies.js";
+import { baseOfCopies } from "./draft.js";
 import { chooseKey, keyspacePath } from "./key.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
-import { chosenKeyspace, state, update } from "./state.js";
+import { chosenKeyspace, may, state, update } from "./state.js";
 
 const PAGE_KEYS = 10;
+
+/** A page behind many deleted keys is read less often. */
+const MS_PER_SKIPPED_KEY = 2;
 
 /** @type {Poll<CopiesPage>} */
 export const pagePoll = new Poll({
@@ -17,11 +21,11 @@ export const pagePoll = new Poll({
     const query = searchQuery();
     const cursor = state.cursors.at(-1);
     if (cursor !== undefined) query.set("after", cursor);
-    return `${keyspacePath()}/copies?limit=${PAGE_KEYS}&${query}`;
+    return `${keyspacePath()}/copies?limit=${PAGE_KEYS}&deleted=${state.showsDeleted}&${query}`;
   },
   show({ json, error }) {
     update({ page: json, pageProblem: error?.message ?? "", isTurning: false });
-    return copiesIntervalMs(json?.entries ?? []);
+    return copiesIntervalMs(json?.entries ?? []) + (json?.skipped ?? 0) * MS_PER_SKIPPED_KEY;
   },
 });
 
@@ -50,11 +54,16 @@ function searchFor(search) {
 }
 
 /** @param {string} keyspace */
-export function chooseKeyspace(keyspace) {
+export function chooseKeyspace(keyspace, key = "") {
   const level = state.view?.keyspaces.find(({ name }) => name === keyspace)?.default_level ?? "";
-  update({ keyspace, level, page: undefined, pageProblem: "" });
-  chooseKey("");
+  chooseKey(keyspace, key);
+  update({ level, page: undefined, pageProblem: "" });
   searchFor("");
+}
+
+function toggleDeleted() {
+  update({ showsDeleted: !state.showsDeleted });
+  turnTo([]);
 }
 
 /** Counting reads all keys, so only a click starts it. */
@@ -67,30 +76,20 @@ async function countKeys() {
   const { json, error } = await ask("GET", target, { signal, timeoutMs: 600_000 });
   if (signal.aborted) return;
   update({
-    count: error ? error.message : `${json.count.toLocaleString("en")} key${json.count === 1 ? "" : "s"}`,
+    count: error
+      ? readable(error.message)
+      : `${json.count.toLocaleString("en")} key${json.count === 1 ? "" : "s"}`,
   });
 }
 
-/** @param {number} expiresMs */
-function expiryText(expiresMs) {
-  const seconds = Math.max(0, Math.ceil((expiresMs - Date.now()) / 1000));
-  if (seconds < 120) return `in ${seconds} s`;
-  if (seconds < 7200) return `in ${Math.floor(seconds / 60)} min`;
-  return seconds < 172_800 ? `in ${Math.floor(seconds / 3600)} h` : `in ${Math.floor(seconds / 86_400)} d`;
-}
-
 /** @param {KeyCopies} row */
-function keyRow({ key, newest, copies }) {
+function keyRow(row) {
+  const { key, newest, copies } = row;
   const text = String(key);
   const live = newest.filter(({ value }) => value !== undefined);
   const expiresMs = Math.min(...live.map(({ expires_ms = Infinity }) => expires_ms));
   const expires = expiresMs < Infinity;
-  // A put must write neither the value of the key that was chosen before, nor a truncated one.
-  const { value = "", value_length } = live[0] ?? {};
-  const choose = () => {
-    chooseKey(text);
-    update({ value: value_length === undefined ? value : "" });
-  };
+  const choose = () => chooseKey(state.keyspace, text, baseOfCopies(row));
   const pressed = { title: visible(text), "aria-pressed": String(text === state.key) };
   return h(
     "tr",
@@ -102,24 +101,46 @@ function keyRow({ key, newest, copies }) {
   );
 }
 
+/**
+ * The keys of the page. The chosen key stays among them when it is deleted, to show its tombstones.
+ * @type {(page: CopiesPage) => readonly KeyCopies[]}
+ */
+function rowsOf({ entries, last }) {
+  const { copies, search, cursors } = state;
+  if (typeof copies === "string" || copies.newest.length === 0) return entries;
+  const { key } = copies;
+  const after = cursors.at(-1) ?? searchQuery().get("after");
+  const isOnPage = (after === null || key > after) && (last === undefined || key <= last) &&
+    (typeof key === "number" || key.startsWith(search));
+  if (!isOnPage || entries.some((row) => row.key === key)) return entries;
+  const at = entries.findIndex((row) => row.key > key);
+  return entries.toSpliced(at < 0 ? entries.length : at, 0, copies);
+}
+
 function pageNote() {
   const { page, pageProblem, search, cursors } = state;
   if (page === undefined) return pageProblem || "Loading…";
   if (page.silent.length > 0) return `No answer from ${page.silent.join(", ")}, which may have other keys.`;
-  if (page.entries.length > 0) return "Each replica's own copy. Looking repairs nothing.";
+  if (page.more && page.entries.length < PAGE_KEYS) {
+    return `Skipped ${page.skipped} deleted keys. Next goes on.`;
+  }
+  if (rowsOf(page).length > 0) return "Each replica's own copy. Looking repairs nothing.";
   if (cursors.length > 0) return "There are no more keys.";
-  return search === "" ? "This keyspace is empty. Put a key below." : "No key matches.";
+  if (search !== "") return "No key matches.";
+  return `This keyspace is empty.${may("write") ? " Put a key below." : ""}`;
 }
 
 /** @param {ClusterState} view */
 export function keyTable({ keyspaces, replicas }) {
-  const { page, cursors, isTurning } = state;
-  const entries = page?.entries ?? [];
-  const ids = (entries[0]?.copies ?? replicas).map(({ id }) => id);
+  const { page, cursors, isTurning, showsDeleted } = state;
+  const entries = page ? rowsOf(page) : [];
+  const ids = (entries[0]?.copies ?? replicas).map(({ id }) => readable(id));
   const head = h(
     "tr",
     {},
-    ["Key", "Value", "Expires", ...ids].map((text) => h("th", { scope: "col" }, text)),
+    ["Key", "Value", "Expires"].map((text) => h("th", { scope: "col" }, text)),
+    // An address breaks before its port.
+    ids.map((id) => h("th.name", { scope: "col" }, id.split(/(?=:)/).flatMap((part) => [h("wbr"), part]))),
   );
   const label = chosenKeyspace()?.keys === "byte" ? "From key, 0 to 255" : "Search by prefix";
   // `disabled` would take the focus from the button on the last page.
@@ -133,7 +154,12 @@ export function keyTable({ keyspaces, replicas }) {
       "div.row",
       {},
       h("h2", {}, "Keys of"),
-      select("Keyspace", state.keyspace, keyspaces.map(({ name }) => [name]), chooseKeyspace),
+      select(
+        "Keyspace",
+        state.keyspace,
+        keyspaces.map(({ name }) => [name, may("read", name) ? name : `${name} (no access)`]),
+        chooseKeyspace,
+      ),
       h("input", {
         ...VERBATIM,
         type: "search",
@@ -147,20 +173,22 @@ export function keyTable({ keyspaces, replicas }) {
         {},
         turner("Previous", cursors.length > 0, cursors.slice(0, -1)),
         h("span.note", {}, `Page ${cursors.length + 1}`),
-        turner("Next", !isTurning && page?.more === true, [...cursors, String(entries.at(-1)?.key)]),
+        turner("Next", !isTurning && page?.more === true, [...cursors, String(page?.last)]),
       ),
     ),
     h(
       "div.scroll",
-      { "aria-busy": String(isTurning) },
+      { "aria-busy": String(isTurning), tabindex: 0 },
       h("table", { "aria-label": "Keys" }, h("thead", {}, head), h("tbody", {}, entries.map(keyRow))),
     ),
     h(
       "div.row",
       {},
-      h(state.pageProblem === "" ? "p.note" : "p.notable", {}, pageNote()),
+      h(state.pageProblem === "" ? "p.note" : "p.notable", {}, readable(pageNote())),
       h("output.note.apart", {}, state.count),
-      button("Count", countKeys, { class: "link" }),
+      may("read") && button("Count", countKeys, { class: "link" }),
+      may("read") &&
+        button(showsDeleted ? "Hide tombstones" : "Show tombstones", toggleDeleted, { class: "link" }),
     ),
   );
 }

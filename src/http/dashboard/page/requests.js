@@ -20,13 +20,13 @@ export const TYPING_MS = 200;
  * @template T
  * @param {string} method
  * @param {string} target
- * @param {{ body?: unknown, timeoutMs?: number, signal?: AbortSignal }} options
+ * @param {{ body?: unknown, headers?: Record<string, string>, timeoutMs?: number, signal?: AbortSignal }} options
  * @returns {Promise<Answer<T>>}
  */
-export async function ask(method, target, { body, timeoutMs = 10_000, signal } = {}) {
+export async function ask(method, target, { body, headers: more, timeoutMs = 10_000, signal } = {}) {
   const secret = sessionStorage.getItem(SECRET);
   try {
-    const headers = new Headers(body === undefined ? {} : { "Content-Type": "application/json" });
+    const headers = new Headers(body === undefined ? more : { ...more, "Content-Type": "application/json" });
     // A header has one byte for each character, so the secret is sent as UTF-8 bytes.
     const bytes = new TextEncoder().encode(`Bearer ${secret}`);
     if (secret !== null) headers.set("Authorization", String.fromCharCode(...bytes));
@@ -37,6 +37,7 @@ export async function ask(method, target, { body, timeoutMs = 10_000, signal } =
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...signal ? [signal] : []]),
     });
     const json = await response.json();
+    if (json.now_ms !== undefined) state.clockLeadMs = json.now_ms - Date.now();
     const isLocked = response.status === 401 || (response.status === 403 && target === "/v1/cluster");
     if (isLocked && state.login === undefined && secret === sessionStorage.getItem(SECRET)) {
       const problem = secret === null ? "" : "This is neither the secret nor a token with the right monitor.";

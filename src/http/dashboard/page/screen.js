@@ -2,9 +2,9 @@
 /** @import { ClusterState } from "../cluster_view.ts" */
 /** @import { Markup } from "../../../view/pictures/markup.ts" */
 import { h } from "../../../view/pictures/markup.ts";
-import { form } from "./controls.js";
+import { form, readable } from "./controls.js";
 import { faultControls } from "./faults.js";
-import { requestForm } from "./key.js";
+import { requestForm } from "./form.js";
 import { keyTable } from "./keys.js";
 import { state, update } from "./state.js";
 import { tabs } from "./tabs.js";
@@ -19,14 +19,15 @@ export function wholePage(logIn) {
   if (view === undefined) {
     return [header(undefined), h("p.verdict", { role: "status" }, silence || "Loading…")];
   }
+  const hasLongNames = view.replicas.some(({ id }) => id.length > 5);
   const stage = h("section.stage", {}, view.shown.pictures.cluster.map(withChosenReplica));
   return [
     header(view),
     verdict(view),
     h(
       "main",
-      { class: silence !== "" && "outdated" },
-      h("div.column", {}, stage, view.faults && faultControls(view)),
+      { class: [silence !== "" && "outdated", hasLongNames && "long-names"].filter(Boolean).join(" ") },
+      h("div.column", {}, stage, view.shown.rights.faults && faultControls(view), causeList(view)),
       h("div.column", {}, keyTable(view), requestForm(view)),
       tabs(view),
     ),
@@ -40,7 +41,8 @@ function header(view) {
     // At 0.0.0.0 a browser connects to its own machine.
     const address = http?.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, location.hostname);
     const current = id === view?.asked && "page";
-    return address && h("a", { href: `${location.protocol}//${address}/`, "aria-current": current }, id);
+    const href = `${location.protocol}//${address}/${location.hash}`;
+    return address && h("a", { href, "aria-current": current }, readable(id));
   });
   return h(
     "header",
@@ -53,7 +55,11 @@ function header(view) {
         `Cluster ${view.cluster}, seen from`,
         links,
       ),
-    h("nav.row.note.more", {}, Object.entries(PAGES).map(([text, href]) => h("a", { href }, text))),
+    h(
+      "nav.row.note.more",
+      { "aria-label": "Other pages" },
+      Object.entries(PAGES).map(([text, href]) => h("a", { href }, text)),
+    ),
   );
 }
 
@@ -81,26 +87,40 @@ function loginForm({ text, problem }, logIn) {
   );
 }
 
-/** @param {ClusterState} view */
+/**
+ * Its height is fixed, so that nothing moves from under the pointer when the health changes.
+ * @param {ClusterState} view
+ */
 function verdict({ shown: { health, move } }) {
   if (state.silence !== "") return h("div.verdict.bad", {}, h("p", { role: "status" }, state.silence));
-  const [word = "", ...rest] = health.summary.split(":");
+  const [word = "", ...rest] = readable(health.summary).split(":");
   const title = word.charAt(0).toUpperCase() + word.slice(1);
-  const causes = health.causes.map(({ text, remedy, effects }) =>
-    h(
-      "li",
-      {},
-      h("p", {}, h("b", {}, text)),
-      remedy && h("p.remedy", {}, remedy),
-      effects.map((effect) => h("p.note", {}, effect)),
-    )
-  );
+  const causes = health.causes.map(({ text }) => readable(text)).join("; ");
   return h(
     `div.verdict.${LOOKS[health.state]}`,
     {},
     h("p", { role: "status" }, h("b", {}, `${title}:`), rest.join(":"), move && `; ${move}`),
-    causes.length > 0 && h("ul.causes", {}, causes),
-    (health.notes ?? []).map((note) => h("p.note", {}, note)),
+    causes && h("p.note", { "aria-hidden": "true" }, causes),
+  );
+}
+
+/** @param {ClusterState} view */
+function causeList({ shown: { health: { state: word, causes, notes = [] } } }) {
+  const items = causes.map(({ text, remedy, effects }) =>
+    h(
+      "li",
+      {},
+      h("p", {}, h("b", {}, readable(text))),
+      remedy && h("p.remedy", {}, readable(remedy)),
+      effects.map((effect) => h("p.note", {}, readable(effect))),
+    )
+  );
+  return causes.length + notes.length > 0 && h(
+    `section.${LOOKS[word]}`,
+    {},
+    h("h2", {}, "Causes and remedies"),
+    items.length > 0 && h("ul.causes", {}, items),
+    notes.map((note) => h("p.note", {}, readable(note))),
   );
 }
 

@@ -6,12 +6,13 @@ import { copiesPoll } from "./key.js";
 import { chooseKeyspace, pagePoll } from "./keys.js";
 import { Poll, POLL_MS, SECRET } from "./requests.js";
 import { wholePage } from "./screen.js";
-import { chosenKeyspace, state, update } from "./state.js";
+import { chosenKeyspace, may, state, update } from "./state.js";
 import { RATE_POINTS, resetTables, tablesPoll } from "./tabs.js";
 
 const root = /** @type {HTMLElement} */ (document.getElementById("root"));
 let answeredMs = performance.now();
 let tablesSubject = "";
+let savedHash = "";
 let shownReceipt = state.receipt;
 
 /** @type {Poll<ClusterState>} */
@@ -37,8 +38,25 @@ function showCluster(view) {
   ]));
   const replica = view.replicas.some(({ id }) => id === state.replica) ? state.replica : view.asked;
   update({ view, rates, replica, silence: "" });
-  if (chosenKeyspace() === undefined) chooseKeyspace(view.default_keyspace);
-  else if (isFirst) restart(pagePoll, copiesPoll, tablesPoll);
+  if (chosenKeyspace() === undefined || isFirst && !may("read")) openAddress();
+  if (isFirst) restart(pagePoll, copiesPoll, tablesPoll);
+}
+
+/** Opens the keyspace and key in the address of the page, or else a keyspace that the token may read. */
+function openAddress() {
+  if (state.view === undefined) return;
+  const named = new URLSearchParams(location.hash.slice(1));
+  const keyspace = named.get("keyspace") ?? "";
+  const { default_keyspace: usual, shown: { rights } } = state.view;
+  if (may("read", keyspace)) chooseKeyspace(keyspace, named.get("key") ?? "");
+  else chooseKeyspace(may("read", usual) ? usual : rights.read[0] ?? usual);
+}
+
+/** The key is in the fragment, which reaches no log of a proxy. */
+function saveAddress() {
+  const { keyspace, key } = state;
+  const hash = `#${new URLSearchParams(key === "" ? { keyspace } : { keyspace, key })}`;
+  if (keyspace !== "" && hash !== savedHash) history.replaceState(null, "", savedHash = hash);
 }
 
 /** @param {{ restart(): void }[]} polls */
@@ -60,9 +78,11 @@ document.addEventListener("update", () => {
   // A request may have changed a key of the table, which is read seldom if its values are large.
   if (state.receipt !== undefined && state.receipt !== shownReceipt) pagePoll.restart();
   shownReceipt = state.receipt;
+  saveAddress();
   draw(root, wholePage(logIn));
 });
 document.addEventListener("visibilitychange", () => restart(clusterPoll, pagePoll, copiesPoll, tablesPoll));
+addEventListener("hashchange", openAddress);
 listenForPicks(root, (...ids) => {
   const [a, b] = state.view?.replicas.filter(({ id }) => ids.includes(id)) ?? [];
   if (a && b) toggleLink(a, b, "both");

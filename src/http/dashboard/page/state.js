@@ -3,8 +3,9 @@
 /** @import { CopiesPage, KeyCopies } from "../copies.ts" */
 /** @import { Table } from "../../../view/table.ts" */
 /** @import { TraceStep } from "../../../protocol/trace.ts" */
+/** @import { Draft } from "./draft.js" */
 
-/** @typedef {TraceStep & { text: string }} Step */
+/** @typedef {TraceStep & { text: string, isStale?: boolean }} Step */
 
 export const state = {
   view: /** @type {ClusterState | undefined} */ (undefined),
@@ -25,14 +26,19 @@ export const state = {
   /** Whether `page` belongs to an earlier search or cursor. */
   isTurning: false,
   pageProblem: "",
+  showsDeleted: false,
+  /** How far the clock of the replica is ahead of that of the browser. */
+  clockLeadMs: 0,
   count: "",
   key: "",
-  value: "",
+  draft: /** @type {Draft} */ ({ ttl: "" }),
+  /** Whether a key was chosen whose whole value has not arrived yet. */
+  isLoading: false,
+  /** The unfinished edits of other keys. */
+  unsaved: /** @type {{ keyspace: string, key: string, draft: Draft }[]} */ ([]),
   level: "",
   /** The copies of `key`, or the reason why they cannot be shown. */
   copies: /** @type {KeyCopies | string} */ (""),
-  /** The context of the last answer for `key`. A write with it replaces the versions of that answer. */
-  context: /** @type {string | undefined} */ (undefined),
   receipt: /** @type {{ text: string, look: string, trace: Step[] } | undefined} */ (undefined),
   tab: "Replicas",
   /** The tables of `/v1/show` for the tab. */
@@ -45,6 +51,18 @@ export const state = {
 export function update(changes) {
   Object.assign(state, changes);
   document.dispatchEvent(new Event("update"));
+}
+
+export function clusterNowMs() {
+  return Date.now() + state.clockLeadMs;
+}
+
+/** @type {(right: "read" | "write", keyspace?: string) => boolean} */
+export const may = (right, keyspace = state.keyspace) =>
+  state.view?.shown.rights[right].includes(keyspace) ?? false;
+
+export function hasSiblings() {
+  return state.view?.shown.with_siblings.includes(state.keyspace) ?? false;
 }
 
 export function chosenKeyspace() {

@@ -3,7 +3,7 @@
 /** @import { Child, PageEvent } from "../../../view/pictures/markup.ts" */
 /** @import { Table } from "../../../view/table.ts" */
 import { h } from "../../../view/pictures/markup.ts";
-import { button, table } from "./controls.js";
+import { button, readable, table } from "./controls.js";
 import { isCut, toggleLink } from "./faults.js";
 import { Poll, POLL_MS } from "./requests.js";
 import { state, update } from "./state.js";
@@ -86,19 +86,20 @@ function replicaLook(text, column) {
 }
 
 /** @param {ClusterState} view */
-function linkParts({ replicas, faults, shown }) {
+function linkParts({ replicas, shown }) {
+  const { faults } = shown.rights;
   const rows = replicas.map((target) => {
     const [, ...texts] = shown.links.slice(1).find(([id]) => id === target.id) ?? [];
     const cells = replicas.map((source, at) => {
       if (source === target) return "-";
-      const text = texts[at] ?? "?";
+      const text = readable(texts[at] ?? "?");
       const isLinkCut = isCut(source, target);
       const action = faults
         ? `; ${isLinkCut ? "heal" : "cut"} the link from ${source.id} to ${target.id}`
         : "";
-      const label = `${target.id} sees ${source.id}: ${text}${action}`;
+      const label = readable(`${target.id} sees ${source.id}: ${text}${action}`);
       const look = /^(DOWN|CUT)/.test(text) ? "bad" : text.startsWith("up") && "good";
-      const attributes = { class: look, title: label, "aria-label": label, "data-cut": isLinkCut };
+      const attributes = { class: look, title: label, "aria-label": faults && label, "data-cut": isLinkCut };
       return faults
         ? button(text, () => toggleLink(source, target, "to"), attributes)
         : h("span", attributes, text);
@@ -152,7 +153,7 @@ function repairParts({ shown }) {
     ),
     part(
       "Merkle trees",
-      h("div.row", {}, button(`Compare the trees of ${state.keyspace}`, compare)),
+      shown.rights.repair && h("div.row", {}, button(`Compare the trees of ${state.keyspace}`, compare)),
       "The comparison repairs nothing.",
     ),
   ];
@@ -179,7 +180,7 @@ export function tabs(view) {
     })
   );
   const tables = state.tables.map(({ rows, notes = [] }) =>
-    h("div.part.whole", {}, table(rows), notes.map((note) => h("p.note", {}, note)))
+    h("div.part.whole", {}, table(rows), notes.map((note) => h("p.note", {}, readable(note))))
   );
   return h(
     "section.details",

@@ -1,7 +1,7 @@
 /** The steps of a request, as a diagram and as a list. */
 /** @import { Step } from "./state.js" */
 import { h } from "../../../view/pictures/markup.ts";
-import { table } from "./controls.js";
+import { readable, table } from "./controls.js";
 
 /** Steps that begin the wait for a replica, and steps that end it. */
 const ASKING = ["asked", "repairing"];
@@ -17,7 +17,7 @@ export function traceDiagram(trace) {
   let receiver = "";
   const steps = trace.map((step) => {
     if (step.what === "received") receiver = step.replica ?? receiver;
-    return { ...step, who: step.replica ?? receiver };
+    return { ...step, who: step.replica ?? receiver, text: step.isStale ? `${step.text}: stale` : step.text };
   });
   const endMs = Math.max(0.001, ...steps.map(({ at_ms }) => at_ms));
   const percent = (/** @type {number} */ ms) => `${100 * ms / endMs}%`;
@@ -29,19 +29,28 @@ export function traceDiagram(trace) {
     );
     const asking = steps.filter(({ what, replicas }) => ASKING.includes(what) && replicas?.includes(id));
     const bars = asking.map(({ at_ms: fromMs }) => {
-      const { what, at_ms = endMs } = answers.find(({ at_ms }) => at_ms >= fromMs) ?? {};
+      const { what, isStale, at_ms = endMs } = answers.find(({ at_ms }) => at_ms >= fromMs) ?? {};
       return h("rect", {
-        class: lookOf(what),
+        class: isStale ? "notable" : lookOf(what),
         x: percent(fromMs),
         width: percent(at_ms - fromMs),
         y: 5,
         height: 10,
       });
     });
-    const dots = steps.filter(({ who }) => who === id).map(({ at_ms, what, text }) =>
-      h("circle", { class: lookOf(what), cx: percent(at_ms), cy: 10, r: 4.5 }, h("title", {}, text))
+    const dots = steps.filter(({ who }) => who === id).map(({ at_ms, what, isStale, text }) =>
+      h(
+        "circle",
+        { class: isStale ? "notable" : lookOf(what), cx: percent(at_ms), cy: 10, r: 4.5 },
+        h("title", {}, readable(text)),
+      )
     );
-    return h("li", {}, h("b", {}, id), h("svg", {}, h("line", { x2: "100%", y1: 10, y2: 10 }), bars, dots));
+    return h(
+      "li",
+      {},
+      h("b", {}, readable(id)),
+      h("svg", {}, h("line", { x2: "100%", y1: 10, y2: 10 }), bars, dots),
+    );
   });
   const rows = steps.map(({ at_ms, who, text }) => [`${at_ms.toFixed(3)} ms`, who, text]);
   return h(
@@ -49,6 +58,6 @@ export function traceDiagram(trace) {
     {},
     h("h2", {}, "The steps of the request"),
     h("ul", { "aria-hidden": "true" }, lanes),
-    table([["time", "on", "step"], ...rows]),
+    table([["time", "on", "step"], ...rows], (text) => text.endsWith(": stale") && "notable"),
   );
 }

@@ -1,0 +1,128 @@
+/** The form that sends requests for one key, with their receipts and the copies of the key. */
+import { h } from "../../../view/pictures/markup.ts";
+import { button, form, readable, select, VERBATIM } from "./controls.js";
+import { copyList, expiryText, timeText, visible } from "./copies.js";
+import { isEdited, liveName, shownField } from "./draft.js";
+import { chooseKey, discardEdit, getKey, typeKey, writeKey } from "./key.js";
+import { chooseKeyspace } from "./keys.js";
+import { chosenKeyspace, hasSiblings, may, state, update } from "./state.js";
+import { traceDiagram } from "./trace.js";
+
+const LEVELS = { eventual: ["ONE", "TWO", "THREE", "QUORUM", "ALL"], strong: ["LINEARIZABLE", "ONE"] };
+
+const SPELLING_NOTES = {
+  plain: "",
+  crlf: "Lines end with CR LF, and Put keeps that.",
+  escaped: "Control characters are written like \\u000d here, and a backslash as \\\\.",
+};
+
+/** @param {import("../cluster_view.ts").ClusterState} view */
+export function requestForm({ asked }) {
+  const { copies, receipt } = state;
+  return h(
+    "section.request",
+    {},
+    h("h2", {}, "Send a request through ", h("b", {}, readable(asked))),
+    form("form.part", getKey, ...fields(), requestButtons()),
+    h("p.note", { id: "about-value" }, valueNotes().filter(Boolean).join(" ")),
+    editNote(),
+    unsavedNote(),
+    h("p", { id: "receipt", role: "status", class: receipt?.look }, receipt?.text),
+    typeof copies === "string" ? copies && h("p.notable", {}, readable(copies)) : copyList(copies),
+    receipt && receipt.trace.length > 0 && traceDiagram(receipt.trace),
+  );
+}
+
+function fields() {
+  const { key, draft, isLoading } = state;
+  const { text, spelling } = shownField(draft);
+  const keyField = h("input", {
+    ...VERBATIM,
+    // The field would drop line breaks, and so show another key.
+    value: key.replaceAll("\n", "\\u000a").replaceAll("\r", "\\u000d"),
+    placeholder: chosenKeyspace()?.keys === "byte" && "0 to 255",
+    oninput: ({ target }) => typeKey(target.value),
+  });
+  const valueField = h("textarea", {
+    ...VERBATIM,
+    rows: 2,
+    value: text,
+    readonly: !may("write") || isLoading && !draft.base,
+    placeholder: isLoading && !draft.base && "Loading…",
+    "aria-describedby": "about-value",
+    oninput: ({ target }) => update({ draft: { ...state.draft, edit: { text: target.value, spelling } } }),
+  });
+  return [h("label", {}, h("span", {}, "Key"), keyField), h("label", {}, h("span", {}, "Value"), valueField)];
+}
+
+function requestButtons() {
+  const { key, level, draft } = state;
+  const { mode = "eventual", copies = 1 } = chosenKeyspace() ?? {};
+  const levels = LEVELS[mode].filter((each) => ["ONE", "TWO", "THREE"].indexOf(each) < copies);
+  const disabled = key === "";
+  const expiresMs = draft.base?.live[0]?.expires_ms;
+  const ttlField = h("input", {
+    ...VERBATIM,
+    value: draft.ttl,
+    placeholder: expiresMs === undefined
+      ? "never, or a time such as 1h"
+      : `${expiryText(expiresMs)}, as before`,
+    oninput: ({ target }) => update({ draft: { ...state.draft, ttl: target.value } }),
+  });
+  return h(
+    "div.row",
+    {},
+    may("write") && h("label", {}, h("span", {}, "Expires"), ttlField),
+    h(
+      "div.row",
+      {},
+      select("Level", level, levels.map((each) => [each]), (level) => update({ level })),
+      may("write") && button("Put", () => writeKey("PUT"), { class: "primary", disabled }),
+      h("button.primary", { disabled: disabled || !may("read") }, "Get"),
+      may("write") && button("Delete", () => writeKey("DELETE"), { disabled }),
+    ),
+  );
+}
+
+function valueNotes() {
+  const { draft } = state;
+  const { base, ttl, context } = draft;
+  const expiresMs = base?.live[0]?.expires_ms;
+  const count = base?.live.length ?? 0;
+  const expiry = expiresMs !== undefined &&
+    `The value expires ${expiryText(expiresMs)}, at ${timeText(expiresMs)}.`;
+  const siblings = count > 1 && `This is the latest of ${count} siblings.`;
+  if (!may("write")) return [expiry, siblings, may("read") && `The token may only read ${state.keyspace}.`];
+  return [
+    expiry,
+    expiry && ttl === "" && "Put keeps this time, unless you enter another, or never.",
+    SPELLING_NOTES[shownField(draft).spelling],
+    siblings,
+    hasSiblings() && count > 0 &&
+    (context === undefined
+      ? "Put adds a sibling. To replace what is stored, Get first."
+      : "Put replaces all versions of the last answer."),
+  ];
+}
+
+function editNote() {
+  const { draft, copies } = state;
+  if (!isEdited(draft)) return undefined;
+  const hasChanged = draft.base && typeof copies !== "string" && liveName(copies.newest) !== draft.base.name;
+  return h(
+    "div.row",
+    {},
+    hasChanged
+      ? h("p.notable", {}, "The key has changed since you began to edit.")
+      : h("p.note", {}, "Your edit is not stored yet."),
+    button("Discard the edit", discardEdit, { class: "link" }),
+  );
+}
+
+function unsavedNote() {
+  const links = state.unsaved.map(({ keyspace, key }) => {
+    const open = () => keyspace === state.keyspace ? chooseKey(keyspace, key) : chooseKeyspace(keyspace, key);
+    return button(`${visible(key) || "no key"} in ${keyspace}`, open, { class: "link" });
+  });
+  return links.length > 0 && h("div.row", {}, h("p.note", {}, "Edits that are not stored yet:"), links);
+}
