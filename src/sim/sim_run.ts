@@ -3,6 +3,7 @@
  * histories.
  * @module
  */
+import { PROMISE_MS_MAX } from "../consensus/messages.ts";
 import { countMarks, type MarkCounts } from "../base/mark.ts";
 import type { History, Operation, Snapshot } from "../checker/history/history.ts";
 import { hasLost } from "../checker/register/register.ts";
@@ -25,6 +26,7 @@ import {
   counts,
   type Finding,
   hasCollected,
+  isAlways,
   judgeBeforeReads,
   judgeRun,
   judgesOf,
@@ -300,9 +302,14 @@ export class SimRun {
     const rollbacks = this.nemesis.rollbacks.filter(({ replicas }) =>
       2 * replicas.filter((id) => placed.isHeldBy(id)).length > placed.copies
     );
+    // A leader that has survived shows those writes until its lease ends.
+    const leaseMs = isAlways(this, placed.name, ({ leaderLease }) => !leaderLease) ? 0 : PROMISE_MS_MAX;
     return operations.flatMap((operation): Operation[] => {
       const { op, outcome, invokedMs, endedMs } = operation;
-      const isInside = rollbacks.some(({ copiedMs, atMs }) => endedMs >= copiedMs && invokedMs <= atMs);
+      const lateMs = op === "get" ? leaseMs : 0;
+      const isInside = rollbacks.some(({ copiedMs, atMs }) =>
+        endedMs >= copiedMs && invokedMs <= atMs + lateMs
+      );
       if (isInside && hasLost(operation)) return [];
       if (outcome !== "ok" || !isInside) return [operation];
       return op === "get" ? [] : [{ ...operation, outcome: "info", endedMs: Infinity, gaveUpMs: endedMs }];

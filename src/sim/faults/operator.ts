@@ -42,8 +42,11 @@ export class Operator {
     this.#actedMs = this.#world.queue.nowMs;
     this.#onRestoreAll();
     if (loss === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
-    const [, keyspace] = wordsFrom("--accept-loss", loss);
-    members.find(({ id }) => loss.on!.includes(id))!.restart({ acceptLoss: [keyspace!] });
+    const replica = members.find(({ id }) => loss.on!.includes(id))!;
+    // One start takes the flag for each keyspace. A second start would interrupt the first recovery.
+    const own = remedies.filter(({ on }) => on?.includes(replica.id));
+    const acceptLoss = own.flatMap((remedy) => wordsFrom("--accept-loss", remedy)[1] ?? []);
+    replica.restart({ acceptLoss: [...new Set(acceptLoss)] });
   }
 }
 
