@@ -118,10 +118,10 @@ Deno.test("The sentence of a replica of 0.5.0 tells a damaged copy from one that
 
 Deno.test("A dead replica gets a command only if the user's supervisor runs it", () => {
   const commandWith = (ids: string[], { hasSupervisor = true } = {}): string | undefined => {
-    const local = { ids, hasSupervisor, words: " --config a.toml" };
+    const local = { ids, hasSupervisor, words: " --config a.toml", program: "./quartet" };
     return typedHealth(viewsOf(recorded("one_down")), { flags: new Map(), local }).causes[0]!.command;
   };
-  assertEquals(commandWith(IDS), "quartet replica --local restart r3 --config a.toml");
+  assertEquals(commandWith(IDS), "./quartet replica --local restart r3 --config a.toml");
   assertEquals([commandWith(IDS, { hasSupervisor: false }), commandWith(["r1", "r2"])], [
     undefined,
     undefined,

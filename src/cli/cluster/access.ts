@@ -302,6 +302,7 @@ async function ownLocalCluster(
     words: configWords(path) + (isBeside ? "" : ` --data ${shellWord(data)}`),
     ids: members.map(({ id }) => id),
     hasSupervisor: await exists(join(data, "cluster.json")),
+    program: typedProgram(),
   };
 }
 

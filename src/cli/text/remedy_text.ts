@@ -17,6 +17,8 @@ export interface Invocation {
     readonly words: string;
     readonly ids: readonly string[];
     readonly hasSupervisor: boolean;
+    /** What the user types to run this program, if that is not `quartet`. */
+    readonly program?: string;
   } | undefined;
 }
 
@@ -42,9 +44,13 @@ export function typedRemedy(
 }
 
 /** The command that starts these replicas, dead or paused; undefined unless the user's supervisor runs them. */
-export function localRestart(ids: readonly string[], { local }: Invocation): string | undefined {
+export function localRestart(
+  ids: readonly string[],
+  { local }: Invocation,
+  program = "quartet",
+): string | undefined {
   if (!local?.hasSupervisor || !ids.every((id) => local.ids.includes(id))) return undefined;
-  return `quartet replica --local restart ${ids.join(" ")}${local.words}`;
+  return `${program} replica --local restart ${ids.join(" ")}${local.words}`;
 }
 
 /** A message names only the flag that a start needs. These lines have the whole command; other remedies get none. */

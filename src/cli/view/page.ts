@@ -54,7 +54,7 @@ function typedCause(cause: Cause, invocation: Invocation): Cause {
   if (kind === "injected") {
     return { ...cause, remedy: typedRemedy({ text, command: remedy }, invocation).command };
   }
-  const command = kind === "down" ? localRestart(replicas, invocation) : undefined;
+  const command = kind === "down" ? localRestart(replicas, invocation, invocation.local?.program) : undefined;
   return command === undefined ? cause : { ...cause, remedy: "start it again", command };
 }
 
