@@ -3,7 +3,7 @@
  * `dashboard.png`, and pictures of other states in two widths.
  * @module
  */
-import { assert, assertAlmostEquals, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Locator, Page } from "playwright-core";
 import { type ClusterOptions, PATIENT } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
@@ -196,7 +196,11 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
 
   await cluster.kill9("r3");
   await sees(page, ".causes b", "r3");
-  await sees(page, ".causes li", "r1 and r2 cannot serve THREE or ALL in items and main");
+  await sees(page, ".impact", "ALL");
+  assert(await page.locator("details .note").first().isHidden());
+  await page.locator("summary").click();
+  await sees(page, "details .note", "r1 and r2 cannot serve THREE or ALL in items and main");
+  await page.locator("summary").click();
   await sees(page, ".keys [data-replica=r3]", "no answer");
   await page.getByLabel("Keyspace").selectOption("main");
   await put(page, "7", "later", "TWO");
@@ -204,7 +208,8 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await sees(page, "[role=tabpanel] td.bad", "connection refused");
   await sees(page, "[role=tabpanel] td.notable", "for r3");
   await page.getByLabel("Cut the link between r1 and r2").click();
-  await sees(page, ".verdict", "2 problems");
+  await sees(page, ".verdict", /^Failing.*2 problems/);
+  await sees(page, ".stage .replica.apart", "r2");
   await inspectPage(page, "two-faults");
 });
 
@@ -366,11 +371,12 @@ dashboardTest("Put keeps what was not edited: the expiry, a long value, line end
     await sees(page, "#receipt", /^ok/);
     const stored = await beside(page, "GET", `items/k${at}`);
     assertEquals(stored.value, edited);
-    assertAlmostEquals(stored.version.expires_ms, version.expires_ms, 5000);
+    assert(Math.abs(stored.version.expires_ms - version.expires_ms) < 5000, "the expiry stays");
   }
   await page.reload();
   await showsValue(page, `${long}!\n`);
   await inspectPage(page, "form");
+  assertEquals(await page.locator(".faults").count(), 0, "faults are not allowed");
   await field(page, "Expires").fill("never");
   await press(page, "Put");
   await sees(page, "#receipt", /^ok/);

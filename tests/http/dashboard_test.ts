@@ -246,6 +246,27 @@ Deno.test("A page without deleted keys is full, and has the deletes that a membe
   assertEquals([second.entries.map(({ key }) => key), second.more], [["d"], false]);
 });
 
+Deno.test("A page without deleted keys ends early if they do not end, and asks a silent member once", async () => {
+  const { config } =
+    new StagedApi({ memberCount: 2, isWhole: false, others: { items: { keys: "text" } } }).stage;
+  let timeouts = 0;
+  const askMember = (id: string, { after = "10000", limit }: { after?: string; limit: number }): unknown => {
+    if (id === "r2") return fail({ code: "timeout", message: `timeout ${++timeouts}` });
+    assert(Number(after) < 20_000, "the search does not end");
+    const keys = Array.from({ length: limit }, (_, at) => String(Number(after) + at + 1));
+    return ok({
+      kind: "held",
+      entries: keys.map((key) => ({ key, versions: [version(2, {})] })),
+      more: true,
+    });
+  };
+  const range = { keyspace: "items", prefix: "", after: undefined, limit: 10 };
+  const page = await livePage({ config, askMember } as unknown as Backend, range);
+  assert(page.ok);
+  const { entries, more, last, skipped } = page.value;
+  assertEquals([entries, more, last, timeouts], [[], true, String(10_000 + skipped!), 1]);
+});
+
 Deno.test("Numeric keys are listed by number, and a wrong range is refused", async () => {
   const http = new StagedApi();
   for (const key of [100, 9, 20]) {

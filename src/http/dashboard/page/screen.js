@@ -105,21 +105,23 @@ function verdict({ shown: { health, move } }) {
 }
 
 /** @param {ClusterState} view */
-function causeList({ shown: { health: { state: word, causes, notes = [] } } }) {
-  const items = causes.map(({ text, remedy, effects }) =>
+function causeList({ shown: { health: { state: word, causes, impact = [], notes = [] } } }) {
+  const items = causes.map(({ text, remedy }) =>
     h(
       "li",
       {},
       h("p", {}, h("b", {}, readable(text))),
       remedy && h("p.remedy", {}, readable(remedy)),
-      effects.map((effect) => h("p.note", {}, readable(effect))),
     )
   );
+  const details = causes.flatMap(({ effects }) => effects).map((effect) => h("p.note", {}, readable(effect)));
   return causes.length + notes.length > 0 && h(
     `section.${LOOKS[word]}`,
     {},
     h("h2", {}, "Causes and remedies"),
     items.length > 0 && h("ul.causes", {}, items),
+    impact.map((line) => h("p.impact", {}, readable(line))),
+    details.length > 0 && h("details", {}, h("summary", {}, "Details"), details),
     notes.map((note) => h("p.note", {}, readable(note))),
   );
 }
