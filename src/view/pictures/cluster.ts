@@ -138,8 +138,16 @@ function card(
   const badge = status && badgeOf(status, namesKeyspaces);
   const badgeWidth = Math.max(76, 7.2 * (badge?.text.length ?? 0) + 12);
   const shown = copy ?? troubles[0] ?? "ready";
+  // The visible text is the name of the button. The description has what that text cuts short.
+  const description = [readableId(id), badge?.title, shown, ...troubles].flat().filter(Boolean).join(", ");
   const button = isChosen !== undefined &&
-    { role: "button", tabindex: 0, "data-pick": id, "aria-pressed": String(isChosen) };
+    {
+      role: "button",
+      tabindex: 0,
+      "aria-description": description,
+      "data-pick": id,
+      "aria-pressed": String(isChosen),
+    };
   return h(
     `g.replica.${look}`,
     { transform: `translate(${x} ${y})`, ...button },
