@@ -422,6 +422,17 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await press(page, "Put");
     await sees(page, "#receipt", "Nothing was written: the key has expired");
     await press(page, "Discard the edit");
+
+    // A value that expires while only its time is edited is created anew with that value.
+    await beside(page, "PUT", path, { value: "kept" });
+    await showsValue(page, "kept");
+    await field(page, "Expires").fill("1h");
+    await beside(page, "PUT", path, { value: "kept", ttl: "1ms" });
+    await press(page, "Put");
+    await sees(page, "#receipt", "Nothing was written: the key has expired");
+    await press(page, "Put");
+    await sees(page, "#receipt", /^ok/);
+    assertEquals((await beside(page, "GET", path)).value, "kept");
   }
 
   // In a strong keyspace, also a change between the check and the write is safe.
