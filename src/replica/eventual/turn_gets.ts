@@ -40,7 +40,10 @@ export class TurnGets {
     else this.#groups.push([request]);
   }
 
-  /** Starts the gets that were kept. Call it at the end of each turn, and before the configuration changes. */
+  /**
+   * Starts the gets that were kept. Call it at the end of each turn, before the configuration changes, and before
+   * frames are closed, so that no write overtakes an earlier get.
+   */
   send(): void {
     if (this.#groups.length === 0) return;
     const { reads } = this.#options;
@@ -51,12 +54,16 @@ export class TurnGets {
     }
   }
 
-  #mayJoin({ keyspace, key, level, trace, causal, afterStamp }: ReadRequest): boolean {
-    const isPlain = trace === undefined && causal === UNTOLD && afterStamp === undefined;
+  #mayJoin(
+    { keyspace, key, level, trace, causal, afterStamp }: ReadRequest,
+  ): boolean {
+    const isPlain = trace === undefined && causal === UNTOLD &&
+      afterStamp === undefined;
     if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
     const { siblings, also } = keyspace.config;
     // Without a local copy the size of the value is unknown, and a large one would take a second round trip.
-    return !siblings && also === undefined && keyspace.replicasOf(key).includes(this.#options.core.selfId);
+    return !siblings && also === undefined &&
+      keyspace.replicasOf(key).includes(this.#options.core.selfId);
   }
 
   #join(group: readonly ReadRequest[]): void {
@@ -76,7 +83,8 @@ export class TurnGets {
       leaves,
       keyspace,
       level,
-      onAgreed: (at, held, answered) => reads.sendReply(end(at), { held, required, answered, repaired: [] }),
+      onAgreed: (at, held, answered) =>
+        reads.sendReply(end(at), { held, required, answered, repaired: [] }),
       onAnswer: (at, answer) => {
         const { id } = end(at);
         if (answer.ok) queue.reply(id, answer.value);
