@@ -25,11 +25,7 @@ import type { Arrival, Message } from "../messages/envelope.ts";
 import type { Effect, Event } from "./core/event.ts";
 import type { ReplicaMetrics } from "./core/request_meter.ts";
 import { healthOf } from "./health.ts";
-import type {
-  ReadManyMessage,
-  ReadMessage,
-  WriteMessage,
-} from "../messages/copies.ts";
+import type { ReadManyMessage, ReadMessage, WriteMessage } from "../messages/copies.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { REST_MS_MAX } from "./ticker.ts";
 
@@ -54,10 +50,7 @@ export class Replica {
 
   constructor(options: ReplicaOptions) {
     const { config, id } = this.#options = options;
-    assert(
-      config.members.some((member) => member.id === id),
-      () => `${id} is not a member`,
-    );
+    assert(config.members.some((member) => member.id === id), () => `${id} is not a member`);
     this.#parts = new Parts(options, {
       isReady: () => this.#isReady,
       status: (options) => this.status(options),
@@ -79,10 +72,8 @@ export class Replica {
   get isSettling(): boolean {
     const { topology, directory, configuration, groups, lineage } = this.#parts;
     if (topology.peerIds.length > 0) return false;
-    const isStoring = directory.state === "founding" ||
-      directory.state === "filled";
-    return isStoring && !this.#queue.isDiskFull ||
-      configuration?.isChanging === true ||
+    const isStoring = directory.state === "founding" || directory.state === "filled";
+    return isStoring && !this.#queue.isDiskFull || configuration?.isChanging === true ||
       !groups.isEmpty && !lineage.hasListened;
   }
 
@@ -106,16 +97,13 @@ export class Replica {
   }
 
   /** The flags that have yet to act, and so outlast a restart within the process. */
-  get pendingFlags(): {
-    readonly isRestored: boolean;
-    readonly acceptLoss: readonly string[];
-  } {
+  get pendingFlags(): { readonly isRestored: boolean; readonly acceptLoss: readonly string[] } {
     const groups = [...this.#parts.groups.all()];
     return {
       isRestored: groups.some(({ isRestoring }) => isRestoring),
-      acceptLoss: groups.filter(({ isAcceptingLoss }) => isAcceptingLoss).map((
-        { keyspace },
-      ) => keyspace.name),
+      acceptLoss: groups.filter(({ isAcceptingLoss }) => isAcceptingLoss).map(({ keyspace }) =>
+        keyspace.name
+      ),
     };
   }
 
@@ -201,11 +189,9 @@ export class Replica {
       questions,
       shared: { queue, queue: { now } },
     } = this.#parts;
-    const isBusy = now.monotonicMs - this.#workedMs < WORK_MS ||
-      !this.#isReady ||
+    const isBusy = now.monotonicMs - this.#workedMs < WORK_MS || !this.#isReady ||
       !directory.counts ||
-      queue.meter.inFlight > 0 || queue.lacksSpace || !questions.isEmpty ||
-      strong.load.count > 0 ||
+      queue.meter.inFlight > 0 || queue.lacksSpace || !questions.isEmpty || strong.load.count > 0 ||
       repairs.isComparing || feedLog.hasBacklog || !lineage.hasListened ||
       configuration?.isAtRest === false;
     if (isBusy) return 0;
@@ -223,9 +209,7 @@ export class Replica {
       this.#recover();
     }
     for (const part of this.#ticking) part.tick();
-    if (this.#options.memory) {
-      this.#queue.memory.tick(nowMs, this.#options.memory, this.#parts.shared);
-    }
+    if (this.#options.memory) this.#queue.memory.tick(nowMs, this.#options.memory, this.#parts.shared);
     if (this.#queue.isDiskFull && nowMs - this.#probedMs >= PROBE_INTERVAL_MS) {
       this.#probedMs = nowMs;
       mark("replica: full disk probed");
@@ -271,21 +255,18 @@ export class Replica {
     for (let i = 0; i < messages.length; i++) {
       const arrival = messages[i]!;
       countMessage(shared.counters, arrival);
-      const carried = arrival.heartbeat &&
-        floorTables.decode(from, arrival.heartbeat);
+      const carried = arrival.heartbeat && floorTables.decode(from, arrival.heartbeat);
       if (carried !== undefined && this.#accepts(from, carried)) {
         peers.onCarried();
         this.#onMessage(from, carried);
       }
-      const isHeartbeat = arrival.type === "heartbeat" ||
-        arrival.type === "heartbeat_ack";
+      const isHeartbeat = arrival.type === "heartbeat" || arrival.type === "heartbeat_ack";
       const message = isHeartbeat ? floorTables.decode(from, arrival) : arrival;
       if (message === undefined || !this.#accepts(from, message)) continue;
       if (message.type === "write") copies.onWrite(from, message);
       else if (message.type === "read") copies.onRead(from, message, allowance);
-      else if (message.type === "read_many") {
-        copies.onReadMany(from, message, allowance);
-      } else this.#onMessage(from, message);
+      else if (message.type === "read_many") copies.onReadMany(from, message, allowance);
+      else this.#onMessage(from, message);
     }
     this.#parts.onObserved();
   }
@@ -310,10 +291,7 @@ export class Replica {
     }
   }
 
-  #onMessage(
-    from: ReplicaId,
-    message: Exclude<Message, WriteMessage | ReadMessage | ReadManyMessage>,
-  ): void {
+  #onMessage(from: ReplicaId, message: Exclude<Message, WriteMessage | ReadMessage | ReadManyMessage>): void {
     const {
       lineage,
       positions,
@@ -368,9 +346,7 @@ export class Replica {
         return scans.onScan(from, message);
       case "written":
       case "refused":
-        if (
-          frames.onAnswer(from, message) || questions.onAnswer(from, message)
-        ) return;
+        if (frames.onAnswer(from, message) || questions.onAnswer(from, message)) return;
         return mark("replica: late acknowledgement ignored");
       case "answer":
       case "answer_many":
@@ -379,9 +355,7 @@ export class Replica {
       case "compared":
       case "listed":
       case "given":
-        if (!questions.onAnswer(from, message)) {
-          mark("replica: late answer ignored");
-        }
+        if (!questions.onAnswer(from, message)) mark("replica: late answer ignored");
         return;
       default:
         return repairs.onMessage(from, message);
@@ -391,11 +365,7 @@ export class Replica {
   /** Request counts and durations since startup, and the current load. */
   metrics(): ReplicaMetrics {
     const { meter, waitingBytes } = this.#queue;
-    return {
-      ...meter.read(),
-      requestsInFlight: meter.inFlight,
-      storeBytesWaiting: waitingBytes,
-    };
+    return { ...meter.read(), requestsInFlight: meter.inFlight, storeBytesWaiting: waitingBytes };
   }
 
   /** The applied value of a strong key, which reaches the store a little later. */
@@ -424,9 +394,7 @@ export class Replica {
       peers,
     } = this.#parts;
     const { config, id, epoch, version, command } = this.#options;
-    const http = config.members.some((member) =>
-      member.id === id && member.http !== undefined
-    );
+    const http = config.members.some((member) => member.id === id && member.http !== undefined);
     const warnings = shared.warnings.list();
     const reason = this.#parts.reason();
     const remedies = [
@@ -444,14 +412,10 @@ export class Replica {
       ready: requests.refusal === undefined,
       recovering: !directory.counts,
       ...(reason && { reason: reason.text }),
-      ...(command !== undefined &&
-        { start: { command, file: !config.isFromEnvironment, http } }),
+      ...(command !== undefined && { start: { command, file: !config.isFromEnvironment, http } }),
       ...(remedies.length > 0 && { remedies }),
       disk_full: this.#queue.lacksSpace,
-      uptime_ms: Math.round(
-        this.#queue.now.monotonicMs -
-          (this.#startedMs ?? this.#queue.now.monotonicMs),
-      ),
+      uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,
       ...this.#parts.pushes.status(),
       default_keyspace: config.defaultKeyspace,
@@ -504,18 +468,8 @@ function isWork(event: Event): boolean {
 
 /** Messages that bring data cause a write, which counts as work. */
 function isRoutine(message: Message): boolean {
-  if (message.type === "group") {
-    return message.body.kind === "append" || message.body.kind === "appended";
-  }
-  return [
-    "heartbeat",
-    "heartbeat_ack",
-    "beat",
-    "beat_ack",
-    "compare",
-    "compared",
-    "passed",
-  ].includes(
+  if (message.type === "group") return message.body.kind === "append" || message.body.kind === "appended";
+  return ["heartbeat", "heartbeat_ack", "beat", "beat_ack", "compare", "compared", "passed"].includes(
     message.type,
   );
 }

@@ -6,11 +6,7 @@
 import { assert } from "@std/assert";
 import type { Result } from "../../src/base/failure.ts";
 import { Random } from "../../src/base/random.ts";
-import {
-  type ClusterTable,
-  configOf as agreedConfigOf,
-  type MoveStep,
-} from "../../src/config/agreed.ts";
+import { type ClusterTable, configOf as agreedConfigOf, type MoveStep } from "../../src/config/agreed.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import { dataKey } from "../../src/placement/store_keys.ts";
@@ -159,9 +155,7 @@ export class ReplicaStage {
     this.ending = undefined;
     this.#dialled = this.peers();
     const { config, id, epoch } = this;
-    const log: Log = {
-      write: (level, text) => void this.said.push(`${level}: ${text}`),
-    };
+    const log: Log = { write: (level, text) => void this.said.push(`${level}: ${text}`) };
     // Discards the log. Why: the message about the Merkle leaves of an empty disk is not from the replica.
     const leaves = leavesOf(config, { write: () => {} });
     this.disk.recover(leaves, config);
@@ -181,35 +175,17 @@ export class ReplicaStage {
       memory: () => this.memory,
     });
     this.#runner = new Runner(this.#replica, this.#store(), {
-      now: () => ({
-        monotonicMs: this.nowMs,
-        wallMs: STAGE_WALL_MS + this.nowMs + this.skewMs,
-      }),
+      now: () => ({ monotonicMs: this.nowMs, wallMs: STAGE_WALL_MS + this.nowMs + this.skewMs }),
       send: ({ to, message, heartbeat }) => {
         // An answer to a client may be too long, and is then replaced by an error.
         const fits = message.type === "forwarded" ||
           fitsLine(encodeMessage(message), config.settings.lineBytesMax) ||
-          hasTextBeyond(
-            message,
-            Math.max(config.settings.valueBytesMax, 64 * 1024),
-          );
-        assert(
-          fits,
-          `a message of type ${message.type} does not fit into a line`,
-        );
-        this.#sent.push(
-          ...to.map((each) => ({
-            to: each,
-            message,
-            ...heartbeat && { heartbeat },
-          })),
-        );
+          hasTextBeyond(message, Math.max(config.settings.valueBytesMax, 64 * 1024));
+        assert(fits, `a message of type ${message.type} does not fit into a line`);
+        this.#sent.push(...to.map((each) => ({ to: each, message, ...heartbeat && { heartbeat } })));
       },
       reply: (request, result) => {
-        assert(
-          !this.#replies.has(request),
-          `request ${request} was answered twice`,
-        );
+        assert(!this.#replies.has(request), `request ${request} was answered twice`);
         this.#replies.set(request, result);
       },
       flush: () => {},
@@ -238,9 +214,7 @@ export class ReplicaStage {
 
   #onNews(news: HostNews): void {
     if (news !== "configured") return void (this.ending = news);
-    const added = this.peers().filter((peer) =>
-      !this.#dialled.includes(peer) && this.#present.has(peer)
-    );
+    const added = this.peers().filter((peer) => !this.#dialled.includes(peer) && this.#present.has(peer));
     this.#dialled = this.peers();
     for (const peer of added) this.#feed({ kind: "link", peer, state: "up" });
   }
@@ -263,9 +237,7 @@ export class ReplicaStage {
 
   /** Feeds an event in a turn of its own. */
   #feed(event: Event): void {
-    if (
-      this.file && event.kind === "link" && !this.#dialled.includes(event.peer)
-    ) return;
+    if (this.file && event.kind === "link" && !this.#dialled.includes(event.peer)) return;
     this.#runner.feed(event);
     this.#runner.flush();
   }
@@ -276,9 +248,7 @@ export class ReplicaStage {
   }
 
   peers(): string[] {
-    return this.config.members.map(({ id }) => id).filter((id) =>
-      id !== this.id
-    );
+    return this.config.members.map(({ id }) => id).filter((id) => id !== this.id);
   }
 
   get isReady(): boolean {
@@ -317,9 +287,7 @@ export class ReplicaStage {
       const stepMs = Math.min(TICK_MS, leftMs);
       leftMs -= stepMs;
       this.nowMs += stepMs;
-      for (const peer of this.#present) {
-        this.#feed({ kind: "link", peer, state: "heard" });
-      }
+      for (const peer of this.#present) this.#feed({ kind: "link", peer, state: "heard" });
       this.#feed({ kind: "tick" });
     } while (leftMs > 0);
   }
@@ -386,9 +354,7 @@ export class ReplicaStage {
   /** The messages of one type since the last call, in order. Removes the messages of all types. */
   takeSent<Type extends Message["type"]>(type: Type): Sent<Type>[] {
     return this.takeAll().flatMap(({ to, message }) =>
-      message.type === type
-        ? [{ to, message: message as Message & { type: Type } }]
-        : []
+      message.type === type ? [{ to, message: message as Message & { type: Type } }] : []
     );
   }
 
@@ -404,10 +370,7 @@ export class ReplicaStage {
   }
 
   /** Feeds requests in one turn, and calls `beforeEnd` in the same turn. */
-  requestTogether(
-    requests: readonly Request[],
-    beforeEnd?: () => void,
-  ): number[] {
+  requestTogether(requests: readonly Request[], beforeEnd?: () => void): number[] {
     const ids = requests.map((request) => {
       const id = this.#nextId++;
       this.#runner.feed({ kind: "request", id, request });
@@ -438,10 +401,7 @@ export class ReplicaStage {
   /** The failure of a request. Requires: the request has failed. */
   failure(id: number): Failure {
     const result = this.#replies.get(id);
-    assert(
-      result !== undefined && !result.ok,
-      `request ${id}: ${JSON.stringify(result)}`,
-    );
+    assert(result !== undefined && !result.ok, `request ${id}: ${JSON.stringify(result)}`);
     return result.failure;
   }
 
@@ -457,19 +417,14 @@ export class ReplicaStage {
     const reply = result.value;
     if (reply.kind === "written") {
       const { acked, owed, superseded_by } = reply.receipt;
-      return `written acked=${acked} owed=${owed}${
-        superseded_by ? " superseded" : ""
-      }`;
+      return `written acked=${acked} owed=${owed}${superseded_by ? " superseded" : ""}`;
     }
     if (reply.kind === "value") {
       const { acked, repaired } = reply.receipt;
-      return `value ${reply.value} answered=${acked}${
-        repaired.length > 0 ? ` repaired=${repaired}` : ""
-      }`;
+      return `value ${reply.value} answered=${acked}${repaired.length > 0 ? ` repaired=${repaired}` : ""}`;
     }
     if (reply.kind === "transacted") {
-      const results = reply.results.map(({ key, value }) => `${key}=${value}`)
-        .join(" ");
+      const results = reply.results.map(({ key, value }) => `${key}=${value}`).join(" ");
       return `${reply.succeeded ? "then" : "else"} ${results}`.trimEnd();
     }
     return reply.kind;
@@ -500,9 +455,7 @@ export class ReplicaStage {
 }
 
 /** The parsed configuration of the cluster. */
-export function configOf(
-  { moving, moved, agreed, file, ...options }: StageOptions,
-): ClusterConfig {
+export function configOf({ moving, moved, agreed, file, ...options }: StageOptions): ClusterConfig {
   const parsed = agreedConfigOf(
     agreed ?? {
       content: file ?? tableOf(options),
@@ -514,9 +467,7 @@ export function configOf(
   return parsed.value;
 }
 
-function tableOf(
-  { memberCount = 4, main = {}, others = {}, settings = {} }: StageOptions,
-): ClusterTable {
+function tableOf({ memberCount = 4, main = {}, others = {}, settings = {} }: StageOptions): ClusterTable {
   return {
     cluster: "stage",
     default_keyspace: "main",
@@ -531,9 +482,6 @@ function tableOf(
 
 /** Whether a message has a text that is too long for a new value, and so must date from a higher limit. */
 function hasTextBeyond(part: unknown, bytesMax: number): boolean {
-  if (typeof part === "string") {
-    return new TextEncoder().encode(part).length > bytesMax;
-  }
-  return typeof part === "object" &&
-    Object.values(part ?? {}).some((each) => hasTextBeyond(each, bytesMax));
+  if (typeof part === "string") return new TextEncoder().encode(part).length > bytesMax;
+  return typeof part === "object" && Object.values(part ?? {}).some((each) => hasTextBeyond(each, bytesMax));
 }

@@ -54,16 +54,12 @@ export class TurnGets {
     }
   }
 
-  #mayJoin(
-    { keyspace, key, level, trace, causal, afterStamp }: ReadRequest,
-  ): boolean {
-    const isPlain = trace === undefined && causal === UNTOLD &&
-      afterStamp === undefined;
+  #mayJoin({ keyspace, key, level, trace, causal, afterStamp }: ReadRequest): boolean {
+    const isPlain = trace === undefined && causal === UNTOLD && afterStamp === undefined;
     if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
     const { siblings, also } = keyspace.config;
     // Without a local copy the size of the value is unknown, and a large one would take a second round trip.
-    return !siblings && also === undefined &&
-      keyspace.replicasOf(key).includes(this.#options.core.selfId);
+    return !siblings && also === undefined && keyspace.replicasOf(key).includes(this.#options.core.selfId);
   }
 
   #join(group: readonly ReadRequest[]): void {
@@ -83,8 +79,7 @@ export class TurnGets {
       leaves,
       keyspace,
       level,
-      onAgreed: (at, held, answered) =>
-        reads.sendReply(end(at), { held, required, answered, repaired: [] }),
+      onAgreed: (at, held, answered) => reads.sendReply(end(at), { held, required, answered, repaired: [] }),
       onAnswer: (at, answer) => {
         const { id } = end(at);
         if (answer.ok) queue.reply(id, answer.value);

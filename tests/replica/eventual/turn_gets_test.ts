@@ -1,18 +1,11 @@
 /** Tests of `src/replica/eventual/turn_gets.ts`. @module */
 import { assertEquals } from "@std/assert";
 import type { Level } from "../../../src/protocol/level.ts";
-import {
-  PUT_MANY_MAX,
-  REQUESTS_IN_FLIGHT_MAX,
-  SMALL_VALUE_BYTES,
-} from "../../../src/protocol/limits.ts";
+import { PUT_MANY_MAX, REQUESTS_IN_FLIGHT_MAX, SMALL_VALUE_BYTES } from "../../../src/protocol/limits.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
-const get = (
-  key: number,
-  level: Level = "QUORUM",
-) => ({ op: "get", key, level } as const);
+const get = (key: number, level: Level = "QUORUM") => ({ op: "get", key, level } as const);
 const version = (stamp: number, value?: string) => ({
   stamp: STAGE_WALL_MS + stamp,
   origin: "r2.e2",
@@ -31,12 +24,10 @@ function sampledStage(): ReplicaStage {
 
 /** What the replica has asked r2 since the last call. */
 function asked(stage: ReplicaStage): string[] {
-  return stage.takeAll().filter(({ to }) => to === "r2").flatMap(
-    ({ message }) => {
-      if (message.type === "read") return [`read ${message.key}`];
-      return message.type === "read_many" ? [`read_many ${message.keys}`] : [];
-    },
-  );
+  return stage.takeAll().filter(({ to }) => to === "r2").flatMap(({ message }) => {
+    if (message.type === "read") return [`read ${message.key}`];
+    return message.type === "read_many" ? [`read_many ${message.keys}`] : [];
+  });
 }
 
 Deno.test("The gets of a turn share a message if they have one level, and need nothing of their own", () => {
@@ -50,75 +41,34 @@ Deno.test("The gets of a turn share a message if they have one level, and need n
     get(9),
   ];
   stage.requestTogether([get(1), ...alone, get(2), get(1)]);
-  assertEquals(asked(stage).sort(), [
-    "read 3",
-    "read 4",
-    "read 5",
-    "read 6",
-    "read 9",
-    "read_many 1,2",
-  ]);
+  assertEquals(asked(stage).sort(), ["read 3", "read 4", "read 5", "read 6", "read 9", "read_many 1,2"]);
   stage.request(get(1));
   assertEquals(asked(stage), ["read 1"]);
-  stage.requestTogether(
-    Array.from({ length: PUT_MANY_MAX + 2 }, (_, key) => get(key + 10)),
-  );
-  assertEquals(asked(stage).map((text) => text.split(",").length), [
-    PUT_MANY_MAX,
-    2,
-  ]);
+  stage.requestTogether(Array.from({ length: PUT_MANY_MAX + 2 }, (_, key) => get(key + 10)));
+  assertEquals(asked(stage).map((text) => text.split(",").length), [PUT_MANY_MAX, 2]);
 });
 
 for (const read_repair of ["background", "blocking"]) {
   Deno.test(`With ${read_repair} read repair, joined gets have the answers and repairs of lone gets`, () => {
-    const own = [[version(1, "a")], [version(2)], [], [version(3, "old")], [
-      version(5, "new"),
-    ]];
-    const peers = [own[0]!, own[1]!, [], [version(4, "new")], [
-      version(4, "old"),
-    ]];
+    const own = [[version(1, "a")], [version(2)], [], [version(3, "old")], [version(5, "new")]];
+    const peers = [own[0]!, own[1]!, [], [version(4, "new")], [version(4, "old")]];
     const requests = [0, 1, 2, 3, 4, 0, 3].map((key) => get(key));
     const [together, alone] = [true, false].map((isTogether) => {
       const [stage, ...others] = ["r1", "r3", "r2"].map((id, at) => {
-        const each = ReplicaStage.whole({
-          id,
-          epoch: `e${id[1]}`,
-          memberCount: 3,
-          main: { read_repair },
-        });
-        (at === 0 ? own : peers).forEach((held, key) =>
-          held.length > 0 && each.plant(key, held)
-        );
+        const each = ReplicaStage.whole({ id, epoch: `e${id[1]}`, memberCount: 3, main: { read_repair } });
+        (at === 0 ? own : peers).forEach((held, key) => held.length > 0 && each.plant(key, held));
         return each;
       }) as [ReplicaStage, ...ReplicaStage[]];
-      const ids = isTogether
-        ? stage.requestTogether(requests)
-        : requests.map((each) => stage.request(each));
-      for (
-        let sent = stage.takeAll();
-        sent.length > 0;
-        sent = stage.takeAll()
-      ) {
+      const ids = isTogether ? stage.requestTogether(requests) : requests.map((each) => stage.request(each));
+      for (let sent = stage.takeAll(); sent.length > 0; sent = stage.takeAll()) {
         for (const peer of others) {
-          peer.deliver(
-            "r1",
-            ...sent.filter(({ to }) => to === peer.id).map(({ message }) =>
-              message
-            ),
-          );
-          stage.deliver(
-            peer.id,
-            ...peer.takeAll().map(({ message }) => message),
-          );
+          peer.deliver("r1", ...sent.filter(({ to }) => to === peer.id).map(({ message }) => message));
+          stage.deliver(peer.id, ...peer.takeAll().map(({ message }) => message));
         }
       }
-      assertEquals([stage.outcome(ids[0]!), stage.counter("gets")], [
-        "value a answered=r1,r3",
-        7,
-      ]);
+      assertEquals([stage.outcome(ids[0]!), stage.counter("gets")], ["value a answered=r1,r3", 7]);
       assertEquals(
-        [stage, ...others].flatMap((each) => [each.values(3), each.values(4)])
-          .join(),
+        [stage, ...others].flatMap((each) => [each.values(3), each.values(4)]).join(),
         "new,".repeat(5) + "new",
       );
       return ids.map((id) => stage.reply(id));
@@ -129,23 +79,14 @@ for (const read_repair of ["background", "blocking"]) {
 
 Deno.test("Each joined get counts towards the limit of requests until it ends, also if its key repeats", () => {
   const stage = sampledStage();
-  const requests = Array.from(
-    { length: REQUESTS_IN_FLIGHT_MAX + 1 },
-    (_, at) => get(at % 2),
-  );
+  const requests = Array.from({ length: REQUESTS_IN_FLIGHT_MAX + 1 }, (_, at) => get(at % 2));
   for (const ending of ["answer", "timeout", "timeout"]) {
     const ids = stage.requestTogether(requests);
     ids.push(stage.request(get(1)));
     const outcomes = ids.slice(-3).map((id) => stage.outcome(id));
-    assertEquals(outcomes, [
-      "waiting",
-      "overloaded definite",
-      "overloaded definite",
-    ]);
+    assertEquals(outcomes, ["waiting", "overloaded definite", "overloaded definite"]);
     const sent = stage.takeSent("read_many");
-    if (ending === "timeout") {
-      stage.tick(2 * stage.config.settings.requestTimeoutMs);
-    }
+    if (ending === "timeout") stage.tick(2 * stage.config.settings.requestTimeoutMs);
     for (const { to, message: { round } } of sent) {
       stage.deliver(to, { type: "answer_many", round, copies: [true, true] });
     }
@@ -153,30 +94,15 @@ Deno.test("Each joined get counts towards the limit of requests until it ends, a
 });
 
 Deno.test("A get does not see a write that follows it in a turn in which a commit ends", () => {
-  for (
-    const write of [{ op: "put", key: 1, value: "new" }, {
-      op: "delete",
-      key: 1,
-    }] as const
-  ) {
+  for (const write of [{ op: "put", key: 1, value: "new" }, { op: "delete", key: 1 }] as const) {
     const [stage, peer] = ["r1", "r2"].map((id) => {
-      const each = ReplicaStage.whole({
-        id,
-        epoch: `e${id[1]}`,
-        memberCount: 3,
-      });
+      const each = ReplicaStage.whole({ id, epoch: `e${id[1]}`, memberCount: 3 });
       each.plant(1, [version(-5, "old")]);
       return each;
     }) as [ReplicaStage, ReplicaStage];
     const exchange = (): void => {
-      for (
-        let sent = stage.takeAll();
-        sent.length > 0;
-        sent = stage.takeAll()
-      ) {
-        for (const { to, message } of sent) {
-          if (to === "r2") peer.deliver("r1", message);
-        }
+      for (let sent = stage.takeAll(); sent.length > 0; sent = stage.takeAll()) {
+        for (const { to, message } of sent) if (to === "r2") peer.deliver("r1", message);
         stage.deliver("r2", ...peer.takeAll().map(({ message }) => message));
       }
     };
@@ -185,10 +111,7 @@ Deno.test("A get does not see a write that follows it in a turn in which a commi
     exchange();
     stage.disk.isHeld = true;
     stage.put(4, "being stored");
-    const ids = stage.requestTogether(
-      [get(1), get(2), write],
-      () => stage.disk.sync(1),
-    );
+    const ids = stage.requestTogether([get(1), get(2), write], () => stage.disk.sync(1));
     exchange();
     assertEquals(stage.outcome(ids[0]!), "value old answered=r1,r2");
   }

@@ -4,14 +4,7 @@
 /** @import { KeyAnswer } from "./receipt.js" */
 import { readable } from "./controls.js";
 import { copiesIntervalMs } from "./copies.js";
-import {
-  baseOf,
-  baseOfCopies,
-  isEdited,
-  shownField,
-  storedText,
-  ttlFields,
-} from "./draft.js";
+import { baseOf, baseOfCopies, isEdited, shownField, storedText, ttlFields } from "./draft.js";
 import { receiptOf } from "./receipt.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
 import { chosenKeyspace, hasSiblings, state, update } from "./state.js";
@@ -48,10 +41,7 @@ function follow(base) {
   update({ draft: { ...draft, base }, isLoading: false });
   // Whoever has typed a key and moved to the empty field is about to type a whole value.
   const field = document.activeElement;
-  if (
-    field instanceof HTMLTextAreaElement && !draft.base && !draft.edit &&
-    !isLoading
-  ) field.select();
+  if (field instanceof HTMLTextAreaElement && !draft.base && !draft.edit && !isLoading) field.select();
 }
 
 export function keyspacePath() {
@@ -63,9 +53,7 @@ export function keyspacePath() {
  * @param {string} collection
  */
 function keyPath(collection) {
-  return `${keyspacePath()}/${collection}?${new URLSearchParams({
-    key: state.key,
-  })}`;
+  return `${keyspacePath()}/${collection}?${new URLSearchParams({ key: state.key })}`;
 }
 
 /**
@@ -75,19 +63,10 @@ function keyPath(collection) {
 export function chooseKey(keyspace, key, base) {
   if (keyspace === state.keyspace && key === state.key) return;
   const { draft, unsaved } = state;
-  if (isEdited(draft)) {
-    unsaved.push({ keyspace: state.keyspace, key: state.key, draft });
-  }
-  const at = unsaved.findLastIndex((each) =>
-    each.keyspace === keyspace && each.key === key
-  );
+  if (isEdited(draft)) unsaved.push({ keyspace: state.keyspace, key: state.key, draft });
+  const at = unsaved.findLastIndex((each) => each.keyspace === keyspace && each.key === key);
   const kept = at < 0 ? undefined : unsaved.splice(at, 1)[0]?.draft;
-  openKey({
-    keyspace,
-    key,
-    draft: kept ?? { base, ttl: "" },
-    isLoading: key !== "" && !kept && !base,
-  }, 0);
+  openKey({ keyspace, key, draft: kept ?? { base, ttl: "" }, isLoading: key !== "" && !kept && !base }, 0);
 }
 
 /**
@@ -96,9 +75,7 @@ export function chooseKey(keyspace, key, base) {
  */
 export function typeKey(key) {
   const { edit, ttl } = state.draft;
-  if (key !== state.key) {
-    openKey({ key, draft: { edit, ttl }, isLoading: false }, TYPING_MS);
-  }
+  if (key !== state.key) openKey({ key, draft: { edit, ttl }, isLoading: false }, TYPING_MS);
 }
 
 /** @type {(changes: Partial<typeof state>, delayMs: number) => void} */
@@ -112,18 +89,12 @@ function openKey(changes, delayMs) {
 export function discardEdit() {
   const { copies, draft } = state;
   const base = typeof copies === "string" ? undefined : baseOfCopies(copies);
-  update({
-    draft: { base: base ?? draft.base, ttl: "", context: draft.context },
-    receipt: undefined,
-  });
+  update({ draft: { base: base ?? draft.base, ttl: "", context: draft.context }, receipt: undefined });
 }
 
 function beginRequest() {
   update({ receipt: { text: "waiting…", look: "note", trace: [] } });
-  const target = `${keyPath("keys")}&${new URLSearchParams({
-    level: state.level,
-    trace: "true",
-  })}`;
+  const target = `${keyPath("keys")}&${new URLSearchParams({ level: state.level, trace: "true" })}`;
   return { serial: ++requestSerial, target };
 }
 
@@ -135,14 +106,9 @@ export async function getKey() {
   const answer = await ask("GET", target);
   if (serial !== requestSerial) return;
   const { json, error } = answer;
-  const draft = {
-    ...state.draft,
-    context: (error ?? json).context ?? state.draft.context,
-  };
+  const draft = { ...state.draft, context: (error ?? json).context ?? state.draft.context };
   if (json?.version && !isEdited(draft)) {
-    draft.base = baseOf(
-      json.siblings ?? [{ ...json.version, value: json.value }],
-    );
+    draft.base = baseOf(json.siblings ?? [{ ...json.version, value: json.value }]);
   }
   const before = typeof copies === "string" ? undefined : copies;
   update({ draft, receipt: receiptOf("GET", answer, begunMs, before) });
@@ -165,50 +131,29 @@ export async function writeKey(method) {
   const { json: copies, error } = await ask("GET", keyPath("copies"));
   const stored = copies && baseOfCopies(copies);
   // A key and a value that were typed faster than the page loads replace the value in an eventual keyspace.
-  const isBlind = !draft.base && !isStrong &&
-    (method === "DELETE" || draft.edit !== undefined);
-  const isUnseen = stored && stored.name !== (draft.base?.name ?? "") &&
-    !isBlind &&
+  const isBlind = !draft.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
+  const isUnseen = stored && stored.name !== (draft.base?.name ?? "") && !isBlind &&
     !(losesNothing && draft.base?.live[0] && stored.live[0]);
   const base = isUnseen ? stored : draft.base ?? stored;
   if (base === undefined || isUnseen) {
-    const reason = base
-      ? changeText(base, method)
-      : error?.message ?? "no replica of the key has answered.";
-    const receipt = {
-      text: `Nothing was written: ${readable(reason)}`,
-      look: "bad",
-      trace: [],
-    };
+    const reason = base ? changeText(base, method) : error?.message ?? "no replica of the key has answered.";
+    const receipt = { text: `Nothing was written: ${readable(reason)}`, look: "bad", trace: [] };
     // The form has the last copy of a value that is gone, and the next Put stores it again.
     const isGone = method === "PUT" && isUnseen && stored.live[0] === undefined;
-    return endWrite(serial, receipt, {
-      base,
-      ...isGone && { edit: shownField(state.draft) },
-    }, copies);
+    return endWrite(serial, receipt, { base, ...isGone && { edit: shownField(state.draft) } }, copies);
   }
   const begunMs = performance.now();
   const answer = await sendWrite(method, target, { ...draft, base }, isStrong);
-  if (answer.json) {
-    state.unsaved = state.unsaved.filter((each) => each.draft !== draft);
-  }
-  endWrite(
-    serial,
-    receiptOf(method, answer, begunMs),
-    draftAfter(method, answer, draft),
-  );
+  if (answer.json) state.unsaved = state.unsaved.filter((each) => each.draft !== draft);
+  endWrite(serial, receiptOf(method, answer, begunMs), draftAfter(method, answer, draft));
 }
 
 /** @type {(stored: Base, method: string) => string} */
 function changeText(stored, method) {
   if (stored.live[0] === undefined) {
-    return `the key has expired or was deleted.${
-      method === "PUT" ? " Put again to create it anew." : ""
-    }`;
+    return `the key has expired or was deleted.${method === "PUT" ? " Put again to create it anew." : ""}`;
   }
-  const again = method === "PUT"
-    ? "Put again to replace it"
-    : "Delete again to remove it";
+  const again = method === "PUT" ? "Put again to replace it" : "Delete again to remove it";
   return `the key has changed since the form showed it. Its value is below. ${again}.`;
 }
 
@@ -217,20 +162,10 @@ function sendWrite(method, target, draft, isStrong) {
   const { base, ttl, context } = draft;
   const stamp = base?.live[0]?.stamp;
   /** @type {Record<string, string>} */
-  const condition = stamp === undefined
-    ? { "If-None-Match": "*" }
-    : { "If-Match": `"${stamp}"` };
+  const condition = stamp === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${stamp}"` };
   const headers = isStrong ? condition : {};
-  if (method === "DELETE") {
-    return isStrong
-      ? ask(method, target, { headers })
-      : deleteKey(target, context);
-  }
-  const body = {
-    value: storedText(shownField(draft)),
-    context,
-    ...ttlFields(ttl, base),
-  };
+  if (method === "DELETE") return isStrong ? ask(method, target, { headers }) : deleteKey(target, context);
+  const body = { value: storedText(shownField(draft)), context, ...ttlFields(ttl, base) };
   return ask(method, target, { body, headers });
 }
 
@@ -240,14 +175,10 @@ function sendWrite(method, target, draft, isStrong) {
  * @type {(target: string, context: string | undefined) => Promise<KeyAnswer>}
  */
 async function deleteKey(target, context) {
-  if (context !== undefined) {
-    return ask("DELETE", `${target}&${new URLSearchParams({ context })}`);
-  }
+  if (context !== undefined) return ask("DELETE", `${target}&${new URLSearchParams({ context })}`);
   /** @type {KeyAnswer} */
   const first = await ask("DELETE", target);
-  if (first.json?.context === undefined || first.json.session !== undefined) {
-    return first;
-  }
+  if (first.json?.context === undefined || first.json.session !== undefined) return first;
   /** @type {KeyAnswer} */
   const read = await ask("GET", target);
   const seen = (read.error ?? read.json).context;
@@ -261,9 +192,7 @@ async function deleteKey(target, context) {
 function draftAfter(method, { json, error }, sent) {
   const context = (error ?? json).context ?? sent.context;
   if (error) return { context };
-  if (method === "DELETE" || json.version === undefined) {
-    return { context, base: baseOf([]) };
-  }
+  if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]) };
   const { edit, ttl } = state.draft;
   return {
     context,
@@ -278,10 +207,6 @@ function endWrite(serial, receipt, changes, copies) {
   if (serial !== requestSerial) return;
   writeSerial = -1;
   polledName = undefined;
-  update({
-    receipt,
-    draft: { ...state.draft, ...changes },
-    copies: copies ?? state.copies,
-  });
+  update({ receipt, draft: { ...state.draft, ...changes }, copies: copies ?? state.copies });
   copiesPoll.restart();
 }
