@@ -11,6 +11,7 @@ const PAGES = [
   "README.md",
   "src/README.md",
   "src/DESIGN.md",
+  "src/TERMS.md",
   "tests/README.md",
   "tests/EXEMPTIONS.md",
   "scripts/bench/README.md",
