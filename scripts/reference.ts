@@ -67,7 +67,7 @@ const SOURCES: readonly Source[] = [
 /** These come first in their section; the others follow in alphabetical order. */
 const MAIN = ["connect", "ConnectOptions", "KvClient", "QuartetError", "RealCluster", "SimCluster"];
 
-const WIRE = "`src/transport/PROTOCOL.md` in the sources";
+const WIRE = "[the protocol](protocol.md)";
 
 /** Types whose declaration would not help: they are derived from constants, or another page describes them. */
 const IN_WORDS: Readonly<Record<string, string>> = {

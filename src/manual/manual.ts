@@ -15,10 +15,12 @@ import glossary from "./glossary.md" with { type: "text" };
 import guarantees from "./guarantees.md" with { type: "text" };
 import histories from "./histories.md" with { type: "text" };
 import http from "./http.md" with { type: "text" };
+import httpReference from "./http_reference.md" with { type: "text" };
 import install from "./install.md" with { type: "text" };
 import lab from "./lab.md" with { type: "text" };
 import limits from "./limits.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
+import protocol from "./protocol.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
 import reference from "./reference.md" with { type: "text" };
 import scenarios from "./scenarios.md" with { type: "text" };
@@ -41,9 +43,19 @@ export interface Topic {
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Start: { tour, course, install, lab, experiments },
   Concepts: { concepts, guarantees },
-  Build: { applications, http, proving, teaching },
+  Build: { applications, http, protocol, proving, teaching },
   Operate: { operation, security, backup, upgrade, troubleshooting },
-  Reference: { client, reference, configuration, faults, histories, scenarios, limits, glossary },
+  Reference: {
+    client,
+    reference,
+    http_reference: httpReference,
+    configuration,
+    faults,
+    histories,
+    scenarios,
+    limits,
+    glossary,
+  },
 };
 
 const PAGES: ReadonlyMap<string, string> = new Map(Object.values(SECTIONS).flatMap(Object.entries));
@@ -62,9 +74,9 @@ export function manualSections(): [section: string, topics: Topic[]][] {
 }
 
 /**
- * Returns the page of a topic as Markdown. Also accepts a file name such as `tour.md`, because links between
- * pages use file names.
+ * Returns the page of a topic as Markdown. Also accepts the target of a link between pages, such as `tour.md` or
+ * `http.md#access`.
  */
 export function manualPage(topic: string): string | undefined {
-  return PAGES.get(topic.toLowerCase().replace(/\.md$/, ""));
+  return PAGES.get(topic.toLowerCase().replace(/(\.md)?(#.*)?$/, ""));
 }

@@ -7,7 +7,7 @@ import type { ErrorCode } from "./error_codes.ts";
 import type { Level } from "./level.ts";
 import type { VersionName } from "./version_name.ts";
 
-/** The events in a trace. `PROTOCOL.md` explains them. */
+/** The events in a trace. `manual/protocol.md` explains them. */
 export type TraceWord =
   | "received"
   | "forwarded"

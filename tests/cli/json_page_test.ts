@@ -46,7 +46,7 @@ type Fields = Record<string, unknown>;
 
 const page = await Deno.readTextFile(new URL("../../src/cli/JSON.md", import.meta.url));
 /** Describes the fields of the answers that the client prints as they are. */
-const wirePage = await Deno.readTextFile(new URL("../../src/transport/PROTOCOL.md", import.meta.url));
+const wirePage = await Deno.readTextFile(new URL("../../src/manual/protocol.md", import.meta.url));
 
 /** The objects in all fenced blocks with this mark. */
 function examples(mark: string): Fields[] {
@@ -348,7 +348,7 @@ Deno.test("JSON.md: the examples of dump have the fields of the output", async (
 });
 
 clusterTest(
-  "JSON.md, PROTOCOL.md and the description of the status name every field that --json prints",
+  "JSON.md, protocol.md and the description of the status name every field that --json prints",
   {
     inProcess: true,
     replicas: 2,

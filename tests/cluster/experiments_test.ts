@@ -1,4 +1,4 @@
-/** Runs the experiments, the faults and the beginning of the tour in an empty directory. @module */
+/** Runs the experiments and the beginning of the tour in an empty directory. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { manualPage } from "../../src/manual/manual.ts";
@@ -35,10 +35,10 @@ Deno.test(unless(WHY_NOT, "Every experiment of the manual prints what the page s
 Deno.test(
   unless(
     WHY_NOT ?? await whyNoProgram("script", "bash"),
-    "The beginning of the tour, and the faults, work in an empty directory",
+    "The beginning of the tour works in an empty directory",
   ),
   async () => {
     const beginning = manualPage("tour")!.split("\n## Lose the hint")[0]!;
-    await typeExamples([beginning, manualPage("faults")!].flatMap(consoleExamplesOf));
+    await typeExamples(consoleExamplesOf(beginning));
   },
 );

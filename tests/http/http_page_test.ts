@@ -1,4 +1,4 @@
-/** Sends every request of `src/http/HTTP.md`, in the order of the page. @module */
+/** Sends every request of `src/manual/http_reference.md`, in the order of the page. @module */
 import { assert, assertMatch } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
@@ -10,8 +10,8 @@ function patternOf(expected: string): RegExp {
   return new RegExp(`^${parts.join(".*")}$`, "s");
 }
 
-Deno.test("Every example of HTTP.md gets the response that the page shows", async () => {
-  const page = await Deno.readTextFile(join(ROOT, "src/http/HTTP.md"));
+Deno.test("Every example of the HTTP reference gets the response that the page shows", async () => {
+  const page = await Deno.readTextFile(join(ROOT, "src/manual/http_reference.md"));
   const examples = [...page.matchAll(/^```http\n(.*?)^```$/gms)].flatMap(([, text]) =>
     text!.trim().split("\n")
   );

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
+import { markdownToHtml } from "../../src/http/pages/markdown.ts";
 import { manualPage, manualTopics } from "../../src/manual/manual.ts";
 import { runQuartet } from "../harness/processes.ts";
 
@@ -15,7 +16,7 @@ Deno.test("every page in src/manual is a topic, and its heading begins with the 
   assertEquals(names.map((name) => `${name}.md`).sort(), pages.sort());
   for (const { name, title } of manualTopics()) {
     const heading = manualPage(name)!.split("\n")[0]!;
-    assertEquals(heading.toLowerCase(), `# ${name}: ${title}`.toLowerCase());
+    assertEquals(heading.toLowerCase(), `# ${name.replaceAll("_", " ")}: ${title}`.toLowerCase());
     assertEquals(manualPage(`${name}.md`), manualPage(name));
   }
   assertEquals(manualPage("none"), undefined);
@@ -35,6 +36,25 @@ Deno.test("the manual uses only the Markdown that reads well as text, and that /
     assertEquals(text.match(/<http|^ *> /gm), null, name);
     assertEquals(text.match(/[^\n|]\n\|/g), null, `${name}: a table follows text without an empty line`);
   }
+});
+
+Deno.test("every link of the manual leads to a page and a heading that the program contains", () => {
+  const broken: string[] = [];
+  for (const name of names) {
+    const text = manualPage(name)!.replaceAll(/^```[^]*?^```$/gm, "");
+    for (const [, link] of text.matchAll(/\]\(((?!https?:)[^)\s]+)\)/g)) {
+      const page = manualPage(link!.startsWith("#") ? name : link!);
+      const [, heading] = link!.split("#");
+      const html = markdownToHtml(page ?? "", () => undefined);
+      const hasHeading = heading === undefined || html.includes(` id="${heading}"`);
+      if (page === undefined || !hasHeading) broken.push(`${name}: ${link}`);
+    }
+  }
+  assertEquals(broken, []);
+});
+
+Deno.test("quartet help takes the target of a link as it is printed", async () => {
+  assertEquals((await runQuartet(["help", "protocol.md#errors"])).stdout, manualPage("protocol"));
 });
 
 Deno.test("quartet help lists the topics, and prints the page of one", async () => {

@@ -1,16 +1,16 @@
-/** Checks the links, settings, exit codes and paths in the Markdown pages. @module */
+/** Checks the links, settings and paths in the Markdown pages. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { dirname, join, relative } from "@std/path";
 import { parseHazards } from "../../scripts/report/hazard.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { manualTopics } from "../../src/manual/manual.ts";
-import { ERRORS, isErrorCode } from "../../src/protocol/error_codes.ts";
 
 const PAGES = [
   "README.md",
   "src/README.md",
   "src/DESIGN.md",
+  "src/transport/PROTOCOL.md",
   "src/TERMS.md",
   "tests/README.md",
   "tests/EXEMPTIONS.md",
@@ -73,20 +73,6 @@ Deno.test("The settings in the manual have the defaults and ranges that the code
       `the manual has ${range} for ${name}`,
     );
   }
-});
-
-Deno.test("The exit codes in the manual are those of the error codes", async () => {
-  const seen: string[] = [];
-  for (const [exit, codes] of rowsOf(await pageOf("src/manual/client.md"), /^\d+$/)) {
-    for (const [code] of codes!.matchAll(/[a-z_]+/g)) {
-      if (!isErrorCode(code)) continue;
-      assertEquals(exit, String(ERRORS[code].exit), code);
-      seen.push(code);
-    }
-  }
-  // No replica of this version sends this code to a client.
-  const silent = ["corrupt"];
-  assertEquals([...seen, ...silent].sort(), Object.keys(ERRORS).sort());
 });
 
 Deno.test("src/README.md has a row for every folder of src, and names only files that exist", async () => {

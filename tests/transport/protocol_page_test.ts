@@ -1,5 +1,6 @@
-/** Checks every example of `src/transport/PROTOCOL.md`. @module */
+/** Checks every example of the manual's page on the protocol, and of `src/transport/PROTOCOL.md`. @module */
 import { assert, assertEquals } from "@std/assert";
+import { manualPage } from "../../src/manual/manual.ts";
 import { ERRORS } from "../../src/protocol/error_codes.ts";
 import { encodeMessage, parseMessageLine } from "../../src/transport/codec/message.ts";
 import { decodeReply, encodeReply } from "../../src/transport/codec/reply.ts";
@@ -14,24 +15,25 @@ import {
 } from "../../src/transport/hello.ts";
 import { hmacOf } from "../../src/transport/secret_proof.ts";
 
-const page = await Deno.readTextFile(new URL("../../src/transport/PROTOCOL.md", import.meta.url));
+const peersPage = await Deno.readTextFile(new URL("../../src/transport/PROTOCOL.md", import.meta.url));
+const page = manualPage("protocol")! + peersPage;
 
-/** The lines of all fenced blocks with this info string. */
+/** The lines of all fenced blocks with this info string. An indented line continues the one before it. */
 function examples(mark: string): string[] {
   const blocks = [...page.matchAll(/^```(.*)\n([^]*?)^```$/gm)].filter(([, found]) => found === mark);
   assert(blocks.length > 0, `no block is marked ${mark}`);
-  return blocks.flatMap(([, , text]) => text!.trim().split("\n"));
+  return blocks.flatMap(([, , text]) => text!.trim().replaceAll("\n  ", "").split("\n"));
 }
 
 Deno.test("Every JSON block of the protocol page is checked", () => {
   const marks = [...page.matchAll(/^```(json.*)$/gm)].map(([, mark]) => mark);
-  const known = ["json hello", "json request", "json answer", "json message"];
+  const known = ["json hello", "json request", "json operator", "json answer", "json message"];
   assertEquals(marks.filter((mark) => !known.includes(mark!)), []);
 });
 
 Deno.test("The requests of the protocol page are valid, and every op has an example", () => {
   const ops = new Set<string>();
-  for (const line of examples("json request")) {
+  for (const line of [...examples("json request"), ...examples("json operator")]) {
     const parsed = parseRequestLine(line);
     assert(parsed.ok, line);
     for (const item of parsed.value) {
@@ -89,13 +91,11 @@ Deno.test("The replies of the protocol page are exactly those of a replica", () 
   ]);
 });
 
-Deno.test("The protocol page lists every error code with its exit code and HTTP status", () => {
-  const rows = [...page.matchAll(/^\| `(\w+)` \| (\d+) \| (\d+) \|/gm)].map(([, code, exit, status]) =>
-    [code, [Number(exit), Number(status)]] as const
+Deno.test("The protocol page lists every error code with its HTTP status", () => {
+  const rows = [...page.matchAll(/^\| `(\w+)` +\| (\d+) +\|/gm)].map(([, code, status]) =>
+    `${code} ${status}`
   );
-  assertEquals(rows.length, Object.keys(ERRORS).length);
-  const expected = Object.entries(ERRORS).map(([code, { exit, status }]) => [code, [exit, status]]);
-  assertEquals(Object.fromEntries(rows), Object.fromEntries(expected));
+  assertEquals(rows.sort(), Object.entries(ERRORS).map(([code, { status }]) => `${code} ${status}`).sort());
 });
 
 Deno.test("The example messages between replicas are valid, no field is ignored, and every type has one", async () => {
@@ -162,7 +162,9 @@ Deno.test("The hellos of the protocol page are valid, and their proofs hold", ()
     assert(welcome.ok, JSON.stringify(welcome));
     assertEquals(welcome.value, parseWelcome(welcomeLine));
   }
-  const [text, proof] = examples("text proof");
+  const [clientText, clientProof, text, proof] = examples("text proof");
+  assertEquals(hmac(clientText!), clientProof);
+  assertEquals(clientLine.hello.proof, clientProof);
   assertEquals(hmac(text!), proof);
   assertEquals(peerLine.hello.proof, proof);
 });

@@ -1,6 +1,5 @@
 /**
- * The exit codes of `quartet client` and `quartet replica`, and their meanings. A test compares the client's
- * exit codes with the manual.
+ * The exit codes of `quartet client` and `quartet replica`, and their meanings, as the help prints them.
  * @module
  */
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
@@ -65,7 +64,7 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
     codes: ["timeout", "connection_lost", "session_expired"],
     meaning:
       "no answer in time; a write may have been applied, or may still be applied. For restore, import and delete --prefix: " +
-      "any failure that leaves the work half done",
+      "any failure that leaves the work half done. For wait: its time ran out",
   },
   {
     exit: EXIT_STALE,
@@ -84,7 +83,7 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
     exit: EXIT_OUTPUT_LOST,
     codes: [],
     meaning:
-      "the answer could not be written to stdout (disk full?); for backup, export and workload also: their file could not be written",
+      "the answer could not be written to stdout (disk full?), but a write was applied; for backup, export and workload also: their file could not be written",
   },
   { exit: EXIT_LOCK_LOST, codes: [], meaning: "lock only: the lock was lost while the command ran" },
   { exit: EXIT_NO_COMMAND, codes: [], meaning: "lock only: the command could not be started" },

@@ -32,11 +32,15 @@ export const FAULT: Verb = defineVerb({
   list                lists the faults of all replicas
   heal                ends all faults on all replicas
 
-IDS is one replica or several, such as r1,r2. Needs faults = true in the cluster file (without one, QUARTET_FAULTS=true), and a
-secret if the replicas listen on more than the loopback address. A fault ends after a minute, or after the time given with
---for, at most 1h, or when the replica restarts. Connections between replicas stay open, so peers notice a fault only by
-timeouts. Clients can still reach all replicas except paused ones. Faults of different kinds combine; a new delay, drop, pause
-or skew replaces the last one of its kind on the same replica.
+IDS is one replica or several, such as r1,r2. Needs faults = true in the cluster file (without one, QUARTET_FAULTS=true on
+every member, also those that join later), and a secret if the replicas listen on more than the loopback address. A fault ends
+after a minute, or after the time given with --for, at most 1h, or when the replica restarts. It outlasts changes of the
+configuration, and status shows it.
+
+Connections between replicas stay open, so peers notice a fault only by timeouts. Clients can still reach all replicas except
+paused ones. Under load, messages travel in batches, and drop loses whole batches. Faults of different kinds combine; a new
+delay, drop, pause or skew replaces the last one of its kind on the same replica. Faults do not touch disks. To crash a local
+replica, use quartet replica --local kill r2.
 
 Exits with 0 if all affected replicas have applied the fault. heal and list ignore replicas that are down.
 

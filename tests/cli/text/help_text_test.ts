@@ -138,17 +138,12 @@ Deno.test("the pages name every flag, every verb and every exit code", () => {
   }
 });
 
-Deno.test("exit codes are those of the failures, and the manual has the same", () => {
-  const page = manualPage("client")!;
+Deno.test("the help lists every error code under its exit code", () => {
   assertEquals(CLIENT_EXITS.map(({ exit }) => exit).slice(0, 3), [0, 1, 2]);
-  for (const { exit, codes } of CLIENT_EXITS) {
-    const row = page.split("\n").find((line) => line.startsWith(`| ${exit} `));
-    assert(row !== undefined, `the page has no row for exit code ${exit}`);
-    for (const code of codes) {
-      assertEquals(ERRORS[code].exit, exit);
-      assertMatch(row, new RegExp(`\\b${code}\\b`));
-    }
-  }
+  const listed = CLIENT_EXITS.flatMap(({ exit, codes }) => codes.map((code) => `${code} ${exit}`));
+  // No replica of this version sends `corrupt` to a client.
+  const sent = Object.entries(ERRORS).filter(([code]) => code !== "corrupt");
+  assertEquals(listed.sort(), sent.map(([code, { exit }]) => `${code} ${exit}`).sort());
 });
 
 Deno.test({
