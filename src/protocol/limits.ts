@@ -307,7 +307,10 @@ export const BATCH_TTL_VERSION = 8;
 /** A replica heeds an `after_stamp` that is this far ahead, however low `clock_skew_max_ms` is. */
 export const AFTER_STAMP_AHEAD_MS = 2500;
 
-/** While stamps are ahead of the wall clocks, clients can push the hybrid clock at most this far at once. */
+/**
+ * While stamps are ahead of the wall clocks, clients can push the hybrid clock at most this far at once. A write that
+ * has timed out needs about 0.1 s of it. Beyond the limit, the next write succeeds but may lose to the earlier one.
+ */
 export const PUSH_RESERVE_MS = 15_000;
 
 /** Maximum number of entries in one `put_many`, and of keys in one `get_many`. */

@@ -34,7 +34,10 @@ const UNNAMED = "unnamed.0";
 /** A token always has room for this many characters of `logs`, and for more if its vector is short. */
 const LOGS_CHARS_MIN = 8 * 1024;
 
-/** The maximum length of one encoded entry of `logs`, including its comma. */
+/**
+ * The maximum length of one encoded entry of `logs`, including its comma. A token therefore has room for at least 180
+ * strong keyspaces. Beyond that, the session's gets at `ONE` may go to the leader.
+ */
 const LOG_CHARS_MAX = 45;
 
 /** The writes that a client has made or read in a session. */

@@ -10,7 +10,10 @@ import { ENTRY_MEMORY_BYTES } from "./memtable.ts";
 import type { Block } from "./table/block.ts";
 import type { BlockCache } from "./table/table.ts";
 
-/** Further indexes and filters pass through the cache of blocks. */
+/**
+ * Further indexes and filters pass through the cache of blocks, which makes random gets much slower. This limit is
+ * 7/16 of `store_memory_bytes`. Indexes and filters take about 12 bytes for a record of 1 kB, and 3 for a tiny one.
+ */
 const PINNED_PART_MAX = 7 / 8;
 
 export class Caches implements BlockCache {

@@ -80,7 +80,7 @@ async function shortPrograms(terminal: Terminal): Promise<void> {
   await terminal.runProgram(blocksIn("ts", README)[0]!);
   await terminal.runProgram(programWith('"user:1"'));
   // `package_test.ts` runs the programs that need the installed package.
-  const examples = blocksIn("js").filter((code) => !/^\/\/ (jobs\.test|shop)\.mjs/.test(code));
+  const examples = blocksIn("js").filter((code) => !code.startsWith("// shop.mjs"));
   await terminal.runProgram(withClient(examples.join("")));
 }
 
@@ -113,7 +113,7 @@ async function queue(terminal: Terminal): Promise<void> {
 
 /** One person gets the seat, while the first replica is down. */
 async function bookings(terminal: Terminal): Promise<void> {
-  terminal.save("seats.py", programWith("# seats.py"));
+  terminal.save("seats.py", Deno.readTextFileSync(join(ROOT, "scripts/examples/seats.py")));
   await terminal.run("quartet replica --local kill r1");
   await terminal.runProgram(withClient(`for (let row = 0; row < 10; row++) {
     await Promise.all(Array.from({ length: 100 }, (_, at) => kv.put("seat/B" + (100 * row + at), "Dan")));
@@ -186,6 +186,6 @@ Deno.test("manual: the format of scenarios names every field, fault and role", a
     .flatMap(([, kinds]) => kinds!.match(/\w+(?=:)/g)!)
     .map((name) => name.replaceAll(/[A-Z]/g, "_$&").toLowerCase());
   assert(fields.includes("at_ms"));
-  const page = manualPage("scenarios")!;
+  const page = manualPage("scenarios")! + await Deno.readTextFile(join(ROOT, "src/sim/scenario/README.md"));
   assertEquals([...fields, ...FAULT_KINDS, ...ROLES].filter((name) => !page.includes(`\`${name}\``)), []);
 });

@@ -1,4 +1,4 @@
-/** The example with real processes in src/manual/proving.md. @module */
+/** Uses real processes as the test of an application does, through `quartet-kv/testing`. @module */
 import assert from "node:assert/strict";
 import { RealCluster } from "quartet-kv/testing";
 

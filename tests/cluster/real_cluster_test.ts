@@ -8,7 +8,6 @@ import { RealCluster } from "../../src/testing/real_cluster.ts";
 import { REAL_FAULT_KINDS } from "../../src/testing/real_fault.ts";
 
 const PAGE = new URL("../../src/manual/proving.md", import.meta.url);
-const EXAMPLE = new URL("real_cluster_example_test.ts", import.meta.url);
 
 /** A test that runs on both kinds of clusters, because it uses only their common methods. */
 async function writeOnBothSides(cluster: SimCluster | RealCluster): Promise<void> {
@@ -208,12 +207,4 @@ Deno.test("The manual names the methods that a real cluster lacks, its faults, a
   );
   assertStringIncludes(page, `returns a promise, ${listed(synchronous)} too`);
   assertStringIncludes(page, `The faults of a real cluster are ${listed(REAL_FAULT_KINDS)}.`);
-});
-
-Deno.test("The example with real processes in the manual equals the test that runs here", async () => {
-  const example = (await Deno.readTextFile(EXAMPLE)).split("\n").slice(1).join("\n").trim();
-  assert(
-    (await Deno.readTextFile(PAGE)).includes(example),
-    "src/manual/proving.md and tests/cluster/real_cluster_example_test.ts differ",
-  );
 });

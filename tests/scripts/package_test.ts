@@ -132,6 +132,19 @@ const TOO_NEW = [
   /\.(keys|values|entries)\(\)\.(?!next\b)\w+\(/,
 ];
 
+/** Saves the tests for Deno of `proving.md` in an empty folder, and types the commands of that page. */
+async function runDenoExamples(tarball: string): Promise<void> {
+  const folder = await makeFolder();
+  const page = await Deno.readTextFile(join(ROOT, "src/manual/proving.md"));
+  const names = page.match(/\w+_test\.ts/g)!;
+  for (const [index, [, code]] of [...page.matchAll(/^```ts\n([^]*?)^```$/gm)].entries()) {
+    await Deno.writeTextFile(join(folder, names[index]!), code!);
+  }
+  const commands = /^```sh\n([^]*?)^```$/m.exec(page)![1]!.replace("PATH/dist/npm-client.tgz", tarball);
+  assertMatch(await run(folder, "sh", "-ec", commands), /^ok \| 2 passed/m);
+  await Deno.remove(folder, { recursive: true });
+}
+
 Deno.test(
   unless(
     await whyNoProgram("node", "npm", "tar"),
@@ -168,7 +181,7 @@ Deno.test(
     });
     await t.step("node --test runs real and simulated clusters", async () => {
       await Deno.writeTextFile(join(folder, "queue.test.mjs"), NODE_TESTS);
-      const page = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
+      const page = await Deno.readTextFile(join(ROOT, "src/manual/proving.md"));
       await Deno.writeTextFile(
         join(folder, "jobs.test.mjs"),
         /^\/\/ jobs\.test\.mjs[^]*?(?=^```$)/m.exec(page)![0],
@@ -176,6 +189,10 @@ Deno.test(
       const files = ["queue.test.mjs", "jobs.test.mjs"];
       assertMatch(await run(folder, "node", "--test", "--test-reporter=tap", ...files), /^# pass 6$/m);
     });
+    await t.step(
+      "the manual's tests for Deno pass in an empty folder",
+      () => runDenoExamples(join(folder, "made-client.tgz")),
+    );
     await t.step({
       ...unless(await whyNoProgram("python3"), "the manual's Python program shares a lock with Node"),
       fn: async () => {
