@@ -157,6 +157,7 @@ async function sentences(terminal: Terminal): Promise<void> {
   const commands = new Set(text.replaceAll(/\s+/g, " ").match(/(?<=`)quartet (client|replica|help)[^`]*/g));
   assert(commands.delete(START));
   // In this order, r2 is killed after the commands of clients, and before its directory is verified.
+  commands.add("quartet replica --local kill r2");
   for (const command of [...commands].sort()) {
     if ([ONLY_NAMED, FOR_OPERATORS, AFTER_A_LOSS].some((pattern) => pattern.test(command))) continue;
     const line = command.replace(" …", "").replaceAll(/[A-Z]+/g, (word) => PLACEHOLDERS[word] ?? word);
