@@ -100,7 +100,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
     hint: "Put while a replica is dead, and then start it.",
     why:
       "The coordinator notes each write that a replica has missed. It delivers these hints when the replica is back.",
-    manual: ["experiments", "hinted-handoff-alone"],
+    manual: ["course", "cassandra-like"],
     isMet: (run) => run.repairedBy.has("hint"),
     nearMiss: (run) => missedRepair(run, "The coordinator of the put must reach it to deliver a hint."),
   },
@@ -110,7 +110,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
     hint: "Let a replica miss a put. When it is back, get the key.",
     why:
       "The coordinator of a get compares the answers, and sends the newest version to the replicas that lack it. A key that nobody reads stays stale.",
-    manual: ["experiments", "read-repair-alone"],
+    manual: ["course", "cassandra-like"],
     isMet: (run) => run.repairedBy.has("repair"),
     nearMiss: (run) => missedRepair(run, "A get must compare its copy with a newer one."),
   },

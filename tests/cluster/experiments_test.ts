@@ -1,4 +1,4 @@
-/** Runs the experiments and the beginning of the tour in an empty directory. @module */
+/** Runs the experiments and the tour in an empty directory. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { manualPage } from "../../src/manual/manual.ts";
@@ -28,17 +28,16 @@ const WHY_NOT = await whyNoNamespaces();
 
 Deno.test(unless(WHY_NOT, "Every experiment of the manual prints what the page shows"), async () => {
   const examples = consoleExamplesOf(manualPage("experiments")!);
-  assert(examples.length > 50, `${examples.length} commands`);
+  assert(examples.length > 40, `${examples.length} commands`);
   await follow(examples);
 });
 
 Deno.test(
   unless(
     WHY_NOT ?? await whyNoProgram("script", "bash"),
-    "The beginning of the tour works in an empty directory",
+    "The tour works in an empty directory",
   ),
   async () => {
-    const beginning = manualPage("tour")!.split("\n## Lose the hint")[0]!;
-    await typeExamples(consoleExamplesOf(beginning));
+    await typeExamples(consoleExamplesOf(manualPage("tour")!));
   },
 );

@@ -8,14 +8,20 @@ export interface Example {
   readonly expected?: readonly string[];
 }
 
-/** The `$ ` lines of all ```console blocks. A backslash continues a command on the next line. */
+/** Whether a command goes on in the next line: after a backslash, or within a here-document. */
+function isUnfinished(command: string): boolean {
+  return command.endsWith("\\") || (command.includes("<<EOF") && !command.endsWith("\nEOF"));
+}
+
+/** The commands of all ```console blocks, which begin with `$ `. */
 export function consoleExamplesOf(page: string): Example[] {
   const examples: { line: number; command: string; expected: string[] }[] = [];
   let isConsole = false;
   for (const [index, text] of page.split("\n").entries()) {
     if (text.startsWith("```")) isConsole = text === "```console";
-    else if (isConsole && examples.at(-1)?.command.endsWith("\\")) examples.at(-1)!.command += `\n${text}`;
-    else if (isConsole && text.startsWith("$ ")) {
+    else if (isConsole && isUnfinished(examples.at(-1)?.command ?? "")) {
+      examples.at(-1)!.command += `\n${text}`;
+    } else if (isConsole && text.startsWith("$ ")) {
       examples.push({ line: index + 1, command: text.slice(2), expected: [] });
     } else if (isConsole) examples.at(-1)!.expected.push(text);
   }

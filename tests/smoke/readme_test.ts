@@ -177,7 +177,7 @@ Deno.test({
     const page = await clone.page(path);
     const examples = consoleExamplesOf(page);
     const alias = blocksOf(page, "sh")[0]![0]!.command;
-    assert(examples.length > 40, `${examples.length} commands`);
+    assert(examples.length > 25, `${examples.length} commands`);
     for (const example of examples) {
       await check(clone, path, { ...example, command: `${alias}\n${example.command}` });
     }

@@ -37,6 +37,11 @@ unanswered requests, latencies, time without a leader. It exits with 1 if a chec
 one of its goals, or if a measure is more than 5 % worse than in scores.json in the directory of the first
 FILE; very small differences do not count. --save writes scores.json.
 
+In that table, unanswered counts requests whose outcome stayed unknown, and duplicates counts writes that were applied twice.
+The columns from append to other divide the messages by cause: append carries entries, confirm is an append without entries,
+appended is the reply to either, and detector is the failure detector. dials counts the attempts of replicas to connect to each
+other. Fewer is better, as long as nothing fails and the time without a leader is short.
+
 EXAMPLES
   quartet client sim 4711
   quartet client sim 4711 --trace | grep client
