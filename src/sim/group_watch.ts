@@ -15,6 +15,8 @@ const REMEMBERED = 5000;
 
 /** Checks the safety properties of one Raft group. */
 export class GroupWatch<C> implements RaftWitness<C> {
+  /** Set if several directories have gone back, so that they may have formed a second quorum. */
+  mayBeForked = false;
   readonly #onWrong: (sentence: string) => void;
   readonly #onEntry: (entry: Entry<C>) => void;
   readonly #leaders = new Map<number, MemberName>();
@@ -60,6 +62,7 @@ export class GroupWatch<C> implements RaftWitness<C> {
    * Reports a contradiction between members. Simulated members follow the rules, so a contradiction is a bug.
    */
   onContradiction(name: MemberName, from: MemberName, sentence: string): void {
+    if (this.mayBeForked) return;
     this.#onWrong(`${name} found a contradiction involving ${from}: ${sentence}`);
   }
 

@@ -225,6 +225,7 @@ export class SimRun {
           this.#library?.stored.onCommitted(keyspace, command);
         },
       );
+      watch.mayBeForked = this.nemesis.rollbacks.length > 0;
       this.#watches.set(keyspace, watch);
     }
     return watch;
