@@ -78,6 +78,7 @@ export class ManualSite {
     const root = this.#machine.directory;
     // The user quartet exists only in that directory.
     const script = this.rooted(line)
+      .replaceAll("runuser -u quartet -- ", "")
       .replace(/^useradd/m, `$& --prefix ${root}`)
       .replace(/^systemctl enable --now/, `systemctl --root ${root} enable`)
       .replaceAll("-o quartet", `-o "$(grep ^quartet: ${root}/etc/passwd | cut -d: -f3)"`);

@@ -57,6 +57,13 @@ Deno.test("quartet help takes the target of a link as it is printed", async () =
   assertEquals((await runQuartet(["help", "protocol.md#errors"])).stdout, manualPage("protocol"));
 });
 
+Deno.test("the manual starts a replica on the directory of the service only as the service's user", () => {
+  const lines = names.flatMap((name) => manualPage(name)!.split("\n"));
+  const starts = lines.filter((line) => /quartet replica .*\/var\/lib\/quartet/.test(line));
+  assert(starts.length > 0);
+  assertEquals(starts.filter((line) => !line.startsWith("runuser -u quartet -- ")), []);
+});
+
 Deno.test("quartet help lists the topics, and prints the page of one", async () => {
   const { stdout } = await runQuartet(["help"]);
   for (const { name, title } of manualTopics()) {

@@ -25,15 +25,10 @@ export const SECRET: Verb = defineVerb({
   summary: "generates the first or the next secret of a cluster",
   details:
     `Prints a new secret, once. Nothing changes until you give it to the replicas, but the present authority has signed the new
-one, so that tokens and saved certificates stay valid. To change the secret without an outage:
-
-  1. In each replica's file, rename secret to old_secret, and add the new
-     secret. Restart one replica after the other.
-  2. Give the new secret to the clients. status shows who uses the old one.
-  3. Remove old_secret, and restart one replica after the other.
+one, so that tokens and saved certificates stay valid. quartet help security has the steps.
 
 That needs the running cluster. For a cluster that does not exist yet, add --first. Do not replace a secret with one from
---first: nothing has signed it, so tokens and saved certificates would stop working. quartet help security has more.
+--first: nothing has signed it, so tokens and saved certificates would stop working.
 
 EXAMPLES
   export QUARTET_SECRET=$(quartet client secret --first)
@@ -108,7 +103,7 @@ async function newSecret(call: Call): Promise<number> {
   }
   printSecret(secret, output);
   output.note(
-    `${output.paintErr.green("ok")}  nothing uses this secret yet; quartet client help secret has the steps`,
+    `${output.paintErr.green("ok")}  nothing uses this secret yet; quartet help security has the steps`,
   );
   return 0;
 }

@@ -16,8 +16,8 @@ export const UPGRADE: Verb = defineVerb({
   summary: "ends an upgrade when all replicas run the new release",
   details:
     `Replicas are upgraded one after the other. upgrade finish fails while a replica is known to run an earlier release. It also
-gives the cluster the newest data format, if it does not have it yet. Versions 0.2.0 to 0.5.0 read this format too, so each
-replica can still go back.
+gives the cluster the newest data format, if it does not have it yet. Each replica can still go back as far as 0.2.0;
+quartet help upgrade has the steps, and says what to turn off first.
 
 EXAMPLES
   quartet client upgrade finish

@@ -48,12 +48,18 @@ export const BACKUP: Verb = defineVerb({
     `Saves all keyspaces, or those in --keyspace A,B, and the configuration without the secret. A strong keyspace is read at
 one point of its log. An eventual one has every write that was acknowledged before the backup began, which takes all its
 replicas. If one is away, the command waits for --timeout (30s) and fails; with --allow-doubt it then goes on, and records
-in the file what may be missing.
+in the file what may be missing. While other clients are busy, backup and export slow down; a token needs the right
+monitor for that.
 
 FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
 kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
 with exit code 2. The latter also happens if the client had to look for a cluster, and FILE is a backup of another one.
-A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs no cluster, and
+
+"Much more" means that a keyspace has lost over half of its keys. If the new backup may be incomplete, a tenth is enough,
+and so is an earlier point in the log of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten
+keys, unless the whole backup has lost over half. Further files are numbered, and the first of each series is never deleted.
+
+A FILE of - is stdout, and needs room in TMPDIR. backup verify reads a whole file and shows what it contains and leaves out; it needs no cluster, and
 exits with 2 if the file is damaged. quartet help backup has more.
 
 EXAMPLES

@@ -60,7 +60,8 @@ follows from the end of FILE, and is otherwise ndjson:
   csv     two columns. A cell that a spreadsheet could run as a formula gets ' before it, which import removes
   json    one object of keys and values
 
-csv and json refuse keys with siblings, and drop expiry times with a warning.
+csv and json refuse keys with siblings, and drop expiry times with a warning. A FILE that is more than twice as large as
+the new one is overwritten only with --replace.
 
 EXAMPLES
   quartet client export items.csv --keyspace items
@@ -192,6 +193,10 @@ CSV needs a header with the columns key and value, or flags that choose others. 
 in NDJSON or in a JSON array have the same fields, and may have expires_ms or siblings. A JSON object maps keys to values.
 A value that is not a string is stored as its JSON. The output of etcdctl get -w json, consul kv export and scan --json
 is recognized. A file that names a keyspace other than the default one needs --keyspace.
+
+Values of etcd and Consul are decoded from base64, unless you give --value-column value; leases and flags are dropped.
+Backslashes in CSV are not escapes. The ' before a formula is removed only if the header says (escaped by quartet).
+An import needs room for a copy of FILE in TMPDIR. --replace deletes the keys that existed at its start, and perhaps later ones.
 
 EXAMPLES
   quartet client import items.csv --keyspace items
