@@ -29,6 +29,7 @@ export interface MemberFacts {
   readonly tlsProblem: string | undefined;
   /** Whether it may run a release before 0.6.0. */
   readonly mayBeOld: boolean;
+  readonly isDown?: boolean;
 }
 
 type ReportedFacts = Pick<ConfigurationReport, "entry_bytes" | "no_tls">;
@@ -52,7 +53,13 @@ export function factsIn(
   { isUp, mayBeOld }: { readonly isUp: boolean; readonly mayBeOld: boolean },
 ): MemberFacts {
   const problem = "it has no usable certificate; quartet client status --json shows why";
-  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined, mayBeOld };
+  return {
+    id,
+    entryBytes: entry_bytes,
+    tlsProblem: isUp && no_tls ? problem : undefined,
+    mayBeOld,
+    isDown: !isUp,
+  };
 }
 
 /** Why `next` must not follow `present`; undefined if it may. */
@@ -65,12 +72,7 @@ export function changeProblem(
     ringProblem(present, next, members);
   const [before, after] = [configOf({ content: present.content }), configOf({ content: next.content })];
   if (problem !== undefined || !before.ok || !after.ok) return problem;
-  return leaseProblem(
-    present.identity === undefined ? undefined : before.value,
-    after.value,
-    members,
-    next,
-  ) ??
+  return leaseProblem(before.value, after.value, members, next) ??
     segmentProblem(before.value.settings, after.value.settings, members) ??
     tlsProblem(before.value.settings, after.value.settings, members);
 }
@@ -89,26 +91,27 @@ function oldMembers(members: readonly MemberFacts[], next: Agreed): string[] {
   ) => id);
 }
 
-/**
- * Releases before 0.6.0 cannot start with `leader_lease`. `agreed` is undefined before the first change, when the key
- * may come from the proposer's file alone.
- */
+export const LEASE_ADVICE = "upgrade and start all replicas first, or leave leader_lease out for now";
+
+/** Releases before 0.6.0 cannot start with `leader_lease`. */
 function leaseProblem(
-  agreed: ClusterConfig | undefined,
+  before: ClusterConfig,
   after: ClusterConfig,
   members: readonly MemberFacts[],
   next: Agreed,
 ): Objection | undefined {
-  const isNew = [...after.keyspaces.values()].some(({ name, leaderLease }) =>
-    leaderLease && !agreed?.keyspaces.get(name)?.leaderLease
-  );
-  const old = isNew ? oldMembers(members, next) : [];
+  const leased = [...after.keyspaces.values()].filter(({ leaderLease }) => leaderLease);
+  const isNew = leased.some(({ name }) => !before.keyspaces.get(name)?.leaderLease);
+  // Before the first change, the key may come from the file of a new directory. Members that are down must not block
+  // a cluster that has always had it.
+  const suspects = members.filter(({ isDown }) => isNew || !isDown);
+  const old = leased.length > 0 ? oldMembers(suspects, next) : [];
   if (old.length === 0) return undefined;
   return advised(
     `nothing has changed: ${
       old.join(" ")
     } may run a release before 0.6.0, which cannot start with leader_lease`,
-    "upgrade and start all replicas first",
+    LEASE_ADVICE,
   );
 }
 

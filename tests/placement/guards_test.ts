@@ -46,11 +46,17 @@ Deno.test("A lease is refused until all members are known to run 0.6.0, and swit
     keyspace: { main: { mode: "strong", ...more } },
   });
   const [off, on] = [{ content: ledger({}) }, { content: ledger({ leader_lease: true }) }];
-  const refusalOf = (present: Agreed, next: Agreed, { mayBeOld } = { mayBeOld: true }): string | undefined =>
-    changeProblem(present, next, [{ id: "r2", entryBytes: 0, tlsProblem: undefined, mayBeOld }])?.message;
-  assertStringIncludes(refusalOf({ ...off, identity: "c1" }, on)!, "r2 may run a release before 0.6.0");
+  const refusalOf = (present: Agreed, next: Agreed, facts = {}): string | undefined =>
+    changeProblem(present, next, [{
+      id: "r2",
+      entryBytes: 0,
+      tlsProblem: undefined,
+      mayBeOld: true,
+      ...facts,
+    }])?.message;
+  assertStringIncludes(refusalOf(off, on, { isDown: true })!, "r2 may run a release before 0.6.0");
   assertStringIncludes(refusalOf(on, on)!, "leader_lease", "a file alone is no agreement");
-  assertEquals(refusalOf({ ...on, identity: "c1" }, on), undefined);
+  assertEquals(refusalOf(on, on, { isDown: true }), undefined);
   assertEquals([refusalOf(off, on, { mayBeOld: false }), refusalOf(on, off)], [undefined, undefined]);
   assertEquals(afterChange(on, { content: ledger({ leader_lease: false }) }), { ok: true, value: off });
 });

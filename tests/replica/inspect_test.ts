@@ -133,7 +133,12 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
     "r3 is down",
   ]);
   assertEquals(rest, {
-    unserved: [{ keyspace: "main", levels: ["THREE", "ALL"], reason: "r3 cannot be reached" }],
+    unserved: [{
+      keyspace: "main",
+      levels: ["THREE", "ALL"],
+      reason: "r3 cannot be reached",
+      obstacles: { gone: [], lagging: [], leaderless: false, unreached: ["r3"] },
+    }],
     id: "r1",
     cluster: "stage",
     epoch: "e1",

@@ -155,7 +155,7 @@ function wordsOfKind(kind: string, { commands, knowledge }: Grammar, levels: rea
     case "LEVEL|default":
       return { levels: [...levels, "default"] };
     default:
-      return /^[a-z|-]+$/.test(kind) ? listed(kind.split("|")) : [];
+      return /^[a-z|_-]+$/.test(kind) ? listed(kind.split("|")) : [];
   }
 }
 

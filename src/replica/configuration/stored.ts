@@ -233,7 +233,10 @@ function withEdited(before: StoredConfiguration, content: ClusterTable): StoredC
   const { vote, vote: { chosen } } = stored;
   if (chosen.value.identity !== undefined) return withoutAgreed(stored, content);
   // Until the first change, replicas may differ under one number.
-  const local = localEdits(chosen.value, edits);
+  // A lease stays an open edit, so that it is agreed only when `guards.ts` allows it.
+  const local = localEdits(chosen.value, edits).filter(({ path, value }) =>
+    path[2] !== "leader_lease" || !value
+  );
   const value = { ...chosen.value, content: withEdits(chosen.value.content, local) };
   return withoutAgreed({ ...stored, vote: { ...vote, chosen: { ...chosen, value } } }, content);
 }

@@ -155,8 +155,8 @@ export class SimReplica implements SimEndpoint {
   #isUp = false;
   #isStarting = false;
   #isPaused = false;
-  /** Requests without a client have negative ids. */
-  #lastOwnId = 0;
+  /** Requests without a client have negative ids, far below those of the operator. */
+  #lastOwnId = -(2 ** 40);
   #hintsDropped = 0;
   #damage = new SimDamage();
   #shown: Shown = new Map();

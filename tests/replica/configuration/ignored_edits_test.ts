@@ -120,3 +120,9 @@ Deno.test("An edit to leader_lease = false that repeats an earlier command does 
   assertOnce(restartWith(stage, OFF), /ledger.leader_lease\) is ignored, because .*outdated/);
   assert(stage.config.keyspaces.get("ledger")!.leaderLease);
 });
+
+Deno.test("Before the first change too, an edit that turns a lease on waits for the cluster's agreement", () => {
+  const stage = ReplicaStage.whole({ file: UNSET! });
+  assertEquals(restartWith(stage, ON!), []);
+  assertEquals(stage.stored!.vote.chosen.value.content.keyspace, UNSET!.keyspace);
+});
