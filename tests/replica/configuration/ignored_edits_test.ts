@@ -1,6 +1,8 @@
 /** Tests of `src/replica/configuration/ignored_edits.ts` on a real `Replica`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type ClusterTable, FORMAT } from "../../../src/config/agreed.ts";
+import { parseClusterConfig } from "../../../src/config/cluster.ts";
+import { openEdits, startOf } from "../../../src/replica/configuration/stored.ts";
 import { configOf, ReplicaStage, type StageOptions } from "../../harness/replica_stage.ts";
 
 function table(options: StageOptions = {}): ClusterTable {
@@ -122,7 +124,12 @@ Deno.test("An edit to leader_lease = false that repeats an earlier command does 
 });
 
 Deno.test("Before the first change too, an edit that turns a lease on waits for the cluster's agreement", () => {
-  const stage = ReplicaStage.whole({ file: UNSET! });
-  assertEquals(restartWith(stage, ON!), []);
-  assertEquals(stage.stored!.vote.chosen.value.content.keyspace, UNSET!.keyspace);
+  const [before, after] = [UNSET!, ON!].map((content) => parseClusterConfig(content));
+  assert(before?.ok && after?.ok);
+  const { content } = before.value;
+  const stored = { vote: { chosen: { number: 0, value: { content } } }, file: content };
+  const start = startOf({ id: "r1", file: after.value, stored, isNew: false });
+  assert(start.ok);
+  assertEquals(start.value.stored.vote.chosen.value.content.keyspace, content.keyspace);
+  assertEquals(openEdits(start.value), [{ path: ["keyspace", "ledger", "leader_lease"], value: true }]);
 });
