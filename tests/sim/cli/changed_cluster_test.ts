@@ -29,7 +29,7 @@ class Captured extends Output {
     super({ isJson: false });
   }
 
-  override line(text: string): void {
+  override verbatim(text: string): void {
     this.stdout += `${stripVTControlCharacters(text)}\n`;
   }
 
