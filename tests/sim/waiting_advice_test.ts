@@ -19,7 +19,7 @@ const TIMEOUT_MS = 6000;
 async function assertAdvises(lab: Lab, line: string, advice: RegExp): Promise<void> {
   const notes: string[] = [];
   const output = new Output({ isJson: false });
-  output.line = () => {};
+  output.verbatim = () => {};
   output.note = (text) => void notes.push(text.replaceAll(/\s+/g, " "));
   const { verb, given } = plainCall(line.split(" "), [KEYSPACE, MEMBER, SETTING, WAIT])!;
   const caller = lab.callerOf(lab.file);
