@@ -139,6 +139,7 @@ async function homework(terminal: Terminal): Promise<void> {
 
 const PLACEHOLDERS: Readonly<Record<string, string>> = {
   DIR: "quartet-local/data/r2",
+  ID: "r2",
   LEFT: "left.ndjson.gz",
   PREFIX: "job/ --keyspace ledger",
   TOPIC: "tour",
@@ -148,7 +149,7 @@ const PLACEHOLDERS: Readonly<Record<string, string>> = {
 /** Sentences only name these commands; code blocks show them in full. */
 const ONLY_NAMED = /^quartet (client( fault| lock| workload| token create)?|replica --local)$/;
 /** `operator_pages_test.ts` runs these, because they need a secret or other machines. */
-const FOR_OPERATORS = /^quartet client (certificate|secret|--connect)/;
+const FOR_OPERATORS = /^quartet client (certificate|secret|token|--connect)/;
 /** These need three replicas, of which some are lost; see `fewer_machines_test.ts` and `remedies_test.ts`. */
 const AFTER_A_LOSS = /^quartet client member remove .* --gone/;
 
