@@ -90,12 +90,12 @@ export class SimStore implements Store {
 
   apply(writes: readonly StoreWrite[], done: (result: StoreResult) => void): void {
     this.#hasApplies = true;
-    for (const { key, value } of writes) {
-      if (key[0] === "d" && (isCollect(value) || isDrop(value))) this.#onCollect(key);
-    }
+    const removals = writes.filter(({ key, value }) => key[0] === "d" && (isCollect(value) || isDrop(value)));
+    for (const { key } of removals) this.#onCollect(key);
     this.#store.apply(writes, (result) => {
       if (!this.#isAlive()) return;
-      for (const { key } of writes) this.#collecting.delete(key);
+      // An earlier write of the key may end first, in the same commit.
+      for (const { key } of removals) this.#collecting.delete(key);
       if (result.kind === "applied") {
         this.#onStored?.(writes, result.changes);
         writes.forEach(({ key }, index) => this.#judge(key, result.changes[index]!.new));
