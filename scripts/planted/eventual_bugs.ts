@@ -50,7 +50,7 @@ export const EVENTUAL_BUGS = {
   forget_recent_write: {
     changes: [{
       file: "replica/eventual/recent_writes.ts",
-      find: "return !overlaps && isInReach ? write.stamp : undefined;",
+      find: "return !overlaps && isInReach ? write : undefined;",
       put: "return undefined;",
     }],
     test: "tests/replica/eventual/recent_writes_test.ts",

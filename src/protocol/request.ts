@@ -91,6 +91,8 @@ export type Request =
   /** A get has no `WriteStamps`, except for the `after_stamp` that a replica adds (`recent_writes.ts`). */
   | WriteStamps & {
     readonly op: "get" | "delete";
+    /** With the `after_stamp` of a get: the origin of that write. Writes of two origins can have one stamp. */
+    readonly after_origin?: string;
     readonly keyspace?: string;
     readonly key: WireKey;
     readonly level?: Level;

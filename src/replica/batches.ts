@@ -121,7 +121,7 @@ export class Batches {
       }
       const key = unit?.keyspace.parseKey(keys[at]!);
       const isPlain = key?.ok &&
-        recentWrites.stampForGet(unit!.keyspace, key.value, unit!.level) === undefined;
+        recentWrites.missableBy(unit!.keyspace, key.value, unit!.level) === undefined;
       const held = isPlain ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
       if (held !== undefined) onAgreed(at, held);
       else if (!isPlain || !joined!.add(at, key.value)) {

@@ -308,8 +308,9 @@ export class Requests {
     if (mayForward && this.#forward(id, request, target, trace)) return;
     this.#core.counters.add("coordinated", 1);
     if (request.op === "get") {
-      const afterStamp = request.after_stamp;
-      return this.#gets.start({ id, keyspace, key, level, trace, causal, afterStamp });
+      const { after_stamp: stamp, after_origin: origin = "" } = request;
+      const after = stamp === undefined ? undefined : { stamp, origin };
+      return this.#gets.start({ id, keyspace, key, level, trace, causal, after });
     }
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
     this.#parts.pushes.push(request.after_stamp);

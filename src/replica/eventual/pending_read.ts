@@ -1,7 +1,6 @@
 /** The state of one coordinated read, and of its reply while the reply waits for read repair. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import type { RequestId } from "../../protocol/request.ts";
-import type { Stamp } from "../../versions/stamp.ts";
 import type { Vector } from "../../versions/version.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -9,7 +8,7 @@ import type { Level } from "../../protocol/level.ts";
 import type { Held } from "../../versions/resolve.ts";
 import type { Trace } from "../core/trace.ts";
 import type { Causal } from "../sessions/tokens.ts";
-import { isSame, type ReadRound } from "./read_round.ts";
+import { isSame, type ReadRound, type WriteName } from "./read_round.ts";
 
 /** A client's get. */
 export interface ReadRequest {
@@ -19,8 +18,8 @@ export interface ReadRequest {
   readonly level: Level;
   readonly trace: Trace | undefined;
   readonly causal: Causal;
-  /** The stamp of a write that the answer should not miss; see `recent_writes.ts`. */
-  readonly afterStamp?: Stamp | undefined;
+  /** A write that the answer should not miss; see `recent_writes.ts`. */
+  readonly after?: WriteName | undefined;
 }
 
 /** A reply that waits until enough replicas store the versions in it (`read_repair = "blocking"`). */

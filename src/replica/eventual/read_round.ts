@@ -6,7 +6,6 @@
 import { mark } from "../../base/mark.ts";
 import type { Quorum } from "../../placement/keyspace.ts";
 import { type Held, type Resolution, resolve } from "../../versions/resolve.ts";
-import type { Stamp } from "../../versions/stamp.ts";
 import { compareVersions, descends, type Version } from "../../versions/version.ts";
 
 /** The state of a read. */
@@ -15,7 +14,7 @@ export type ReadVerdict =
   /**
    * `held` contains the merged versions of all answers so far. `answered` lists the replicas whose answers
    * count towards the level. If the level needs one answer and the coordinator's own copy counts towards the
-   * level, both fields describe only that copy, unless `needsFresh` or `afterStamp` is set.
+   * level, both fields describe only that copy, unless `needsFresh` or `after` is set.
    */
   | { readonly kind: "answered"; readonly held: Held; readonly answered: readonly string[] }
   | { readonly kind: "failed"; readonly answered: readonly string[]; readonly required: number };
@@ -31,8 +30,8 @@ export interface ReadRoundOptions {
    * answers are known to include these writes, the read waits for all reachable replicas (HAZARD H12).
    */
   readonly needsFresh?: boolean;
-  /** The read also waits for all reachable replicas until an answer has this stamp, or a greater one. */
-  readonly afterStamp?: Stamp | undefined;
+  /** The read also waits for all reachable replicas until an answer has this write, or a later one. */
+  readonly after?: WriteName | undefined;
   /** The number of entries in the session's vector; absent if the replicas do not receive the vector. */
   readonly entryCount?: number;
   /** The coordinator, if the coordinator has a copy. The coordinator's answer is always required. */
@@ -155,10 +154,10 @@ export class ReadRound {
     if (isOutOfReach) return { kind: "failed", answered, required };
     const isSelfOpen = self !== undefined && !this.#answers.has(self);
     if (!this.isMet() || isSelfOpen) return { kind: "waiting" };
-    const { needsFresh, afterStamp } = this.#options;
-    if (needsFresh || afterStamp !== undefined) {
-      const hasStamp = afterStamp === undefined || reaches(this.#held, afterStamp);
-      const isEnough = (hasStamp && (!needsFresh || this.#isCovered)) || this.isSettled();
+    const { needsFresh, after } = this.#options;
+    if (needsFresh || after !== undefined) {
+      const hasWrite = after === undefined || reaches(this.#held, after);
+      const isEnough = (hasWrite && (!needsFresh || this.#isCovered)) || this.isSettled();
       return isEnough ? { kind: "answered", held: this.#held, answered } : { kind: "waiting" };
     }
     const local = self === undefined ? undefined : this.#answers.get(self);
@@ -262,9 +261,12 @@ export class ReadRound {
   }
 }
 
-/** Whether one of the versions has this stamp or a greater one. */
-export function reaches(held: Held, stamp: Stamp): boolean {
-  return held.some((version) => version.stamp >= stamp);
+/** Identifies one write of a key. */
+export type WriteName = Pick<Version, "stamp" | "origin">;
+
+/** Whether one of the versions is this write, or a later one. */
+export function reaches(held: Held, write: WriteName): boolean {
+  return held.some((version) => compareVersions(version, write) >= 0);
 }
 
 /** Whether `a` and `b` have the same versions. */

@@ -14,7 +14,6 @@ import type { Session } from "../../protocol/tokens.ts";
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
 import type { Held } from "../../versions/resolve.ts";
-import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
@@ -32,7 +31,7 @@ import {
 } from "./pending_read.ts";
 import { readAnswer, type ReadOutcome } from "./read_answer.ts";
 import { ReadRepair } from "./read_repair.ts";
-import { reaches, ReadRound } from "./read_round.ts";
+import { reaches, ReadRound, type WriteName } from "./read_round.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
@@ -91,8 +90,8 @@ export class Reads {
   start(request: ReadRequest): void {
     const { keyspace, key, level, trace } = request;
     const needsFresh = !this.#isLocalFresh(request);
-    const afterStamp = this.#lackedStamp(request);
-    if (afterStamp !== undefined) return this.#ask(request, { needsFresh, isLocalEnough: false, afterStamp });
+    const after = this.#lackedWrite(request);
+    if (after !== undefined) return this.#ask(request, { needsFresh, isLocalEnough: false, after });
     const held = needsFresh || trace !== undefined ? undefined : this.readLocal(keyspace, key, level);
     if (held !== undefined) {
       return this.sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
@@ -102,15 +101,15 @@ export class Reads {
     this.#ask(request, { needsFresh, isLocalEnough });
   }
 
-  /** The `afterStamp` of a get, unless the local copy counts and has reached it. */
-  #lackedStamp({ keyspace, key, level, afterStamp }: ReadRequest): Stamp | undefined {
-    if (afterStamp === undefined) return undefined;
+  /** The `after` of a get, unless the local copy counts and has reached it. */
+  #lackedWrite({ keyspace, key, level, after }: ReadRequest): WriteName | undefined {
+    if (after === undefined) return undefined;
     const record = this.#hasEveryWrite(keyspace, key, level)
       ? this.#core.store.get(keyspace.storeKey(key))
       : undefined;
-    if (record !== undefined && reaches(decodeRecord(record), afterStamp)) return undefined;
+    if (record !== undefined && reaches(decodeRecord(record), after)) return undefined;
     mark("reads: local copy lacks a recent write");
-    return afterStamp;
+    return after;
   }
 
   /**
@@ -207,10 +206,10 @@ export class Reads {
 
   #ask(
     request: ReadRequest,
-    { needsFresh, isLocalEnough, afterStamp }: {
+    { needsFresh, isLocalEnough, after }: {
       readonly needsFresh: boolean;
       readonly isLocalEnough: boolean;
-      readonly afterStamp?: Stamp;
+      readonly after?: WriteName;
     },
   ): void {
     const { queue, store, peers, selfId, config, questions } = this.#core;
@@ -236,7 +235,7 @@ export class Reads {
       asked: isLocalEnough ? [selfId] : replicas,
       required,
       needsFresh,
-      afterStamp,
+      after,
       entryCount: vector === undefined ? undefined : Object.keys(vector).length,
       self: holdsCopy ? selfId : undefined,
       resolution: keyspace.config,
@@ -275,7 +274,7 @@ export class Reads {
     questions.ask(
       alive,
       { type: "read", keyspace: keyspace.name, key: keyspace.wireKey(key), vector },
-      this.#askerFor(pending, this.#patienceMs(keyspace, { needsFresh, afterStamp })),
+      this.#askerFor(pending, this.#patienceMs(keyspace, { needsFresh, after })),
     );
     if (isSelfAsked) this.#onLocal(pending, value);
     else pending.round.onFailure(selfId);
@@ -299,13 +298,13 @@ export class Reads {
   /** How long a read waits for more answers than its level needs; undefined if until its deadline. */
   #patienceMs(
     { config }: Keyspace,
-    { needsFresh, afterStamp }: { readonly needsFresh: boolean; readonly afterStamp: Stamp | undefined },
+    { needsFresh, after }: { readonly needsFresh: boolean; readonly after: WriteName | undefined },
   ): number | undefined {
     const { requestTimeoutMs, heartbeatIntervalMs } = this.#core.config.settings;
     // The reply may still have to wait for a repair.
     if (needsFresh) return config.readRepair === "blocking" ? requestTimeoutMs / 2 : undefined;
     // The client has not asked for this wait, so it ends when the holder of the write would count as silent.
-    return afterStamp === undefined ? undefined : Math.min(requestTimeoutMs / 2, 2 * heartbeatIntervalMs);
+    return after === undefined ? undefined : Math.min(requestTimeoutMs / 2, 2 * heartbeatIntervalMs);
   }
 
   /** Creates the handlers for the answers to a read. After `patienceMs` it stops waiting if the level is met. */

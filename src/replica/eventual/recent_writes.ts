@@ -15,6 +15,7 @@ import { type Level, requiredCount } from "../../protocol/level.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
 import type { Stamp } from "../../versions/stamp.ts";
+import { compareVersions } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 
 /** A write is remembered for one to two generations. A generation ends after this time, or with this many keys. */
@@ -23,6 +24,7 @@ const GENERATION_KEYS_MAX = 8192;
 
 interface RecentWrite {
   readonly stamp: Stamp;
+  readonly origin: string;
   readonly acked: readonly ReplicaId[];
 }
 
@@ -50,28 +52,28 @@ export class RecentWrites {
     if (this.#isEmpty || this.#young.size >= GENERATION_KEYS_MAX) this.#beginGeneration();
     const storeKey = keyspace.storeKey(key);
     // The answers to concurrent writes arrive in any order.
-    if (version.stamp < (this.#find(storeKey)?.stamp ?? 0)) return;
-    this.#young.set(storeKey, { stamp: version.stamp, acked });
+    const known = this.#find(storeKey);
+    if (known !== undefined && compareVersions(version, known) < 0) return;
+    this.#young.set(storeKey, { stamp: version.stamp, origin: version.origin, acked });
   }
 
   /** The request, with an `after_stamp` if it could otherwise miss a recent write of its key. */
   addStamp(request: KeyRequest, keyspace: Keyspace, key: ByteString, level: Level): KeyRequest {
     if (this.#isEmpty) return request;
-    const stamp = request.op === "get"
-      ? this.stampForGet(keyspace, key, level)
-      : this.#find(keyspace.storeKey(key))?.stamp;
-    if (stamp === undefined || stamp <= (request.after_stamp ?? 0)) return request;
-    return { ...request, after_stamp: stamp };
+    const isGet = request.op === "get";
+    const write = isGet ? this.missableBy(keyspace, key, level) : this.#find(keyspace.storeKey(key));
+    if (write === undefined || write.stamp <= (request.after_stamp ?? 0)) return request;
+    return { ...request, after_stamp: write.stamp, ...(isGet && { after_origin: write.origin }) };
   }
 
-  /** The stamp that a get must wait for. It does not wait for a write that only silent replicas may have. */
-  stampForGet(keyspace: Keyspace, key: ByteString, level: Level): Stamp | undefined {
+  /** The write that a get must wait for. It does not wait for one that only silent replicas may have. */
+  missableBy(keyspace: Keyspace, key: ByteString, level: Level): RecentWrite | undefined {
     const write = this.#isEmpty ? undefined : this.#find(keyspace.storeKey(key));
     if (write === undefined) return undefined;
     const { selfId, peers } = this.#core;
     const overlaps = write.acked.length + requiredCount(level, keyspace.copies) > keyspace.copies;
     const isInReach = write.acked.some((id) => id === selfId || (peers.isAlive(id) && !peers.isSilent(id)));
-    return !overlaps && isInReach ? write.stamp : undefined;
+    return !overlaps && isInReach ? write : undefined;
   }
 
   get #isEmpty(): boolean {

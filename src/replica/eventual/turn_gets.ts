@@ -54,8 +54,8 @@ export class TurnGets {
     }
   }
 
-  #mayJoin({ keyspace, key, level, trace, causal, afterStamp }: ReadRequest): boolean {
-    const isPlain = trace === undefined && causal === UNTOLD && afterStamp === undefined;
+  #mayJoin({ keyspace, key, level, trace, causal, after }: ReadRequest): boolean {
+    const isPlain = trace === undefined && causal === UNTOLD && after === undefined;
     if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
     const { siblings, also } = keyspace.config;
     // Without a local copy the size of the value is unknown, and a large one would take a second round trip.

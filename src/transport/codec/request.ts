@@ -201,7 +201,11 @@ export function parseForwardable(input: Fields): ForwardedRequest | undefined {
   const request = input.op === "get"
     ? addStamps(parseKeyOperation("get", input), input)
     : parseOperation(input);
-  return request.ok ? request.value as ForwardedRequest : undefined;
+  if (!request.ok) return undefined;
+  const { op, after_origin } = input;
+  return (op === "get" && isString(after_origin)
+    ? { ...request.value, after_origin }
+    : request.value) as ForwardedRequest;
 }
 
 function parseWatch({ keyspace, key, prefix, after, wait_ms }: Fields): Result<Request, Failure> {

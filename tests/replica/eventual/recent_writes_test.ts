@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Receipt } from "../../../src/protocol/reply.ts";
 import type { Request } from "../../../src/protocol/request.ts";
+import { reaches } from "../../../src/replica/eventual/read_round.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 /** r4 has no copies. */
@@ -93,4 +94,13 @@ Deno.test("Without spread the writes of a key meet one coordinator, and the keys
     used.add(coordinators[0]!);
   }
   assertEquals(used.size, 3);
+});
+
+Deno.test("A write with the same stamp stands in for a recent write only if it wins over it", () => {
+  const held = [{ stamp: 7, origin: "r2.aa", value: "v" }];
+  assertEquals(["r1.aa", "r2.aa", "r3.aa"].map((origin) => reaches(held, { stamp: 7, origin })), [
+    true,
+    true,
+    false,
+  ]);
 });
