@@ -150,10 +150,10 @@ export class SimCluster implements AsyncDisposable {
     const run = new SimRun(scenario.value, options);
     const cluster = new SimCluster(run);
     for (const replica of run.replicas) replica.start();
-    const apart = (): SimReplica[] =>
-      run.replicas.filter((replica) => !replica.isReady || replica.isRecovering || !replica.seesAll);
-    await cluster.#until(() => apart().length === 0, START_MS_MAX);
-    const names = apart().map(({ id }) => id).join(", ");
+    const isApart = (replica: SimReplica): boolean =>
+      !replica.isReady || !replica.seesAll || replica.isRecovering;
+    await cluster.#until(() => !run.replicas.some(isApart), START_MS_MAX);
+    const names = run.replicas.filter(isApart).map(({ id }) => id).join(", ");
     if (names === "") return cluster;
     throw new Error(
       `${names} did not start and connect to all other replicas within ${START_MS_MAX} ms; ` +

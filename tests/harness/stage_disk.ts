@@ -22,10 +22,40 @@ import { mergeOf } from "../../src/replica/merge.ts";
 import { writeBytes } from "../../src/storage/log/frame.ts";
 import { segmentBytesMin } from "../../src/storage/log/wal.ts";
 
+/** A map that also keeps its keys in order. */
+class Entries extends Map<ByteString, Uint8Array> {
+  readonly sortedKeys: ByteString[] = [];
+
+  override set(key: ByteString, value: Uint8Array): this {
+    if (!this.has(key)) this.sortedKeys.splice(this.countBelow(key), 0, key);
+    return super.set(key, value);
+  }
+
+  override delete(key: ByteString): boolean {
+    if (this.has(key)) this.sortedKeys.splice(this.countBelow(key), 1);
+    return super.delete(key);
+  }
+
+  override clear(): void {
+    this.sortedKeys.length = 0;
+    super.clear();
+  }
+
+  countBelow(key: ByteString): number {
+    let [low, high] = [0, this.sortedKeys.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.sortedKeys[middle]! < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
 /** The durable entries, and the writes that are not yet synced. */
 export class StageDisk implements Store {
   /** The durable entries. */
-  readonly entries = new Map<ByteString, Uint8Array>();
+  readonly entries = new Entries();
   /** The file of the configuration. */
   configuration: Uint8Array | undefined;
   /** While true, writes wait for `sync`. Reads are still answered. */
@@ -45,7 +75,8 @@ export class StageDisk implements Store {
     get: (key) => this.entries.get(key),
     scan: (range) => scan(this.entries, range),
     snapshot: () => {
-      const entries = new Map(this.entries);
+      const entries = new Entries();
+      for (const [key, value] of this.entries) entries.set(key, value);
       return { get: (key) => entries.get(key), scan: (range) => scan(entries, range), end: () => {} };
     },
   };
@@ -108,7 +139,7 @@ export class StageDisk implements Store {
 
   /** The keys on disk with this prefix: `h` for hints, `o` for owed records, `d` for data. */
   keys(prefix: string): string[] {
-    return [...this.entries.keys()].filter((key) => key.startsWith(prefix)).sort();
+    return this.entries.sortedKeys.filter((key) => key.startsWith(prefix));
   }
 
   #merged(writes: readonly StoreWrite[]): StoreResult {
@@ -126,11 +157,8 @@ export class StageDisk implements Store {
   }
 }
 
-function scan(
-  all: ReadonlyMap<ByteString, Uint8Array>,
-  { begin, end, countMax, bytesMax }: EntryRange,
-): EntryPage {
-  const keys = [...all.keys()].filter((key) => key >= begin && key < end).sort();
+function scan(all: Entries, { begin, end, countMax, bytesMax }: EntryRange): EntryPage {
+  const keys = all.sortedKeys.slice(all.countBelow(begin), all.countBelow(end));
   const entries: StoreWrite[] = [];
   let bytes = 0;
   for (const key of keys) {

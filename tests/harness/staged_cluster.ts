@@ -1,5 +1,6 @@
 /** Several replicas in a test, which delivers the messages between them. @module */
 import type { Message } from "../../src/messages/envelope.ts";
+import { deepCopy } from "./deep_copy.ts";
 import { configOf, ReplicaStage, type StageOptions } from "./replica_stage.ts";
 
 /** A message in transit. */
@@ -78,7 +79,7 @@ export class StagedCluster {
       for (const carried of sent) {
         if (this.#down.has(carried.from) || this.#down.has(carried.to) || !this.isCarried(carried)) continue;
         // A Raft group may still have members that have left the cluster.
-        this.stages.get(carried.to)?.deliver(carried.from, structuredClone(carried.message));
+        this.stages.get(carried.to)?.deliver(carried.from, deepCopy(carried.message));
       }
     }
   }

@@ -9,6 +9,7 @@ import { isDefinite } from "../../src/protocol/failure.ts";
 import type { GroupStatus } from "../../src/protocol/status.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import type { Message } from "../../src/messages/envelope.ts";
+import { deepCopy } from "./deep_copy.ts";
 import { ReplicaStage } from "./replica_stage.ts";
 
 const STEP_MS = 10;
@@ -169,7 +170,7 @@ export class StrongPlay {
     this.#carried = this.#carried.filter(({ atMs }) => atMs > this.#nowMs);
     for (const { from, to, message, lives } of due) {
       if (this.#down.has(from) || this.#down.has(to) || lives !== this.#livesOf(from, to)) continue;
-      this.#stage(to).deliver(from, structuredClone(message));
+      this.#stage(to).deliver(from, deepCopy(message));
     }
     for (const [from, stage] of this.#stages) {
       if (this.#down.has(from)) continue;

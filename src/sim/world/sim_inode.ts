@@ -113,6 +113,7 @@ export class SimInode {
   settle(captured: Captured): void {
     this.#syncs = this.#syncs.filter((other) => other !== captured);
     this.#durableSize = Math.max(this.#durableSize, captured.size);
+    this.#durable = grown(this.#durable, captured.size);
     this.#settledCount++;
     for (const [sector, bytes] of captured.sectors) {
       this.#settledAt.set(sector, this.#settledCount);

@@ -269,7 +269,8 @@ export class SimReplica implements SimEndpoint {
 
   /** Whether this process sees all other replicas as alive and not recovering. */
   get seesAll(): boolean {
-    return this.#machine?.status().peers.every(({ alive, recovering }) => alive && !recovering) ?? false;
+    const peers = this.#machine?.status({ isBrief: true }).peers;
+    return peers?.every(({ alive, recovering }) => alive && !recovering) ?? false;
   }
 
   start(): void {
