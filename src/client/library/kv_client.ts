@@ -19,7 +19,7 @@ import type {
   WireKey,
 } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
-import { show, unknownField, wrongField } from "../../protocol/fields.ts";
+import { isFields, show, unknownField, wrongField } from "../../protocol/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { expiringIncrement } from "../counter.ts";
 import { deleteShown } from "../delete.ts";
@@ -308,7 +308,11 @@ export class KvClient implements AsyncDisposable {
     const unknown = unknownField(transaction, ["if", "then", "else"], "the transaction");
     if (unknown !== undefined) throw new QuartetError(unknown);
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
-    const lists = { if: conditions, then: withTtlMs(then), else: withTtlMs(otherwise) };
+    const lists = {
+      if: mapped(conditions, copied),
+      then: mapped(then, toWire),
+      else: mapped(otherwise, toWire),
+    };
     return await this.#transact(lists, this.#checked("transaction", options));
   }
 
@@ -782,7 +786,7 @@ function expectationOf(expected: string | undefined | Expectation | Reading): Ex
   // A reading of a missing key has only the key. A condition of a transaction has more.
   const isMissing = key !== undefined && value === undefined && version === undefined &&
     !("exists" in expected);
-  return isMissing ? { absent: true } : expected as Expectation;
+  return isMissing ? { absent: true } : copied(expected as Expectation);
 }
 
 function bytesOf(value: ArrayBufferView | ArrayBuffer): Uint8Array {
@@ -820,14 +824,21 @@ function ttlMsOf(options: Pick<PutOptions, "ttl" | "ttl_ms">): number | undefine
   throw new QuartetError(ttl.failure);
 }
 
-/** Replaces each `ttl` with `ttl_ms`. Leaves invalid input unchanged, so that the replica reports it. */
-function withTtlMs(operations: readonly Operation[]): readonly WireOperation[] {
-  if (!Array.isArray(operations)) return operations;
-  return operations.map((operation) => {
-    if (operation?.ttl === undefined) return operation;
-    const { ttl: _, ...put } = operation;
-    return { ...put, ttl_ms: ttlMsOf(operation) };
-  });
+/** Leaves what is no array unchanged, so that the replica reports it. */
+function mapped<From, To>(list: readonly From[], convert: (item: From) => To): readonly To[] {
+  return Array.isArray(list) ? list.map(convert) : list as never;
+}
+
+/** A request may be sent later, or again. By then the program may have changed the object that it passed. */
+function copied<T>(given: T): T {
+  return isFields(given) ? { ...given } : given;
+}
+
+/** Replaces `ttl` with `ttl_ms`. */
+function toWire(operation: Operation): WireOperation {
+  if (!isFields(operation) || !("ttl" in operation) || operation.ttl === undefined) return copied(operation);
+  const { ttl: _, ...put } = operation;
+  return { ...put, ttl_ms: ttlMsOf(operation) };
 }
 
 /** Calls a function once the caller's `await` is linked to the result, so that the stack of an error names the caller. */

@@ -56,7 +56,7 @@ export class CallLog {
     return (request, source) => {
       const call = this.#add(client, request, source);
       return (answer) => {
-        if (call !== undefined) call.end = { atMs: this.nextMs(), answer };
+        if (call !== undefined) call.end = { atMs: this.nextMs(), answer: copyOf(answer) };
       };
     };
   }
@@ -92,6 +92,11 @@ export class CallLog {
     if (!this.#sessions.has(session)) this.#sessions.set(session, `s${this.#sessions.size + 1}`);
     return this.#sessions.get(session)!;
   }
+}
+
+/** The application gets parts of a reply, and may change them. jsdom has no `structuredClone`. */
+function copyOf(answer: ObservedAnswer): ObservedAnswer {
+  return answer.ok ? JSON.parse(JSON.stringify(answer)) : answer;
 }
 
 function isLogged(request: Request): request is LoggedRequest {

@@ -45,7 +45,7 @@ function effectOf(operation: Operation, { value, version, created }: OperationRe
     case "delete":
       return { key, found: undefined, written: {} };
     case "increment": {
-      const found = created ? {} : { value: String(BigInt(value!) - BigInt(operation.by)) };
+      const found = created ? {} : { value: String(BigInt(value!) - BigInt(operation.by ?? 1)) };
       return { key, found, written: { value, version } };
     }
   }

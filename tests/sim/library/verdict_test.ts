@@ -33,6 +33,9 @@ const STALE_READS: Record<string, (kv: KvClient) => Promise<unknown>> = {
   "getJson through a handle": (kv) => kv.keyspace("main", ONE).getJson("old"),
   "batch": (kv) => kv.batch([{ op: "get", key: "old" }, { op: "get", key: "none" }], ONE),
   "scan": (kv) => Array.fromAsync(kv.scan("old", ONE)),
+  "scan whose entries the application changes": async (kv) => {
+    for await (const entry of kv.scan("old", ONE)) Object.assign(entry, { value: "2" });
+  },
   "listing of keys": (kv) => Array.fromAsync(kv.keys("old", ONE)),
   "count that misses a key": (kv) => kv.count("new", ONE),
 };
@@ -193,6 +196,26 @@ Deno.test("Writes in progress may have happened, and an open increment cannot be
   const increment = kv.increment("a");
   assertVerdict(cluster, "linearizable", "unknown", "increment");
   await Promise.all([...writes, increment]);
+  assertVerdict(cluster, "linearizable", "ok");
+});
+
+Deno.test("An application may change the objects that it has passed or received", async () => {
+  await using cluster = await start({ mode: "strong" });
+  const kv = await cluster.connect();
+  const [put, expectation] = [{ op: "put" as const, key: "", value: "1" }, { value: "1" }];
+  const condition = { key: "", absent: true as const };
+  await Promise.all(["a", "b"].map((key) => {
+    put.key = condition.key = key;
+    return kv.transaction({ if: [condition], then: [put] });
+  }));
+  const swap = kv.cas("a", expectation, "2");
+  expectation.value = "other";
+  await swap;
+  // JavaScript can leave out `by`, and ignores `readonly`.
+  const { results } = await kv.transaction({ then: [{ op: "increment", key: "b" } as never] });
+  (results as unknown[]).pop();
+  for await (const entry of kv.scan("")) Object.assign(entry, { key: "x", value: {} });
+  assertEquals([await kv.get("a"), await kv.get("b")], ["2", "2"]);
   assertVerdict(cluster, "linearizable", "ok");
 });
 
