@@ -9,6 +9,7 @@ import {
   type SetAside,
   setAside,
   setAsideIfOtherCluster,
+  setAsideIfUnknownCluster,
 } from "../../src/backup/files/replacement.ts";
 import type { Reading } from "../../src/backup/read.ts";
 
@@ -126,3 +127,17 @@ directoryTest(
     assertEquals(await backUp("y"), ["b.new-4", "b.new-2"]);
   },
 );
+
+directoryTest("A backup that does not tell its cluster is kept, once", async (directory) => {
+  const old = Deno.readFileSync(`${directory}/b`);
+  await writeBackup(`${directory}/next`, {}, ["a"], { epochs: ["first"] });
+  for (const expected of [`${directory}/b.kept-1`, undefined]) {
+    using next = Deno.openSync(`${directory}/next`);
+    using present = Deno.openSync(`${directory}/b`);
+    using draft = Draft.for(`${directory}/b`);
+    draft.append(Deno.readFileSync(`${directory}/next`));
+    assertEquals((await setAsideIfUnknownCluster(present, draft, await verifyBackup(next)))?.path, expected);
+    await draft.publish();
+  }
+  assertEquals(Deno.readFileSync(`${directory}/b.kept-1`), old);
+});

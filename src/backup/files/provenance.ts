@@ -27,6 +27,11 @@ export function isSameCluster(one: Described, other: Described): boolean {
   return a.epochs.some((epoch) => b.epochs.includes(epoch));
 }
 
+/** Whether a backup can be told from that of another cluster with the same name and addresses. */
+export function hasProvenance(backup: Described): boolean {
+  return provenanceIn(backup) !== undefined;
+}
+
 export function clusterNameIn({ configuration }: Described): string {
   return isFields(configuration) ? String(configuration.cluster) : "";
 }

@@ -13,7 +13,7 @@ import { basename, dirname } from "@std/path";
 import { type Contents, listedHead, listedKeyspaces, type Saved, verifyBackup } from "./backup_file.ts";
 import { leftOutBetween, leftOutLines, lossBetween } from "./coverage.ts";
 import { attempt, type Draft } from "./draft.ts";
-import { clusterNameIn, isSameCluster } from "./provenance.ts";
+import { clusterNameIn, hasProvenance, isSameCluster } from "./provenance.ts";
 
 /** Why both files are kept, and where. */
 export interface SetAside {
@@ -59,6 +59,18 @@ export async function setAsideIfOtherCluster(
     ? `a backup of another cluster that is also named "${name}"`
     : `a backup of cluster "${name}", not of "${next.config.cluster}"`;
   return await keepBoth(draft, { loss, isAlarm: true, isOfOtherCluster: true });
+}
+
+/** Keeps `old` under another name if it does not say which cluster it is of, as in 0.5.0 and earlier. */
+export async function setAsideIfUnknownCluster(
+  old: Deno.FsFile,
+  draft: Draft,
+  next: Contents,
+): Promise<SetAside | undefined> {
+  const head = await listedHead(old);
+  if (head === undefined || hasProvenance(head) || !hasProvenance(next.head)) return undefined;
+  const loss = "a backup by an earlier release, which may be of another cluster with the same addresses";
+  return await keepBoth(draft, { loss, isAlarm: false });
 }
 
 async function keepBoth(draft: Draft, reason: Omit<SetAside, "path" | "earlier">): Promise<SetAside> {

@@ -13,6 +13,7 @@ import {
   type SetAside,
   setAside,
   setAsideIfOtherCluster,
+  setAsideIfUnknownCluster,
 } from "../../../backup/files/replacement.ts";
 import { InputError } from "../../../backup/files/text.ts";
 import { isPassing } from "../../../backup/cluster.ts";
@@ -153,6 +154,7 @@ async function backUp(
     // --replace is about the size of the backup. It does not confirm a cluster that the user has not named.
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
     if (old && !replace) aside ??= await setAside(old, draft, contents);
+    if (old && job.call.isGuessed) aside ??= await setAsideIfUnknownCluster(old, draft, contents);
     return [contents, draft.size, aside] as const;
   });
   if (aside !== undefined) await finishSetAside(job, aside);
