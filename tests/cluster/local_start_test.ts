@@ -74,6 +74,11 @@ Deno.test({
       /^error: --local 3: the cluster in quartet-local has 4 replicas; start it with .* replica --local 4, or remove it with its data: rm -r quartet-local\n$/,
     );
     const second = await machine.start(here, ["replica", "--local", "4"], "Ctrl-C");
+    await machine.quartet(here, "replica", "--local", "kill", "r1", "r2", "r3", "r4");
+    const unreached = (await machine.run(here, "sh", "-c", get)).stderr;
+    const [, start = ""] = /running\? (.*) starts it\.\n$/.exec(unreached) ?? [];
+    assertMatch(start, /replica --local start$/, unreached);
+    assertEquals((await machine.run(here, "sh", "-c", start)).code, 0);
     assertEquals((await machine.run(here, "sh", "-c", get)).stdout, "hello\n");
     const elsewhere = await machine.quartet(here, "replica", "--local", "stop", "--data", "scratch");
     assertEquals(elsewhere.code, 64, "a second directory would share the ports in the cluster file");

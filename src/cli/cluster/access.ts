@@ -17,7 +17,6 @@ import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
 import type { OwnCluster } from "./own_cluster.ts";
 import { presentCluster } from "./present.ts";
-import { WIRE_PORT } from "./new_file.ts";
 import {
   findRunningCluster,
   findServicePorts,
@@ -113,7 +112,7 @@ async function searchedAccess(search: Search): Promise<Access> {
   const own = await (await import("./own_cluster.ts")).findOwnCluster();
   if (own?.isInParent) return await ownAccess(own, search);
   const servicePorts = await findServicePorts(own?.openPaths ?? []);
-  if (own?.hasDefaultPort && !servicePorts.includes(WIRE_PORT)) return await ownAccess(own, search);
+  if (own?.hasDefaultPort && servicePorts.length === 0) return await ownAccess(own, search);
   const credentials = await credentialsIn(flags, undefined);
   const running = await findRunningCluster({
     credentials,
@@ -317,6 +316,9 @@ async function startAdvice(
   { local, secrets = "" }: Invocation,
 ): Promise<string | undefined> {
   if (remoteMember(members) !== undefined) return undefined;
+  if (local?.hasSupervisor) {
+    return `${secrets}${typedProgram()} replica --local start${local.words} starts it`;
+  }
   // `deno task` works only in the source repository. An installed command usually runs in another directory.
   const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
   const command = hasTasks && path !== LOCAL_FILE
