@@ -10,13 +10,14 @@ export function readableId(id: string): string {
 }
 
 /**
- * A sentence with readable names. Text in double quotes, such as a key or a value, stays as it is. The dashboard's
+ * A sentence with readable names. Text in quotes, such as a key or a value, stays as it is. The dashboard's
  * script contains the source of this function, so it must use nothing else.
  */
 export function withReadableIds(text: string): string {
   if (!/_\d{5}/.test(text)) return text;
-  // Quoted text, or an id that is not part of a path or of a longer name.
-  const pattern = /"(?:[^"\\]|\\.)*"|(?<![\w/\\-])(\d{3}-\d{3}-\d{3}-\d{3}|localhost)_(\d{5})(?![\w/\\-])/g;
+  // Quoted text, or an id that is not part of a path, of a file name or of a longer name.
+  const pattern =
+    /"(?:[^"\\]|\\.)*"|(?<!\w)'[^']*'|(?<![\w/\\-])(\d{3}-\d{3}-\d{3}-\d{3}|localhost)_(\d{5})(?![\w/\\-]|\.\w*[g-z])/g;
   return text.replace(pattern, (found, host: string | undefined, port: string) => {
     if (host === undefined) return found;
     const name = host === "localhost" ? host : host.split("-").map(Number).join(".");

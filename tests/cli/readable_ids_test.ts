@@ -1,6 +1,7 @@
 /** People read and type addresses where a cluster without a file has padded ids. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { withReadableIds } from "../../src/base/readable_ids.ts";
+import { quoteWord } from "../../src/cli/console/words.ts";
 import { formatTable } from "../../src/cli/text/table.ts";
 import { idsIn } from "../../src/cli/view/cluster.ts";
 
@@ -11,8 +12,16 @@ Deno.test("A sentence names members by address, and keeps quoted text, paths and
     withReadableIds(`${ONE} is down, by ${TWO}.9f3a`),
     "127.0.0.1:8081 is down, by localhost:3000.9f3a",
   );
-  const kept = `key "${ONE}" in data/${ONE} on node_00001`;
+  const kept = `key "${ONE}" in data/${ONE} on node_00001, saved as ${TWO}.backup`;
   assertEquals(withReadableIds(kept), kept);
+});
+
+Deno.test("A key that looks like an id stays as it is in a printed command", () => {
+  const lines = [TWO, `$${ONE}`].map((key) => `${ONE}'s keys: continue with --after ${quoteWord(key)}`);
+  assertEquals(lines.map(withReadableIds), [
+    `127.0.0.1:8081's keys: continue with --after '${TWO}'`,
+    `127.0.0.1:8081's keys: continue with --after '$${ONE}'`,
+  ]);
 });
 
 Deno.test("A table is aligned for the names that it shows, and keeps its keys", () => {
@@ -25,4 +34,5 @@ Deno.test("A table is aligned for the names that it shows, and keeps its keys", 
 Deno.test("A member is named by its address or by its id", () => {
   assertEquals(idsIn("127.0.0.1:8081,LocalHost:3000", [ONE, TWO, "r1"]), [ONE, TWO]);
   assertEquals(idsIn(`${ONE},r1`, [ONE, TWO, "r1"]), [ONE, "r1"]);
+  assertThrows(() => idsIn("127.0.0.1:18081", [ONE]), Error, '"127.0.0.1:18081" is not a replica');
 });

@@ -1,4 +1,5 @@
 /** Pure functions that edit a parsed cluster file. The caller validates the result. @module */
+import { readableId } from "../../base/readable_ids.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import type { ClusterTable } from "../../config/agreed.ts";
@@ -37,7 +38,9 @@ export function withoutMember(content: ClusterTable, id: string): Result<Cluster
   const members = tablesIn(content, "replica");
   const staying = members.filter((member) => member.id !== id);
   if (staying.length === members.length) {
-    return fail(`"${id}" is not a replica; known: ${members.map((member) => member.id).join(" ")}`);
+    return fail(
+      `"${readableId(id)}" is not a replica; known: ${members.map((member) => member.id).join(" ")}`,
+    );
   }
   return ok({ ...content, replica: staying });
 }

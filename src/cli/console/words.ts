@@ -6,6 +6,7 @@
  * rejected, and the error shows how to quote the text.
  * @module
  */
+import { withReadableIds } from "../../base/readable_ids.ts";
 import { parseLevel } from "../../protocol/level.ts";
 import { UsageError } from "../text/arguments.ts";
 import { cut } from "../text/table.ts";
@@ -77,7 +78,8 @@ const PLAIN_WORD = /^[\p{L}\p{M}\p{N}_:.@%+,/-][\p{L}\p{M}\p{N}_:.@%+,/=-]*$/u;
 
 /** Quotes a word so that `splitWords`, bash and zsh read it unchanged. */
 export function quoteWord(word: string): string {
-  if (PLAIN_WORD.test(word)) return word;
+  // Without quotes, a word that looks like the id of a replica would be printed as an address.
+  if (PLAIN_WORD.test(word) && withReadableIds(word) === word) return word;
   if (/\p{Cc}/u.test(word)) {
     const text = word.replaceAll(/[\\']/g, "\\$&").replaceAll(/\p{Cc}/gu, (character) => {
       return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

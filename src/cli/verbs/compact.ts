@@ -1,4 +1,5 @@
 /** `compact`: makes replicas give back the disk space of deleted, expired and replaced values now. @module */
+import { readableId } from "../../base/readable_ids.ts";
 import { typedId } from "../text/typed_id.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { ask } from "../../client/ask.ts";
@@ -59,7 +60,7 @@ async function compact(call: Call, named: readonly string[]): Promise<number> {
   const ids: readonly string[] = cluster.value.members.map(({ id }) => id);
   const unknown = named.find((id) => !ids.includes(id));
   if (unknown !== undefined) {
-    throw new UsageError(`there is no replica "${printable(unknown)}"; known: ${ids.join(" ")}`);
+    throw new UsageError(`there is no replica "${printable(readableId(unknown))}"; known: ${ids.join(" ")}`);
   }
   const answers: CompactAnswer[] = [];
   // The replicas are asked in turn, so that only one of them is slowed down at a time.

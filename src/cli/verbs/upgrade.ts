@@ -1,4 +1,5 @@
 /** `upgrade`: ends an upgrade from an earlier release. @module */
+import { readableId } from "../../base/readable_ids.ts";
 import { typedId } from "../text/typed_id.ts";
 import { fail, ok } from "../../base/failure.ts";
 import { membersOf } from "../../config/agreed.ts";
@@ -46,7 +47,7 @@ EXAMPLES
         const wrong = gone.find((id) => !members.includes(id));
         return wrong === undefined
           ? ok(current.content)
-          : fail(`"${wrong}" is not a replica; known: ${members.join(" ")}`);
+          : fail(`"${readableId(wrong)}" is not a replica; known: ${members.join(" ")}`);
       }, { ...changeOptions(flags), isAgreed: true, isUpgrade: true, gone });
     };
   },

@@ -1,4 +1,5 @@
 /** Asks replicas for their status, their keyspaces, and their stored versions. @module */
+import { readableId } from "../../base/readable_ids.ts";
 import { typedId } from "../text/typed_id.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
@@ -57,7 +58,9 @@ export function idsIn(word: string, members: readonly string[]): string[] {
   const wanted = word.split(",").map(plainWord).map(typedId);
   const unknown = wanted.find((id) => !members.includes(id));
   if (unknown !== undefined) {
-    throw new UsageError(`"${unknown}" is not a replica of this cluster; known: ${members.join(",")}`);
+    throw new UsageError(
+      `"${readableId(unknown)}" is not a replica of this cluster; known: ${members.join(",")}`,
+    );
   }
   return members.filter((id) => wanted.includes(id));
 }
