@@ -63,6 +63,10 @@ for key, outcomes in counts.items():
     value = int(idle.call("get", keyspace="ledger", key=key)["value"])
     assert outcomes[-1] and sum(outcomes) <= value <= len(outcomes), (key, value, outcomes)
 
+idle.call("put_many", entries=[["x", "1"], ["y", "2"]])
+assert idle.call("get_many", keys=["x", "y"])["ok"]
+cursor = idle.call("watch", keyspace="ledger", prefix="quiet/")["next"]
+assert idle.call("watch", keyspace="ledger", prefix="quiet/", after=cursor, wait_ms=5500)["changes"] == []
 assert "value" not in idle.call("get", key="missing")
 try:
     idle.call("put", keyspace="missing", key="k", value="v")
