@@ -3,6 +3,7 @@
  * they mention. The order of tables means nothing.
  * @module
  */
+import { isFields } from "../protocol/fields.ts";
 import type { ClusterTable } from "./agreed.ts";
 
 /**
@@ -41,12 +42,19 @@ export function withEdits(content: ClusterTable, edits: readonly Edit[]): Cluste
 
 /** Removes `leader_lease = false`, because releases before 0.6.0 cannot start with that key. */
 export function withoutUnusedKeys(content: ClusterTable): ClusterTable {
-  const tables = Object.entries((content.keyspace ?? {}) as Record<string, ClusterTable | null>);
-  const isUnused = (table: ClusterTable | null): boolean =>
-    table?.mode === "strong" && table.leader_lease === false;
-  if (!tables.some(([, table]) => isUnused(table))) return content;
+  return withoutLeases(content, (table) => table.mode === "strong" && table.leader_lease === false);
+}
+
+/** Removes `leader_lease` from all keyspaces, or from those that match. */
+export function withoutLeases(
+  content: ClusterTable,
+  matches = (table: ClusterTable): boolean => "leader_lease" in table,
+): ClusterTable {
+  const tables = Object.entries((content.keyspace ?? {}) as Record<string, unknown>);
+  const isMatch = (table: unknown): table is ClusterTable => isFields(table) && matches(table);
+  if (!tables.some(([, table]) => isMatch(table))) return content;
   const without = ({ leader_lease: _, ...rest }: ClusterTable): ClusterTable => rest;
-  const keyspace = tables.map(([name, table]) => [name, isUnused(table) ? without(table!) : table]);
+  const keyspace = tables.map(([name, table]) => [name, isMatch(table) ? without(table) : table]);
   return { ...content, keyspace: Object.fromEntries(keyspace) };
 }
 

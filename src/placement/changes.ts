@@ -5,7 +5,7 @@
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type ClusterTable, configOf, isWithout, membersOf, memberTables } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
-import { withoutUnusedKeys } from "../config/edits.ts";
+import { withoutLeases, withoutUnusedKeys } from "../config/edits.ts";
 import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Agreed, Grant } from "../protocol/agreed.ts";
@@ -80,7 +80,9 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
     ...lasting,
   };
   const isHandingOver = step === "hand over" && movesKeys(withDropped(first, counting, agreed), old);
-  if (isHandingOver && !moves) return ok({ content, former, step, ...leavingOf(agreed), ...rest });
+  // Only the placement of `former` counts. With a lease in it, 0.5.0 could not return until the move has ended.
+  const movingFrom = (table: ClusterTable): Agreed => ({ content, former: withoutLeases(table), ...rest });
+  if (isHandingOver && !moves) return ok({ ...movingFrom(former), step, ...leavingOf(agreed) });
   if (isHandingOver && !change.gone?.some((id) => counting.members.some((member) => member.id === id))) {
     return fail(
       "the last move has not ended: former replicas are still handing over their writes; " +
@@ -89,8 +91,8 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
   }
   const leaving = leavingOf(agreed, isHandingOver ? memberTables(former) : []);
   // A step follows even if no keys move, because keys that a cancelled move has copied are deleted after it.
-  if (!moves) return ok({ content, former: before, step: "hand over", ...leaving, ...rest });
-  return ok({ content, former: withCreated(before, next, dropped), step: "copy", ...leaving, ...rest });
+  if (!moves) return ok({ ...movingFrom(before), step: "hand over", ...leaving });
+  return ok({ ...movingFrom(withCreated(before, next, dropped)), step: "copy", ...leaving });
 }
 
 /** The configuration remembers this many purged names. */

@@ -60,3 +60,19 @@ Deno.test("A lease is refused until all members are known to run 0.6.0, and swit
   assertEquals([refusalOf(off, on, { mayBeOld: false }), refusalOf(on, off)], [undefined, undefined]);
   assertEquals(afterChange(on, { content: ledger({ leader_lease: false }) }), { ok: true, value: off });
 });
+
+Deno.test("A lease that is switched off during a move leaves no key behind", () => {
+  const ledger = (ids: string, { leader_lease = true } = {}): Agreed["content"] => ({
+    ...contentOf(ids),
+    keyspace: { main: { mode: "strong", leader_lease } },
+  });
+  const moving = afterChange({ content: ledger("r1 r2") }, { content: ledger("r1 r2 r3") });
+  assert(moving.ok);
+  for (const step of ["copy", "hand over"] as const) {
+    const off = afterChange({ ...moving.value, step }, {
+      content: ledger("r1 r2 r3", { leader_lease: false }),
+    });
+    assert(off.ok && off.value.step === step);
+    assert(!JSON.stringify(off.value).includes("leader_lease"), JSON.stringify(off.value));
+  }
+});

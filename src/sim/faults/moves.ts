@@ -1,4 +1,5 @@
 /** An operator who changes the configuration by requests, and starts the replicas that it gains. @module */
+import { withoutLeases } from "../../config/edits.ts";
 import { LEASE_ADVICE } from "../../placement/guards.ts";
 import type { Random } from "../../base/random.ts";
 import { type ClusterTable, membersOf, memberTables, votersOf } from "../../config/agreed.ts";
@@ -123,7 +124,9 @@ export class Moves {
           ? result.failure
           : undefined;
         // A replica that its peers refuse cannot tell its release. The operator follows the advice.
-        if (refusal?.advice === LEASE_ADVICE) return this.#ask(this.#open = withoutLeases(change));
+        if (refusal?.advice === LEASE_ADVICE) {
+          return this.#ask(this.#open = { ...change, content: withoutLeases(change.content) });
+        }
         if (result.ok || refusal && !change.gone?.length) return void (this.#open = undefined);
         // A lost machine must be removed, even if a move has to end first, or a keyspace cannot be created.
         const next = this.#open = refusal ? withoutRefused(change, refusal.message) : change;
@@ -132,12 +135,6 @@ export class Moves {
     });
     if (!isSent) retry();
   }
-}
-
-function withoutLeases(change: Change): Change {
-  const tables = Object.entries(change.content.keyspace as Record<string, ClusterTable>);
-  const keyspace = Object.fromEntries(tables.map(([name, { leader_lease: _, ...table }]) => [name, table]));
-  return { ...change, content: { ...change.content, keyspace } };
 }
 
 /** The change without the keyspaces that a refusal names, because their old data is in the way. */
