@@ -8,10 +8,11 @@ import type { Part } from "../../../backup/read.ts";
 import { type Comparison, type Crowding, hasKeys, type Written } from "../../../backup/write.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { type ClusterTable, configOf, contentHash } from "../../../config/agreed.ts";
-import { withoutUnusedKeys } from "../../../config/edits.ts";
+import { withoutLeases, withoutUnusedKeys } from "../../../config/edits.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
 import { problemsText } from "../../../config/table.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
+import { isDefinite } from "../../../protocol/failure.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { changeBesideMove } from "../../cluster/change.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
@@ -416,15 +417,25 @@ async function recordRestores(
 ): Promise<void> {
   if (restores.length === 0) return;
   const base = await newestConfiguration(job.call);
-  const changed = !base.ok ? base : await changeBesideMove(
-    { ...job.call, timeoutMs: Math.max(CHANGE_MS, job.cluster.patienceMs) },
-    base.value,
-    {
-      content: withoutUnusedKeys(withKeyspaces(base.value.content, tables)),
+  if (!base.ok) throw new QuartetError(base.failure);
+  const change = (created: ClusterTable): ReturnType<typeof changeBesideMove> =>
+    changeBesideMove({ ...job.call, timeoutMs: Math.max(CHANGE_MS, job.cluster.patienceMs) }, base.value, {
+      content: withoutUnusedKeys(withKeyspaces(base.value.content, created)),
       restores: Object.fromEntries(restores),
-    },
-  );
-  if (!changed.ok) throw new QuartetError(changed.failure);
+    });
+  const changed = await change(tables);
+  if (changed.ok) return;
+  // A lease is refused while a member may run an earlier release, and the keys matter more.
+  const leased = Object.keys(tables).filter((name) => (tables[name] as ClusterTable).leader_lease);
+  if (leased.length === 0 || !isDefinite(changed.failure)) throw new QuartetError(changed.failure);
+  const plain = await change(withoutLeases({ keyspace: tables }).keyspace as ClusterTable);
+  if (!plain.ok) throw new QuartetError(plain.failure);
+  for (const name of leased) {
+    job.note(
+      `warning: the cluster has refused the lease of ${name}; when all members are upgraded, run ` +
+        `quartet client setting ${name}.leader_lease true`,
+    );
+  }
 }
 
 async function cancel(job: Job): Promise<void> {
