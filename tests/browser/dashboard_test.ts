@@ -342,6 +342,10 @@ dashboardTest("A request of the dashboard has the keyspace, level, key and value
   await sees(page, ".keys .newest", "eggs | milk");
   await press(page, "cart");
   await sees(page, "#about-value", "the latest of 2 siblings. Put adds a sibling");
+  // The context of this put covers neither of them.
+  await field(page, "Value").fill("tea");
+  await press(page, "Put");
+  await sees(page, "#about-value", "the latest of 3 siblings. Put adds a sibling");
   await press(page, "Delete");
   await sees(page, "#receipt", /^ok/);
   assertMatch((await cluster.client("--keyspace", "pairs", "get", "cart", "--json")).stdout, /not_found/);

@@ -38,7 +38,8 @@ function follow(base) {
   const isNews = base.name !== polledName;
   polledName = base.name;
   if (draft.base !== undefined && (isEdited(draft) || !isNews)) return;
-  update({ draft: { ...draft, base }, isLoading: false });
+  const context = base.name === draft.base?.name ? draft.context : undefined;
+  update({ draft: { ...draft, base, context }, isLoading: false });
   // Whoever has typed a key and moved to the empty field is about to type a whole value.
   const field = document.activeElement;
   if (field instanceof HTMLTextAreaElement && !draft.base && !draft.edit && !isLoading) field.select();
@@ -164,7 +165,9 @@ function sendWrite(method, target, draft, isStrong) {
   /** @type {Record<string, string>} */
   const condition = stamp === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${stamp}"` };
   const headers = isStrong ? condition : {};
-  if (method === "DELETE") return isStrong ? ask(method, target, { headers }) : deleteKey(target, context);
+  if (method === "DELETE" && isStrong) return ask(method, target, { headers });
+  // The context may cover fewer siblings than the form shows.
+  if (method === "DELETE") return deleteKey(target, hasSiblings() ? undefined : context);
   const body = { value: storedText(shownField(draft)), context, ...ttlFields(ttl, base) };
   return ask(method, target, { body, headers });
 }
@@ -190,7 +193,7 @@ async function deleteKey(target, context) {
  * @type {(method: "PUT" | "DELETE", answer: KeyAnswer, sent: Draft) => Partial<Draft>}
  */
 function draftAfter(method, { json, error }, sent) {
-  const context = (error ?? json).context ?? sent.context;
+  const context = json?.beside ? undefined : (error ?? json).context ?? sent.context;
   if (error) return { context };
   if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]) };
   const { edit, ttl } = state.draft;

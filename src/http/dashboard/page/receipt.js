@@ -36,6 +36,7 @@ function receiptParts(reply, verb) {
   return [
     "ok",
     `${verb} ${acked.join(" ")} (${level} of ${copies})`,
+    reply.lease && "by lease",
     value !== undefined && `got ${JSON.stringify(value.slice(0, RECEIPT_VALUE_CHARS))}${rest}`,
     siblings && `${siblings.length} siblings`,
     reply.superseded_by && "a later write wins over this one",
