@@ -12,6 +12,10 @@ import { WrapperCheck } from "./wrapped_rows.ts";
 /** The fields of an entry, as `export` and `backup` write them. */
 const FIELDS = ["value", "expires_ms", "siblings", "keyspace", "written_ms"];
 
+const NO_COLUMNS =
+  "an object of keys and values has no columns; for one entry on each line, add --format ndjson";
+const NULL_VALUE = 'the value is null; remove the entry, or write "" or "null"';
+
 /** Numbers keep their digits as written, which `JSON.parse` alone would round. */
 const { rawJSON, isRawJSON } = JSON as unknown as {
   rawJSON(text: string): unknown;
@@ -48,24 +52,32 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
   const records = new Records(options);
   const items = new Items(options.skipped + 1);
   const wrapper = new WrapperCheck();
-  for await (const piece of pieces) {
-    yield items.add(piece).flatMap(({ text, line }) => {
-      if (items.isArray) return records.rowsOf(parsed(text, line), line);
-      if (options.keyColumn ?? options.valueColumn ?? options.isRowValue) {
-        throw lineError(
-          line,
-          "an object of keys and values has no columns; for one entry on each line, add --format ndjson",
-        );
-      }
-      const [[key, value]] = Object.entries(parsed(`{${text}}`, line) as Fields) as [[string, unknown]];
-      wrapper.add(key, value);
-      if (isOutside(key, options)) return { key, values: [], line };
-      records.base64.add(value);
-      return { key, values: [{ value: valueText(value, line) }], line };
-    });
+  // A field such as `"next":null` may precede the rows, which the warning is to name.
+  let refusal: Error | undefined;
+  const rowsOf = ({ text, line }: Item): Row[] => {
+    if (items.isArray) return records.rowsOf(parsed(text, line), line);
+    const [[key, value]] = Object.entries(parsed(`{${text}}`, line) as Fields) as [[string, unknown]];
+    wrapper.add(key, value);
+    if (options.keyColumn ?? options.valueColumn ?? options.isRowValue) {
+      refusal ??= lineError(line, NO_COLUMNS);
+    }
+    if (isOutside(key, options)) return [{ key, values: [], line }];
+    if (value === null) refusal ??= lineError(line, NULL_VALUE);
+    records.base64.add(value);
+    return refusal ? [] : [{ key, values: [{ value: valueText(value, line) }], line }];
+  };
+  try {
+    for await (const piece of pieces) {
+      const rows = items.add(piece).flatMap(rowsOf);
+      if (refusal === undefined) yield rows;
+      else if (!wrapper.isPossible) throw refusal;
+    }
+    items.end();
+  } catch (error) {
+    throw refusal ?? error;
   }
-  items.end();
   wrapper.end(options);
+  if (refusal !== undefined) throw refusal;
   records.end();
 }
 
@@ -148,7 +160,7 @@ class Records {
 
 /** Text stays as it is, and any other value becomes its JSON. */
 function valueText(value: unknown, line: number): string {
-  if (value === null) throw lineError(line, 'the value is null; remove the entry, or write "" or "null"');
+  if (value === null) throw lineError(line, NULL_VALUE);
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 

@@ -7,33 +7,45 @@ const FIELDS_MAX = 16;
 /** Elasticsearch has its rows in `hits.hits`, and GraphQL one or two fields below `data`. */
 const DEPTH_MAX = 3;
 const KEY_NAMES = ["id", "_id", "key", "name"];
+/** The usual names of rows. Such a list is preferred to a longer one, like `included` of JSON:API. */
+const ROW_NAMES = /^(data|rows|items|results)$/i;
 
 interface Rows {
   readonly path: readonly string[];
-  readonly count: number;
-  readonly keyName: string | undefined;
+  readonly rows: readonly Fields[];
+  readonly isUsual: boolean;
 }
 
 /** Warns if an object that is imported as keys and values seems to wrap rows. */
 export class WrapperCheck {
   #fieldCount = 0;
   #fieldsWithRows = 0;
-  #longest: Rows | undefined;
+  #best: Rows | undefined;
+
+  /** Whether the object may still turn out to wrap rows. */
+  get isPossible(): boolean {
+    return this.#fieldCount <= FIELDS_MAX;
+  }
 
   add(name: string, value: unknown): void {
     if (++this.#fieldCount > FIELDS_MAX) return;
     const found = rowsIn(value, [name]);
     if (found.length > 0) this.#fieldsWithRows++;
-    for (const rows of found) if (rows.count > (this.#longest?.count ?? 0)) this.#longest = rows;
+    for (const each of found) if (isBetter(each, this.#best)) this.#best = each;
   }
 
   end({ warn }: RowOptions): void {
+    if (this.#best === undefined || !this.isPossible) return;
+    const { path, rows, isUsual } = this.#best;
     const hasOnlyLists = this.#fieldCount > 1 && this.#fieldsWithRows === this.#fieldCount;
-    if (this.#longest === undefined || this.#fieldCount > FIELDS_MAX || hasOnlyLists) return;
-    const { path, keyName = "NAME" } = this.#longest;
+    if (hasOnlyLists && !isUsual) return;
     const filter = path.map((name) => `.${/^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name)}`).join("");
+    const keyName = KEY_NAMES.find((name) => isKey(name, rows)) ?? "NAME";
+    const jq = rows.some(hasLongNumber)
+      ? " with jq 1.7 or later, since earlier ones round its long numbers"
+      : "";
     warn?.(
-      `each field of the object becomes one key, but ${filter} looks like a list of rows; for one key for each row: ` +
+      `each field of the object becomes one key, but ${filter} looks like a list of rows; for one key for each row${jq}: ` +
         `jq '${
           filter.replaceAll("'", "\\u0027")
         }' FILE | quartet client import - --key-column ${keyName} --row-as-json`,
@@ -44,11 +56,34 @@ export class WrapperCheck {
 /** The arrays of objects in a value. */
 function rowsIn(value: unknown, path: readonly string[]): Rows[] {
   if (Array.isArray(value)) {
-    if (value.length === 0 || !value.every(isRow)) return [];
-    return [{ path, count: value.length, keyName: KEY_NAMES.find((name) => name in value[0]!) }];
+    const isRows = value.length > 0 && value.every(isRow);
+    return isRows ? [{ path, rows: value, isUsual: ROW_NAMES.test(path.at(-1)!) }] : [];
   }
   if (!isRow(value) || path.length === DEPTH_MAX) return [];
   return Object.entries(value).flatMap(([name, inner]) => rowsIn(inner, [...path, name]));
+}
+
+function isBetter(one: Rows, other: Rows | undefined): boolean {
+  if (other === undefined) return true;
+  return one.isUsual === other.isUsual ? one.rows.length > other.rows.length : one.isUsual;
+}
+
+/** Whether each row has a text or number of its own in this field. */
+function isKey(name: string, rows: readonly Fields[]): boolean {
+  const keys = new Set(rows.map(({ [name]: key }) => typeof key === "string" ? key : digitsOf(key)));
+  return keys.size === rows.length && !keys.has(undefined);
+}
+
+/** Whether a number in the value has more digits than floating point is sure to keep. */
+function hasLongNumber(value: unknown): boolean {
+  const digits = digitsOf(value);
+  if (digits !== undefined) return digits.replace(/\D/g, "").length > 15;
+  return typeof value === "object" && value !== null && Object.values(value).some(hasLongNumber);
+}
+
+/** A number as it was written; undefined for any other value. */
+function digitsOf(value: unknown): string | undefined {
+  return isFields(value) && !isRow(value) ? String((value as Fields).rawJSON) : undefined;
 }
 
 /** A number that keeps its digits is an object too, but has no prototype. */
