@@ -66,12 +66,13 @@ export class RateLimitStore {
     }
   }
 
-  async resetKey(key: string): Promise<void> {
-    await this.#client.delete(this.prefix + key);
+  /** A failure rejects, and warns. It does not end a process that has not waited for it. */
+  resetKey(key: string): Promise<void> {
+    return reset(this.#client.delete(this.prefix + key));
   }
 
-  async resetAll(): Promise<void> {
-    await this.#client.deletePrefix(this.prefix);
+  resetAll(): Promise<void> {
+    return reset(this.#client.deletePrefix(this.prefix));
   }
 
   /** A plain increment would create a counter that never expires. */
@@ -83,6 +84,13 @@ export class RateLimitStore {
     });
     return Number(results[0]?.value ?? 0);
   }
+}
+
+/** express-rate-limit declares that a reset returns nothing, so few programs wait for one. */
+function reset(deleted: Promise<unknown>): Promise<void> {
+  const done = deleted.then(() => {});
+  done.catch((error) => warn(`RateLimitStore: hits may not have been reset: ${error}`));
+  return done;
 }
 
 function hitsIn({ value, version }: OperationResult): Hits {

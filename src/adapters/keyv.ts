@@ -56,7 +56,7 @@ export class KeyvStore {
     Object.assign(this, {
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: KeyvEntry[]) => await this.#setMany(entries),
-      deleteMany: async (keys: string[]) => await Promise.all(keys.map((key) => this.delete(key))),
+      deleteMany: async (keys: string[]) => await this.#deleteMany(keys),
     });
     this.#keyv6.onInstance();
     return undefined;
@@ -79,7 +79,7 @@ export class KeyvStore {
   /** A failure rejects the promise of its call. Keyv 5 takes a failed `get` for a miss, so that is also emitted as "error". */
   on(event?: string, listener?: (error: unknown) => void): this {
     this.#hasNewListener = true;
-    if (event === "error" && listener !== undefined && !this.#keyv6.isInUse) this.#listeners.push(listener);
+    if (event === "error" && listener !== undefined) this.#listeners.push(listener);
     return this;
   }
 
@@ -87,7 +87,7 @@ export class KeyvStore {
     try {
       return await this.#read(key);
     } catch (error) {
-      this.#listeners.forEach((listener) => listener(error));
+      if (!this.#keyv6.isInUse) this.#emit(error);
       throw error;
     }
   }
@@ -147,7 +147,21 @@ export class KeyvStore {
   /** The client sends concurrent puts together. Of several entries for one key, the last one counts. */
   async #setMany(entries: readonly KeyvEntry[]): Promise<void> {
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
-    await Promise.all([...latest.values()].map(({ key, value, ttl }) => this.set(key, value, ttl)));
+    const writes = [...latest.values()].map(({ key, value, ttl }) => this.set(key, value, ttl));
+    // After a failure, the caller must not meet the other writes in progress.
+    await Promise.allSettled(writes);
+    await Promise.all(writes);
+  }
+
+  /** As in Keyv's own loop, a key that fails gives false and an "error". */
+  async #deleteMany(keys: readonly string[]): Promise<boolean[]> {
+    const results = await Promise.allSettled(keys.map((key) => this.delete(key)));
+    for (const result of results) if (result.status === "rejected") this.#emit(result.reason);
+    return results.map((result) => result.status === "fulfilled" && result.value);
+  }
+
+  #emit(error: unknown): void {
+    for (const listener of this.#listeners) listener(error);
   }
 
   /** The beginning of each key. The namespace of Keyv 4 and 5 is escaped, so that no folder contains another. */

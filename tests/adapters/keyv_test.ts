@@ -1,5 +1,5 @@
 /** The namespaces and bulk calls of Keyv 6. `scripts/package_application.ts` repeats the main cases with the real package. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { KeyvStore } from "../../src/adapters/keyv.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
@@ -116,4 +116,19 @@ Deno.test("Instances of Keyv 6 can share a store, and one without a namespace cl
   await shared.clear();
   assertEquals(await Array.fromAsync(shared.iterator("users")), [["users::1", "ann"], ["users::2", "bob"]]);
   assertEquals(await shared.get("home"), undefined);
+});
+
+Deno.test("A bulk call with an invalid key ends after its other writes, and tells which it has deleted", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  const errors: unknown[] = [];
+  const store = open(client).on("error", (error) => errors.push(error));
+  const keys = ["a", "x".repeat(100_000)];
+  await assertRejects(() => store.setMany(keys.map((key) => ({ key, value: "v" }))));
+  assertEquals(await store.get("a"), "v");
+  assertEquals([await store.deleteMany(keys), await store.get("a"), errors.length], [
+    [true, false],
+    undefined,
+    1,
+  ]);
 });

@@ -122,7 +122,7 @@ Deno.test("Each store says once if its keyspace cannot serve it", async () => {
   }
 });
 
-Deno.test("In an outage, a decrement warns, a get tells Keyv 5, and the keyspace is checked afterwards", async () => {
+Deno.test("In an outage, a decrement and a reset warn, a get tells Keyv 5, and the keyspace is checked afterwards", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
   const call = sessionsIn(client.keyspace("items"));
@@ -134,10 +134,15 @@ Deno.test("In an outage, a decrement warns, a get tells Keyv 5, and the keyspace
   const warnings = await warningsOf(async () => {
     assertEquals([await assertRejects(() => cache.get("k"))], errors);
     await new RateLimitStore({ client }).decrement("ann");
+    // express-rate-limit declares that this returns nothing, so few programs wait for it.
+    new RateLimitStore({ client }).resetKey("ann");
     await assertRejects(() => call("get", "s"));
     await cluster.advance(70_000);
     await call("get", "s");
     await cluster.advance(100);
   });
-  assertMatch(warnings.join("\n"), /^RateLimitStore: a hit may still count: .*\nsession store: .*$/);
+  assertMatch(
+    warnings.join("\n"),
+    /^RateLimitStore: a hit may still count: .*\nRateLimitStore: .*reset.*\nsession store: .*$/,
+  );
 });
