@@ -28,7 +28,7 @@ import { type WatchBatch, watchKeys, type WatchOptions as ReplicaWatchOptions } 
 import type { KvClient } from "../client/library/kv_client.ts";
 import type { ClientDefaults } from "../client/library/open_client.ts";
 import { CallLog } from "./calls/call_log.ts";
-import { judgeRecorded, type Recorded, recordedIn } from "./calls/recorded.ts";
+import { judgeRecorded, recordedIn } from "./calls/recorded.ts";
 import { Application } from "./clients/application.ts";
 import type { KeyRequest } from "./clients/record.ts";
 import { ActiveFaults } from "./faults/active_faults.ts";
@@ -412,28 +412,43 @@ export class SimCluster implements AsyncDisposable {
    * each of its keys. A write in progress has an unknown outcome.
    */
   history(keyspace?: string): History {
-    return this.#recorded(keyspace).history;
+    const name = keyspace ?? this.#run.config.defaultKeyspace;
+    const recorded = recordedIn(this.#run, name, this.#calls.of(name));
+    if (recorded === undefined) throw new TypeError(`no recorded request to keyspace ${name}`);
+    return recorded.history;
   }
 
   /**
    * The verdict on the history. The `quorum` model requires that the replicas have already converged. If some calls
    * cannot be judged, such as those of a key that may have expired, and no others violate the model, the outcome is
-   * `unknown`.
+   * `unknown`. Without `keyspace`, it is the worst verdict on the default one and on those that applications have used.
    */
   verdict(model: Model, keyspace?: string): Verdict {
-    return judgeRecorded(this.#recorded(keyspace), model);
+    return this.#judged(model, keyspace).verdict;
   }
 
-  #recorded(keyspace: string = this.#run.config.defaultKeyspace): Recorded {
-    const recorded = recordedIn(this.#run, keyspace, this.#calls.of(keyspace));
-    if (recorded === undefined) throw new TypeError(`no recorded request to keyspace ${keyspace}`);
-    return recorded;
+  #judged(model: Model, keyspace: string | undefined): { history: History; verdict: Verdict } {
+    const { defaultKeyspace } = this.#run.config;
+    const names = keyspace === undefined ? new Set([defaultKeyspace, ...this.#calls.keyspaces]) : [keyspace];
+    const judged = [...names].flatMap((name) => {
+      const recorded = recordedIn(this.#run, name, this.#calls.of(name));
+      if (recorded === undefined) return [];
+      const verdict = judgeRecorded(recorded, model);
+      const where = name === (keyspace ?? defaultKeyspace) ? "" : `keyspace ${name}: `;
+      return [{ history: recorded.history, verdict: { ...verdict, sentence: where + verdict.sentence } }];
+    });
+    const having = (outcome: string) => judged.find(({ verdict }) => verdict.outcome === outcome);
+    const worst = having("violated") ?? having("unknown") ?? having("ok");
+    if (worst === undefined) {
+      throw new TypeError(`no recorded request to keyspace ${keyspace ?? defaultKeyspace}`);
+    }
+    return worst;
   }
 
   /** The history as an HTML page with a timeline, for `Deno.writeTextFile("run.html", …)`. */
   timeline(model: Model, keyspace?: string): string {
-    const recorded = this.#recorded(keyspace);
-    return renderTimeline(recorded.history, judgeRecorded(recorded, model));
+    const { history, verdict } = this.#judged(model, keyspace);
+    return renderTimeline(history, verdict);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

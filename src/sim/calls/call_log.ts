@@ -52,6 +52,11 @@ export class CallLog {
     return this.#calls.get(keyspace) ?? [];
   }
 
+  /** The keyspaces that have calls which the workload has not recorded itself. */
+  get keyspaces(): string[] {
+    return [...this.#calls.keys()].filter((name) => this.of(name).some((call) => !call.isRecorded));
+  }
+
   observerOf(client: number): CallObserver {
     return (request, source) => {
       const call = this.#add(client, request, source);

@@ -45,6 +45,8 @@ export class CallOperations {
   readonly unchecked = new Set<string>();
   /** Gets whose answers have no receipt, and therefore may not list tombstones and siblings. */
   readonly briefGets = new Set<Operation>();
+  /** Gets that stand for a key in a listing without values, which another of its versions could explain too. */
+  readonly listedKeys = new Set<Operation>();
   readonly operations: Operation[] = [];
   readonly #options: ConversionOptions;
   /** The context tokens of writes, by their index in `operations`. */
@@ -148,8 +150,14 @@ export class CallOperations {
     // Scans ignore the session of their client.
     const alone = { ...call, level: page.level, session: `scan@${call.invokedMs}` };
     for (const { key, version, value = valueOf(version, known.get(String(key))) } of page.entries) {
-      if (value !== undefined) this.#addGet(alone, key, { value, version }, page.coordinator);
-      else this.unknownReads.add(`key ${key} was listed with a version whose value is unknown`);
+      if (value === undefined) {
+        this.unknownReads.add(`key ${key} was listed with a version whose value is unknown`);
+        continue;
+      }
+      const get = this.#addGet(alone, key, { value, version }, page.coordinator);
+      if (get && scan.keys_only && known.get(String(key))!.filter(mayPut).length > 1) {
+        this.listedKeys.add(get);
+      }
     }
     const listed = new Set(page.entries.map(({ key }) => String(key)));
     for (const key of known.keys()) {
@@ -163,13 +171,19 @@ export class CallOperations {
     return bytes > (this.#bytesOf(after) ?? "") && (!more || bytes <= this.#bytesOf(last)!);
   }
 
-  #addGet(call: LoggedCall, key: WireKey, { value, version }: Content, coordinator = ""): void {
+  #addGet(
+    call: LoggedCall,
+    key: WireKey,
+    { value, version }: Content,
+    coordinator = "",
+  ): Operation | undefined {
     const get = this.#operationOf(call, { op: "get", key }, UNANSWERED);
     if (get === undefined) return;
     const name = version && { stamp: version.stamp, origin: version.origin };
     const found: Operation = { ...get, outcome: "ok", code: undefined, coordinator, value, version: name };
     this.operations.push(found);
     this.briefGets.add(found);
+    return found;
   }
 
   #add(call: LoggedCall, request: KeyRequest, answer: Answer): void {
@@ -230,6 +244,10 @@ export class CallOperations {
     const parsed = isWireKey(key) ? this.#options.keyspace.parseKey(key) : undefined;
     return parsed?.ok ? parsed.value : undefined;
   }
+}
+
+function mayPut({ op, outcome }: Operation): boolean {
+  return op !== "get" && op !== "delete" && outcome !== "fail";
 }
 
 /** The reply to a transaction or an increment, as that of a transaction. */

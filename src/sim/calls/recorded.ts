@@ -15,6 +15,8 @@ export interface Recorded {
   readonly calls: Pick<CallOperations, "unknownKeys" | "unknownReads" | "unchecked">;
   /** Gets that may have read versions which their answers do not name. Only `linearizable` needs no versions. */
   readonly vagueGets: ReadonlySet<Operation>;
+  /** See `CallOperations`. They can confirm a model, but not refute it. */
+  readonly listedKeys: ReadonlySet<Operation>;
 }
 
 /** The history of a keyspace, with the calls of applications; undefined if nothing was sent to the keyspace. */
@@ -45,16 +47,24 @@ export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCal
     isStrong,
     calls,
     vagueGets,
+    listedKeys: new Set([...calls.listedKeys].map((get) => numbered.get(get)!)),
   };
 }
 
 /** The verdict on a history. It is `ok` only if no call was left out. */
 export function judgeRecorded(recorded: Recorded, model: Model): Verdict {
-  const verdict = judgeKnown(recorded, model);
+  let verdict = judgeKnown(recorded, model);
+  let { history } = recorded;
+  if (verdict.outcome === "violated" && recorded.listedKeys.size > 0) {
+    const operations = history.operations.filter((each) => !recorded.listedKeys.has(each));
+    const inconclusive = "keys were listed without their values, which may have been stale";
+    history = { ...history, operations, inconclusive };
+    verdict = judgeKnown({ ...recorded, history }, model);
+  }
   if (verdict.outcome !== "violated" || !recorded.isStrong) return verdict;
   // A strong keyspace stores its state only periodically, so a write that the snapshots lack may be safe in the log.
   const inconclusive = "the replicas have not stored the latest state; wait, or use the model linearizable";
-  return judgeKnown({ ...recorded, history: { ...recorded.history, snapshots: [], inconclusive } }, model);
+  return judgeKnown({ ...recorded, history: { ...history, snapshots: [], inconclusive } }, model);
 }
 
 /** Judges what can be judged. If anything is left out, the outcome is `violated` or `unknown`. */

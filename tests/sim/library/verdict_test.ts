@@ -36,7 +36,7 @@ const STALE_READS: Record<string, (kv: KvClient) => Promise<unknown>> = {
   "scan whose entries the application changes": async (kv) => {
     for await (const entry of kv.scan("old", ONE)) Object.assign(entry, { value: "2" });
   },
-  "listing of keys": (kv) => Array.fromAsync(kv.keys("old", ONE)),
+  "listing of keys": (kv) => Array.fromAsync(kv.keys("new", ONE)),
   "count that misses a key": (kv) => kv.count("new", ONE),
 };
 
@@ -47,6 +47,35 @@ for (const [name, read] of Object.entries(STALE_READS)) {
     assertVerdict(cluster, "linearizable", "violated");
   });
 }
+
+Deno.test("A listing without values is no violation if the key exists, and is one if the key was deleted", async () => {
+  await using cluster = await start();
+  const kv = await connectToStale(cluster);
+  assertEquals(await kv.count("old", ONE), 1);
+  assertVerdict(cluster, "linearizable", "unknown", "without their values");
+
+  await using other = await start();
+  const lister = await other.connect();
+  const { coordinator } = await lister.put("gone", "1", { level: "ALL" });
+  other.partition([coordinator]);
+  await other.delete("gone", { through: coordinator === "r1" ? "r2" : "r1" });
+  assertEquals(await lister.count("gone", ONE), 1);
+  assertVerdict(other, "linearizable", "violated");
+});
+
+Deno.test("Without a keyspace, the verdict covers each one that an application has used", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "other" });
+  const { coordinator } = await kv.put(7, "old", { level: "ALL" });
+  assertVerdict(cluster, "linearizable", "ok");
+  await kv.keyspace("main").put("log", "x");
+  cluster.partition([coordinator]);
+  await cluster.put(7, "new", { keyspace: "other", through: coordinator === "r1" ? "r2" : "r1" });
+  assertEquals(await kv.get(7, ONE), "old");
+  assertVerdict(cluster, "linearizable", "violated", "keyspace other: ");
+  assertStringIncludes(cluster.timeline("linearizable"), "old");
+  assertEquals(cluster.verdict("linearizable", "main").outcome, "ok");
+});
 
 Deno.test("A stale get of the cluster itself is a violation, even directly after the put", async () => {
   await using cluster = await start();
