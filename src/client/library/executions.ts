@@ -7,6 +7,7 @@
  * Requests that remain at the slow replica are *stranded*. Those that may be repeated follow the client once they are late.
  * @module
  */
+import { fail } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { isDefinite } from "../../protocol/failure.ts";
@@ -218,9 +219,19 @@ export class Executions {
       this.#policy.onStranded(route.replica, nowMs - sentMs);
       const isThere = route.replica === coordinator || entry.hedgedTo.includes(coordinator);
       if (!isRepeatable || isThere || !isAwaited(entry.execution) || (isWrite && hasEarlierWrite)) continue;
-      if (this.#policy.isLate(request.op, nowMs - sentMs)) this.#hedge(nowMs, entry, coordinator);
+      if (this.#policy.isLate(request.op, nowMs - sentMs)) this.#resend(nowMs, entry, coordinator);
       else hasEarlierWrite ||= isWrite;
     }
+  }
+
+  /** The coordinator may lack a weak write. A get of its key fails instead, and its retry asks the replica that has it. */
+  #resend(nowMs: number, entry: InFlight, coordinator: string): void {
+    const { calls, request, route: { replica } } = entry.execution;
+    if (calls.every((call) => this.#own.weakRouteOf(nowMs, call.request) === undefined)) {
+      return this.#hedge(nowMs, entry, coordinator);
+    }
+    const result = fail({ code: "timeout", message: `${replica} has not answered` } as const);
+    this.#end(nowMs, entry, { result, replica }, request);
   }
 }
 

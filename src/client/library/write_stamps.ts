@@ -73,7 +73,9 @@ export class WriteStamps {
   #readMs = -Infinity;
   /** When the wall clocks will have caught up with the replicas' clock, which stands still until then. */
   #standsUntilMs = -Infinity;
+  /** The time that the last status or write has taken, and the last write alone. A status waits for no disk. */
   #latencyMs = 0;
+  #writeMs = 0;
   /** The rate of the last large upload. */
   #charsPerMs = Infinity;
   #deadline: Deadline | undefined;
@@ -102,7 +104,7 @@ export class WriteStamps {
   onStatus({ clock_stamp, stamps_ahead_ms = 0, peers }: Status, sentMs: number, nowMs: number): void {
     if (clock_stamp === undefined) return this.onAsked(nowMs);
     this.#standsUntilMs = nowMs + stamps_ahead_ms;
-    this.onClock(clock_stamp, sentMs, nowMs);
+    this.#readClock(clock_stamp, sentMs, nowMs);
     // If no member knows of our stamps, the cluster was wiped. It would ignore them, and with them each
     // deadline that a later write must exceed.
     const knownMs = wallMsOf(clock_stamp) + stamps_ahead_ms + nowMs - sentMs;
@@ -113,9 +115,15 @@ export class WriteStamps {
     }
   }
 
-  /** Called with a stamp that a replica took from its clock at some time between `sentMs` and `nowMs`. */
+  /** Called with the stamp in the answer to a write. */
   onClock(stamp: Stamp, sentMs: number, nowMs: number, uploadChars = 0): void {
     if (uploadChars > CHARS_PER_MS * UPLOAD_MS_MAX) this.#charsPerMs = uploadChars / (nowMs - sentMs);
+    this.#writeMs = nowMs - sentMs;
+    this.#readClock(stamp, sentMs, nowMs);
+  }
+
+  /** A replica took this stamp from its clock at some time between `sentMs` and `nowMs`. */
+  #readClock(stamp: Stamp, sentMs: number, nowMs: number): void {
     const leastMs = wallMsOf(stamp) - nowMs;
     const greatestMs = wallMsOf(stamp) + 1 - sentMs;
     this.#latencyMs = nowMs - sentMs;
@@ -142,7 +150,8 @@ export class WriteStamps {
   ): Deadline | undefined {
     if (this.#offsetMs === undefined) return undefined;
     const uploadMs = Math.max(Math.min(chars / CHARS_PER_MS, UPLOAD_MS_MAX), 2 * chars / this.#charsPerMs);
-    const usualMs = wasLate ? Infinity : DEADLINE_MS + LATENCY_FACTOR * this.#latencyMs + uploadMs;
+    const lastMs = Math.max(this.#latencyMs, this.#writeMs);
+    const usualMs = wasLate ? Infinity : DEADLINE_MS + LATENCY_FACTOR * lastMs + uploadMs;
     const wantedMs = route?.ignoresStamps ? OLD_REPLICA_MS : Math.min(leftMs, usualMs);
     // A small write takes no distant deadline from a large or late one, because it would block its key for as long.
     const longestMs = route?.ignoresStamps ? Infinity : Math.min(leftMs, wantedMs + UPLOAD_MS_MAX);

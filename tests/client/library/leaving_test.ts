@@ -75,6 +75,28 @@ afterLeaving("waits for a put at ONE that is under way", async (kv, leave) => {
   assertEquals(await kv.get("k", { level: "ONE" }), "new");
 });
 
+Deno.test("A get that was under way when its client left reads from the replica with the only copy", async () => {
+  const settings = { request_timeout_ms: 8000, failure_timeout_ms: 30_000, staleness_bound_ms: 60_000 };
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { keys: "text" } },
+    settings,
+  });
+  const kv = await cluster.connect();
+  // After this first switch, gets at ONE are sent at QUORUM.
+  const first = (await kv.put("k", "old", { level: "ALL" })).coordinator;
+  cluster.fault({ kind: "kill", replicas: [first], forMs: 600 });
+  await Promise.all([kv.get("other"), cluster.advance(3000)]);
+  const { coordinator } = await kv.put("l", "v");
+  assertNotEquals(coordinator, first);
+  cluster.partition([coordinator]);
+  await kv.put("k", "new", { level: "ONE" });
+  const leaving = kv.get("other");
+  await cluster.advance(1500);
+  assertEquals(await kv.get("k", { level: "ONE" }), "new");
+  await leaving;
+});
+
 Deno.test("A strong write is not called refused if a second replica may have taken it", async () => {
   await using cluster = await SimCluster.start({
     replicas: 3,

@@ -36,3 +36,11 @@ Deno.test("H35 after a long freeze a write waits for the replicas' clock, unless
   assert(stamps.needsStatus(60_000, 5000));
   assert(!stamps.needsStatus(60_000, 20));
 });
+
+Deno.test("After a slow write the next one gets a later deadline, even if a quick status came between", () => {
+  const stamps = new WriteStamps();
+  stamps.onClock(stampOf(CLOCK_MS), 0, 700);
+  stamps.onStatus(statusOf({ alive: true }), 700, 701);
+  const { atMs } = stamps.deadlineFor(701, { leftMs: 5000, chars: 0, wasLate: false }, undefined)!;
+  assert(atMs > 701 + 3000, `${atMs}`);
+});
