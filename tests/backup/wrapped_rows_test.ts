@@ -1,5 +1,5 @@
 /** The warning of `import` about a JSON object that wraps its rows. @module */
-import { assertEquals, assertNotMatch, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { jsonRows } from "../../src/backup/files/json.ts";
 
 /** The warnings, and then the error if there is one. */
@@ -35,5 +35,6 @@ Deno.test("The warning names the rows of common APIs, and a field that tells the
 
 Deno.test("The warning asks for a jq that keeps long numbers, if the rows have any", async () => {
   assertStringIncludes(await said('{"data":[{"id":1,"by":{"id":9007199254740993}}]}'), "jq 1.7");
-  assertNotMatch(await said('{"data":[{"id":1,"price":1.50,"phone":"9007199254740993"}]}'), /1\.7/);
+  const plain = await said('{"data":[{"id":1,"price":1.50,"phone":"9007199254740993"}]}');
+  assert(plain.includes("jq") && !plain.includes("1.7"), plain);
 });
