@@ -94,9 +94,9 @@ Deno.test({
 });
 
 /** Starts the replica p1 of a service in a new directory. `top` is added to its cluster file. */
-function startService(machine: LoneMachine, name: string, top = "", port = 7411): Promise<RunningCommand> {
+function startService(machine: LoneMachine, name: string, top = ""): Promise<RunningCommand> {
   const directory = machine.folder(name);
-  const file = `cluster = "production"\n${top}\n[[replica]]\nid = "p1"\naddress = "127.0.0.1:${port}"\n` +
+  const file = `cluster = "production"\n${top}\n[[replica]]\nid = "p1"\naddress = "127.0.0.1:7411"\n` +
     "[keyspace.main]\nreplication = 1\n";
   Deno.writeTextFileSync(join(directory, "cluster.toml"), file, { mode: 0o600 });
   return machine.start(directory, ["replica", "--id", "p1", "--log", "p1.log"], "ready");
@@ -161,17 +161,6 @@ Deno.test({
     await local(machine, here, "kill", "r1");
     await startSilent(machine, SYSTEM_UID, "127.0.0.1");
     assertMatch((await machine.quartet(away, ...put)).stderr, /7411 accepts\s+connections/);
-  },
-});
-
-Deno.test({
-  ...unless(WHY_NOT, "A service on a later default port precedes a local cluster on the first one"),
-  async fn(): Promise<void> {
-    await using machine = await LoneMachine.make();
-    await local(machine, machine.folder("old"), "1", "-d");
-    await startService(machine, "etc", "", 7412);
-    const { stdout, stderr } = await machine.quartet(machine.folder("away"), "client", "put", "7", "x");
-    assertMatch(stdout + stderr, /acked p1 /);
   },
 });
 

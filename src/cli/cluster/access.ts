@@ -17,6 +17,7 @@ import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
 import type { OwnCluster } from "./own_cluster.ts";
 import { presentCluster } from "./present.ts";
+import { WIRE_PORT } from "./new_file.ts";
 import {
   findRunningCluster,
   findServicePorts,
@@ -112,7 +113,8 @@ async function searchedAccess(search: Search): Promise<Access> {
   const own = await (await import("./own_cluster.ts")).findOwnCluster();
   if (own?.isInParent) return await ownAccess(own, search);
   const servicePorts = await findServicePorts(own?.openPaths ?? []);
-  if (own?.hasDefaultPort && servicePorts.length === 0) return await ownAccess(own, search);
+  // A local cluster on the first port has always been taken, whatever listens on the later ones.
+  if (own?.hasDefaultPort && !servicePorts.includes(WIRE_PORT)) return await ownAccess(own, search);
   const credentials = await credentialsIn(flags, undefined);
   const running = await findRunningCluster({
     credentials,
