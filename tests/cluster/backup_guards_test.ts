@@ -115,6 +115,11 @@ clusterTest(
   },
 );
 
+guardTest("import: a refused object names the rows that it wraps", async (run, at) => {
+  Deno.writeTextFileSync(`${at}/page.json`, '{"next":null,"results":[{"id":1},{"id":2}]}');
+  await run("import @/page.json", "jq '.results' FILE", 2);
+});
+
 guardTest("export: a file that has much more is kept", async (run) => {
   for (const line of ["put a 1", "export @/e.csv", "delete a"]) await run(line);
   await run("export @/e.csv", "--replace", 2);

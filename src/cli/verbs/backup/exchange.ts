@@ -291,19 +291,18 @@ async function spool(
   }
   const warnings = new Set<string>();
   let skipped = 0;
-  for await (
-    const rows of rowsOf(chunks(), {
-      ...options,
-      prefix: part.prefix,
-      warn: (text) => warnings.add(text),
-    })
-  ) {
-    for (const row of rows) {
-      if (String(row.key).startsWith(part.prefix ?? "")) sorted.add(checked(job, part, row));
-      else skipped++;
+  const warn = (text: string): void => void warnings.add(text);
+  try {
+    for await (const rows of rowsOf(chunks(), { ...options, prefix: part.prefix, warn })) {
+      for (const row of rows) {
+        if (String(row.key).startsWith(part.prefix ?? "")) sorted.add(checked(job, part, row));
+        else skipped++;
+      }
     }
+  } finally {
+    // A warning may explain why the file is refused.
+    for (const text of warnings) job.note(`warning: ${text}`);
   }
-  for (const text of warnings) job.note(`warning: ${text}`);
   if (skipped > 0) {
     job.note(
       `${counted(skipped, "row")} skipped: --prefix takes only keys that start with ${keyText(part.prefix!)}`,
