@@ -1,7 +1,7 @@
 /** People read and type addresses where a cluster without a file has padded ids. @module */
 import { assertEquals, assertThrows } from "@std/assert";
 import { withReadableIds } from "../../src/base/readable_ids.ts";
-import { quoteWord } from "../../src/cli/console/words.ts";
+import { quoteKey } from "../../src/cli/console/words.ts";
 import { formatTable } from "../../src/cli/text/table.ts";
 import { idsIn } from "../../src/cli/view/cluster.ts";
 
@@ -17,7 +17,7 @@ Deno.test("A sentence names members by address, and keeps quoted text, paths and
 });
 
 Deno.test("A key that looks like an id stays as it is in a printed command", () => {
-  const lines = [TWO, `$${ONE}`].map((key) => `${ONE}'s keys: continue with --after ${quoteWord(key)}`);
+  const lines = [TWO, `$${ONE}`].map((key) => `${ONE}'s keys: continue with --after ${quoteKey(key)}`);
   assertEquals(lines.map(withReadableIds), [
     `127.0.0.1:8081's keys: continue with --after '${TWO}'`,
     `127.0.0.1:8081's keys: continue with --after '$${ONE}'`,

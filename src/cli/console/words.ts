@@ -76,10 +76,14 @@ export function isBlankLine(line: string): boolean {
 /** A word without characters that are special to a shell or to `splitWords`. */
 const PLAIN_WORD = /^[\p{L}\p{M}\p{N}_:.@%+,/-][\p{L}\p{M}\p{N}_:.@%+,/=-]*$/u;
 
+/** Quotes a key for a message. Without quotes, one that looks like the id of a replica would be printed as an address. */
+export function quoteKey(key: string): string {
+  return PLAIN_WORD.test(key) && withReadableIds(key) !== key ? `'${key}'` : quoteWord(key);
+}
+
 /** Quotes a word so that `splitWords`, bash and zsh read it unchanged. */
 export function quoteWord(word: string): string {
-  // Without quotes, a word that looks like the id of a replica would be printed as an address.
-  if (PLAIN_WORD.test(word) && withReadableIds(word) === word) return word;
+  if (PLAIN_WORD.test(word)) return word;
   if (/\p{Cc}/u.test(word)) {
     const text = word.replaceAll(/[\\']/g, "\\$&").replaceAll(/\p{Cc}/gu, (character) => {
       return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

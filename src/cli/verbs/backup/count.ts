@@ -9,7 +9,7 @@ import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { defineVerb, OPTIONAL_WORD, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
-import { quoteWord } from "../../console/words.ts";
+import { quoteKey } from "../../console/words.ts";
 import { DELETE as DELETE_KEY, levelOf } from "../data/keys.ts";
 import { RANGE_FLAGS } from "../data/scan.ts";
 import { HalfDoneError, type Job, keysText, partOf, PREFIX_FLAG, runJob } from "./job.ts";
@@ -142,7 +142,7 @@ async function deleteKeys(
 
 function partText(count: number, { keyspace, prefix }: Part): string {
   return `${keysText(count)} of ${keyspace.name}${
-    prefix === undefined ? "" : ` with the prefix ${quoteWord(prefix)}`
+    prefix === undefined ? "" : ` with the prefix ${quoteKey(prefix)}`
   }`;
 }
 

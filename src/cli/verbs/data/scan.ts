@@ -9,7 +9,7 @@ import { SCAN_COUNT_MAX } from "../../../protocol/limits.ts";
 import type { PageEntry } from "../../../protocol/reply.ts";
 import type { WireKey } from "../../../protocol/request.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { quoteWord } from "../../console/words.ts";
+import { quoteKey } from "../../console/words.ts";
 import { parseLimit } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { reportFailure } from "../../text/receipt.ts";
@@ -177,8 +177,8 @@ export function entryLines(
 function patternText(prefix: string | undefined): string {
   if (prefix?.endsWith("*") !== true) return "";
   const begin = prefix.slice(0, -1);
-  const way = begin === "" ? "omit it to list all keys" : `write ${quoteWord(begin)} without the *`;
-  return ` that start with ${quoteWord(prefix)}; PREFIX is not a pattern: ${way}`;
+  const way = begin === "" ? "omit it to list all keys" : `write ${quoteKey(begin)} without the *`;
+  return ` that start with ${quoteKey(prefix)}; PREFIX is not a pattern: ${way}`;
 }
 
 /** Prints a failure, and how to continue after the keys that were printed before it. */
@@ -203,7 +203,7 @@ function countText(count: number): string {
 
 function onwardText(after: WireKey | undefined): string {
   if (after === undefined) return "";
-  const word = quoteWord(String(after));
+  const word = quoteKey(String(after));
   // A key that starts with a dash is joined to `--after` with `=`. Why: the parser rejects a separate flag
   // value that starts with two dashes.
   return `; continue with --after${word.startsWith("-") ? "=" : " "}${word}`;
