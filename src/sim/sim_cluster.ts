@@ -11,6 +11,7 @@
  * ```
  * @module
  */
+import { listed } from "../base/counted.ts";
 import { isErrorOf } from "../base/error_class.ts";
 import type { Result } from "../base/failure.ts";
 import { judgeConvergence } from "../checker/convergence.ts";
@@ -28,7 +29,7 @@ import { type WatchBatch, watchKeys, type WatchOptions as ReplicaWatchOptions } 
 import type { KvClient } from "../client/library/kv_client.ts";
 import type { ClientDefaults } from "../client/library/open_client.ts";
 import { CallLog } from "./calls/call_log.ts";
-import { judgeRecorded, recordedIn } from "./calls/recorded.ts";
+import { judgeRecorded, type Recorded, recordedIn } from "./calls/recorded.ts";
 import { Application } from "./clients/application.ts";
 import type { KeyRequest } from "./clients/record.ts";
 import { ActiveFaults } from "./faults/active_faults.ts";
@@ -412,37 +413,37 @@ export class SimCluster implements AsyncDisposable {
    * each of its keys. A write in progress has an unknown outcome.
    */
   history(keyspace?: string): History {
-    const name = keyspace ?? this.#run.config.defaultKeyspace;
-    const recorded = recordedIn(this.#run, name, this.#calls.of(name));
-    if (recorded === undefined) throw new TypeError(`no recorded request to keyspace ${name}`);
-    return recorded.history;
+    return this.#recorded(keyspace).history;
   }
 
   /**
    * The verdict on the history. The `quorum` model requires that the replicas have already converged. If some calls
    * cannot be judged, such as those of a key that may have expired, and no others violate the model, the outcome is
-   * `unknown`. Without `keyspace`, it is the worst verdict on the default one and on those that applications have used.
+   * `unknown`. Without `keyspace` it judges the default one, or if that is unused, the first that an application used.
    */
   verdict(model: Model, keyspace?: string): Verdict {
     return this.#judged(model, keyspace).verdict;
   }
 
   #judged(model: Model, keyspace: string | undefined): { history: History; verdict: Verdict } {
+    const recorded = this.#recorded(keyspace);
+    const { history } = recorded;
+    const verdict = judgeRecorded(recorded, model);
+    const others = keyspace === undefined
+      ? this.#calls.keyspaces.filter((name) => name !== recorded.keyspace)
+      : [];
+    if (others.length === 0) return { history, verdict };
+    const note = `only keyspace ${recorded.keyspace} was judged, not ${listed(others)}`;
+    return { history, verdict: { ...verdict, sentence: `${verdict.sentence}; ${note}` } };
+  }
+
+  #recorded(keyspace: string | undefined): Recorded {
     const { defaultKeyspace } = this.#run.config;
-    const names = keyspace === undefined ? new Set([defaultKeyspace, ...this.#calls.keyspaces]) : [keyspace];
-    const judged = [...names].flatMap((name) => {
+    for (const name of keyspace === undefined ? [defaultKeyspace, ...this.#calls.keyspaces] : [keyspace]) {
       const recorded = recordedIn(this.#run, name, this.#calls.of(name));
-      if (recorded === undefined) return [];
-      const verdict = judgeRecorded(recorded, model);
-      const where = name === (keyspace ?? defaultKeyspace) ? "" : `keyspace ${name}: `;
-      return [{ history: recorded.history, verdict: { ...verdict, sentence: where + verdict.sentence } }];
-    });
-    const having = (outcome: string) => judged.find(({ verdict }) => verdict.outcome === outcome);
-    const worst = having("violated") ?? having("unknown") ?? having("ok");
-    if (worst === undefined) {
-      throw new TypeError(`no recorded request to keyspace ${keyspace ?? defaultKeyspace}`);
+      if (recorded !== undefined) return recorded;
     }
-    return worst;
+    throw new TypeError(`no recorded request to keyspace ${keyspace ?? defaultKeyspace}`);
   }
 
   /** The history as an HTML page with a timeline, for `Deno.writeTextFile("run.html", …)`. */

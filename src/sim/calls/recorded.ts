@@ -10,6 +10,7 @@ import type { LoggedCall } from "./call_log.ts";
 import { CallOperations } from "./operations.ts";
 
 export interface Recorded {
+  readonly keyspace: string;
   readonly history: History;
   readonly isStrong: boolean;
   readonly calls: Pick<CallOperations, "unknownKeys" | "unknownReads" | "unchecked">;
@@ -43,6 +44,7 @@ export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCal
   const isStrong = keyspace.config.mode === "strong";
   // A strong keyspace keeps no tombstones.
   return {
+    keyspace: name,
     history: isStrong ? { ...history, collectsTombstones: true } : history,
     isStrong,
     calls,

@@ -63,18 +63,17 @@ Deno.test("A listing without values is no violation if the key exists, and is on
   assertVerdict(other, "linearizable", "violated");
 });
 
-Deno.test("Without a keyspace, the verdict covers each one that an application has used", async () => {
+Deno.test("Without a keyspace, the verdict takes the only one in use, or names those that it leaves out", async () => {
   await using cluster = await start();
   const kv = await cluster.connect({ keyspace: "other" });
   const { coordinator } = await kv.put(7, "old", { level: "ALL" });
-  assertVerdict(cluster, "linearizable", "ok");
-  await kv.keyspace("main").put("log", "x");
   cluster.partition([coordinator]);
   await cluster.put(7, "new", { keyspace: "other", through: coordinator === "r1" ? "r2" : "r1" });
   assertEquals(await kv.get(7, ONE), "old");
-  assertVerdict(cluster, "linearizable", "violated", "keyspace other: ");
-  assertStringIncludes(cluster.timeline("linearizable"), "old");
-  assertEquals(cluster.verdict("linearizable", "main").outcome, "ok");
+  assertVerdict(cluster, "linearizable", "violated");
+  await kv.keyspace("main").put("log", "x", ONE);
+  assertVerdict(cluster, "linearizable", "ok", "only keyspace main was judged, not other");
+  assertEquals(cluster.verdict("linearizable", "other").outcome, "violated");
 });
 
 Deno.test("A stale get of the cluster itself is a violation, even directly after the put", async () => {
