@@ -64,6 +64,12 @@ export class ConfigurationWatch {
     if (number < (value.forced?.number ?? 0)) this.skipTo({ number, value: this.#chosen.get(number)! });
   }
 
+  /** Falls back to the newest configuration that a member runs, if directories were put back since the later ones. */
+  dropForgotten(number: number): void {
+    const isLost = number < this.#newest.number && this.#forgotten.has(this.#newest.number);
+    if (isLost) this.skipTo({ number, value: this.#chosen.get(number)! });
+  }
+
   /** Called when a replica writes its vote. Returns whether the configuration in it is the newest one, and new. */
   onVote(id: ReplicaId, { chosen, abstains, promised }: VoterState<Agreed>, directory: number): boolean {
     if (abstains) this.#abstaining.add(id);

@@ -480,6 +480,9 @@ export class SimRun {
 
   #expectAllReady(calmMs: number): void {
     this.#configurations.dropLostBranch();
+    this.#configurations.dropForgotten(
+      Math.max(...this.replicas.map(({ config }) => config.agreement?.number ?? 0)),
+    );
     for (const replica of this.replicas.filter(({ isMember }) => isMember)) {
       const what = !replica.isReady ? "not ready" : replica.isRecovering ? "still recovering" : undefined;
       if (what === undefined) continue;
