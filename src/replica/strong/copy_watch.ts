@@ -198,8 +198,8 @@ export class CopyWatch {
       from !== undefined && this.#nowMs - atMs < CONTRADICTION_MS ? [from] : [],
       (ids) =>
         `keyspace ${keyspace}: a message from ${ids} breaks the rules of Raft: ${sentence}. ` +
-        `A disk may have lost acknowledged writes. Start ${group.core.selfId} with --rebuild to copy the state of the others, or with ` +
-        `--accept-loss ${keyspace} to make the others copy its state`,
+        `A disk may have lost acknowledged writes. Start ${group.core.selfId} with --rebuild to copy the state of the others. ` +
+        `To make them copy its state instead, stop them, start it with --accept-loss ${keyspace}, and start them when it leads`,
     );
   }
 

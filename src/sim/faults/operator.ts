@@ -1,5 +1,6 @@
 /** An operator who has put back several directories, and then follows the advice in `status`. @module */
-import type { Remedy } from "../../protocol/remedy.ts";
+import { acceptLoss, type Remedy } from "../../protocol/remedy.ts";
+import type { Status } from "../../protocol/status.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
@@ -8,12 +9,16 @@ const POLL_MS = 500;
 /** How long an advice must have stood, with all members running, before the operator follows it. */
 const PATIENCE_MS = 3000;
 
+/** A warning about contradicting logs outlasts its cause, which the group may mend by itself. */
+const CONTRADICTED_MS = 7000;
+
 export class Operator {
   readonly #world: SimWorld;
   readonly #replicas: readonly SimReplica[];
   readonly #onRestoreAll: () => void;
   #advisedMs = 0;
   #actedMs = -Infinity;
+  #contradictedMs = 0;
 
   constructor(world: SimWorld, replicas: readonly SimReplica[], onRestoreAll: () => void) {
     this.#world = world;
@@ -32,22 +37,43 @@ export class Operator {
     const members = this.#replicas.filter(({ isMember }) => isMember);
     const statuses = members.flatMap(({ status }) => status ?? []);
     const remedies = statuses.flatMap(({ remedies = [] }) => remedies);
+    const contradictions = statuses.flatMap(adviceOnContradictions);
+    this.#contradictedMs = contradictions.length > 0 ? this.#contradictedMs + POLL_MS : 0;
+    const isContradicted = remedies.length === 0 && this.#contradictedMs >= CONTRADICTED_MS;
+    if (isContradicted) remedies.push(...contradictions);
     const isStuck = statuses.some(({ directory }) => directory === "left out") ||
       remedies.some((remedy) => wordsFrom("--restore", remedy).length > 0);
     const loss = remedies.find((remedy) => wordsFrom("--accept-loss", remedy).length > 0);
     const isAdvised = statuses.length === members.length && (isStuck || loss !== undefined);
     this.#advisedMs = isAdvised ? this.#advisedMs + POLL_MS : 0;
     if (this.#advisedMs < PATIENCE_MS) return;
-    this.#advisedMs = 0;
+    this.#advisedMs = this.#contradictedMs = 0;
     this.#actedMs = this.#world.queue.nowMs;
     this.#onRestoreAll();
     if (loss === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
     const replica = members.find(({ id }) => loss.on!.includes(id))!;
     // One start takes the flag for each keyspace. A second start would interrupt the first recovery.
     const own = remedies.filter(({ on }) => on?.includes(replica.id));
-    const acceptLoss = own.flatMap((remedy) => wordsFrom("--accept-loss", remedy)[1] ?? []);
-    replica.restart({ acceptLoss: [...new Set(acceptLoss)] });
+    const keyspaces = own.flatMap((remedy) => wordsFrom("--accept-loss", remedy)[1] ?? []);
+    if (isContradicted) this.#stopUntilLed(members.filter((each) => each !== replica), replica);
+    replica.restart({ acceptLoss: [...new Set(keyspaces)] });
   }
+
+  #stopUntilLed(others: readonly SimReplica[], leader: SimReplica): void {
+    for (const other of others) other.crash("kill");
+    const look = (): void => {
+      this.#actedMs = this.#world.queue.nowMs;
+      if (!leader.groups.some(({ role }) => role === "leader")) return this.#world.queue.after(POLL_MS, look);
+      for (const other of others) if (other.isDown) other.start();
+    };
+    this.#world.queue.after(POLL_MS, look);
+  }
+}
+
+/** The warning offers two ways, and so is not among the remedies. This way keeps the copy that objects. */
+function adviceOnContradictions({ id, warnings = [] }: Status): Remedy[] {
+  const found = warnings.filter(({ kind }) => kind === "log_contradicted");
+  return found.map(({ name }) => acceptLoss(id, name.split(":")[1]!));
 }
 
 /** The words of a command line from a flag on; none if it lacks the flag. */
