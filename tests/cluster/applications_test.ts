@@ -140,6 +140,7 @@ async function homework(terminal: Terminal): Promise<void> {
 const PLACEHOLDERS: Readonly<Record<string, string>> = {
   DIR: "quartet-local/data/r2",
   ID: "r2",
+  KEYSPACE: "ledger",
   LEFT: "left.ndjson.gz",
   PREFIX: "job/ --keyspace ledger",
   TOPIC: "tour",
