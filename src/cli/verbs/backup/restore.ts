@@ -12,7 +12,6 @@ import { withoutLeases, withoutUnusedKeys } from "../../../config/edits.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
 import { problemsText } from "../../../config/table.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
-import { isDefinite } from "../../../protocol/failure.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { changeBesideMove } from "../../cluster/change.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
@@ -427,7 +426,9 @@ async function recordRestores(
   if (changed.ok) return;
   // A lease is refused while a member may run an earlier release, and the keys matter more.
   const leased = Object.keys(tables).filter((name) => (tables[name] as ClusterTable).leader_lease);
-  if (leased.length === 0 || !isDefinite(changed.failure)) throw new QuartetError(changed.failure);
+  if (leased.length === 0 || changed.failure.code !== "malformed_request") {
+    throw new QuartetError(changed.failure);
+  }
   const plain = await change(withoutLeases({ keyspace: tables }).keyspace as ClusterTable);
   if (!plain.ok) throw new QuartetError(plain.failure);
   for (const name of leased) {
