@@ -147,9 +147,9 @@ export class Calls {
     });
   }
 
-  /** The latest call that writes this key, or has it in a condition, and has not ended. */
-  lastWriteOf(keyspace: string | undefined, key: WireKey): Pick<Call, "isOpen"> | undefined {
-    return this.#dispatcher.order.lastOf(String(key), this.#dispatcher.keyspaces.of(keyspace));
+  /** The calls that write this key, or have it in a condition, and have not ended. They may end in any order. */
+  writesOf(keyspace: string | undefined, key: WireKey): Pick<Call, "state">[] {
+    return [...this.#dispatcher.order.writesOf(String(key), this.#dispatcher.keyspaces.of(keyspace))];
   }
 
   /** Throws if the queues or the order of the keys are inconsistent. */

@@ -78,11 +78,11 @@ export class KeyOrder {
     return calls;
   }
 
-  /** The last write in the list of a key. */
-  lastOf(key: string, keyspace: KnownKeyspace): Call | undefined {
-    let each = this.#last.get(key);
-    while (each !== undefined && !each.keyspace.mayBe(keyspace)) each = each.before;
-    return each?.call;
+  /** The writes in the list of a key, the latest first. */
+  *writesOf(key: string, keyspace: KnownKeyspace): Iterable<Call> {
+    for (let each = this.#last.get(key); each !== undefined; each = each.before) {
+      if (each.keyspace.mayBe(keyspace)) yield each.call;
+    }
   }
 
   /** Notes the answer to a write. */

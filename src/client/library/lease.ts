@@ -5,7 +5,7 @@ import type { Condition, Transaction, WireKey } from "../../protocol/request.ts"
 import { wrongField } from "../../protocol/fields.ts";
 import { onAbort } from "../abort.ts";
 import { pause } from "../clock.ts";
-import { type CallOptions, TIMEOUT_MS_MAX } from "./call.ts";
+import { type Call, type CallOptions, TIMEOUT_MS_MAX } from "./call.ts";
 import type { Calls, Order } from "./calls.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { isTemporary } from "./retry_policy.ts";
@@ -150,8 +150,8 @@ export class RenewedKey implements Lease {
     if (this.signal.aborted) return false;
     const { calls, keyspace } = this.#place;
     this.#stop("it was released");
-    const earlier = calls.lastWriteOf(keyspace, this.key);
-    if (earlier !== undefined) await this.#drain(earlier);
+    const earlier = calls.writesOf(keyspace, this.key);
+    if (earlier.length > 0) await this.#drain(earlier);
     const cancel = calls.clock.after(calls.timeoutOf({}), () => this.#silence.abort());
     if (!this.terms.isUnique) await this.#renewing;
     const { ok } = await this.delete(this.#silence.signal);
@@ -175,10 +175,10 @@ export class RenewedKey implements Lease {
     await this.release();
   }
 
-  async #drain(earlier: { readonly isOpen: boolean }): Promise<void> {
+  async #drain(earlier: readonly Pick<Call, "state">[]): Promise<void> {
     this.#isDraining = true;
     this.#poll();
-    while (earlier.isOpen && this.#isKept) {
+    while (earlier.some(({ state }) => state !== "ended") && this.#isKept) {
       await pause(this.#place.calls.clock, RETRY_MS, this.#silence.signal);
     }
     this.#isDraining = false;

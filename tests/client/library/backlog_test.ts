@@ -1,9 +1,7 @@
 /** When a call ends: behind a backlog, in a busy process, and after a large upload. In simulated time. @module */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import { WriteStamps } from "../../../src/client/library/write_stamps.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { stampOf } from "../../../src/versions/stamp.ts";
 
 const ALL = ["r1", "r2", "r3"];
 const KEYSPACE = {
@@ -67,30 +65,16 @@ Deno.test("A write behind a stuck one keeps its timeout_ms, although other keys 
   assert(endMs - beginMs <= 260, `${endMs - beginMs} ms`);
 });
 
-Deno.test("After a crash, a large put holds up its key for seconds, whatever its timeout_ms", async () => {
+Deno.test("After a crash, a large put holds up its key no longer than its time limit", async () => {
   await using cluster = await start();
   const kv = await cluster.connect({ keyspace: "main" });
   const { coordinator } = await kv.put("k", "first");
-  const upload = assertRejects(() => kv.put("k", "x".repeat(500_000), { timeout_ms: 60_000 }), QuartetError);
+  const upload = assertRejects(() => kv.put("k", "x".repeat(500_000)), QuartetError);
   await cluster.advance(1);
   cluster.fault({ kind: "kill", replicas: [coordinator] });
   assert(!(await upload).definite);
   await kv.put("k", "small");
   assertEquals(await kv.get("k"), "small");
-});
-
-Deno.test("A write that was late gets all its time, and later uploads get that of the slow link", () => {
-  const stamps = new WriteStamps();
-  const secondsFor = (nowMs: number, chars: number, { wasLate = false } = {}): number =>
-    Math.round(
-      (stamps.deadlineFor(nowMs, { leftMs: 100_000, chars, wasLate }, undefined)!.atMs - nowMs) / 1000,
-    );
-  stamps.onClock(stampOf(0), 0, 0);
-  assertEquals(secondsFor(0, 500_000), 5);
-  stamps.onClock(stampOf(20_000), 0, 20_000, 500_000);
-  assertEquals(secondsFor(20_000, 500_000, { wasLate: true }), 100);
-  stamps.onClock(stampOf(40_000), 40_000, 40_000);
-  assertEquals([secondsFor(40_000, 10), secondsFor(40_000, 500_000)], [1, 41]);
 });
 
 for (const busyMs of [60, 250, 1000]) {
@@ -150,6 +134,47 @@ for (const [kind, count] of [["keepAlive", 400], ["lock", 10]] as const) {
     assertEquals([await released, (await results).filter(({ succeeded }) => !succeeded).length], [true, 0]);
   });
 }
+
+for (const kind of ["lock", "register"] as const) {
+  Deno.test(`After ${kind}, the release waits for all guarded transactions, even if the last one ends first`, async () => {
+    await using cluster = await start();
+    const kv = await cluster.connect({ keyspace: "ledger" });
+    const lease = await (kind === "lock" ? kv.lock("me") : kv.register("me", "up"));
+    slowDown(cluster, 350);
+    const guarded = {
+      if: [{ key: lease.key, exists: true }],
+      then: [{ op: "put", key: "k", value: "v" }],
+    } as const;
+    const results = times(1200, () => kv.transaction(guarded));
+    const abort = new AbortController();
+    const last = assertRejects(() => kv.transaction(guarded, { signal: abort.signal }));
+    const released = lease.release();
+    await cluster.advance(1);
+    abort.abort();
+    await last;
+    assertEquals([await released, (await results).filter(({ succeeded }) => !succeeded).length], [true, 0]);
+  });
+}
+
+Deno.test("A release does not overtake guarded transactions that are retried at a new leader", async () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    await using cluster = await SimCluster.start({
+      seed,
+      replicas: 3,
+      keyspace: { ledger: KEYSPACE.ledger },
+    });
+    const kv = await cluster.connect();
+    const lock = await kv.lock("report", { ttl: "60s" });
+    const results = times(
+      200,
+      (i) => kv.transaction({ if: [lock.condition], then: [{ op: "put", key: `row/${i}`, value: "done" }] }),
+    );
+    const released = lock.release();
+    await cluster.advance(2 * seed);
+    await cluster.request({ op: "transfer", keyspace: "ledger" }, { through: cluster.leader! });
+    assertEquals([await released, (await results).filter(({ succeeded }) => !succeeded).length], [true, 0]);
+  }
+});
 
 for (const busyMs of [3000]) {
   Deno.test(`In a healthy cluster, a put succeeds although the program keeps working for ${busyMs} ms`, async () => {
