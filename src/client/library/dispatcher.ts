@@ -36,8 +36,6 @@ const REREAD: Failure = { code: "conflict", message: "the coordinator has change
 interface Sent extends Execution {
   readonly source: Batch["source"];
   readonly addition: "level" | "session" | "former route" | undefined;
-  /** The length of the values that the client was uploading then. */
-  readonly uploadChars: number;
 }
 
 /** What a batch needs before it can be sent: a connection, the replicas' clock, or a registration under these numbers. */
@@ -107,7 +105,8 @@ export class Dispatcher {
   ): Deadline | undefined {
     if (!call.isWrite || keyspace.mode !== "eventual" || call.numbered !== undefined) return undefined;
     const wasLate = call.lastFailure !== undefined && isPastDeadline(call.lastFailure);
-    const wanted = { leftMs: call.leftMs(nowMs), chars: this.upload.chars, wasLate };
+    const ownChars = call.windowChars ?? 0;
+    const wanted = { leftMs: call.leftMs(nowMs), chars: this.upload.chars, ownChars, wasLate };
     return this.#stamps.deadlineFor(nowMs, wanted, route);
   }
 
@@ -266,7 +265,6 @@ export class Dispatcher {
       outcome: { isKnown: false },
       source,
       addition,
-      uploadChars: this.upload.chars,
     };
   }
 
@@ -353,7 +351,7 @@ export class Dispatcher {
     if (replica !== route.replica || route !== this.coordinator.route) this.#own.onSwitch(nowMs);
     if (keyspace.mode === "strong" || stamp === 0) return;
     this.#stamps.observe(stamp);
-    this.#stamps.onClock(stamp, sentMs, nowMs, sent.uploadChars);
+    this.#stamps.onClock(stamp, sentMs, nowMs);
     // Where keys are forwarded, each write may meet another coordinator.
     if (sent.addition === "session" && keyspace.copies >= this.#caller.candidates.length) {
       this.#orderedMs = sentMs;
@@ -375,7 +373,7 @@ export class Dispatcher {
     const backoff = new Backoff();
     for (const [call, failure] of failed) {
       if (failure.clock_stamp !== undefined) {
-        this.#stamps.onClock(failure.clock_stamp, sent.sentMs, nowMs, sent.uploadChars);
+        this.#stamps.onClock(failure.clock_stamp, sent.sentMs, nowMs);
       }
       if (call.execution !== sent || call.state !== "sent") continue;
       const isShared = calls.length > 1 && (isWhole || (!sent.isWrite && failure.code === "too_large"));

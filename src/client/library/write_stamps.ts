@@ -30,9 +30,11 @@ const DEADLINE_MS = 1000;
 /** A write also gets this many times as long as the last one has taken. */
 const LATENCY_FACTOR = 4;
 
-/** It gets time to upload at this slow rate too, but more than `UPLOAD_MS_MAX` only on a link that has proved slow. */
+/** It gets time to upload at this slow rate too. A refusal comes only after the upload, when a second one may not fit. */
 const CHARS_PER_MS = 10;
-const UPLOAD_MS_MAX = 3500;
+
+/** A write shares no deadline that is later than its own by more than this, because it could block its key for as long. */
+const SHARED_EXTRA_MS = 3500;
 
 /** While the clock stands still, a deadline is this far ahead of it, plus the time that the last write has taken. */
 const STANDING_DEADLINE_MS = 100;
@@ -57,8 +59,9 @@ export interface Deadline {
 interface Wanted {
   /** The time that its call has left. */
   readonly leftMs: number;
-  /** The length of the values that are on their way. */
+  /** The length of the values that are on their way, and of its own value among them. */
   readonly chars: number;
+  readonly ownChars: number;
   /** Whether its last attempt was refused as late. It then gets all its time. */
   readonly wasLate: boolean;
 }
@@ -76,8 +79,6 @@ export class WriteStamps {
   /** The time that the last status or write has taken, and the last write alone. A status waits for no disk. */
   #latencyMs = 0;
   #writeMs = 0;
-  /** The rate of the last large upload. */
-  #charsPerMs = Infinity;
   #deadline: Deadline | undefined;
 
   /** Makes later writes win over this stamp. */
@@ -116,8 +117,7 @@ export class WriteStamps {
   }
 
   /** Called with the stamp in the answer to a write. */
-  onClock(stamp: Stamp, sentMs: number, nowMs: number, uploadChars = 0): void {
-    if (uploadChars > CHARS_PER_MS * UPLOAD_MS_MAX) this.#charsPerMs = uploadChars / (nowMs - sentMs);
+  onClock(stamp: Stamp, sentMs: number, nowMs: number): void {
     this.#writeMs = nowMs - sentMs;
     this.#readClock(stamp, sentMs, nowMs);
   }
@@ -140,24 +140,23 @@ export class WriteStamps {
   /**
    * The deadline for a write; undefined until a replica has shown its clock.
    *
-   * Writes share a deadline until half of its time is used up. If one of them is late, so are all that follow it on its
-   * route, and they can be sent again in their order.
+   * Writes share a deadline until half of its time is used up, or too little is left for an upload. If one of them is
+   * late, so are all that follow it on its route, and they can be sent again in their order.
    */
   deadlineFor(
     nowMs: number,
-    { leftMs, chars, wasLate }: Wanted,
+    { leftMs, chars, ownChars, wasLate }: Wanted,
     route: Route | undefined,
   ): Deadline | undefined {
     if (this.#offsetMs === undefined) return undefined;
-    const uploadMs = Math.max(Math.min(chars / CHARS_PER_MS, UPLOAD_MS_MAX), 2 * chars / this.#charsPerMs);
     const lastMs = Math.max(this.#latencyMs, this.#writeMs);
-    const usualMs = wasLate ? Infinity : DEADLINE_MS + LATENCY_FACTOR * lastMs + uploadMs;
+    const usualMs = wasLate ? Infinity : DEADLINE_MS + LATENCY_FACTOR * lastMs + chars / CHARS_PER_MS;
     const wantedMs = route?.ignoresStamps ? OLD_REPLICA_MS : Math.min(leftMs, usualMs);
-    // A small write takes no distant deadline from a large or late one, because it would block its key for as long.
-    const longestMs = route?.ignoresStamps ? Infinity : Math.min(leftMs, wantedMs + UPLOAD_MS_MAX);
+    const shortestMs = Math.max(wantedMs / 2, Math.min(wantedMs, ownChars / CHARS_PER_MS));
+    const longestMs = route?.ignoresStamps ? Infinity : Math.min(leftMs, wantedMs + SHARED_EXTRA_MS);
     const shared = this.#deadline;
     const mayShare = shared !== undefined && shared.stamp > this.#after &&
-      shared.atMs <= nowMs + longestMs + ROUNDING_MS && shared.atMs >= nowMs + wantedMs / 2;
+      shared.atMs <= nowMs + longestMs + ROUNDING_MS && shared.atMs >= nowMs + shortestMs - ROUNDING_MS;
     if (mayShare) return shared;
     const isStanding = nowMs + wantedMs < this.#standsUntilMs;
     const clockMs = Math.max(isStanding ? this.#clockMs : nowMs + this.#offsetMs, wallMsOf(this.#after));

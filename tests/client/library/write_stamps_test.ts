@@ -41,6 +41,36 @@ Deno.test("After a slow write the next one gets a later deadline, even if a quic
   const stamps = new WriteStamps();
   stamps.onClock(stampOf(CLOCK_MS), 0, 700);
   stamps.onStatus(statusOf({ alive: true }), 700, 701);
-  const { atMs } = stamps.deadlineFor(701, { leftMs: 5000, chars: 0, wasLate: false }, undefined)!;
+  const { atMs } = stamps.deadlineFor(
+    701,
+    { leftMs: 5000, chars: 0, ownChars: 0, wasLate: false },
+    undefined,
+  )!;
   assert(atMs > 701 + 3000, `${atMs}`);
+});
+
+/** Returns a function that tells how many seconds a write with a limit of 17 s gets. The last write was fast. */
+function deadlines(): (
+  nowMs: number,
+  ownChars: number,
+  more?: { chars?: number; wasLate?: boolean },
+) => number {
+  const stamps = new WriteStamps();
+  stamps.onClock(stampOf(CLOCK_MS), 0, 0);
+  return (nowMs, ownChars, more) => {
+    const wanted = { leftMs: 17_000, chars: ownChars, ownChars, wasLate: false, ...more };
+    return Math.round((stamps.deadlineFor(nowMs, wanted, undefined)!.atMs - nowMs) / 1000);
+  };
+}
+
+Deno.test("A write gets time for its own upload and those before it, and all its time once it was late", () => {
+  assertEquals(deadlines()(0, 100_000), 11);
+  assertEquals(deadlines()(0, 600_000), 17);
+  assertEquals(deadlines()(0, 10, { chars: 600_000 }), 17);
+  assertEquals(deadlines()(0, 10, { wasLate: true }), 17);
+});
+
+Deno.test("The deadline of an upload is not passed on to a later upload, nor to a small write after its end", () => {
+  const secondsFor = deadlines();
+  assertEquals([secondsFor(0, 600_000), secondsFor(8000, 600_000), secondsFor(9000, 10)], [17, 17, 1]);
 });
