@@ -1,4 +1,4 @@
-/** Upgrades clusters of the last release to the present code while clients use them, and one of an older release. @module */
+/** Upgrades clusters of recent releases to the present code while clients use them, and one of an older release. @module */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { BackupWriter } from "../../src/backup/files/backup_file.ts";
@@ -9,7 +9,13 @@ import { requiredInCi } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { removeReplicas } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
-import { Installation, LAST_RELEASE, OLDER_RELEASE, whyNoRelease } from "../harness/last_release.ts";
+import {
+  Installation,
+  LAST_RELEASE,
+  OLDER_RELEASE,
+  RELEASE_WITHOUT_LEASE,
+  whyNoRelease,
+} from "../harness/last_release.ts";
 import { LocalCluster, runCommand, runQuartet, withLogs } from "../harness/processes.ts";
 import { untilMoreWritten, WorkloadProcess } from "../harness/workload_process.ts";
 
@@ -43,7 +49,7 @@ async function assertExpireWorks(cluster: LocalCluster, id: string): Promise<voi
   assertStringIncludes(stdout, "expires_ms");
 }
 
-/** Requires: a member runs the last release, which cannot start with a lease. */
+/** Requires: a member runs a release that cannot start with a lease. */
 async function assertRestoresWithoutLease(cluster: LocalCluster): Promise<void> {
   using draft = Draft.for(join(cluster.directory, "leased.ndjson"));
   const keyspace = { leased: { ...KEYSPACES.ledger, leader_lease: true } };
@@ -61,8 +67,11 @@ async function assertRestoresWithoutLease(cluster: LocalCluster): Promise<void> 
   assertEquals((await cluster.client("--keyspace", "leased", "get", "k")).stdout, "v\n");
 }
 
-async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }): Promise<void> {
-  await using installation = await Installation.make(LAST_RELEASE);
+async function upgradeUnderLoad(
+  release: typeof LAST_RELEASE,
+  { hasChanged }: { readonly hasChanged: boolean },
+): Promise<void> {
+  await using installation = await Installation.make(release);
   await using cluster = await LocalCluster.create({
     replicas: 4,
     keyspaces: KEYSPACES,
@@ -101,7 +110,7 @@ async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }
       await cluster.waitUp();
       assertEquals(
         (await client.status(id)).version,
-        code === "last" ? LAST_RELEASE.version : QUARTET_VERSION,
+        code === "last" ? release.version : QUARTET_VERSION,
       );
       await work();
     };
@@ -111,9 +120,12 @@ async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }
         assertEquals(early.code, 5, early.stderr);
         assertStringIncludes(early.stderr, "nothing has changed: r3 still ran an earlier release");
         assertEquals((await cluster.client("upgrade", "finish", "--gone", "r3", "--dry-run")).code, 0);
-        const refused = await cluster.client("setting", "ledger.leader_lease", "true");
-        assertStringIncludes(refused.stderr, "nothing has changed: r3 may run a release before 0.6.0");
-        if (hasChanged) await assertRestoresWithoutLease(cluster);
+        const turnOnLease = () => cluster.client("setting", "ledger.leader_lease", "true");
+        if (release === RELEASE_WITHOUT_LEASE) {
+          const refused = await turnOnLease();
+          assertStringIncludes(refused.stderr, "nothing has changed: r3 may run a release before 0.6.0");
+          await assertRestoresWithoutLease(cluster);
+        } else if (hasChanged) assertEquals((await turnOnLease()).code, 0);
         // Each release proposes a change on which the other one votes.
         if (hasChanged) { for (const through of ["r1", "r3"]) await changeThrough(through); }
         else for (const through of ["r1", "r3"]) await assertExpireWorks(cluster, through);
@@ -151,13 +163,16 @@ async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }
   });
 }
 
-for (const [hasChanged, past] of [[false, "without changes"], [true, "with changes"]] as const) {
+const UPGRADES = [[LAST_RELEASE, false], [LAST_RELEASE, true], [RELEASE_WITHOUT_LEASE, true]] as const;
+
+for (const [release, hasChanged] of UPGRADES) {
+  const past = hasChanged ? "with changes" : "without changes";
   Deno.test(
     requiredInCi(
-      await whyNoRelease(LAST_RELEASE),
-      `A cluster of the last release ${past} is upgraded replica by replica, grows, and loses nothing`,
+      await whyNoRelease(release),
+      `A cluster of ${release.version} ${past} is upgraded replica by replica, grows, and loses nothing`,
     ),
-    () => upgradeUnderLoad({ hasChanged }),
+    () => upgradeUnderLoad(release, { hasChanged }),
   );
 }
 

@@ -68,6 +68,7 @@ const ARCHIVES = [
   { version: "0.3.0", name: "data-3a072382", keyCount: 1356, carts: [48, 0], items: [439, 12] },
   { version: "0.4.0", name: "data-6de0d8e8", keyCount: 1366, carts: [48, 0], items: [439, 12] },
   { version: "0.5.0", name: "data-40c2c26b", keyCount: 1366, carts: [48, 0], items: [439, 12] },
+  { version: "0.6.0", name: "data-f59fb802", keyCount: 1366, carts: [48, 0], items: [439, 12] },
 ];
 type Archive = typeof ARCHIVES[number];
 
