@@ -182,6 +182,7 @@ export class SimCluster implements AsyncDisposable {
       level: "string",
       timeout_ms: "number",
       lazy: "boolean",
+      fail_fast: "boolean",
     });
     const { world, replicas, workload: { numbers }, config } = this.#run;
     this.#hasApplications = true;

@@ -56,7 +56,7 @@ export type Answer = Result<Reply | Found, Failure>;
 export type Need = "value" | "version" | "answer";
 
 export type CallState =
-  /** Waits for room in the window of its keyspace. */
+  /** Waits for room in the window of its queue. */
   | "queued"
   /** Will be sent within a moment, if the order of its keys allows it. */
   | "ready"
@@ -89,7 +89,7 @@ function mayFollow(from: CallState, to: CallState): boolean {
     case "held":
       return from === "ready";
     case "queued":
-      return from === "held";
+      return from === "held" || from === "backoff";
     case "backoff":
       return from === "preparing" || from === "sent";
   }
@@ -135,6 +135,10 @@ export interface CallOwner {
   readonly isOutage: boolean;
   /** Lets a call send its next request. */
   resume(call: Call): void;
+  /** Takes a call out of the window until its next attempt. */
+  onRefused(nowMs: number, call: Call): void;
+  /** Restarts the time limit of a queued call at the last answer to a call ahead of it. */
+  refresh(call: Call): void;
   /** Lets a write that is held try again, and ignores other calls. */
   release(call: Call): void;
   /** Called before the program gets the answer, and without an answer when a call with steps ends. */
@@ -188,6 +192,8 @@ export class Call {
   readMs = Infinity;
 
   failedCount = 0;
+  /** Whether the call has been refused, and so uses the window for retries. */
+  wasRefused = false;
   /** The failure of the latest attempt. */
   lastFailure: Failure | undefined;
   /** The first failure after which the write may have happened. */
@@ -220,6 +226,10 @@ export class Call {
 
   get state(): CallState {
     return this.#state;
+  }
+
+  get startMs(): number {
+    return this.#startMs;
   }
 
   /** Whether the program waits for an answer. */
@@ -293,6 +303,7 @@ export class Call {
   /** Restarts the time limit of an untried write whenever that of an earlier write of its key has restarted. */
   waitFor(earlier: Call): void {
     if (!this.isUntried) return;
+    earlier.owner.refresh(earlier);
     const limitMs = this.isElastic && earlier.isElastic ? earlier.#endMs - earlier.#startMs : undefined;
     this.restart(earlier.#startMs, limitMs);
   }

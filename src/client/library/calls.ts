@@ -1,6 +1,7 @@
 /** The calls of one client and of all clients that are derived from it. [README.md](README.md) follows one call. @module */
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import type { Level } from "../../protocol/level.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
@@ -23,8 +24,11 @@ export type Order = "by key" | "none";
 /** The limits of a call without options. */
 export type DefaultLimits =
   & Omit<Limits, "signal">
-  & Partial<Pick<DispatcherOptions, "isApplication">>
+  & Partial<Pick<DispatcherOptions, "isApplication" | "failFastMs">>
   & { readonly observer?: CallObserver | undefined };
+
+/** By keyspace and level. `undefined` is the default of either. */
+type Queues = Map<string | undefined, Map<Level | undefined, SendQueue>>;
 
 const INTERNAL: CallSource = { isInternal: true };
 
@@ -37,19 +41,25 @@ export class Calls {
   readonly #closing: AbortController;
   readonly #dispatcher: Dispatcher;
   readonly #observer: CallObserver | undefined;
-  /** `undefined` is the default keyspace. */
-  readonly #queues = new Map<string | undefined, SendQueue>();
+  readonly #readQueues: Queues = new Map();
+  readonly #writeQueues: Queues = new Map();
 
   constructor(caller: Caller, defaults: DefaultLimits, closing: AbortController = new AbortController()) {
-    const { timeoutMs, attemptMs, isElastic = false, isRefusalFinal = false, isApplication = false } =
-      defaults;
+    const {
+      timeoutMs,
+      attemptMs,
+      isElastic = false,
+      isRefusalFinal = false,
+      isApplication = false,
+      failFastMs,
+    } = defaults;
     this.clock = caller.clock;
     this.#caller = caller;
     this.#defaults = { timeoutMs, attemptMs, signal: undefined, isElastic, isRefusalFinal };
     this.#closing = closing;
     this.#observer = defaults.observer;
     this.closed = closing.signal;
-    this.#dispatcher = new Dispatcher(caller, { attemptMs, isApplication, closed: this.closed });
+    this.#dispatcher = new Dispatcher(caller, { attemptMs, isApplication, failFastMs, closed: this.closed });
   }
 
   /** The replica that is tried first. */
@@ -100,7 +110,8 @@ export class Calls {
     source: CallSource,
     done: (answer: Answer) => void,
   ): void {
-    const queue = this.#queueOf(request);
+    const isRead = request.op === "get" || request.op === "scan";
+    const queue = this.#queueOf(isRead ? this.#readQueues : this.#writeQueues, request, source);
     const call = new Call(queue, request, limits, this.#observed(request, source, done));
     // The version tells an observer which of several equal values a get has read.
     call.need = need === "value" && this.#observer !== undefined ? "version" : need;
@@ -120,7 +131,7 @@ export class Calls {
       new Promise((resolve) => {
         const done = this.#observed(request, source, resolve as (answer: Answer) => void);
         if (call !== undefined) return call.continueWith(request, done, this.clock);
-        const queue = this.#queueOf(request);
+        const queue = this.#queueOf(this.#writeQueues, request, source);
         call = new Call(queue, request, limits, done);
         call.defaultLevel = source.level;
         call.hasSteps = true;
@@ -137,7 +148,7 @@ export class Calls {
   /** Sends a request that does not queue behind the program's calls, such as a watch or the write of a lease. */
   send(request: Request, limits: Limits = this.#defaults, order: Order = "by key"): Promise<Outcome> {
     return new Promise((resolve) => {
-      const queue = this.#queueOf(request);
+      const queue = this.#queueOf(this.#writeQueues, request, INTERNAL);
       const done = (answer: Answer): void =>
         resolve({ result: answer as Whole, replica: call.execution?.route.replica ?? this.coordinator });
       const call: Call = new Call(queue, request, limits, this.#observed(request, INTERNAL, done));
@@ -155,7 +166,9 @@ export class Calls {
   /** Throws if the queues or the order of the keys are inconsistent. */
   invariants(): void {
     this.#dispatcher.order.invariants();
-    for (const queue of this.#queues.values()) queue.invariants();
+    for (const byLevel of [...this.#readQueues.values(), ...this.#writeQueues.values()]) {
+      for (const queue of byLevel.values()) queue.invariants();
+    }
   }
 
   /** Ends all calls and closes all connections. */
@@ -174,10 +187,12 @@ export class Calls {
     };
   }
 
-  #queueOf(request: Request): SendQueue {
-    const { keyspace } = request as KeyRequest;
-    let queue = this.#queues.get(keyspace);
-    if (queue === undefined) this.#queues.set(keyspace, queue = new SendQueue(keyspace, this.#dispatcher));
+  #queueOf(queues: Queues, request: Request, source: CallSource): SendQueue {
+    const { keyspace, level = source.level } = request as KeyRequest;
+    let byLevel = queues.get(keyspace);
+    if (byLevel === undefined) queues.set(keyspace, byLevel = new Map());
+    let queue = byLevel.get(level);
+    if (queue === undefined) byLevel.set(level, queue = new SendQueue(keyspace, this.#dispatcher));
     return queue;
   }
 }

@@ -38,6 +38,12 @@ export interface ConnectOptions {
    */
   readonly lazy?: boolean;
   /**
+   * With `true`, calls do not wait in a lasting outage. Once calls have failed for the default time limit (or a longer
+   * `timeout_ms`) because no replica can be reached, or a strong keyspace has no majority, new calls that would fail for
+   * that reason fail at once, as `definite`. Locks, registrations and watches still wait.
+   */
+  readonly fail_fast?: boolean;
+  /**
    * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set
    * in these options or in the environment. The client follows a local cluster to other ports, and keeps away from
    * those of other people.

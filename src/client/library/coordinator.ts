@@ -9,6 +9,10 @@
 import { mark } from "../../base/mark.ts";
 import { WRITE_STAMPS_VERSION } from "../../protocol/limits.ts";
 import type { Caller, OpenConnection } from "../caller.ts";
+import type { Outcome } from "../client.ts";
+import { BACKOFF_MS_MAX } from "./retry_policy.ts";
+
+export const STATUS = { op: "status", brief: true } as const;
 
 /** One connection to one replica. Requests on the same route arrive in the order in which they were sent. */
 export interface Route {
@@ -27,6 +31,11 @@ export class Coordinator {
   readonly #hasHeartbeats: boolean;
   /** The replicas that were skipped at their last turn. */
   readonly #passedOver = new Set<string>();
+  /** The members that each replica has last reported as live; none if it has not answered. */
+  readonly #views = new Map<string, readonly string[]>();
+  /** The replicas that are being asked for their view, and when the views were last complete. */
+  readonly #asked = new Set<string>();
+  #surveyedMs = -Infinity;
   #route: Route | undefined;
   /** By the wall clock, which goes on while a laptop sleeps. */
   #usedWallMs = Infinity;
@@ -90,6 +99,50 @@ export class Coordinator {
     if (silent !== undefined) this.#passOver(this.#caller.nameOfMember(silent) ?? silent);
   }
 
+  /** Whether `seek` waits for a replica that is not known to be silent. */
+  get isSeeking(): boolean {
+    return [...this.#asked].some((replica) => !this.#views.has(replica));
+  }
+
+  /**
+   * Like `leave`, for a coordinator that lacks peers. The next replica may be one of those, where even gets at `ONE` would
+   * wait. So the client asks all replicas which members they reach, and moves only to one that may do better.
+   */
+  seek(route: Route, required: number, onLeft: () => void): void {
+    const caller = this.#caller;
+    if (route !== this.#route || route.replica !== caller.coordinator) return;
+    if (this.isOpen(route)) caller.link.retire?.(route.replica);
+    const choose = (): void => {
+      if (route.replica === caller.coordinator && this.#turnToBetter(required)) onLeft();
+    };
+    const ageMs = caller.clock.nowMs() - this.#surveyedMs;
+    if (ageMs < BACKOFF_MS_MAX || this.isSeeking) return choose();
+    for (const [replica, view] of this.#views) {
+      if (view.length > 0 || ageMs > UNUSED_MS_MAX) this.#views.delete(replica);
+    }
+    for (const replica of caller.candidates.filter((each) => !this.#asked.has(each))) {
+      this.#asked.add(replica);
+      void caller.ask(replica, STATUS).then((outcome) => {
+        if (!this.#views.has(replica)) this.#surveyedMs = caller.clock.nowMs();
+        this.#asked.delete(replica);
+        this.#views.set(replica, viewIn(outcome));
+        choose();
+      });
+    }
+  }
+
+  /** Replicas that all reach the same members refuse the same requests. */
+  #turnToBetter(required: number): boolean {
+    const [own = "", ...others] = this.#caller.candidates;
+    const able = others.filter((replica) => (this.#views.get(replica)?.length ?? 0) >= required);
+    const ownView = this.#views.get(own)?.join();
+    if (ownView === undefined || able.every((each) => this.#views.get(each)!.join() === ownView)) {
+      return false;
+    }
+    for (const _ of others) if (!able.includes(this.#caller.coordinator)) this.#caller.turnAway();
+    return true;
+  }
+
   /**
    * Skips a replica that is next in turn. It may be frozen, and all calls would wait for the connection to it. But it may
    * also have the only copy of a key, so it is not skipped twice in a row.
@@ -101,4 +154,10 @@ export class Coordinator {
       this.#caller.turnAway(replica);
     }
   }
+}
+
+function viewIn({ result }: Outcome): readonly string[] {
+  if (!result.ok || result.value.kind !== "status") return [];
+  const { id, peers } = result.value.status;
+  return [id, ...peers.filter(({ alive }) => alive).map((peer) => peer.id)].sort();
 }

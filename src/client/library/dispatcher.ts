@@ -6,6 +6,7 @@
 import { fail } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import { requiredCount } from "../../protocol/level.ts";
 import type { OnceWindow } from "../../protocol/once_window.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Request } from "../../protocol/request.ts";
@@ -14,13 +15,14 @@ import type { Outcome } from "../client.ts";
 import { type Clock, pause } from "../clock.ts";
 import { answersIn, type Batch, type BatchOp, batchOpOf, requestOf } from "./batch.ts";
 import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } from "./call.ts";
-import { Coordinator, type Route } from "./coordinator.ts";
-import { Executions, STATUS } from "./executions.ts";
+import { Coordinator, type Route, STATUS } from "./coordinator.ts";
+import { Executions } from "./executions.ts";
 import { KeyOrder } from "./key_order.ts";
 import { Keyspaces, type KnownKeyspace } from "./keyspaces.ts";
 import type { Lane } from "./lane.ts";
+import { Outages } from "./outages.ts";
 import { OwnWrites } from "./own_writes.ts";
-import { blamesReplica, decideRetry, isPastDeadline } from "./retry_policy.ts";
+import { blamesReplica, decideRetry, isPastDeadline, isRefusal, lacksReplicas } from "./retry_policy.ts";
 import type { Upload } from "./window.ts";
 import { type Deadline, WriteStamps } from "./write_stamps.ts";
 
@@ -45,6 +47,7 @@ export interface DispatcherOptions {
   readonly attemptMs: number;
   /** Set for the calls of a program, which are hedged, and whose connection has heartbeats. */
   readonly isApplication: boolean;
+  readonly failFastMs: number | undefined;
   readonly closed: AbortSignal;
 }
 
@@ -55,12 +58,15 @@ export class Dispatcher {
   readonly upload: Upload = { chars: 0 };
   readonly coordinator: Coordinator;
   readonly order: KeyOrder;
+  readonly outages: Outages;
   readonly #caller: Caller;
   readonly #own = new OwnWrites(this.keyspaces);
   readonly #stamps = new WriteStamps();
   readonly #executions: Executions;
   /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
   #orderedMs = -Infinity;
+  /** The peers that the coordinator could not reach at the last heartbeat. */
+  #downCount = 0;
   /** Each of these batches has asked for its prerequisite, but also goes on if another batch gets it sooner. */
   readonly #preparing = new Map<readonly Call[], Prerequisite>();
 
@@ -72,6 +78,7 @@ export class Dispatcher {
     const hasHeartbeats = options.isApplication;
     this.coordinator = new Coordinator(caller, { hasHeartbeats }, () => this.#own.onSwitch(clock.nowMs()));
     this.#executions = new Executions(caller, this.coordinator, this.#own);
+    this.outages = new Outages(caller, options.failFastMs);
     this.order = new KeyOrder((stamp) => {
       this.#stamps.observe(stamp);
       this.#own.onSwitch(clock.nowMs());
@@ -84,6 +91,12 @@ export class Dispatcher {
 
   close(): void {
     this.#executions.close();
+    this.outages.close();
+  }
+
+  /** Whether the coordinator may hold such a request back because it lacks a majority, and not because it is sick. */
+  mayLackMajority(keyspace: KnownKeyspace, request: Request): boolean {
+    return keyspace.mayNeedLeader(request) && 2 * this.#downCount >= keyspace.copies;
   }
 
   /** The request that a call may share now; undefined if it must be sent alone. */
@@ -132,6 +145,7 @@ export class Dispatcher {
     const onFailed = ({ result, replica }: Outcome): void => {
       if (!this.#preparing.delete(calls)) return;
       if (this.coordinator.route === undefined) this.#caller.turnAway(replica);
+      this.#suspect("cluster");
       if (!result.ok) this.#onUnsent(calls, result.failure);
     };
     const onOpen = (replica: string): void => {
@@ -173,13 +187,13 @@ export class Dispatcher {
 
   /** Sends the request for the prerequisite of a batch. `malformed_request` counts as an answer. */
   #prepare(sent: Sent, onAnswer: (nowMs: number, result: Outcome["result"]) => void): void {
-    const { calls, route } = sent;
+    const { calls } = sent;
     this.#executions.start(sent, { mayHedge: this.options.isApplication }, (endedMs, { result }) => {
       const prerequisite = this.#preparing.get(calls);
       if (prerequisite === undefined) return;
       if (!result.ok && result.failure.code !== "malformed_request") {
         this.#preparing.delete(calls);
-        if (blamesReplica(result.failure)) this.#leave(route, result.failure);
+        if (blamesReplica(result.failure)) this.#leave(sent, result.failure);
         return this.#onUnsent(calls, result.failure);
       }
       onAnswer(endedMs, result);
@@ -207,7 +221,10 @@ export class Dispatcher {
     if (former !== undefined) {
       return this.#execute(this.#sentOf(nowMs, batch, request, former, "former route"));
     }
-    const raised = first.isWithoutAddition ? request : this.#own.overlapping(nowMs, request);
+    const { keyspace } = batch.source;
+    let raised = first.isWithoutAddition ? request : this.#own.overlapping(nowMs, request);
+    if (raised !== request && this.mayLackMajority(keyspace, raised)) this.#suspect(keyspace);
+    if (this.outages.causeOf(keyspace) !== undefined) raised = request;
     this.#execute(this.#sentOf(nowMs, batch, raised, route, raised === request ? undefined : "level"));
   }
 
@@ -310,6 +327,8 @@ export class Dispatcher {
     if (nowMs - sent.sentMs > sent.timeoutMs) {
       for (const call of calls) call.extend(this.#caller.flowedMs(sent.route.replica));
     }
+    // The gets of a `get_many` fail one by one.
+    if ((answers?.[0] ?? result).ok) this.outages.onServed(sent.source.keyspace, answered);
     if (result.ok && !sent.isWrite) this.#learnFromRead(nowMs, sent.sentMs, result.value, answered);
     if (result.ok && sent.isWrite) this.#learnFromWrite(nowMs, sent, answers ?? [result], replica);
     if (!result.ok && isBatch) lane.onBatchFailed(result.failure.code, request.op, calls.length);
@@ -330,7 +349,8 @@ export class Dispatcher {
       const { default_keyspace, peers } = reply.status;
       this.keyspaces.of(undefined).announcedName = default_keyspace;
       this.#stamps.onStatus(reply.status, sentMs, nowMs);
-      if (peers.some(({ alive }) => !alive)) this.#own.onPeerDown(nowMs);
+      this.#downCount = peers.filter(({ alive }) => !alive).length;
+      if (this.#downCount > 0) this.#own.onPeerDown(nowMs);
     }
   }
 
@@ -367,7 +387,7 @@ export class Dispatcher {
     }
     // The client switches even after the last attempt, so that later calls do not wait for the same replica.
     if (failed.some(([, failure]) => blamesReplica(failure))) {
-      if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.#leave(route, failed[0]![1]);
+      if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.#leave(sent, failed[0]![1]);
       if (sent.addition === "former route" && isUnanswered(failed[0]![1])) this.#own.forget(route);
     }
     const backoff = new Backoff();
@@ -379,14 +399,30 @@ export class Dispatcher {
       const isShared = calls.length > 1 && (isWhole || (!sent.isWrite && failure.code === "too_large"));
       this.#adapt(nowMs, call, failure, sent, isWhole);
       this.#decide(nowMs, call, failure, backoff, isShared || isRefusedAddition(sent, failure));
+      if (call.isOpen && isRefusal(failure) && sent.addition === undefined) call.owner.onRefused(nowMs, call);
     }
     backoff.start(this.clock, this.options.closed);
   }
 
-  /** The other requests at a replica that has not answered follow the client, if they may be repeated. */
-  #leave(route: Route, failure: Failure): void {
+  #suspect(scope: KnownKeyspace | "cluster"): void {
+    if (this.options.isApplication && !this.isClosed) this.outages.suspect(this.clock.nowMs(), scope);
+  }
+
+  /** Looks for another coordinator after a failure. */
+  #leave({ route, request, source: { keyspace } }: Sent, failure: Failure): void {
+    const isHeldBack = failure.code === "timeout" && this.mayLackMajority(keyspace, request);
+    if (isUnanswered(failure)) this.#suspect("cluster");
+    if (isHeldBack || failure.code === "no_leader") this.#suspect(keyspace);
+    if (this.options.isApplication && !this.isClosed && (isHeldBack || lacksReplicas(failure))) {
+      const required = failure.required ?? requiredCount("QUORUM", keyspace.copies);
+      return this.coordinator.seek(route, required, () => this.#strand(route));
+    }
     this.coordinator.leave(route, { silent: failure.code === "timeout" ? failure.coordinator : undefined });
-    if (route.replica === this.#caller.coordinator || !isUnanswered(failure)) return;
+    if (route.replica !== this.#caller.coordinator && isUnanswered(failure)) this.#strand(route);
+  }
+
+  /** The other requests at a replica that does not answer them follow the client, if they may be repeated. */
+  #strand(route: Route): void {
     this.#own.onSwitch(this.clock.nowMs());
     this.#executions.strand(route.replica);
   }
@@ -411,8 +447,10 @@ export class Dispatcher {
       // The time has gone into the other values of the answer.
       if (!isWhole && code === "too_large") call.extend(nowMs);
     }
-    // A raised read falls back when it has tried a majority of the replicas, or has little time left.
-    const hasTriedEnough = 2 * (call.failedCount + 1) > this.#caller.candidates.length ||
+    // A raised read falls back when no other replica can do better, when it has tried a majority, or has little time left.
+    const hasStayed = lacksReplicas(failure) && sent.route === this.coordinator.route;
+    const hasTriedMost = 2 * (call.failedCount + 1) > this.#caller.candidates.length;
+    const hasTriedEnough = ((hasStayed || hasTriedMost) && !this.coordinator.isSeeking) ||
       call.leftMs(nowMs) <= (1 - RAISED_PART) * call.limits.timeoutMs;
     call.isWithoutAddition = isRefusedAddition(sent, failure) || (addition === "level" && hasTriedEnough);
   }

@@ -16,7 +16,7 @@ import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import { TICK_MS, TICK_MS_MAX } from "../patience.ts";
 import type { Execution } from "./call.ts";
-import type { Coordinator } from "./coordinator.ts";
+import { type Coordinator, STATUS } from "./coordinator.ts";
 import { HEDGE_MS_MIN, HedgePolicy } from "./hedge_policy.ts";
 import { neighbourOf } from "./key_order.ts";
 import type { OwnWrites } from "./own_writes.ts";
@@ -36,7 +36,6 @@ interface InFlight {
 const HEDGED: ReadonlySet<Request["op"]> = new Set(
   ["get", "get_many", "scan", "put", "put_many", "delete", "increment", "txn", "register"] as const,
 );
-export const STATUS = { op: "status", brief: true } as const;
 const NONE: readonly string[] = [];
 
 export class Executions {

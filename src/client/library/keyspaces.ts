@@ -40,6 +40,13 @@ export class KnownKeyspace {
     return this.mode === undefined || other.mode === undefined || this.mode === other.mode;
   }
 
+  /** Whether only a leader can answer this request, unless the keyspace turns out to be an eventual one. */
+  mayNeedLeader(request: Request): boolean {
+    if (this.mode === "eventual" || request.op === "status" || request.op === "watch") return false;
+    if (request.op !== "get" && request.op !== "get_many" && request.op !== "scan") return true;
+    return (request.level ?? this.readLevel ?? "LINEARIZABLE") === "LINEARIZABLE";
+  }
+
   /** The numbers under which the client must register before its next write; undefined if it need not. */
   dueRegistration(nowMs: number, uniqueName: () => string): OnceWindow | undefined {
     if (this.mode === "eventual") return undefined;

@@ -159,8 +159,8 @@ const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
 /**
  * A client for one keyspace of a cluster. Most methods throw a `QuartetError` if their request fails; `batch`
  * returns errors in its results instead. An unknown option is an error, and one that only other methods take
- * causes a warning. The client keeps up to 2,048 calls of
- * a keyspace in flight, fewer if they are slow, and queues the rest. A queued call times out only if the
+ * causes a warning. The client keeps up to 2,048 reads and as many writes of each level and
+ * keyspace in flight, fewer if they are slow, and queues the rest. A queued call times out only if its
  * whole queue stalls. Up to 64 puts or gets of text keys share a request. Such puts are answered together, so
  * a key whose replicas are silent delays the others. Calls with a session or a `signal` are sent alone, as
  * are `entry` and `read` in eventual keyspaces.

@@ -5,7 +5,7 @@ import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import { Freezes } from "../freezes.ts";
 import { Calls } from "./calls.ts";
-import { STATUS } from "./executions.ts";
+import { STATUS } from "./coordinator.ts";
 import { KvClient } from "./kv_client.ts";
 import type { CallObserver } from "./observer.ts";
 import { QuartetError } from "./quartet_error.ts";
@@ -22,6 +22,7 @@ export interface ClientDefaults {
   readonly timeout_ms?: number;
   readonly discover?: boolean;
   readonly lazy?: boolean;
+  readonly fail_fast?: boolean;
 }
 
 /**
@@ -30,7 +31,7 @@ export interface ClientDefaults {
  */
 export async function openClient(
   caller: Caller,
-  { keyspace, level, discover = true, lazy = false, timeout_ms }: ClientDefaults,
+  { keyspace, level, discover = true, lazy = false, fail_fast, timeout_ms }: ClientDefaults,
   observer?: CallObserver,
 ): Promise<KvClient> {
   const calls = new Calls(caller, {
@@ -38,6 +39,8 @@ export async function openClient(
     timeoutMs: Number(timeout_ms ?? 2 * caller.timeoutMs),
     isElastic: timeout_ms === undefined,
     isApplication: true,
+    // A short `timeout_ms` would make an election count as an outage.
+    failFastMs: fail_fast ? Math.max(timeout_ms ?? 0, 2 * caller.timeoutMs) : undefined,
     observer,
   });
   const limits = calls.limitsOf({ timeout_ms });

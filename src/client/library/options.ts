@@ -14,13 +14,13 @@ const TTL = ["ttl", "ttl_ms"];
 const PUT = [...READ, ...TTL, "context"];
 const LEASE = [...LIMITS, ...TTL];
 const RANGE = [...READ, "prefix", "after", "before"];
-const SWITCHES = ["renewals", "discover", "lazy"];
+const SWITCHES = ["renewals", "discover", "lazy", "fail_fast"];
 
 /** The options that have an effect in each method. */
 export const OPTIONS_OF = {
   connect: [
     ...["addresses", "config", "secret", "token", "tls", "authority", "discover", "lazy"],
-    ...["keyspace", "level", "timeout_ms"],
+    ...["keyspace", "level", "timeout_ms", "fail_fast"],
   ],
   keyspace: ["level"],
   session: [],

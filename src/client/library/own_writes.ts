@@ -14,7 +14,7 @@ import { keyOf } from "./key_order.ts";
 import type { Keyspaces, KnownKeyspace } from "./keyspaces.ts";
 
 /** A write has reached all live replicas after this time: more than the default of `staleness_bound_ms`. */
-const SPREAD_MS = 12_000;
+export const SPREAD_MS = 12_000;
 
 /** The client remembers at least this many keys of its latest weak writes in each keyspace, and at most twice as many. */
 const WEAK_KEYS_MIN = 16_384;

@@ -17,6 +17,7 @@ const VERDICTS: ReadonlySet<ErrorCode> = new Set(["conflict", "not_found", "malf
 
 /** The pauses between attempts. The last one applies to all further attempts. */
 const BACKOFF_MS = [5, 20, 50, 100, 250];
+export const BACKOFF_MS_MAX = BACKOFF_MS.at(-1)!;
 
 /** After a refused handshake, a shorter attempt could time out, and the timeout would hide the refusal. */
 const AFTER_REFUSAL_MS_MIN = 500;
@@ -66,6 +67,16 @@ export function isTemporary({ code, elsewhere }: Failure): boolean {
 /** Whether a replica has refused a write because of its `deadline_stamp`. */
 export function isPastDeadline(failure: Failure): boolean {
   return failure.clock_stamp !== undefined;
+}
+
+/** Whether a replica has refused a request because too few of its peers are live. */
+export function lacksReplicas({ code, live = 0, required = 0 }: Failure): boolean {
+  return (code === "unavailable" || code === "no_leader") && live < required;
+}
+
+/** Whether a temporary failure is a refusal that fewer requests would not avoid. */
+export function isRefusal({ code }: Failure): boolean {
+  return code === "unavailable" || code === "no_leader" || code === "disk_full" || code === "clock_skew";
 }
 
 /** Whether later calls should go to another replica. */

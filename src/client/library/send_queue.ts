@@ -1,16 +1,18 @@
 /**
- * The calls of one keyspace that are not in flight: they wait for room in the window, for another write of their key, or
+ * The calls of one kind that are not in flight: they wait for room in the window, for another write of their key, or
  * for calls to share a request with.
  *
  * Each answer restarts the time limits of the calls that wait for the window, and of the writes that wait for its key. So
- * a long queue makes no call fail, and a cluster that is down fails them all at once. Each keyspace has its own queue, so
- * that one without a leader delays no other.
+ * a long queue makes no call fail, and a cluster that is down fails them all at once. The reads and the writes of each
+ * level and keyspace have their own queue, so that calls which cannot be served delay no others.
+ *
+ * In a ring, some keys may be refused while others are served. So a refused call leaves the window, and returns through a
+ * second one. While it waits for that, only the answers to other refused calls restart its limit.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import type { KeyRequest } from "../../protocol/request.ts";
 import type { Clock } from "../clock.ts";
 import { Freezes } from "../freezes.ts";
 import { TICK_MS } from "../patience.ts";
@@ -35,7 +37,8 @@ export class SendQueue implements CallOwner {
   readonly #order: KeyOrder;
   readonly #clock: Clock;
   readonly #window: Window;
-  readonly #lanes: Readonly<Record<"writes" | "gets" | "getsAtLevel" | "otherReads", Lane>>;
+  readonly #retryWindow: Window;
+  readonly #lanes: Readonly<Record<"writes" | "gets" | "otherReads", Lane>>;
   /** The calls from `#first` on wait for the window, unless they have ended. The time of those from `#timed` on has not started. */
   #queued: (Call | undefined)[] = [];
   #first = 0;
@@ -46,6 +49,9 @@ export class SendQueue implements CallOwner {
   readonly #held = new Set<Call>();
   /** Unblocked writes that wait for the window. */
   readonly #released = new Set<Call>();
+  /** Refused calls that wait for their window, and when a call was last refused. */
+  readonly #retries = new Set<Call>();
+  #refusedMs = -Infinity;
   /** Why the calls in flight are being retried, until one is answered. */
   #outage: Failure | undefined;
   #admittedMs = -Infinity;
@@ -61,8 +67,9 @@ export class SendQueue implements CallOwner {
     this.#clock = dispatcher.clock;
     this.freezes = Freezes.of(this.#clock);
     this.#window = new Window(dispatcher.upload);
+    this.#retryWindow = new Window(dispatcher.upload);
     const lane = (): Lane => new Lane(this.#clock, (each, calls) => this.#send(each, calls));
-    this.#lanes = { writes: lane(), gets: lane(), getsAtLevel: lane(), otherReads: lane() };
+    this.#lanes = { writes: lane(), gets: lane(), otherReads: lane() };
   }
 
   /** Takes a new call. It is not sent at once, because a program may take seconds to make all its calls. */
@@ -73,13 +80,23 @@ export class SendQueue implements CallOwner {
       call.restart(this.#clock.nowMs());
       return this.resume(call);
     }
-    if (call.isWrite) this.#order.enter(call, this.#keyspace);
+    const keyspace = this.#keyspace;
+    const refusal = this.#dispatcher.outages.refusalOf(keyspace, call.request);
+    if (refusal !== undefined) {
+      // Without a timer, a program that tries again in a loop would keep the probes from running.
+      this.#clock.after(1, () => call.giveUp(this.#clock.nowMs(), refusal));
+      return;
+    }
+    if (call.isWrite) this.#order.enter(call, keyspace);
     this.#queued.push(call);
     this.#shortestMs = Math.min(this.#shortestMs, call.limits.timeoutMs);
     this.#admitSoon();
   }
 
   resume(call: Call): void {
+    if (call.state === "backoff" && call.wasRefused && call.windowChars === undefined) {
+      return this.#readmit(call);
+    }
     call.moveTo("ready");
     if (call.lastFailure !== undefined) this.#outage = call.lastFailure;
     const keyspace = this.#keyspace;
@@ -95,11 +112,23 @@ export class SendQueue implements CallOwner {
     // The sweep ends it. Ending it here would release the next write in a recursion without a limit.
     if (call.leftMs(nowMs) <= 0) return;
     this.#held.delete(call);
-    if (call.isUrgent) return this.resume(call);
-    if (this.#released.size === 0 && this.#window.hasRoomFor(call)) return this.#enter(call, nowMs);
-    call.moveTo("queued");
-    this.#released.add(call);
+    if (call.isUrgent) this.resume(call);
+    else this.#readmit(call);
+  }
+
+  onRefused(nowMs: number, call: Call): void {
+    if (call.isUrgent) return;
+    this.#windowOf(call).leave(call);
+    this.#windowOf(call).resize(-1);
+    this.#refusedMs = nowMs;
+    call.wasRefused = true;
     this.#admitSoon();
+  }
+
+  refresh(call: Call): void {
+    if (call.state !== "queued") return;
+    if (call.isUntried) call.restart(this.#window.answeredMs);
+    if (call.isUntried || call.wasRefused) call.restart(this.#retryWindow.answeredMs);
   }
 
   onFinished(nowMs: number, call: Call, answer: Answer | undefined): void {
@@ -108,21 +137,30 @@ export class SendQueue implements CallOwner {
       this.#outage = undefined;
       call.answeredMs = nowMs;
     }
-    if (isAnswered && call.windowChars !== undefined) this.#window.onAnswered(nowMs, call);
-    if (call.state === "ended") this.#window.leave(call);
+    if (answer !== undefined && !isAnswered && !call.isUrgent && call.enteredMs < Infinity) {
+      this.#windowOf(call).resize(-1);
+      this.#dispatcher.outages.onGivenUp(nowMs, this.#keyspace, call);
+    }
+    // A retry that succeeds while others are refused says nothing about those that wait.
+    const isProgress = isAnswered && (!call.wasRefused || call.enteredMs >= this.#refusedMs);
+    if (isProgress && call.windowChars !== undefined) this.#windowOf(call).onAnswered(nowMs, call);
+    if (call.state === "ended") this.#windowOf(call).leave(call);
     if (this.#held.size > 0) this.#held.delete(call);
     if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer);
-    if (this.#first < this.#queued.length || this.#released.size > 0) this.#admitSoon();
+    if (this.#first < this.#queued.length || this.#released.size + this.#retries.size > 0) this.#admitSoon();
   }
 
   invariants(): void {
     this.#window.invariants();
+    this.#retryWindow.invariants();
     for (const call of this.#held) {
       assert(call.state === "held", () => `a call that is ${call.state} waits for its key`);
       assert(call.windowChars === undefined, "a write that waits for its key takes room in the window");
     }
-    const isWaiting = this.#held.size + this.#released.size > 0 || this.#first < this.#queued.length;
-    assert(!isWaiting || this.#isDue || this.#stopSweep !== undefined, "no timer will end the waiting calls");
+    assert(
+      !this.#hasWaiting || this.#isDue || this.#stopSweep !== undefined,
+      "no timer will end the waiting calls",
+    );
   }
 
   get isOutage(): boolean {
@@ -133,10 +171,37 @@ export class SendQueue implements CallOwner {
     return this.#dispatcher.keyspaces.of(this.#name);
   }
 
+  get #hasWaiting(): boolean {
+    return this.#held.size + this.#released.size + this.#retries.size > 0 ||
+      this.#first < this.#queued.length;
+  }
+
+  #windowOf(call: Call): Window {
+    return call.wasRefused ? this.#retryWindow : this.#window;
+  }
+
+  /** Lets a call that has left its window enter again, or wait for that. */
+  #readmit(call: Call): void {
+    const waiting = call.wasRefused ? this.#retries : this.#released;
+    if (waiting.size === 0 && this.#windowOf(call).hasRoomFor(call)) {
+      return this.#enter(call, this.#clock.nowMs());
+    }
+    call.moveTo("queued");
+    waiting.add(call);
+    this.#admitSoon();
+  }
+
+  #admitFrom(nowMs: number, waiting: Set<Call>): void {
+    for (const call of waiting) {
+      if (call.isOpen && !this.#windowOf(call).hasRoomFor(call)) break;
+      waiting.delete(call);
+      if (call.state === "queued" && this.#hasTime(nowMs, call)) this.#enter(call, nowMs);
+    }
+  }
+
   #laneOf(call: Call, { isJoinable }: { readonly isJoinable: boolean }): Lane {
     if (call.isWrite) return this.#lanes.writes;
-    if (!isJoinable) return this.#lanes.otherReads;
-    return (call.request as KeyRequest).level === undefined ? this.#lanes.gets : this.#lanes.getsAtLevel;
+    return isJoinable ? this.#lanes.gets : this.#lanes.otherReads;
   }
 
   #leaveOrder(nowMs: number, call: Call, answer: Answer | undefined): void {
@@ -161,10 +226,10 @@ export class SendQueue implements CallOwner {
     const queued = this.#queued;
     this.#isDue = false;
     while (this.#timed < queued.length) queued[this.#timed++]!.restart(nowMs);
-    for (const call of this.#released) {
-      if (call.isOpen && !this.#window.hasRoomFor(call)) break;
-      this.#released.delete(call);
-      if (call.state === "queued" && this.#hasTime(nowMs, call)) this.#enter(call, nowMs);
+    this.#admitFrom(nowMs, this.#released);
+    // While calls are refused, only the sweep admits retries, which limits their rate.
+    if (this.#retryWindow.answeredMs > this.#refusedMs || this.#dispatcher.isClosed) {
+      this.#admitFrom(nowMs, this.#retries);
     }
     const hasRoom = this.#window.hasRoomForGroup(nowMs, queued.length - this.#first);
     while (hasRoom && this.#first < this.#timed) {
@@ -186,7 +251,7 @@ export class SendQueue implements CallOwner {
 
   /** Ends a call that waits for the window if its time is over. */
   #hasTime(nowMs: number, call: Call): boolean {
-    if (call.isUntried) call.restart(this.#window.answeredMs);
+    this.refresh(call);
     if (call.leftMs(nowMs) > 0) return true;
     this.#expire(nowMs, call, "the cluster has answered none of the calls before it");
     return false;
@@ -200,7 +265,7 @@ export class SendQueue implements CallOwner {
 
   #enter(call: Call, nowMs: number): void {
     this.#admittedMs = call.enteredMs = nowMs;
-    this.#window.enter(call);
+    this.#windowOf(call).enter(call);
     this.resume(call);
   }
 
@@ -261,6 +326,7 @@ export class SendQueue implements CallOwner {
       if (other === call || !other.isOpen) continue;
       this.#held.delete(other);
       this.#released.delete(other);
+      this.#retries.delete(other);
       this.#join(batch, other);
     }
   }
@@ -268,13 +334,13 @@ export class SendQueue implements CallOwner {
   #hold(call: Call): void {
     mark("send queue: a write waits for its key");
     call.moveTo("held");
-    this.#window.leave(call);
+    this.#windowOf(call).leave(call);
     this.#held.add(call);
     this.#admitSoon();
   }
 
   #sweepLater(): void {
-    if (this.#queued.length + this.#held.size + this.#released.size > 0) {
+    if (this.#hasWaiting) {
       this.#stopSweep ??= this.#clock.after(TICK_MS, () => this.#sweep());
     } else {
       this.#stopSweep?.();
@@ -288,7 +354,10 @@ export class SendQueue implements CallOwner {
     this.invariants();
     this.#stopSweep = undefined;
     if (nowMs - this.#window.answeredMs >= this.#shortestMs) this.#sweepQueued(nowMs);
-    for (const call of this.#released) if (call.state === "queued") this.#hasTime(nowMs, call);
+    for (const call of [...this.#released, ...this.#retries]) {
+      if (call.state === "queued") this.#hasTime(nowMs, call);
+    }
+    this.#admitFrom(nowMs, this.#retries);
     for (const call of [...this.#held]) this.#sweepHeld(nowMs, call);
     this.#probe(nowMs);
     this.#admit();
@@ -320,6 +389,7 @@ export class SendQueue implements CallOwner {
     if (stalledMs < STALLED_PART * this.#dispatcher.options.attemptMs) return;
     const call = this.#queued.find((each, at) => at < this.#timed && each !== undefined && isNew(each));
     if (call === undefined || !this.#hasTime(nowMs, call)) return;
+    if (this.#dispatcher.mayLackMajority(this.#keyspace, call.request)) return;
     if (answeredMs < this.#admittedMs || !this.#hasProbed) this.#dispatcher.coordinator.leave();
     this.#enter(call, nowMs);
     this.#hasProbed = true;

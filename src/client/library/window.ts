@@ -1,6 +1,6 @@
 /**
- * Limits the calls that a client has in flight in one keyspace. The limit grows while answers come quickly, and shrinks
- * while they are slow.
+ * Limits the calls that a client has in flight from one queue. The limit grows while answers come quickly, and shrinks
+ * while they are slow, or calls fail.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -64,7 +64,10 @@ export class Window {
 
   onAnswered(nowMs: number, { enteredMs, limits }: Call): void {
     this.answeredMs = nowMs;
-    const step = nowMs - enteredMs > SLOW_PART * limits.attemptMs ? -1 : 1;
+    this.resize(nowMs - enteredMs > SLOW_PART * limits.attemptMs ? -1 : 1);
+  }
+
+  resize(step: number): void {
     this.#countMax = Math.max(CALLS_MIN, Math.min(CALLS_MAX, this.#countMax + step));
   }
 

@@ -37,7 +37,7 @@ Deno.test("Concurrent puts share a request if they have the same level, and no s
     ...[kv.put("e", "1", { ttl_ms: 9 }), kv.put("f", "1"), kv.session().put("g", "1")],
   ]);
   assertEquals(replica.received.slice(1).map(wordsOf), [
-    ...["put_many a,b,a TWO", "put_many c,d ALL", "put_many e,f TWO", "put g TWO"],
+    ...["put_many a,b,a,e,f TWO", "put g TWO", "put_many c,d ALL"],
   ]);
 });
 

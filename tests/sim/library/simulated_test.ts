@@ -39,7 +39,11 @@ Deno.test("When the cluster is down, all waiting calls fail after one time limit
   cluster.fault({ kind: "pause", replicas: ALL });
   const beginMs = cluster.nowMs;
   const all = kv.batch([...puts(5000), ...Array.from({ length: 50 }, () => puts(1)).flat()]);
-  const hasty = await assertRejects(() => kv.get("k", { timeout_ms: 300 }), QuartetError, "was not sent");
+  const hasty = await assertRejects(
+    () => kv.put("k", "v", { timeout_ms: 300 }),
+    QuartetError,
+    "was not sent",
+  );
   assert(hasty.definite && cluster.nowMs - beginMs < 400);
   const results = await all;
   assert(cluster.nowMs - beginMs < 5200, `${cluster.nowMs - beginMs} ms`);

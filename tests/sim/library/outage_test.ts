@@ -1,0 +1,132 @@
+/** The library while replicas stay down, in simulated time. @module */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+
+const ALL = ["r1", "r2", "r3"];
+const KEYSPACE = {
+  main: { keys: "text" },
+  ledger: { keys: "text", mode: "strong" },
+  near: { keys: "text", mode: "strong", default_level: "ONE" },
+};
+const ONE = { level: "ONE" } as const;
+
+function start(): Promise<SimCluster> {
+  return SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
+}
+
+async function tookMs(cluster: SimCluster, call: Promise<unknown>): Promise<number> {
+  const beginMs = cluster.nowMs;
+  await call;
+  return cluster.nowMs - beginMs;
+}
+
+function failing(call: Promise<unknown>): Promise<QuartetError> {
+  return assertRejects(() => call, QuartetError);
+}
+
+for (const kind of ["kill", "pause"] as const) {
+  for (const keyspace of ["main", "ledger"]) {
+    Deno.test(`Without a majority, failing puts delay no read at ONE: ${keyspace}, ${kind}`, async () => {
+      await using cluster = await start();
+      const kv = await cluster.connect({ keyspace });
+      const { coordinator } = await kv.keyspace("main").put("other", "v");
+      await kv.put("k", "v");
+      await cluster.advance(500);
+      cluster.fault({ kind, replicas: [coordinator, ALL.find((id) => id !== coordinator)!], forMs: 1e9 });
+      const puts: Promise<number>[] = [];
+      const reads: Promise<number>[] = [];
+      for (let step = 0; step < 400; step++) {
+        for (const name of "abc") puts.push(tookMs(cluster, failing(kv.put(name + step, "v"))));
+        const read = step % 2 ? kv.get("k", ONE) : kv.count(ONE);
+        reads.push(tookMs(cluster, step < 250 ? read.catch(() => {}) : read));
+        await cluster.advance(40);
+      }
+      const readMs = Math.max(...(await Promise.all(reads)).slice(250));
+      const putMs = Math.max(...await Promise.all(puts));
+      assert(readMs < 100 && putMs < 5100, `a read took ${readMs} ms, and a put ${putMs} ms`);
+    });
+  }
+
+  for (const replicas of [ALL, ALL.slice(1)]) {
+    Deno.test(`With fail_fast, calls fail at once until the cluster returns: ${kind} of ${replicas}`, async () => {
+      await using cluster = await start();
+      const kv = await cluster.connect({ keyspace: "ledger", fail_fast: true });
+      await kv.put("k", "old");
+      await cluster.advance(500);
+      cluster.fault({ kind, replicas, forMs: 40_000 });
+      const returnMs = cluster.nowMs + 40_000;
+      assert(await tookMs(cluster, failing(kv.increment("n"))) > 4700);
+      for (const pauseMs of [kind === "kill" ? 0 : 3000, 20_000]) {
+        await cluster.advance(pauseMs);
+        const errors = Promise.all([kv.put("k", "new"), kv.get("k"), kv.delete("k")].map(failing));
+        assert(await tookMs(cluster, errors) < 10);
+        for (const { code, definite } of await errors) {
+          assertEquals([code, definite], [replicas === ALL ? "unavailable" : "no_leader", true]);
+        }
+      }
+      if (replicas !== ALL) assertEquals(await kv.get("k", ONE), "old");
+      const lock = kv.lock("waits");
+      await cluster.advance(returnMs + 1200 - cluster.nowMs);
+      assertEquals(await kv.get("k"), "old");
+      await (await lock).release();
+    });
+  }
+}
+
+Deno.test("With fail_fast, gets at a default level of ONE are served without a majority", async () => {
+  await using cluster = await start();
+  await cluster.put("k", "v", { keyspace: "near", level: "LINEARIZABLE" });
+  await cluster.advance(500);
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2"], forMs: 1e9 });
+  const kv = await cluster.connect({ keyspace: "near", fail_fast: true });
+  await failing(kv.put("k", "new"));
+  await cluster.advance(1000);
+  assert(await tookMs(cluster, failing(kv.put("k", "new"))) < 10);
+  assertEquals(await kv.get("k"), "v");
+});
+
+Deno.test("A client leaves a cut-off replica, and reads its own writes, also with fail_fast", async () => {
+  for (const keyspace of ["main", "ledger"]) {
+    await using cluster = await start();
+    const kv = await cluster.connect({ keyspace, fail_fast: true });
+    for (const replica of ALL) {
+      cluster.partition([replica]);
+      await cluster.advance(4000);
+      await kv.put("k", replica);
+      assertEquals(await kv.get("k", ONE), replica);
+      cluster.heal();
+      await cluster.advance(2000);
+    }
+  }
+});
+
+Deno.test("In a ring, refused keys delay no others, and fail within their limit", async () => {
+  const main = { keys: "text", partitioner: "consistent-hash", replication: 2 };
+  await using cluster = await SimCluster.start({ replicas: 5, keyspace: { main } });
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2"], forMs: 1e9 });
+  await cluster.advance(3000);
+  const kv = await cluster.connect({ fail_fast: true });
+  const calls: Promise<unknown>[] = [];
+  const longestMs = { served: 0, failed: 0 };
+  for (let step = 0; step < 700; step++) {
+    const beginMs = cluster.nowMs;
+    const note = (end: "served" | "failed") => () =>
+      longestMs[end] = Math.max(longestMs[end], cluster.nowMs - beginMs);
+    calls.push(kv.put(`k${step}`, "v").then(note("served"), note("failed")));
+    if (step > 300) await cluster.advance(15);
+  }
+  await Promise.all(calls);
+  const { served, failed } = longestMs;
+  assert(served > 0 && served < 200 && failed > 4700 && failed < 5100, JSON.stringify(longestMs));
+});
+
+Deno.test("A long backlog survives a moment in which all its calls are refused", async () => {
+  await using cluster = await start();
+  cluster.fault({ kind: "kill", replicas: ["r3"], forMs: 6000 });
+  await cluster.advance(3000);
+  const kv = await cluster.connect({ keyspace: "main", level: "ALL" });
+  cluster.fault({ kind: "slow_disk", replicas: ["r1", "r2"], firstMs: 400, lastMs: 400 });
+  const puts = Array.from({ length: 3000 }, (_, index) => kv.put(`k${index % 2000}`, "v"));
+  assert(await tookMs(cluster, Promise.all(puts)) > 6000);
+});
