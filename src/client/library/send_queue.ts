@@ -87,7 +87,9 @@ export class SendQueue implements CallOwner {
       this.#clock.after(1, () => call.giveUp(this.#clock.nowMs(), refusal));
       return;
     }
-    if (call.isWrite) this.#order.enter(call, keyspace);
+    // Writes have other queues, so a get that may have to wait holds them back until it is sent.
+    const mayWait = call.request.op === "get" && this.#window.mayFill(this.#queued.length - this.#first);
+    if (call.isWrite || (mayWait && !call.hasSteps)) this.#order.enter(call, keyspace);
     this.#queued.push(call);
     this.#shortestMs = Math.min(this.#shortestMs, call.limits.timeoutMs);
     this.#admitSoon();
@@ -146,7 +148,8 @@ export class SendQueue implements CallOwner {
     if (isProgress && call.windowChars !== undefined) this.#windowOf(call).onAnswered(nowMs, call);
     if (call.state === "ended") this.#windowOf(call).leave(call);
     if (this.#held.size > 0) this.#held.delete(call);
-    if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer);
+    if (call.positions && answer && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
+    if (call.positions !== undefined) this.#leaveOrder(call);
     if (this.#first < this.#queued.length || this.#released.size + this.#retries.size > 0) this.#admitSoon();
   }
 
@@ -204,8 +207,7 @@ export class SendQueue implements CallOwner {
     return isJoinable ? this.#lanes.gets : this.#lanes.otherReads;
   }
 
-  #leaveOrder(nowMs: number, call: Call, answer: Answer | undefined): void {
-    if (answer !== undefined && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
+  #leaveOrder(call: Call): void {
     if (call.state === "paused" && call.readsSiblings) return;
     const next = this.#order.neighboursOf(call, "after");
     this.#order.leave(call);
@@ -319,7 +321,8 @@ export class SendQueue implements CallOwner {
   #join(batch: Batch, call: Call): void {
     call.moveTo("batched");
     batch.add(call);
-    if (!call.isWrite) return;
+    if (call.positions === undefined) return;
+    if (!call.isWrite) return call.hasSteps ? undefined : this.#leaveOrder(call);
     for (const next of this.#order.neighboursOf(call, "after")) next.owner.release(next);
     if (call.numbered === undefined || batch.calls.length > 1) return;
     for (const other of call.numbered.calls) {

@@ -42,6 +42,10 @@ export class Window {
     return this.#count + Math.min(waitingCount, this.#countMax / 4, CALLS_MIN) <= this.#countMax;
   }
 
+  mayFill(waitingCount: number): boolean {
+    return this.#count + waitingCount >= CALLS_MIN;
+  }
+
   hasRoomFor({ request }: Call): boolean {
     return this.#count === 0 || (this.#count < this.#countMax && this.#chars + charsOf(request) <= CHARS_MAX);
   }

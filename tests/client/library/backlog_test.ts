@@ -203,3 +203,14 @@ Deno.test("The steps of an unfinished delete give the write behind it no more ti
   assert(cluster.nowMs - beginMs <= 145, `${cluster.nowMs - beginMs} ms`);
   await deleted;
 });
+
+Deno.test("A write does not overtake a queued get of its key", async () => {
+  await using cluster = await start();
+  for (const keyspace of ["main", "ledger"]) {
+    await cluster.put("k299", "old", { keyspace });
+    const kv = await cluster.connect({ keyspace });
+    await kv.put("other", "v");
+    const [values] = await Promise.all([times(300, (index) => kv.get(`k${index}`)), kv.delete("k299")]);
+    assertEquals(values.at(-1), "old");
+  }
+});
