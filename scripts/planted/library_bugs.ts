@@ -101,6 +101,8 @@ export const LIBRARY_BUGS = {
     changes: [{ file: "client/library/lease.ts", find: ', order: "none"', put: "" }],
   },
   held_write_ignores_answers: {
+    judge: "healthy",
+    draw: { load: "backlogs" },
     test: BACKLOG_TEST,
     testName: "writes of few keys",
     changes: [{ file: "client/library/call.ts", find: "if (!this.isUntried) return;", put: "return;" }],

@@ -68,6 +68,7 @@ class Shrinker {
       ({ backlogs = [] }) => backlogs,
       (scenario, backlogs) => ({ ...scenario, backlogs }),
     );
+    await this.#removeItems(({ streams = [] }) => streams, (scenario, streams) => ({ ...scenario, streams }));
     await this.#removeClients();
     await this.#removeItems((scenario) => scenario.steps, (scenario, steps) => ({ ...scenario, steps }));
     // A scenario with fewer steps may need fewer faults.

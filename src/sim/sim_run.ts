@@ -96,7 +96,7 @@ export class SimRun {
     const world = new SimWorld({ seed: scenario.seed, onTrace });
     const config = configAfter(scenario, 0);
     const network = new SimNetwork(world, scenario.network, config.settings);
-    if (scenario.phases.healthy) network.keepOrder();
+    if (scenario.phases.healthy || scenario.streams !== undefined) network.keepOrder();
     const { replicas: count, spares } = scenario.cluster;
     const ids = Array.from({ length: count + spares }, (_, index) => replicaName(index));
     const replicas = ids.map((id) =>
@@ -394,6 +394,7 @@ export class SimRun {
     const clients = programs ?? workload;
     clients.start(scenario.steps);
     programs?.startBacklogs(scenario.backlogs ?? []);
+    programs?.startStreams(scenario.streams ?? [], faultsMs);
     await world.runUntil(faultsMs);
     nemesis.heal();
     this.network.calm();
@@ -452,12 +453,13 @@ export class SimRun {
 
   #judgeCalls(histories: ReadonlyMap<string, History>): Finding[] {
     if (this.#library === undefined) return [];
-    const { programs: { calls, watched, backlogs }, stored } = this.#library;
+    const { programs: { calls, watched, backlogs, streams }, stored } = this.#library;
     const { scenario, config, configs, nemesis, disturbances } = this;
     return judgeCalls({
       calls,
       watched,
       backlogs,
+      streams,
       stored,
       histories,
       scenario,

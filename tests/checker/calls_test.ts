@@ -3,6 +3,7 @@ import { assertEquals } from "@std/assert";
 import type { BrokenPromise, Call, StoredWrite } from "../../src/checker/calls/call.ts";
 import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../src/checker/calls/healthy.ts";
 import { judgeLimits } from "../../src/checker/calls/limits.ts";
+import { judgeStreams, type StreamCall } from "../../src/checker/calls/outage.ts";
 import { judgeProgress } from "../../src/checker/calls/progress.ts";
 import { type Excuses, judgeReadYourWrites } from "../../src/checker/calls/read_your_writes.ts";
 import { judgeWatch } from "../../src/checker/calls/watches.ts";
@@ -88,6 +89,27 @@ Deno.test("In a healthy cluster a call fails only if its program has hurried it"
     "",
   ]);
   assertEquals([timedOut(), timedOut({ limitMs: 5 }), timedOut({ abortedMs: 9 })], ["failed", "", ""]);
+});
+
+Deno.test("In an outage a call is answered promptly if it can be served, and otherwise ends within its limit", () => {
+  const outage = { beginMs: 1000, endMs: 20_000, sides: [["r1"], ["r2", "r3"]] };
+  const judge = (...given: Partial<StreamCall>[]): string => {
+    const prompt = { holders: ["r2", "r3"], requiredCount: 2, invokedMs: 8000, endedMs: 8010 };
+    const calls = given.map((fields) => ({ ...prompt, ...fields }));
+    return kinds(judgeStreams([{ keyspace: "main", name: "puts", limitMs: 5000, calls }], outage));
+  };
+  assertEquals(judge({}), "");
+  assertEquals(judge({ error: "refused" }), "failed");
+  assertEquals(judge({ endedMs: 9000 }), "delayed");
+  assertEquals(judge({ invokedMs: 4000 }), "");
+  const split = { holders: ["r1", "r2"], error: "refused" };
+  assertEquals(judge({ ...split, endedMs: 13_000 }), "");
+  assertEquals(judge({ ...split, endedMs: 13_100 }), "late");
+  assertEquals(judge({ ...split, endedMs: Infinity }), "late");
+  assertEquals(judge({ ...split, invokedMs: 19_000, endedMs: 25_000 }), "");
+  assertEquals(judge({ endedMs: 8200 }, { ...split, endedMs: 13_100 }), "");
+  assertEquals(judge({ ...split, endedMs: 13_100 }, { endedMs: 8200 }), "late");
+  assertEquals(judge({ holders: ["r1"], requiredCount: 1 }, { endedMs: 9000 }), "");
 });
 
 Deno.test("A backlog ends without a failure, keeps its lease, and leaves the values of its writes", () => {

@@ -154,6 +154,16 @@ Deno.test("About one seed in eight has a healthy cluster with backlogs, and othe
   assert(drawn.some(({ steps }) => steps.some(({ busyMs }) => busyMs)));
 });
 
+Deno.test("Some seeds have a lasting outage with streams, which allow no fault that ends", () => {
+  const drawn = Array.from({ length: 40 }, (_, seed) => drawScenario(seed)).filter(({ streams }) => streams);
+  assert(drawn.length >= 2 && drawn.length <= 5, `${drawn.length} of 40`);
+  for (const scenario of drawn) {
+    assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
+    const faults = scenario.faults.map((fault) => ({ ...fault, forMs: 1000 }));
+    assert(!parseScenario(scenarioDocument({ ...scenario, faults })).ok);
+  }
+});
+
 Deno.test("About two seeds in five use the library, some of them behind a balancer", () => {
   const drawn = Array.from({ length: 40 }, (_, seed) => drawScenario(seed).clients);
   const count = drawn.filter(({ library }) => library).length;

@@ -2,8 +2,8 @@
 import { accuse, type BrokenPromise, type Call, endOf, isWriting } from "./call.ts";
 
 /** The library checks its deadlines on a timer, and gives a waiting answer one more tick. */
-const TICK_MS = 30;
-const TICK_COUNT = 2;
+export const TICK_MS = 30;
+export const TICK_COUNT = 2;
 
 /** A longer standstill of the program is a freeze. The library measures it with its timer, and may add a tick. */
 const FREEZE_MS = 300;

@@ -3,6 +3,7 @@ import { groupBy } from "../../base/group_by.ts";
 import type { BrokenPromise, Call, StoredWrite } from "../../checker/calls/call.ts";
 import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../checker/calls/healthy.ts";
 import { judgeLimits } from "../../checker/calls/limits.ts";
+import { judgeStreams, type StreamOutcome } from "../../checker/calls/outage.ts";
 import { judgeProgress } from "../../checker/calls/progress.ts";
 import { judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
 import { judgeWatch, type Watched } from "../../checker/calls/watches.ts";
@@ -16,6 +17,7 @@ import type { Nemesis } from "../faults/nemesis.ts";
 import { type Finding, isAlways } from "../run_judges.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import type { StoredWrites } from "./stored_writes.ts";
+import { outageOf } from "./stream.ts";
 
 const CALL_JUDGES = [
   "limits",
@@ -25,11 +27,13 @@ const CALL_JUDGES = [
   "watches",
   "progress",
   "healthy",
+  "outage",
 ] as const;
 
 /** The judges of calls that apply to a scenario with programs. */
-export function callJudgesOf({ phases }: Scenario): string[] {
-  return CALL_JUDGES.filter((judge) => judge !== "healthy" || phases.healthy);
+export function callJudgesOf({ phases, streams }: Scenario): string[] {
+  return CALL_JUDGES.filter((judge) => judge !== "healthy" || phases.healthy)
+    .filter((judge) => judge !== "outage" || streams !== undefined);
 }
 
 /** The parts of a run that the judges use. */
@@ -37,6 +41,7 @@ export interface JudgedCalls {
   readonly calls: readonly Call[];
   readonly watched: readonly Watched[];
   readonly backlogs: readonly BacklogOutcome[];
+  readonly streams: readonly StreamOutcome[];
   readonly histories: ReadonlyMap<string, History>;
   readonly stored: StoredWrites;
   readonly scenario: Scenario;
@@ -60,6 +65,7 @@ export function judgeCalls(run: JudgedCalls): Finding[] {
     ...findingsOf("watches", watches),
     ...findingsOf("progress", judgeProgress(calls)),
     ...findingsOf("healthy", judgeHealth(run)),
+    ...findingsOf("outage", judgeStreams(run.streams, outageOf(run.scenario))),
   ];
 }
 

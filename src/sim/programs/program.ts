@@ -28,6 +28,11 @@ export interface ProgramOptions
   readonly balancer: SimBalancer | undefined;
 }
 
+/** The limit of a call that has none of its own. */
+export function usualLimitMs({ defaultLimits, timeoutMs }: ClientProfile): number {
+  return defaultLimits ? DEFAULT_LIMIT_MS : timeoutMs;
+}
+
 export class Program {
   readonly recorder: CallRecorder;
   readonly watched: Watched[] = [];
@@ -101,7 +106,7 @@ export class Program {
     let abortedMs: number | undefined;
     signal?.addEventListener("abort", () => abortedMs = application.nowMs());
     const circumstances = (): Circumstances => ({
-      limitMs: step.timeoutMs || (profile.defaultLimits ? DEFAULT_LIMIT_MS : profile.timeoutMs),
+      limitMs: step.timeoutMs || usualLimitMs(profile),
       hasDefaultLimit: !step.timeoutMs && profile.defaultLimits,
       pausedMs: application.pausedMs - pausedMs,
       standstills: this.#standstills.filter(({ endMs }) => endMs > invokedMs),
@@ -142,7 +147,8 @@ export class Program {
     const { members } = config();
     const addresses = balancer ? [{ id: BALANCER, host: BALANCER, port: 1 }] : members;
     const timeout_ms = profile.defaultLimits ? undefined : profile.timeoutMs;
-    const connecting = this.#application.connect(addresses, { timeout_ms, discover: !balancer }, first);
+    const defaults = { timeout_ms, discover: !balancer, fail_fast: profile.failFast };
+    const connecting = this.#application.connect(addresses, defaults, first);
     this.#spawn(connecting.then((kv) => {
       this.#kv = profile.sessions ? kv.session() : kv;
       this.#takeDue();

@@ -4,10 +4,12 @@ import type { Call } from "../../checker/calls/call.ts";
 import type { Watched } from "../../checker/calls/watches.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { describeOperation } from "../../checker/history/operation_text.ts";
-import type { Backlog, Step } from "../scenario/scenario.ts";
+import { keyspacesOf } from "../../placement/keyspace.ts";
+import type { Backlog, Step, Stream } from "../scenario/scenario.ts";
 import { SimBalancer } from "../world/sim_balancer.ts";
 import { BacklogRun } from "./backlog.ts";
-import { Program, type ProgramOptions } from "./program.ts";
+import { Program, type ProgramOptions, usualLimitMs } from "./program.ts";
+import { StreamRun } from "./stream.ts";
 
 /** The errors of a call that has reached no replica, or too few. */
 const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
@@ -17,6 +19,7 @@ const AT_ONCE_MS = 10;
 
 export class Programs {
   readonly backlogs: BacklogRun[] = [];
+  readonly streams: StreamRun[] = [];
   readonly #options: Omit<ProgramOptions, "program">;
   readonly #programs = new Map<number, Program>();
   #steps: readonly Step[] = [];
@@ -83,6 +86,24 @@ export class Programs {
         program.whenConnected((kv) => run.run(kv));
         program.keepBusy(busyMs);
       });
+    }
+  }
+
+  startStreams(streams: readonly Stream[], endMs: number): void {
+    const { world: { queue }, profile, config } = this.#options;
+    for (const [id, stream] of streams.entries()) {
+      const { client, keyspace, everyMs } = stream;
+      const placed = keyspacesOf(config()).get(keyspace)!;
+      const run = new StreamRun(stream, {
+        id,
+        placed,
+        limitMs: usualLimitMs(profile),
+        nowMs: () => queue.nowMs,
+      });
+      this.streams.push(run);
+      const burst = (): void =>
+        this.#programOf({ client, coordinator: "" }).whenConnected((kv) => run.burst(kv));
+      for (let { atMs } = stream; atMs < endMs; atMs += everyMs) queue.after(atMs - queue.nowMs, burst);
     }
   }
 

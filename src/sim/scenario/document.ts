@@ -14,6 +14,7 @@ import {
   oneOf,
   TEXT,
 } from "../../checker/history/line_fields.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Level, LEVELS, parseLevel } from "../../protocol/level.ts";
 import { type Load, loadSteps } from "../clients/load.ts";
 import { isRole, ROLES } from "../faults/roles.ts";
@@ -36,6 +37,7 @@ import {
   replicaName,
   type Scenario,
   type Step,
+  type Stream,
 } from "./scenario.ts";
 
 /** A table in a document. */
@@ -174,6 +176,7 @@ const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly stee
     sessions: FLAG,
     library: FLAG,
     defaultLimits: FLAG,
+    failFast: FLAG,
     balancer: FLAG,
     idleMs: DURATION,
     batches: FLAG,
@@ -183,7 +186,7 @@ const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly stee
     timeoutMs: 3000,
     backOffMs: 0,
     sessions: false,
-    ...absent("library", "defaultLimits", "balancer", "idleMs", "batches", "steers"),
+    ...absent("library", "defaultLimits", "failFast", "balancer", "idleMs", "batches", "steers"),
   },
 };
 
@@ -282,6 +285,21 @@ const BACKLOG: Shape<Backlog> = {
   defaults: { keys: 1, valueChars: 0, hasReads: false, lease: "none", ttlMs: 10_000, busyMs: 0 },
 };
 
+const STREAM: Shape<Stream> = {
+  kinds: {
+    atMs: DURATION,
+    client: WHOLE,
+    keyspace: ID,
+    op: oneOf(["put", "get", "scan"]),
+    level: LEVEL,
+    everyMs: SOME,
+    count: SOME,
+    keys: SOME,
+    valueChars: WHOLE,
+  },
+  defaults: { count: 1, keys: 1000, valueChars: 0 },
+};
+
 /** The `[load]` table. A load is converted to steps, and not kept in the scenario. */
 const LOAD: Shape<Load> = {
   kinds: {
@@ -320,6 +338,7 @@ export function parseScenario(document: unknown): Result<Scenario, string> {
   const phases = table("phases", PHASES);
   const { batches, steers, ...clients } = table("clients", CLIENTS);
   const backlogs = tables("backlog", BACKLOG);
+  const streams = tables("stream", STREAM);
   const scenario: Scenario = {
     name: top.required("name", TEXT),
     seed,
@@ -333,6 +352,7 @@ export function parseScenario(document: unknown): Result<Scenario, string> {
     faults: tables("fault", FAULT),
     steps: [...tables("step", STEP), ...loadSteps(table("load", LOAD), { seed, endMs: phases.faultsMs })],
     ...backlogs.length > 0 && { backlogs },
+    ...streams.length > 0 && { streams },
     goals: table("goals", GOALS),
   };
   top.finish();
@@ -350,6 +370,7 @@ export function scenarioDocument(scenario: Scenario): Record<string, unknown> {
     fault: faults.map((fault) => tableOf(fault, FAULT)),
     step: steps.map((step) => tableOf(step, STEP)),
     backlog: (scenario.backlogs ?? []).map((backlog) => tableOf(backlog, BACKLOG)),
+    stream: (scenario.streams ?? []).map((stream) => tableOf(stream, STREAM)),
   };
   return {
     name,
@@ -419,6 +440,7 @@ function problemIn(scenario: Scenario): string | undefined {
   const step = [...steps, ...scenario.backlogs ?? []].find(({ keyspace }) => !declared.has(keyspace));
   if (step) return `[[step]] or [load]: there is no keyspace ${step.keyspace}`;
   const needsLibrary = scenario.clients.balancer || scenario.clients.defaultLimits ||
+    scenario.clients.failFast ||
     steps.some((each) => CALL_FIELDS.some((name) => each[name]));
   if (needsLibrary && !scenario.clients.library) {
     return "[clients]: the fields for programs need library = true";
@@ -427,7 +449,26 @@ function problemIn(scenario: Scenario): string | undefined {
     return "[[backlog]] needs library = true in [clients], and healthy = true in [phases]";
   }
   const change = faults.find((fault) => fault.change > changes.length)?.change;
-  return change === undefined ? undefined : `[[fault]]: there is no change ${change}`;
+  return change === undefined
+    ? problemInStreams(scenario, config.value)
+    : `[[fault]]: there is no change ${change}`;
+}
+
+function problemInStreams(
+  { streams, clients, faults }: Scenario,
+  { keyspaces }: ClusterConfig,
+): string | undefined {
+  if (streams === undefined) return undefined;
+  if (!clients.library || streams.some(({ keyspace }) => keyspaces.get(keyspace)?.keys !== "text")) {
+    return "[[stream]] needs library = true in [clients], and a keyspace with text keys";
+  }
+  const isOutage = faults.every(({ kind, forMs, replicas, peers }) =>
+    ["kill", "pause", "partition"].includes(kind) && forMs === 0 && peers.length === 0 &&
+    !replicas.some(isRole)
+  );
+  return isOutage
+    ? undefined
+    : "[[stream]] allows only the faults kill, pause and partition, without for_ms, peers or roles";
 }
 
 /** The defaults of fields that may be left out. */

@@ -16,6 +16,7 @@ import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS, withExpiry } from "./draw_expiry.ts"
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
+import { withOutage } from "./draw_outage.ts";
 import { withBusyProgram, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
@@ -60,6 +61,8 @@ export interface DrawOptions {
   readonly sessions?: boolean;
   /** Whether clients are programs that use the library. By default only if no option but `moves` is given. */
   readonly library?: boolean;
+  /** Programs make many calls: backlogs in a healthy cluster, or streams in a lasting outage. */
+  readonly load?: "backlogs" | "outage";
   /** Whether replicas are far apart, and refilled. By default only if no option but `moves` is given. */
   readonly regions?: boolean;
   /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
@@ -128,6 +131,9 @@ const LIBRARY_PER_MILLE = 480;
 /** Share of the seeds without any option that have a healthy cluster, and programs with backlogs. */
 const HEALTHY_PER_MILLE = 125;
 
+/** Share of the other seeds without any option that have a lasting outage, and a program with streams of calls. */
+const OUTAGE_PER_MILLE = 80;
+
 /** Share of the other seeds without any option in which a program, if there are any, is busy during an outage. */
 const BUSY_PER_MILLE = 600;
 
@@ -182,16 +188,21 @@ interface DrawnKeyspace extends StepKeyspace {
 
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
+  if (given.load) return drawLoaded(seed, given);
   if (given.lease) return drawLeased(seed, given);
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
-  if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) {
-    return withBacklogs(drawWithOptions(seed, { library: true, faults: [] }));
-  }
+  if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) return drawLoaded(seed, { load: "backlogs" });
+  if (Random.of(seed, "has outage").chance(OUTAGE_PER_MILLE)) return drawLoaded(seed, { load: "outage" });
   if (Random.of(seed, "calm").chance(CALM_WITHOUT_FILE_PER_MILLE)) return drawCalmWithoutFile(seed);
   if (Random.of(seed, "has lease").chance(LEASE_PER_MILLE)) return drawLeased(seed, { lease: true });
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : scenario;
+}
+
+function drawLoaded(seed: number, given: DrawOptions): Scenario {
+  const scenario = drawWithOptions(seed, { ...given, library: true, faults: [] });
+  return given.load === "outage" ? withOutage(scenario) : withBacklogs(scenario);
 }
 
 function drawLeased(seed: number, given: DrawOptions): Scenario {

@@ -34,7 +34,7 @@ const SLOW_FROM_MS = 2000;
 
 export function withBacklogs(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "backlogs");
-  const { cluster, clients, phases, network } = scenario;
+  const { cluster, clients, phases } = scenario;
   const timeoutMs = random.pick([1000, 1000, 3000, 5000]);
   const syncMs = Math.min(SYNC_MS_MAX, timeoutMs * random.pick(SYNC_PARTS));
   const isBusy = timeoutMs >= BUSY_LIMIT_MS_MIN && random.chance(600);
@@ -43,9 +43,24 @@ export function withBacklogs(scenario: Scenario): Scenario {
   const steps = scenario.steps.filter(({ pauseMs }) => !pauseMs && random.chance(keptPerMille));
   const bulk = { ...KEYSPACES.bulk, replication: cluster.replicas };
   return {
-    ...scenario,
+    ...withCalmCluster(scenario, { ...KEYSPACES, bulk }),
     phases: { ...phases, healthy: true },
-    cluster: { ...cluster, keyspace: { ...cluster.keyspace, ...KEYSPACES, bulk }, settings: SETTINGS },
+    clients: { ...clients, timeoutMs, idleMs: 0 },
+    faults: syncMs === 0 ? [] : [slowDisks(cluster.replicas, syncMs)],
+    steps,
+    backlogs: Array.from({ length: random.between(1, 2) }, (_, index) => ({
+      ...drawBacklog(random, { timeoutMs, syncMs, countMax: COUNTS_MAX[index]! }),
+      busyMs: isBusy ? phases.faultsMs : 0,
+    })),
+  };
+}
+
+/** Adds keyspaces, and gives the cluster default settings, correct clocks and a quick network that loses nothing. */
+export function withCalmCluster(scenario: Scenario, keyspaces: Readonly<Record<string, unknown>>): Scenario {
+  const { cluster, network } = scenario;
+  return {
+    ...scenario,
+    cluster: { ...cluster, keyspace: { ...cluster.keyspace, ...keyspaces }, settings: SETTINGS },
     changes: [],
     network: {
       ...network,
@@ -54,14 +69,7 @@ export function withBacklogs(scenario: Scenario): Scenario {
       lossPerMille: 0,
       stragglerPerMille: 0,
     },
-    clients: { ...clients, timeoutMs, idleMs: 0 },
     clocks: [],
-    faults: syncMs === 0 ? [] : [slowDisks(cluster.replicas, syncMs)],
-    steps,
-    backlogs: Array.from({ length: random.between(1, 2) }, (_, index) => ({
-      ...drawBacklog(random, { timeoutMs, syncMs, countMax: COUNTS_MAX[index]! }),
-      busyMs: isBusy ? phases.faultsMs : 0,
-    })),
   };
 }
 

@@ -34,6 +34,8 @@ export interface Scenario {
   readonly steps: readonly Step[];
   /** Needs `library` and `healthy`. */
   readonly backlogs?: readonly Backlog[];
+  /** Needs `library`, and only lasting faults. */
+  readonly streams?: readonly Stream[];
   readonly goals: Goals;
 }
 
@@ -139,6 +141,8 @@ export interface ClientProfile {
   readonly library?: boolean;
   /** Whether programs leave their time limits to the library, in place of `timeoutMs`. */
   readonly defaultLimits?: boolean;
+  /** Whether programs connect with `fail_fast`. */
+  readonly failFast?: boolean;
   /** Whether programs know only the address of a load balancer, and connect with `discover: false`. */
   readonly balancer?: boolean;
   /** The balancer silently forgets a connection that is idle for longer; never if 0. */
@@ -345,6 +349,21 @@ export interface Backlog {
   readonly ttlMs: number;
   /** As in a step. */
   readonly busyMs: number;
+}
+
+/** Calls that a program begins at a steady rate until the faults end. No step may use their client or their keyspace. */
+export interface Stream {
+  readonly atMs: number;
+  readonly client: number;
+  readonly keyspace: string;
+  readonly op: "put" | "get" | "scan";
+  readonly level: Level;
+  readonly everyMs: number;
+  /** The number of calls that begin together. */
+  readonly count: number;
+  /** The number of keys, which the calls take in turn. */
+  readonly keys: number;
+  readonly valueChars: number;
 }
 
 /** The configuration of a cluster after these changes, or a description of its problems. */

@@ -1,0 +1,106 @@
+/**
+ * Checks the calls of programs during a lasting outage. A call that the reachable replicas can serve is not delayed by
+ * failing calls of other keys. A call that they cannot serve ends within its limit, whatever other calls succeed.
+ * @module
+ */
+import type { BrokenPromise } from "./call.ts";
+import { TICK_COUNT, TICK_MS } from "./limits.ts";
+
+/** Replicas and clients have noticed an outage after this time, which is a second more than the default limit. */
+const NOTICED_MS = 6000;
+
+/** Enough to be refused by some replicas and to try the others, but not to wait for a timeout. */
+const PROMPT_MS = 500;
+
+/** A time in which no fault begins or ends. */
+export interface Outage {
+  readonly beginMs: number;
+  readonly endMs: number;
+  /** The running replicas, in groups whose members reach each other. Programs reach all groups. */
+  readonly sides: readonly (readonly string[])[];
+}
+
+export interface StreamCall {
+  /** The key of a put. */
+  readonly writtenKey?: string | undefined;
+  /** The replicas of its key, of which it needs `requiredCount`. */
+  readonly holders: readonly string[];
+  readonly requiredCount: number;
+  readonly invokedMs: number;
+  /** Infinity while the call is in progress. */
+  endedMs: number;
+  error?: string;
+}
+
+/** What became of a stream: calls of one kind that a program has begun at a steady rate. */
+export interface StreamOutcome {
+  readonly keyspace: string;
+  /** The stream in words, such as "gets at ONE of client 1". */
+  readonly name: string;
+  readonly limitMs: number;
+  readonly calls: readonly StreamCall[];
+}
+
+export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage): BrokenPromise[] {
+  const servable = streams.flatMap(({ calls }) => calls).filter((call) => isServable(call, outage.sides));
+  // A client has one coordinator at a time. If its keys lie on different sides of a partition, its calls take turns.
+  const isOneSideEnough = outage.sides.some((side) => servable.every((call) => isServable(call, [side])));
+  return streams.flatMap((stream) => [
+    ...isOneSideEnough ? judgeServable(stream, outage) : [],
+    ...judgeUnservable(stream, outage),
+  ]);
+}
+
+function judgeServable(stream: StreamOutcome, { beginMs, endMs, sides }: Outage): BrokenPromise[] {
+  const noticedMs = beginMs + NOTICED_MS;
+  // A put waits for the earlier puts of its key, which may still be at a frozen replica.
+  const stuck = stream.calls.filter(({ writtenKey, invokedMs, error }) =>
+    writtenKey && error && invokedMs < noticedMs
+  );
+  const isHeld = ({ writtenKey, invokedMs }: StreamCall): boolean =>
+    stuck.some((earlier) => earlier.writtenKey === writtenKey && earlier.endedMs > invokedMs);
+  const calls = stream.calls.filter((call) =>
+    isServable(call, sides) && call.invokedMs >= noticedMs && !isHeld(call)
+  );
+  const failed = calls.filter(({ error, endedMs }) => error !== undefined && endedMs < endMs);
+  const delayed = calls.filter(({ invokedMs, endedMs }) => Math.min(endedMs, endMs) - invokedMs > PROMPT_MS);
+  return [
+    ...report("failed", stream, failed, "failed although they could be served"),
+    ...report("delayed", stream, delayed, "were delayed although they could be served"),
+  ];
+}
+
+function judgeUnservable(stream: StreamOutcome, { beginMs, endMs, sides }: Outage): BrokenPromise[] {
+  const late: StreamCall[] = [];
+  // A call may queue behind the earlier ones of its stream, and then their answers restart its limit.
+  let answeredMs = -Infinity;
+  for (const call of stream.calls) {
+    const { invokedMs, endedMs, error } = call;
+    if (error === undefined && endedMs < endMs) answeredMs = Math.max(answeredMs, endedMs);
+    const deadlineMs = Math.max(invokedMs, answeredMs) + stream.limitMs + TICK_COUNT * TICK_MS;
+    if (invokedMs >= beginMs && !isServable(call, sides) && Math.min(endedMs, endMs) > deadlineMs) {
+      late.push(call);
+    }
+  }
+  return report("late", stream, late, `exceeded their limit of ${stream.limitMs} ms`);
+}
+
+function isServable({ holders, requiredCount }: StreamCall, sides: Outage["sides"]): boolean {
+  return sides.some((side) => holders.filter((id) => side.includes(id)).length >= requiredCount);
+}
+
+function report(
+  kind: string,
+  { keyspace, name }: StreamOutcome,
+  calls: readonly StreamCall[],
+  problem: string,
+): BrokenPromise[] {
+  if (calls.length === 0) return [];
+  const { invokedMs, endedMs, error = "ok" } = calls[0]!;
+  const first = `the first began at ${invokedMs.toFixed(0)} ms and took ${
+    (endedMs - invokedMs).toFixed(0)
+  } ms`;
+  const sentence =
+    `in keyspace ${keyspace} during an outage, ${calls.length} ${name} ${problem}; ${first}: ${error}`;
+  return [{ kind, sentence, keyspace, operations: [] }];
+}

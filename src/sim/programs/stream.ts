@@ -1,0 +1,72 @@
+/** Makes the calls of a stream. They are too many for the histories, so only their times and errors are kept. @module */
+import type { Outage, StreamCall, StreamOutcome } from "../../checker/calls/outage.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { requiredCount } from "../../protocol/level.ts";
+import { holdersOf } from "../holders.ts";
+import { replicaName, type Scenario, type Stream } from "../scenario/scenario.ts";
+import { failureOf } from "./invoke.ts";
+
+interface StreamOptions {
+  /** Separates the keys from those of other streams. */
+  readonly id: number;
+  readonly placed: Keyspace;
+  readonly limitMs: number;
+  readonly nowMs: () => number;
+}
+
+export class StreamRun implements StreamOutcome {
+  readonly keyspace: string;
+  readonly name: string;
+  readonly limitMs: number;
+  readonly calls: StreamCall[] = [];
+  readonly #stream: Stream;
+  readonly #options: StreamOptions;
+
+  constructor(stream: Stream, options: StreamOptions) {
+    const { keyspace, op, level, client } = this.#stream = stream;
+    this.#options = options;
+    this.keyspace = keyspace;
+    this.name = `${op}s at ${level} of client ${client}`;
+    this.limitMs = options.limitMs;
+  }
+
+  /** Makes the calls that begin together. */
+  async burst(client: KvClient): Promise<void> {
+    const kv = client.keyspace(this.keyspace);
+    await Promise.all(Array.from({ length: this.#stream.count }, () => this.#call(kv)));
+  }
+
+  async #call(kv: KvClient): Promise<void> {
+    const { id, placed, nowMs } = this.#options;
+    const { op, level, keys, valueChars } = this.#stream;
+    const key = `stream${id}/${this.calls.length % keys}`;
+    const call: StreamCall = {
+      writtenKey: op === "put" ? key : undefined,
+      holders: holdersOf(placed, key),
+      requiredCount: requiredCount(level === "LINEARIZABLE" ? "QUORUM" : level, placed.copies),
+      invokedMs: nowMs(),
+      endedMs: Infinity,
+    };
+    this.calls.push(call);
+    try {
+      if (op === "put") await kv.put(key, String(this.calls.length).padEnd(valueChars, "."), { level });
+      else if (op === "get") await kv.get(key, { level });
+      else await Array.fromAsync(kv.scan(key, { level }));
+    } catch (error) {
+      call.error = failureOf(error).message;
+    }
+    call.endedMs = nowMs();
+  }
+}
+
+/** The time after the last fault has begun. Requires: each fault kills, pauses or cuts off named replicas, and lasts. */
+export function outageOf({ cluster, faults, phases }: Scenario): Outage {
+  let sides = [Array.from({ length: cluster.replicas }, (_, index) => replicaName(index))];
+  for (const { kind, replicas } of faults) {
+    const struck = sides.map((side) => side.filter((id) => replicas.includes(id)));
+    sides = sides.map((side) => side.filter((id) => !replicas.includes(id)));
+    if (kind === "partition") sides.push(...struck);
+  }
+  return { beginMs: Math.max(0, ...faults.map(({ atMs }) => atMs)), endMs: phases.faultsMs, sides };
+}

@@ -1,0 +1,92 @@
+/** Turns a scenario with programs into one with a lasting outage, in which only some of their calls can be served. @module */
+import { Random } from "../../base/random.ts";
+import { withCalmCluster } from "./draw_backlogs.ts";
+import { type Fault, NO_FAULT, replicaName, type Scenario, type Stream } from "./scenario.ts";
+
+/** Streams have their own keyspaces and programs, so that the judges of single calls see every call of a client. */
+const KEYSPACES = {
+  everywhere: { keys: "text", partitioner: "all" },
+  ring: { keys: "text", partitioner: "consistent-hash", replication: 2 },
+  strong: { keys: "text", mode: "strong" },
+} as const;
+const CLIENT = 100;
+
+/** Streams begin before the outage, so that their program has recent writes to protect. */
+const STREAMS_FROM_MS = 2500;
+const OUTAGE_FROM_MS = 3500;
+const OUTAGE_UNTIL_MS = 16_000;
+
+/** With so few single calls, a run counts even if most of them fail. */
+const STEPS_MAX = 60;
+
+export function withOutage(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "outage");
+  const { phases, clients, cluster: { replicas } } = scenario;
+  const keyspace = random.pick(["everywhere", "ring", "strong", "strong"] as const);
+  const steps = scenario.steps.filter(({ atMs }) => atMs < OUTAGE_UNTIL_MS);
+  return {
+    ...withCalmCluster(scenario, { [keyspace]: { replication: replicas, ...KEYSPACES[keyspace] } }),
+    phases: { ...phases, faultsMs: OUTAGE_UNTIL_MS, okPerMilleMin: 0 },
+    clients: {
+      ...clients,
+      timeoutMs: random.pick([1000, 3000, 5000]),
+      defaultLimits: random.chance(600),
+      failFast: Random.of(scenario.seed, "fail fast").chance(400),
+      sessions: false,
+      balancer: false,
+      idleMs: 0,
+    },
+    faults: drawFaults(random, replicas),
+    steps: steps.filter((_, index) => index % Math.ceil(steps.length / STEPS_MAX) === 0),
+    streams: drawStreams(random, keyspace),
+  };
+}
+
+/** Strikes one replica, so many that no majority is left, or all. */
+function drawFaults(random: Random, replicas: number): Fault[] {
+  const half = Math.ceil(replicas / 2);
+  const first = random.below(replicas);
+  const kinds = random.pick(
+    [["kill"], ["kill"], ["pause"], ["partition"], ["kill", "pause", "partition"]] as const,
+  );
+  const faults = Array.from(
+    { length: random.pick([1, 1, half, half, replicas - 1, replicas]) },
+    (_, index) => ({
+      ...NO_FAULT,
+      kind: random.pick(kinds),
+      atMs: OUTAGE_FROM_MS + random.below(300),
+      replicas: [replicaName((first + index) % replicas)],
+    }),
+  );
+  // Replicas that are cut off together still reach each other.
+  const together = { ...faults[0]!, replicas: faults.flatMap((fault) => fault.replicas) };
+  return faults.length < replicas && random.chance(300) ? [together] : faults;
+}
+
+/** Many calls that need many replicas, and a few that need fewer. */
+function drawStreams(random: Random, keyspace: keyof typeof KEYSPACES): Stream[] {
+  const few = (op: Stream["op"], level: Stream["level"]): Stream => {
+    const atMs = STREAMS_FROM_MS + random.below(400);
+    return { atMs, client: CLIENT, keyspace, op, level, everyMs: 400, count: 1, keys: 1000, valueChars: 0 };
+  };
+  const high = keyspace === "strong" ? "LINEARIZABLE" : random.pick(["QUORUM", "ALL", "ALL"] as const);
+  // A scan of a ring needs the replicas of all keys, which the judge does not work out.
+  const reads = keyspace === "ring" ? ["get"] as const : ["get", "scan"] as const;
+  const puts = random.pick([
+    {},
+    { everyMs: 40, count: 2 },
+    { count: 12 },
+    { count: 12, keys: 5 },
+    { everyMs: 4000, count: 150 },
+    { atMs: OUTAGE_FROM_MS + 5000, everyMs: OUTAGE_UNTIL_MS, count: 45, valueChars: 200_000 },
+  ]);
+  const others = [
+    { ...few(random.pick(reads), high), count: 8 },
+    ...keyspace === "strong" ? [] : [few("put", "ONE"), few("put", "QUORUM"), few("get", "QUORUM")],
+  ];
+  return [
+    { ...few("put", high), ...puts },
+    ...reads.map((op) => few(op, "ONE")),
+    ...others.filter(() => random.chance(400)),
+  ];
+}
