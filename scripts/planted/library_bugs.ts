@@ -107,6 +107,17 @@ export const LIBRARY_BUGS = {
     testName: "writes of few keys",
     changes: [{ file: "client/library/call.ts", find: "if (!this.isUntried) return;", put: "return;" }],
   },
+  read_raised_without_majority: {
+    judge: "outage",
+    draw: { load: "outage" },
+    test: "tests/sim/programs_test.ts",
+    testName: "when a majority freezes",
+    changes: [{
+      file: "client/library/dispatcher.ts",
+      find: "if (this.outages.causeOf(keyspace) !== undefined) raised = request;",
+      put: "",
+    }],
+  },
   hedged_write_called_refused: {
     test: "tests/client/library/leaving_test.ts",
     testName: "not called refused",

@@ -154,6 +154,20 @@ Deno.test("About one seed in eight has a healthy cluster with backlogs, and othe
   assert(drawn.some(({ steps }) => steps.some(({ busyMs }) => busyMs)));
 });
 
+Deno.test("Gets at ONE are soon prompt again when a majority freezes, also with the client's coordinator", async () => {
+  const stream = { at_ms: 2500, client: 1, keyspace: "main", every_ms: 400 };
+  for (const replicas of [["r1", "r2"], ["r2", "r3"]]) {
+    const { findings } = await runScenario(scenarioOf({
+      cluster: { replicas: 3, keyspace: { main: { keys: "text", mode: "strong" } } },
+      phases: { faults_ms: 12_000, calm_ms: 0, reads_ms: 0 },
+      clients: { library: true, default_limits: true },
+      stream: [{ ...stream, op: "put", level: "LINEARIZABLE" }, { ...stream, op: "get", level: "ONE" }],
+      fault: [{ kind: "pause", at_ms: 3500, replicas }],
+    }));
+    assertEquals(findings.filter(({ judge }) => judge === "outage"), []);
+  }
+});
+
 Deno.test("Some seeds have a lasting outage with streams, which allow no fault that ends", () => {
   const drawn = Array.from({ length: 40 }, (_, seed) => drawScenario(seed)).filter(({ streams }) => streams);
   assert(drawn.length >= 2 && drawn.length <= 5, `${drawn.length} of 40`);

@@ -412,7 +412,9 @@ export class Dispatcher {
   #leave({ route, request, source: { keyspace } }: Sent, failure: Failure): void {
     const isHeldBack = failure.code === "timeout" && this.mayLackMajority(keyspace, request);
     if (isUnanswered(failure)) this.#suspect("cluster");
-    if (isHeldBack || failure.code === "no_leader") this.#suspect(keyspace);
+    const isStalled = failure.code === "timeout" && keyspace.mode === "strong" &&
+      keyspace.mayNeedLeader(request);
+    if (isHeldBack || isStalled || failure.code === "no_leader") this.#suspect(keyspace);
     if (this.options.isApplication && !this.isClosed && (isHeldBack || lacksReplicas(failure))) {
       const required = failure.required ?? requiredCount("QUORUM", keyspace.copies);
       return this.coordinator.seek(route, required, () => this.#strand(route));
