@@ -196,7 +196,8 @@ function mayFollow(
 ): boolean {
   // The get of such a delete must see the earlier writes, and none of the later ones.
   if (readsSiblings(earlier) || readsSiblings(later)) return false;
-  const { state, execution } = earlier.call;
+  const { state, execution, isWrite } = earlier.call;
+  if (!isWrite) return false;
   if (state === "batched") return true;
   return state === "sent" && execution!.route === route && execution!.deadline === deadline;
 }

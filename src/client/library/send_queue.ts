@@ -87,7 +87,7 @@ export class SendQueue implements CallOwner {
       this.#clock.after(1, () => call.giveUp(this.#clock.nowMs(), refusal));
       return;
     }
-    // Writes have other queues, so a get that may have to wait holds them back until it is sent.
+    // Writes have other queues, so a get that may have to wait holds them back until it is answered or refused.
     const mayWait = call.request.op === "get" && this.#window.mayFill(this.#queued.length - this.#first);
     if (call.isWrite || (mayWait && !call.hasSteps)) this.#order.enter(call, keyspace);
     this.#queued.push(call);
@@ -124,6 +124,7 @@ export class SendQueue implements CallOwner {
     this.#windowOf(call).resize(-1);
     this.#refusedMs = nowMs;
     call.wasRefused = true;
+    if (call.positions !== undefined && !call.isWrite && !call.hasSteps) this.#leaveOrder(call);
     this.#admitSoon();
   }
 
@@ -321,8 +322,7 @@ export class SendQueue implements CallOwner {
   #join(batch: Batch, call: Call): void {
     call.moveTo("batched");
     batch.add(call);
-    if (call.positions === undefined) return;
-    if (!call.isWrite) return call.hasSteps ? undefined : this.#leaveOrder(call);
+    if (!call.isWrite) return;
     for (const next of this.#order.neighboursOf(call, "after")) next.owner.release(next);
     if (call.numbered === undefined || batch.calls.length > 1) return;
     for (const other of call.numbered.calls) {

@@ -211,6 +211,6 @@ Deno.test("A write does not overtake a queued get of its key", async () => {
     const kv = await cluster.connect({ keyspace });
     await kv.put("other", "v");
     const [values] = await Promise.all([times(300, (index) => kv.get(`k${index}`)), kv.delete("k299")]);
-    assertEquals(values.at(-1), "old");
+    assertEquals(values.at(-1), "old", keyspace);
   }
 });
