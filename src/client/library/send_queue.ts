@@ -87,6 +87,7 @@ export class SendQueue implements CallOwner {
       this.#clock.after(1, () => call.giveUp(this.#clock.nowMs(), refusal));
       return;
     }
+    if (!this.#isDue) this.#window.resetIfIdle(this.#clock.nowMs());
     // Writes have other queues, so a get that may have to wait holds them back until it is answered or refused.
     const mayWait = call.request.op === "get" && this.#window.mayFill(this.#queued.length - this.#first);
     if (call.isWrite || (mayWait && !call.hasSteps)) this.#order.enter(call, keyspace);
@@ -186,10 +187,10 @@ export class SendQueue implements CallOwner {
 
   /** Lets a call that has left its window enter again, or wait for that. */
   #readmit(call: Call): void {
+    const nowMs = this.#clock.nowMs();
     const waiting = call.wasRefused ? this.#retries : this.#released;
-    if (waiting.size === 0 && this.#windowOf(call).hasRoomFor(call)) {
-      return this.#enter(call, this.#clock.nowMs());
-    }
+    this.#retryWindow.resetIfIdle(nowMs);
+    if (waiting.size === 0 && this.#windowOf(call).hasRoomFor(call)) return this.#enter(call, nowMs);
     call.moveTo("queued");
     waiting.add(call);
     this.#admitSoon();
@@ -234,7 +235,7 @@ export class SendQueue implements CallOwner {
     if (this.#retryWindow.answeredMs > this.#refusedMs || this.#dispatcher.isClosed) {
       this.#admitFrom(nowMs, this.#retries);
     }
-    const hasRoom = this.#window.hasRoomForGroup(nowMs, queued.length - this.#first);
+    const hasRoom = this.#window.hasRoomForGroup(queued.length - this.#first);
     while (hasRoom && this.#first < this.#timed) {
       const call = queued[this.#first]!;
       if (call.state === "queued" && !this.#window.hasRoomFor(call)) break;

@@ -36,14 +36,17 @@ export class Window {
     this.#upload = upload;
   }
 
-  /** Calls enter in groups, so that they can share requests. */
-  hasRoomForGroup(nowMs: number, waitingCount: number): boolean {
+  resetIfIdle(nowMs: number): void {
     if (this.#count === 0 && nowMs - this.answeredMs > IDLE_MS) this.#countMax = CALLS_MIN;
+  }
+
+  /** Calls enter in groups, so that they can share requests. */
+  hasRoomForGroup(waitingCount: number): boolean {
     return this.#count + Math.min(waitingCount, this.#countMax / 4, CALLS_MIN) <= this.#countMax;
   }
 
   mayFill(waitingCount: number): boolean {
-    return this.#count + waitingCount >= CALLS_MIN;
+    return this.#count + waitingCount >= this.#countMax;
   }
 
   hasRoomFor({ request }: Call): boolean {
