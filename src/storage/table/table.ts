@@ -281,7 +281,13 @@ function copyOf(value: Uint8Array | undefined): Uint8Array | undefined {
   return value === DELETED ? value : value?.slice();
 }
 
-/** Steps through the entries of a table. */
+/** A block above this size has a single entry, because the writer ends a block before an entry that does not fit. */
+const SHARED_BLOCK_BYTES_MAX = 4 * BLOCK_BYTES;
+
+/**
+ * Steps through the entries of a table. A large value is read only on demand, since the index has its key. Why: a scan
+ * passes any number of values that newer entries have replaced or removed.
+ */
 export class TableCursor {
   readonly #places: BlockCursor;
   readonly #read: (place: Place) => Block;
@@ -297,22 +303,26 @@ export class TableCursor {
 
   /** The current value, as a view of its block; `DELETED` for a removed key. */
   get value(): Uint8Array {
-    return this.#block!.value;
+    this.#block ??= this.#read(decodePlace(this.#places.value)).from(this.key!);
+    return this.#block.value;
   }
 
   /** Moves to the next entry. */
   next(): void {
-    this.#block!.next();
-    this.key = this.#block!.key;
+    this.#block?.next();
+    this.key = this.#block?.key;
     if (this.key !== undefined) return;
     this.#places.next();
     this.#enter("" as ByteString);
   }
 
   #enter(begin: ByteString): void {
-    this.#block = this.#places.key === undefined
-      ? undefined
-      : this.#read(decodePlace(this.#places.value)).from(begin);
-    this.key = this.#block?.key;
+    this.#block = undefined;
+    this.key = this.#places.key;
+    if (this.key === undefined) return;
+    const place = decodePlace(this.#places.value);
+    if (place.length > SHARED_BLOCK_BYTES_MAX) return;
+    this.#block = this.#read(place).from(begin);
+    this.key = this.#block.key;
   }
 }
