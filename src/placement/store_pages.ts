@@ -1,6 +1,7 @@
 /** Reads key ranges from a store, page by page. @module */
 import type { ByteString } from "../base/bytes.ts";
 import type { EntryPage, KeyRange, StoreReader, StoreWrite } from "../ports.ts";
+import { BATCH_READ_BYTES } from "../protocol/limits.ts";
 
 /** The limits of a page. */
 const PAGE = { countMax: 1024, bytesMax: 1024 * 1024 };
@@ -9,6 +10,18 @@ const PAGE = { countMax: 1024, bytesMax: 1024 * 1024 };
 export function endOf({ entries, more, next }: EntryPage, end: ByteString): ByteString {
   if (!more) return end;
   return next ?? `${entries.at(-1)!.key}\0` as ByteString;
+}
+
+/** The first items, up to the one whose record fills a batch. Changing or removing a record reads it too. */
+export function firstBatchOf<T>(
+  items: readonly T[],
+  recordOf: (item: T) => Uint8Array | undefined,
+): readonly T[] {
+  let count = 0;
+  for (let bytes = 0; count < items.length && bytes < BATCH_READ_BYTES; count++) {
+    bytes += recordOf(items[count]!)?.length ?? 0;
+  }
+  return items.slice(0, count);
 }
 
 /** All entries of a range. */

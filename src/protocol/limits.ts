@@ -263,6 +263,9 @@ export const WATCH_BYTES_MAX = 32 * 1024 * 1024;
 /** Limit on the bytes that a bulk transfer has in flight to one peer (`replica/core/send_window.ts`). */
 export const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 
+/** A batch of background work ends when it has read this many bytes, because a replica answers nobody while it reads. */
+export const BATCH_READ_BYTES = 960_000;
+
 /** Anti-entropy: maximum number of ranges that one message splits into subranges. */
 export const REPAIR_RANGES_MAX = 256;
 

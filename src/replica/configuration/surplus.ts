@@ -19,6 +19,7 @@ import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupKey, groupRange, indexRange, KEYS_KEY } from "../../placement/store_keys.ts";
 import { endOf } from "../../placement/store_pages.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
+import { BATCH_READ_BYTES } from "../../protocol/limits.ts";
 import type { Core } from "../core/core.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
@@ -239,13 +240,17 @@ export class Surplus {
     const found: Foreign[] = [];
     const nowMs = this.#queue.now.monotonicMs;
     if (nowMs < this.#searchMs) return found;
+    let bytes = 0;
     for (const place of this.#places) {
       const { keyspace, cells } = place;
       const leaves = this.#leaves.of(keyspace.name);
       if (leaves.isBlank) continue;
       for (; place.next < cells.length; place.next++) {
-        if (found.length >= KEYS_COUNT) return found;
-        for (const key of leaves.keysOf(cells[place.next]!)) found.push({ keyspace, key });
+        if (found.length >= KEYS_COUNT || bytes >= BATCH_READ_BYTES) return found;
+        for (const key of leaves.keysOf(cells[place.next]!)) {
+          found.push({ keyspace, key });
+          bytes += this.#store.get(keyspace.storeKey(key))?.length ?? 0;
+        }
       }
     }
     for (const place of this.#places) place.next = 0;

@@ -11,10 +11,12 @@
  * link. So a page leaves the window when it has arrived, which the sender learns before the page is stored: from an
  * early acknowledgement of a snapshot part, or from a probe (`link_probe.ts`). A second limit, like the receive
  * window of TCP, covers all pages that the peer has not stored yet. It follows the rate at which the peer stores them.
+ *
+ * A list of digests is small on the link, but both sides read the records that it names. A third limit covers those.
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import { WINDOW_BYTES_MAX } from "../../protocol/limits.ts";
+import { BATCH_READ_BYTES, WINDOW_BYTES_MAX } from "../../protocol/limits.ts";
 
 /** Pages are small on a slow link, because a message that follows a page waits for all of it. */
 const PAGE_BYTES_MIN = 48 * 1024;
@@ -42,6 +44,9 @@ const UNCONFIRMED_BYTES_MIN = WINDOW_BYTES_MAX / 4;
 
 /** Beyond that, the peer gets as many bytes as it stores in about this time. */
 const BACKLOG_MS = 1000;
+
+/** No page is sent while the unanswered ones make the peer read this much, which it may do in one turn. */
+const READ_BYTES_MAX = 4 * BATCH_READ_BYTES;
 
 /** The most pages that a transfer reads and sends in one step. */
 export const BURST_PAGES_MAX = 4;
@@ -153,6 +158,8 @@ export class SendWindow {
 
 interface Flight {
   readonly bytes: number;
+  /** What the peer reads to answer the page. */
+  readonly readBytes: number;
   readonly sentMs: number;
   /** The time of the last attempt. */
   triedMs: number;
@@ -167,6 +174,7 @@ export class Transfer<Page> {
   readonly window: SendWindow;
   readonly #flights = new Map<Page, Flight>();
   #lastBytes = 0;
+  #readBytes = 0;
   #heardMs = -Infinity;
   /** The latest time at which a page was sent that has arrived. */
   #arrivedUntilMs = -Infinity;
@@ -187,11 +195,19 @@ export class Transfer<Page> {
 
   /** Whether another page may be sent. One page is always allowed, so transfers that share a window all advance. */
   get hasRoom(): boolean {
-    return this.#flights.size === 0 || this.window.fits(this.#lastBytes);
+    return this.#flights.size === 0 || this.#readBytes < READ_BYTES_MAX && this.window.fits(this.#lastBytes);
   }
 
-  add(page: Page, bytes: number, nowMs: number): void {
-    this.#flights.set(page, { bytes, sentMs: nowMs, triedMs: nowMs, isOnLink: true, hasArrived: false });
+  add(page: Page, bytes: number, nowMs: number, readBytes = 0): void {
+    this.#readBytes += readBytes;
+    this.#flights.set(page, {
+      bytes,
+      readBytes,
+      sentMs: nowMs,
+      triedMs: nowMs,
+      isOnLink: true,
+      hasArrived: false,
+    });
     this.#lastBytes = bytes;
     this.window.onSent(bytes, nowMs);
   }
@@ -224,6 +240,7 @@ export class Transfer<Page> {
   remove(page: Page): void {
     const flight = this.#flights.get(page);
     if (flight !== undefined) this.window.release(flight);
+    this.#readBytes -= flight?.readBytes ?? 0;
     this.#flights.delete(page);
   }
 

@@ -11,7 +11,12 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import { dataKey, dataRange, keyOfDataKey } from "../../placement/store_keys.ts";
 import type { Log, StoreChange, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { BATCH_BYTES_MAX, PAGE_COUNT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_READ_BYTES,
+  PAGE_COUNT_MAX,
+  SMALL_VALUE_BYTES,
+} from "../../protocol/limits.ts";
 import type { Held } from "../../protocol/reply.ts";
 import type { RequestId, WireKey } from "../../protocol/request.ts";
 import { versionName } from "../../protocol/version_name.ts";
@@ -117,11 +122,18 @@ export class Copies {
     if (epoch !== undefined && peers.hasReplaced(from, epoch)) {
       return mark("copies: write of a replaced directory ignored");
     }
+    // Small hints may replace large records, which the commit reads. The sender repeats the hints that are refused.
+    let readBytes = 0;
     for (let index = 0; index < entries.length; index++) {
-      const found = this.#examine(entries[index]!, cause, limit);
+      const found = readBytes < BATCH_READ_BYTES
+        ? this.#examine(entries[index]!, cause, limit)
+        : failures.tooMuchRead(selfId);
       if (found === "known") continue;
       if ("code" in found) refused.push({ index, code: found.code, message: found.message });
-      else incoming.push({ index, ...found });
+      else {
+        incoming.push({ index, ...found });
+        if (cause === "hint") readBytes += this.#core.store.get(found.write.key)?.length ?? 0;
+      }
     }
     // A batch is no larger than the record size limit. Why: a batch of this size fits into a WAL segment,
     // whatever the settings.

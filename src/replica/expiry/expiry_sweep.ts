@@ -8,15 +8,12 @@ import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
-import { BATCH_BYTES_MAX, EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
+import { BATCH_BYTES_MAX, BATCH_READ_BYTES, EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import { asDelete, isDue, isProvisional, withFinalDeadline } from "../../versions/expiry.ts";
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
 import type { Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import type { ExpiryIndex } from "./expiry_index.ts";
-
-/** A batch ends when the records that were read for it exceed this size. */
-const READ_BYTES_MAX = 1024 * 1024;
 
 /** An upper bound for the overhead of a write in the write-ahead log. */
 const WRITE_SLACK_BYTES = 16;
@@ -101,7 +98,7 @@ export class ExpirySweep {
       const value = encodeRecord(due.map((version) => this.#afterDeadline(version)));
       readBytes += record!.length;
       bytes += storeKey.length + value.length + WRITE_SLACK_BYTES;
-      if (writes.length > 0 && (bytes > this.#batchBytesMax || readBytes > READ_BYTES_MAX)) break;
+      if (writes.length > 0 && (bytes > this.#batchBytesMax || readBytes > BATCH_READ_BYTES)) break;
       writes.push({ key: storeKey, value });
       if (!due.every(isProvisional)) expiredCount++;
     }

@@ -232,7 +232,11 @@ export class CatchUp {
     const { monotonicMs } = this.#core.queue.now;
     delivery.transfer.onArrived(sent, monotonicMs);
     delivery.transfer.onConfirmed(sent, monotonicMs);
-    for (const { index, code } of refused) this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
+    for (const { index, code } of refused) {
+      // The reader has taken as many keys as it can read at once. The others follow without a pause.
+      if (code === "overloaded") delivery.allowance++;
+      else this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
+    }
     const delivered = sent.filter((_, index) => !refused.some((entry) => entry.index === index));
     if (delivered.length > 0) mark("catch up: keys delivered");
     this.#core.counters.add("hints_delivered", delivered.length);

@@ -12,7 +12,7 @@
  * third index lists the keys that expire (`replica/expiry/expiry_index.ts`).
  *
  * Byte keys change their cells when their keyspace gets on or off the ring, and the index of cells follows only at
- * the next start. So `keysIn` looks for all 256 of them in the store. Their index is kept for earlier releases.
+ * the next start. So `keysIn` looks for all 256 of them in the leaves. Their index is kept for earlier releases.
  *
  * Disk format: never change `digest` without a new `HASH_VERSION`.
  * @module
@@ -42,7 +42,7 @@ import {
   tombstoneKey,
   tombstoneRange,
 } from "../../placement/store_keys.ts";
-import { entriesOf } from "../../placement/store_pages.ts";
+import { entriesOf, firstBatchOf } from "../../placement/store_pages.ts";
 import type { Derivation, KeyRange, Log, PutDerived, StoreReader, StoreWrite } from "../../ports.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import { ExpiryIndex } from "../expiry/expiry_index.ts";
@@ -187,8 +187,13 @@ export class KeyspaceLeaves extends LeafTable {
     this.#bytePlaces ??= BYTE_KEYS.map((key) => ({ cell: space.cellOf(key), key })).sort((a, b) =>
       a.cell - b.cell
     );
-    for (const place of this.#bytePlaces) {
-      if (place.cell >= first && place.cell <= last && this.#recordOf(place.key) !== undefined) yield place;
+    const places = this.#bytePlaces;
+    for (const [at, place] of places.entries()) {
+      const { cell, key } = place;
+      if (cell < first || cell > last || !this.hasKeys(cell)) continue;
+      // The record may be large, so it is read only if the leaf could belong to another key.
+      const isAlone = places[at - 1]?.cell !== cell && places[at + 1]?.cell !== cell;
+      if (isAlone || this.#recordOf(key) !== undefined) yield place;
     }
   }
 
@@ -226,6 +231,11 @@ export class KeyspaceLeaves extends LeafTable {
     const [first] = this.tombstonesUntil(Infinity, 1);
     if (first !== undefined) this.#tombstonesFrom = first.stamp;
     return first?.stamp;
+  }
+
+  /** The first of these keys, as many as one batch may read. */
+  firstBatchOf(keys: readonly ByteString[]): readonly ByteString[] {
+    return firstBatchOf(keys, (key) => this.#recordOf(key));
   }
 
   /** The keys with a tombstone that is removable at `stamp`, in index order. */

@@ -7,7 +7,7 @@ import type { CompareMessage, GiveMessage, ListMessage } from "../../messages/an
 import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
+import { BATCH_READ_BYTES, REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
 import { firstDot } from "../../versions/record.ts";
 import * as failures from "../core/failures.ts";
 import { digestOf } from "../merkle/leaves.ts";
@@ -83,13 +83,16 @@ export class RepairAnswers {
     const givesAll = isWithout({ content: this.#repair.core.config.content }, this.#repair.core.selfId);
     const bytesMax = Math.min(this.#repair.pageBytesMax, message.bytes_max ?? Infinity);
     let listBytes = 0;
+    let readBytes = 0;
     let count = 0;
     let last: ByteString | undefined;
     let isCut = false;
     for (const key of this.#keysToCompare(from, keyspace, message, [...claims.keys()])) {
-      isCut = count === REPAIR_KEYS_MAX;
+      // The sender of an offer has limited its records, and needs the whole answer.
+      isCut = count === REPAIR_KEYS_MAX || readBytes >= BATCH_READ_BYTES && !message.offer;
       if (isCut) break;
       const record = this.#repair.read(keyspace, key);
+      readBytes += record?.length ?? 0;
       const lack = this.#lackOf(keyspace, key, claims.get(key), record, message.floor);
       if (lack !== "none") {
         const isGiven = (lack === "theirs" || givesAll && record !== undefined) && message.dry_run !== true;

@@ -6,6 +6,7 @@
  * A wrong estimate costs only time: the range that an answer leaves out is requested again.
  * @module
  */
+import { BATCH_READ_BYTES } from "../../protocol/limits.ts";
 import type { Span } from "../merkle/tree.ts";
 import {
   cellCountOf,
@@ -14,6 +15,7 @@ import {
   type KeySource,
   pageAfter,
   type Place,
+  placeOf,
   splitPage,
 } from "./page.ts";
 
@@ -33,6 +35,7 @@ export class Lists {
   #bytesPerCell: number | undefined;
   #answerBytes = 0;
   #answerKeys = 0;
+  #peerReadBytes = 0;
 
   constructor(source: KeySource, spans: readonly Span[]) {
     this.#source = source;
@@ -51,6 +54,11 @@ export class Lists {
       : { bytes: this.#answerBytes, keys: this.#answerKeys };
   }
 
+  /** What the peer may read for a list beyond the records that it sends. */
+  get peerReadBytes(): number {
+    return this.#peerReadBytes;
+  }
+
   /** Takes a range whose answer should fit into `pageBytes`. Requires: a range is left. */
   take(pageBytes: number): KeyPage {
     const whole = this.#rests.pop() ?? this.#unread.next()!;
@@ -59,6 +67,15 @@ export class Lists {
     const [page, rest] = splitPage(this.#source, whole, cellCount);
     if (rest !== undefined) this.#rests.push(rest);
     return page;
+  }
+
+  /** Ends a range that was just taken after `count` of its keys, and keeps the rest for later. */
+  shorten(page: KeyPage, count: number): KeyPage {
+    if (count === page.keys.length) return page;
+    const { keyspace } = this.#source;
+    const until = page.keys[count - 1]!;
+    this.#rests.push(pageAfter(keyspace, page, placeOf(keyspace, until)));
+    return { ...page, keys: page.keys.slice(0, count), until };
   }
 
   /** Notes the answer for a range. With `last`, the answer covers the range only up to that key. */
@@ -74,6 +91,10 @@ export class Lists {
     this.#bytesPerCell = ((this.#bytesPerCell ?? bytesPerCell) + bytesPerCell) / 2;
     this.#answerBytes = Math.max(bytes, Math.floor(FADING * this.#answerBytes));
     this.#answerKeys = keys;
+    // An answer that ends early although it has no records may have ended at the limit for reading.
+    this.#peerReadBytes = last !== undefined && keys === 0
+      ? BATCH_READ_BYTES
+      : Math.floor(FADING * this.#peerReadBytes);
     if (last !== undefined) this.#rests.push(pageAfter(this.#source.keyspace, page, last));
   }
 }

@@ -14,7 +14,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { GiveMessage, GivenMessage, ListedMessage, ListMessage } from "../../messages/anti_entropy.ts";
 import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
+import { BATCH_READ_BYTES, REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
 import { probeLink } from "../core/link_probe.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
 import { bytesOf, listedDigest, type RepairCore } from "./exchange.ts";
@@ -22,9 +22,6 @@ import { listBytesOf } from "./page.ts";
 
 /** The pause after a refusal or a broken connection. */
 const RETRY_MS = 500;
-
-/** The size of the records in one list, which the peer reads in one step. */
-const RECORD_BYTES_MAX = 1024 * 1024;
 
 /** Keys of one keyspace that are to be compared, or that differ and are to be sent. */
 type Page = ListPage | { readonly kind: "give"; readonly keyspace: Keyspace; readonly keys: ByteString[] };
@@ -119,6 +116,7 @@ class PeerOffers {
     for (const key of keys.slice(0, count)) {
       const record = this.#repair.read(keyspace, key);
       if (record !== undefined) retried.digests.push(listedDigest(keyspace, key, record));
+      retried.recordBytes += record?.length ?? 0;
     }
     const question = { ...offerIn(keyspace), type: "give", entries, epoch: this.epochs.at(-1) } as const;
     this.#ask<GivenMessage>(retried, question, ({ changed = entries.length }) => {
@@ -141,7 +139,7 @@ class PeerOffers {
 
   /** Sends a request until it is answered. If it fails, `page` is sent after a pause. */
   #ask<Answer extends ListedMessage | GivenMessage>(
-    page: Page,
+    page: ListPage,
     unnumbered: ListMessage | GiveMessage,
     onAnswer: (answer: Answer) => void,
   ): void {
@@ -160,7 +158,7 @@ class PeerOffers {
       },
     });
     const question = { ...unnumbered, round };
-    this.#transfer.add(question, bytesOf(question), this.#nowMs);
+    this.#transfer.add(question, bytesOf(question), this.#nowMs, page.recordBytes);
     this.#repair.send(this.#peer, question);
     if (question.type !== "give") return;
     const { keyspace } = question;
@@ -236,7 +234,7 @@ export class Offers {
 
 function isFull({ digests, listBytes, recordBytes }: ListPage, moreBytes: number): boolean {
   return digests.length === REPAIR_KEYS_MAX || listBytes + moreBytes > REPAIR_LIST_BYTES_MAX ||
-    recordBytes >= RECORD_BYTES_MAX;
+    recordBytes >= BATCH_READ_BYTES;
 }
 
 function offerIn(

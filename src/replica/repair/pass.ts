@@ -26,6 +26,7 @@ import {
   ROOTS_MAX,
 } from "../../messages/anti_entropy.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
+import { firstBatchOf } from "../../placement/store_pages.ts";
 import { lacksRoom } from "../../protocol/error_codes.ts";
 import { REPAIR_KEYS_MAX, SUMMARIES_VERSION } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
@@ -357,13 +358,17 @@ export class RepairPass {
   #list(stage: Stage, lists: Lists): void {
     const { keyspace } = stage;
     const pageBytes = this.#pageBytes;
-    const page = lists.take(pageBytes);
+    const range = lists.take(pageBytes);
     this.#hasSplit = true;
     const digests: (readonly [WireKey, number, string])[] = [];
-    for (const key of page.keys) {
+    let readBytes = 0;
+    const batch = firstBatchOf(range.keys, (key) => {
       const record = this.#repair.read(keyspace, key);
       if (record !== undefined) digests.push(listedDigest(keyspace, key, record));
-    }
+      readBytes += record?.length ?? 0;
+      return record;
+    });
+    const page = lists.shorten(range, batch.length);
     const question: ListMessage = {
       type: "list",
       round: 0,
@@ -384,7 +389,7 @@ export class RepairPass {
       this.#options.onMoved(keys - expected.keys);
       lists.onAnswer(page, { bytes: bytesOf(answer), keys, last: this.#lastOf(keyspace, page, answer) });
       this.#onListed(stage, answer);
-    });
+    }, Math.max(readBytes, lists.peerReadBytes));
   }
 
   #onListed(stage: Stage, message: ListedMessage): void {
@@ -503,7 +508,12 @@ export class RepairPass {
   }
 
   /** Sends a request, which takes `bytes` of the window until it is answered. */
-  #ask<A extends Answer>(unnumbered: Question, bytes: number, onAnswer: (answer: A) => void): OpenRequest {
+  #ask<A extends Answer>(
+    unnumbered: Question,
+    bytes: number,
+    onAnswer: (answer: A) => void,
+    readBytes = 0,
+  ): OpenRequest {
     const round = this.#repair.core.questions.expect<Question["type"]>(unnumbered.type, [this.peer], {
       deadlineMs: this.#nowMs + ATTEMPTS_MAX * ANSWER_TIMEOUT_MS,
       onAnswer: (_from, answer) => {
@@ -517,7 +527,7 @@ export class RepairPass {
       },
     });
     const request = { question: { ...unnumbered, round }, sentMs: this.#nowMs };
-    this.#transfer.add(request, bytes, this.#nowMs);
+    this.#transfer.add(request, bytes, this.#nowMs, readBytes);
     if (this.#transfer.count > 1) mark("repairs: several pages in flight");
     this.#bytes += this.#repair.send(this.peer, request.question);
     return request;

@@ -7,6 +7,7 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
+import { firstBatchOf } from "../../placement/store_pages.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
@@ -107,13 +108,14 @@ export class Expirations {
   }
 
   #sweep(group: Group): void {
-    const { queue: { now }, peers } = this.#core;
+    const { queue: { now }, peers, store } = this.#core;
     const sweep = this.#sweeps.get(group) ?? { isRunning: false, after: undefined, notBeforeMs: 0 };
     this.#sweeps.set(group, sweep);
     if (sweep.isRunning || now.monotonicMs < sweep.notBeforeMs) return;
     const { keyspace } = group;
     const { after } = sweep;
-    const due = this.#index.due(keyspace.name, peers.agreedWallMs(), { countMax: EXPIRED_KEYS_MAX, after });
+    const found = this.#index.due(keyspace.name, peers.agreedWallMs(), { countMax: EXPIRED_KEYS_MAX, after });
+    const due = firstBatchOf(found, ({ key }) => store.get(keyspace.storeKey(key)));
     sweep.after = due.at(-1)?.place;
     if (due.length === 0) {
       if (after !== undefined) sweep.notBeforeMs = now.monotonicMs + AGAIN_MS;

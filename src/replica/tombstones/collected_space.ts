@@ -85,7 +85,9 @@ export class CollectedSpace implements FloorSpace {
     }
     this.#isSweeping = true;
     const value = encodeCollect(floor);
-    queue.apply(keys.map((key) => ({ key: this.keyspace.storeKey(key), value })), (result) => {
+    // A tombstone may have a large sibling.
+    const batch = this.keyspace.config.siblings ? this.#leaves.firstBatchOf(keys) : keys;
+    queue.apply(batch.map((key) => ({ key: this.keyspace.storeKey(key), value })), (result) => {
       this.#isSweeping = false;
       if (result.kind !== "applied") return;
       const count = result.changes.filter((change) => change.old !== change.new).length;
