@@ -41,7 +41,7 @@ import type { Trace } from "./core/trace.ts";
 import type { Copies } from "./eventual/copies.ts";
 import type { Forwards } from "./eventual/forwards.ts";
 import type { Reads } from "./eventual/reads.ts";
-import type { RecentWrites } from "./eventual/recent_writes.ts";
+import { mayBeReadElsewhere, type RecentWrites } from "./eventual/recent_writes.ts";
 import type { Scans } from "./eventual/scans.ts";
 import { TurnGets } from "./eventual/turn_gets.ts";
 import type { Writes } from "./eventual/writes.ts";
@@ -315,7 +315,7 @@ export class Requests {
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
     this.#parts.pushes.push(request.after_stamp);
     this.#parts.writes.start({
-      id: mayForward && keyspace.config.coordination === "spread" ? this.#remembering(id, target) : id,
+      id: mayForward && mayBeReadElsewhere(keyspace) ? this.#remembering(id, target) : id,
       keyspace,
       key,
       value,

@@ -4,6 +4,9 @@
  * The replica remembers the writes that it has just acknowledged, unless it coordinates every request for their key
  * itself. The next request for such a key carries the write's stamp as `after_stamp`. A write then gets a greater
  * stamp. A get keeps its coordinator, which asks the other replicas only if its own copy is older.
+ *
+ * While keys move it remembers every write, because it may lose the key, and the next get may ask other replicas.
+ * Writes from before the move reach all new replicas before those count alone (`configuration/mover.ts`).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -14,6 +17,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
+import { decodeRecord } from "../../versions/record.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
@@ -26,6 +30,13 @@ interface RecentWrite {
   readonly stamp: Stamp;
   readonly origin: string;
   readonly acked: readonly ReplicaId[];
+  /** How many replicas of the key are sure to have it. 0 during a move, when `acked` mixes former and new replicas. */
+  readonly sureCount: number;
+}
+
+/** Whether a get through this replica may do without its copy, although it has just coordinated a write of the key. */
+export function mayBeReadElsewhere({ config }: Keyspace): boolean {
+  return config.coordination === "spread" || config.also !== undefined;
 }
 
 export class RecentWrites {
@@ -34,13 +45,31 @@ export class RecentWrites {
   #young = new Map<ByteString, RecentWrite>();
   #old = new Map<ByteString, RecentWrite>();
   #begunMs = 0;
+  #askedNames: readonly string[];
+  /** When keyspaces changed to `spread`. For a generation, the local copies stand in for the writes before that. */
+  readonly #spreadSinceMs = new Map<string, number>();
 
   constructor(core: Core) {
     this.#core = core;
+    this.#askedNames = askedNamesOf(core);
+  }
+
+  /** Follows another configuration. */
+  configure(): void {
+    const { config: { keyspaces }, queue: { now } } = this.#core;
+    for (const name of this.#askedNames) {
+      if (keyspaces.get(name)?.coordination === "spread") this.#spreadSinceMs.set(name, now.monotonicMs);
+    }
+    this.#askedNames = askedNamesOf(this.#core);
   }
 
   tick(): void {
-    if (this.#isEmpty || this.#core.queue.now.monotonicMs - this.#begunMs < GENERATION_MS) return;
+    if (this.#isEmpty) return;
+    const nowMs = this.#core.queue.now.monotonicMs;
+    for (const [name, sinceMs] of this.#spreadSinceMs) {
+      if (nowMs - sinceMs >= GENERATION_MS) this.#spreadSinceMs.delete(name);
+    }
+    if (nowMs - this.#begunMs < GENERATION_MS) return;
     this.#beginGeneration();
   }
 
@@ -48,36 +77,51 @@ export class RecentWrites {
   onAnswer(keyspace: Keyspace, key: ByteString, answer: Result<Reply, Failure>): void {
     if (!answer.ok || answer.value.kind !== "written") return;
     const { version, acked } = answer.value.receipt;
-    if (version === undefined || acked.length >= keyspace.copies) return;
+    const sureCount = this.#hasMetMove(keyspace) ? 0 : acked.length;
+    if (version === undefined || sureCount >= keyspace.copies) return;
     if (this.#isEmpty || this.#young.size >= GENERATION_KEYS_MAX) this.#beginGeneration();
     const storeKey = keyspace.storeKey(key);
     // The answers to concurrent writes arrive in any order.
     const known = this.#find(storeKey);
     if (known !== undefined && compareVersions(version, known) < 0) return;
-    this.#young.set(storeKey, { stamp: version.stamp, origin: version.origin, acked });
+    this.#young.set(storeKey, { stamp: version.stamp, origin: version.origin, acked, sureCount });
   }
 
   /** The request, with an `after_stamp` if it could otherwise miss a recent write of its key. */
   addStamp(request: KeyRequest, keyspace: Keyspace, key: ByteString, level: Level): KeyRequest {
     if (this.#isEmpty) return request;
     const isGet = request.op === "get";
-    const write = isGet ? this.missableBy(keyspace, key, level) : this.#find(keyspace.storeKey(key));
+    const write = isGet ? this.missableBy(keyspace, key, level) : this.#latest(keyspace, key);
     if (write === undefined || write.stamp <= (request.after_stamp ?? 0)) return request;
     return { ...request, after_stamp: write.stamp, ...(isGet && { after_origin: write.origin }) };
   }
 
   /** The write that a get must wait for. It does not wait for one that only silent replicas may have. */
   missableBy(keyspace: Keyspace, key: ByteString, level: Level): RecentWrite | undefined {
-    const write = this.#isEmpty ? undefined : this.#find(keyspace.storeKey(key));
+    const write = this.#isEmpty ? undefined : this.#latest(keyspace, key);
     if (write === undefined) return undefined;
     const { selfId, peers } = this.#core;
-    const overlaps = write.acked.length + requiredCount(level, keyspace.copies) > keyspace.copies;
+    const overlaps = write.sureCount + requiredCount(level, keyspace.copies) > keyspace.copies;
     const isInReach = write.acked.some((id) => id === selfId || (peers.isAlive(id) && !peers.isSilent(id)));
     return !overlaps && isInReach ? write : undefined;
   }
 
+  /** Whether keys were moving when a write began with `keyspace`, or are moving now. */
+  #hasMetMove({ name, config }: Keyspace): boolean {
+    return config.also !== undefined || this.#core.config.keyspaces.get(name)?.also !== undefined;
+  }
+
   get #isEmpty(): boolean {
-    return this.#young.size === 0 && this.#old.size === 0;
+    return this.#young.size === 0 && this.#old.size === 0 && this.#spreadSinceMs.size === 0;
+  }
+
+  #latest(keyspace: Keyspace, key: ByteString): RecentWrite | undefined {
+    const storeKey = keyspace.storeKey(key);
+    const known = this.#find(storeKey);
+    const record = this.#spreadSinceMs.has(keyspace.name) ? this.#core.store.get(storeKey) : undefined;
+    const local = record && decodeRecord(record).toSorted(compareVersions).at(-1);
+    if (local === undefined || known !== undefined && compareVersions(known, local) >= 0) return known;
+    return { stamp: local.stamp, origin: local.origin, acked: [this.#core.selfId], sureCount: 0 };
   }
 
   #find(storeKey: ByteString): RecentWrite | undefined {
@@ -89,4 +133,10 @@ export class RecentWrites {
     this.#young = new Map();
     this.#begunMs = this.#core.queue.now.monotonicMs;
   }
+}
+
+function askedNamesOf({ config }: Core): string[] {
+  return [...config.keyspaces.values()].filter(({ coordination }) => coordination === "asked").map((
+    { name },
+  ) => name);
 }
