@@ -180,7 +180,14 @@ Deno.test("A get shows the write of its program or a later one, unless it has an
     writes: StoredWrite[] = [],
   ): string => {
     const calls = [call("put", 0, 9, { ...at(2, "b"), ...put }), call("get", 10, 20, get)];
-    const excuses = { copies: 3, diskLosses: [], wasAway: () => false, ...given };
+    const excuses = {
+      copies: 3,
+      mayForward: false,
+      diskLosses: [],
+      wasAway: () => false,
+      wasHealthy: () => false,
+      ...given,
+    };
     return kinds(judgeReadYourWrites({ calls, stored: writes }, excuses));
   };
   const [old, away] = [at(1, "a"), { wasAway: () => true }];
@@ -194,6 +201,24 @@ Deno.test("A get shows the write of its program or a later one, unless it has an
     "stale",
   ]);
   assertEquals(judge(old, {}, { diskLosses: [{ replica: "r1", atMs: 9 }] }), "");
+  const through = (id: string, required: number): Fields => ({ sentTo: [id], required });
+  const forwarded = (get: Fields, { isHealthy }: { isHealthy: boolean }): string =>
+    judge({ ...old, ...get }, through("r1", 1), { mayForward: true, wasHealthy: () => isHealthy });
+  assertEquals([1, 2, 3].map((count) => forwarded(through("r1", count), { isHealthy: true })), [
+    "stale",
+    "stale",
+    "stale",
+  ]);
+  assertEquals([1, 2, 3].map((count) => forwarded(through("r1", count), { isHealthy: false })), [
+    "",
+    "",
+    "stale",
+  ]);
+  assertEquals([1, 2, 3].map((count) => forwarded(through("r2", count), { isHealthy: true })), [
+    "stale",
+    "",
+    "stale",
+  ]);
 });
 
 Deno.test("A strong watch has no gap or repeat, and never goes back", () => {

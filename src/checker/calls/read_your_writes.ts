@@ -12,13 +12,17 @@ import {
 
 /** What may excuse a stale get. */
 export interface Excuses {
+  /** The most copies that the key had. */
   readonly copies: number;
+  /** Whether a replica may lack the key, or let another one coordinate. */
+  readonly mayForward: boolean;
   readonly diskLosses: readonly DiskLoss[];
   /** Whether the program may have been unable to reach this replica at some time in between. */
   wasAway(replica: string, firstMs: number, lastMs: number): boolean;
+  wasHealthy(firstMs: number, lastMs: number): boolean;
 }
 
-/** Requires: every replica holds the key and coordinates its own requests, and the keyspace has no siblings. */
+/** Requires: the keyspace is eventual, and has no siblings. */
 export function judgeReadYourWrites(key: KeyCalls, excuses: Excuses): BrokenPromise[] {
   return [...byProgram(key.calls)].flatMap((own) =>
     own.flatMap((get) => {
@@ -41,8 +45,13 @@ function mayShow({ operation }: Call, written: HistoryVersion, { stored }: KeyCa
     stored.some((each) => each.value === null && each.atMs <= endedMs && compareVersions(each, written) >= 0);
 }
 
-function isExcused({ operation: write }: Call, { operation: get }: Call, excuses: Excuses): boolean {
+function isExcused(writeCall: Call, getCall: Call, excuses: Excuses): boolean {
+  const [write, get] = [writeCall.operation, getCall.operation];
   if (excuses.diskLosses.some(({ atMs }) => write.invokedMs <= atMs && atMs <= get.endedMs)) return true;
+  const isHealthy = excuses.wasHealthy(write.invokedMs, get.endedMs);
+  if (isHealthy && new Set([...writeCall.sentTo, ...getCall.sentTo]).size === 1) return false;
+  // A get waits only briefly for a copy on another replica, unless its level needs that copy.
+  if (!isHealthy && excuses.mayForward && get.required + write.required <= excuses.copies) return true;
   const isBelowQuorum = 2 * write.required <= excuses.copies;
   // Such a write is read from its coordinator, which alone may have it, and alone can answer only at ONE.
   if (isBelowQuorum && get.required > 1 && get.required + write.required <= excuses.copies) return true;

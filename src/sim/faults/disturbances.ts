@@ -51,6 +51,7 @@ export class Disturbances {
       for (const replica of this.#replicas) {
         if (this.#isTroubled(replica)) this.note(replica.id);
         if (!replica.isReady || replica.isPaused) this.note(`${replica.id} away`);
+        if (replica.isReady) this.note(`${replica.id} up`);
         for (const { id } of this.#replicas) {
           if (id !== replica.id && !this.#network.isGood(replica.id, id)) this.note(`${replica.id}>${id}`);
         }
@@ -71,6 +72,15 @@ export class Disturbances {
   /** Whether a replica was down, starting or paused at some time in between. */
   wasAway(id: string, firstMs: number, lastMs: number): boolean {
     return this.#isBetween(`${id} away`, firstMs - LOOK_MS, lastMs + LOOK_MS);
+  }
+
+  /** Whether nothing disturbed the network, or any replica that was running at some time in between. */
+  wasHealthy(firstMs: number, lastMs: number): boolean {
+    const isQuiet = (name: string): boolean => !this.#isBetween(name, firstMs - GRACE_MS, lastMs + LOOK_MS);
+    const ids = this.#replicas.map(({ id }) => id)
+      .filter((id) => this.#isBetween(`${id} up`, firstMs - LOOK_MS, lastMs + LOOK_MS));
+    return this.#network.isReliable &&
+      ids.every((id) => isQuiet(id) && ids.every((to) => isQuiet(`${id}>${to}`)));
   }
 
   /** Whether `to` may have heard nothing recent from `from` at this time. */

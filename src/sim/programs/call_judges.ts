@@ -5,7 +5,7 @@ import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../chec
 import { judgeLimits } from "../../checker/calls/limits.ts";
 import { judgeStreams, type StreamOutcome } from "../../checker/calls/outage.ts";
 import { judgeProgress } from "../../checker/calls/progress.ts";
-import { judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
+import { type Excuses, judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
 import { judgeWatch, type Watched } from "../../checker/calls/watches.ts";
 import { judgeAtMostOnce, judgeCallOrder, judgeWriteOrder } from "../../checker/calls/writes.ts";
 import type { History } from "../../checker/history/history.ts";
@@ -48,7 +48,7 @@ export interface JudgedCalls {
   readonly config: ClusterConfig;
   readonly configs: readonly ClusterConfig[];
   readonly nemesis: Pick<Nemesis, "diskLosses" | "rollbacks">;
-  readonly disturbances: Pick<Disturbances, "wasAway" | "wasCutOff">;
+  readonly disturbances: Pick<Disturbances, "wasAway" | "wasCutOff" | "wasHealthy">;
 }
 
 export function judgeCalls(run: JudgedCalls): Finding[] {
@@ -75,9 +75,9 @@ function judgeHealth({ calls, backlogs, scenario: { phases, clients } }: JudgedC
 }
 
 function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
-  const { scenario, config, nemesis, disturbances } = run;
+  const { scenario, config } = run;
   const { keyspace, operation } = calls[0]!;
-  const { mode, siblings, replication } = config.keyspaces.get(keyspace)!;
+  const { mode, siblings } = config.keyspaces.get(keyspace)!;
   const key = { calls, stored: run.stored.of(keyspace, operation.key) };
   if (mode === "strong" && hasForked(run)) return [];
   const findings = findingsOf("at_most_once", judgeAtMostOnce(key, { siblings }));
@@ -85,20 +85,29 @@ function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
   findings.push(
     ...findingsOf("write_order", judgeWriteOrder(key, (later, write) => isOutOfReach(later, write, run))),
   );
+  if (mode === "strong") return findings;
   // With `spread`, even a write that its first replica coordinates may have been offered to another one before.
-  const isAsked = isAlways(run, keyspace, ({ coordination }) => coordination === "asked");
-  if (mode === "strong" || !isAsked) return findings;
-  findings.push(...findingsOf("write_order", judgeCallOrder(key)));
-  const isEverywhere = replication === config.members.length &&
-    !scenario.faults.some(({ kind }) => kind === "move");
-  const mayExpire = scenario.steps.some((step) => step.keyspace === keyspace && step.ttlMs > 0);
-  if (!isEverywhere || mayExpire) return findings;
-  const stale = judgeReadYourWrites(key, {
-    copies: replication,
+  if (isAlwaysAsked(run, keyspace)) findings.push(...findingsOf("write_order", judgeCallOrder(key)));
+  if (scenario.steps.some((step) => step.keyspace === keyspace && step.ttlMs > 0)) return findings;
+  return [...findings, ...findingsOf("read_your_writes", judgeReadYourWrites(key, excusesIn(run, keyspace)))];
+}
+
+function isAlwaysAsked(run: JudgedCalls, keyspace: string): boolean {
+  return isAlways(run, keyspace, ({ coordination }) => coordination === "asked");
+}
+
+function excusesIn(run: JudgedCalls, keyspace: string): Excuses {
+  const { scenario, config, configs, nemesis, disturbances } = run;
+  const { replication } = config.keyspaces.get(keyspace)!;
+  const { healthy, safetyOnly } = scenario.phases;
+  const hasMoves = scenario.faults.some(({ kind }) => kind === "move");
+  return {
+    copies: Math.max(...configs.map(({ keyspaces }) => keyspaces.get(keyspace)?.replication ?? 0)),
+    mayForward: hasMoves || replication < config.members.length || !isAlwaysAsked(run, keyspace),
     diskLosses: nemesis.diskLosses,
     wasAway: (id, firstMs, lastMs) => scenario.clients.balancer || disturbances.wasAway(id, firstMs, lastMs),
-  });
-  return [...findings, ...findingsOf("read_your_writes", stale)];
+    wasHealthy: (firstMs, lastMs) => healthy || !safetyOnly && disturbances.wasHealthy(firstMs, lastMs),
+  };
 }
 
 /** Whether a write's stamp is further ahead than a client can push a coordinator that has not heard of it. */

@@ -10,6 +10,7 @@ import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
 import { withBacklogs } from "./draw_backlogs.ts";
+import { withCalmMoves } from "./draw_calm_moves.ts";
 import { withClockSteps } from "./draw_clock_steps.ts";
 import { ConfigDraw, editsOf, type Tables, type Values } from "./draw_config.ts";
 import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS, withExpiry } from "./draw_expiry.ts";
@@ -122,6 +123,9 @@ const CALM_WITHOUT_FILE_PER_MILLE = 30;
 /** Share of the seeds without any option whose faults aim at a lease. Other seeds may draw the setting too. */
 const LEASE_PER_MILLE = 60;
 
+/** Share of the other seeds without any option in which keys move in a healthy cluster. */
+const CALM_MOVES_PER_MILLE = 30;
+
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
 
@@ -195,6 +199,7 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   if (Random.of(seed, "has outage").chance(OUTAGE_PER_MILLE)) return drawLoaded(seed, { load: "outage" });
   if (Random.of(seed, "calm").chance(CALM_WITHOUT_FILE_PER_MILLE)) return drawCalmWithoutFile(seed);
   if (Random.of(seed, "has lease").chance(LEASE_PER_MILLE)) return drawLeased(seed, { lease: true });
+  if (Random.of(seed, "has calm moves").chance(CALM_MOVES_PER_MILLE)) return drawCalmMoves(seed);
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : scenario;
@@ -203,6 +208,12 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
 function drawLoaded(seed: number, given: DrawOptions): Scenario {
   const scenario = drawWithOptions(seed, { ...given, library: true, faults: [] });
   return given.load === "outage" ? withOutage(scenario) : withBacklogs(scenario);
+}
+
+function drawCalmMoves(seed: number): Scenario {
+  return withCalmMoves(
+    drawWithOptions(seed, { library: true, faults: [], sessions: false, mode: "eventual" }),
+  );
 }
 
 function drawLeased(seed: number, given: DrawOptions): Scenario {
