@@ -145,13 +145,24 @@ Deno.test("A backlog under a lock passes in a healthy cluster, and is reported i
 
 Deno.test("About one seed in eight has a healthy cluster with backlogs, and others have a busy program", () => {
   const drawn = Array.from({ length: 80 }, (_, seed) => drawScenario(seed));
-  const healthy = drawn.filter(({ phases, clients }) => phases.healthy && clients.library);
+  const healthy = drawn.filter(({ phases, clients, changes }) =>
+    phases.healthy && clients.library && changes.length === 0
+  );
   assert(healthy.length >= 5 && healthy.length <= 15, `${healthy.length} of 80`);
   for (const scenario of healthy) {
     assert(scenario.backlogs?.length && scenario.faults.every(({ kind }) => kind === "slow_disk"));
     assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
   }
   assert(drawn.some(({ steps }) => steps.some(({ busyMs }) => busyMs)));
+});
+
+Deno.test("Some seeds move keys in a healthy cluster", () => {
+  const drawn = Array.from({ length: 40 }, (_, seed) => drawScenario(seed));
+  const scenario = drawn.find(({ phases, faults }) =>
+    phases.healthy && faults.some(({ kind }) => kind === "move")
+  );
+  assert(scenario !== undefined);
+  assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
 });
 
 Deno.test("Gets at ONE are soon prompt again when a majority freezes, also with the client's coordinator", async () => {
