@@ -305,9 +305,11 @@ export class Engine implements Store {
       await this.#sync();
       return this.#refuse(batch);
     }
-    await this.#sync();
-    this.#answer(batch, this.#merge(batch));
+    // The next segment is begun during the sync, because the very next commit may need it.
+    const synced = this.#sync();
     if (this.#wal.isHalfFull) this.#prepareAhead();
+    await synced;
+    this.#answer(batch, this.#merge(batch));
     this.#maintenance.work();
   }
 

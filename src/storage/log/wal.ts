@@ -25,7 +25,11 @@ export const UNFINISHED_SEGMENT = "segment.tmp";
 const LOG_PREFIX = "log-";
 /** Maximum number of free segments. Why: one flush can release several old segments at once. */
 const FREE_MAX = 5;
-const FILL_BYTES = 1024 * 1024;
+/**
+ * A new segment is filled and synced in chunks of this size. Smaller chunks take too many syncs where syncs are
+ * slow. Larger ones delay a commit for too long where the bandwidth is low.
+ */
+const FILL_BYTES = 4 * 1024 * 1024;
 /**
  * If the disk fills up while a segment is being created, the next attempt waits one tick per `REST_BYTES`
  * written, up to `REST_TICKS_MAX`. Why: otherwise the WAL would keep writing to a nearly full disk.
