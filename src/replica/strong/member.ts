@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import { writeBytesMax } from "../../config/cluster.ts";
+import { recordBytesMax, writeBytesMax } from "../../config/cluster.ts";
 import type { RaftEffect } from "../../consensus/effect.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
@@ -62,7 +62,6 @@ export class Member {
 
   constructor(options: GroupOptions) {
     const { core, core: { config: { settings } }, keyspace, clock, history } = options;
-    const batchBytesMax = writeBytesMax(settings);
     this.#options = options;
     this.#core = core;
     this.keyspace = keyspace;
@@ -70,13 +69,13 @@ export class Member {
     this.logger = new GroupLogger({ log: options.log, keyspace: keyspace.name, identity: this.identity });
     this.space = new MemberSpace(core);
     this.quiet = new Quiet(this, options.slot);
-    this.store = new GroupStore(core, keyspace, batchBytesMax);
+    this.store = new GroupStore(core, keyspace, writeBytesMax(settings));
     this.applied = new AppliedState({
       queue: core.queue,
       store: this.store,
       newState: () => new StateMachine(keyspace, core.store, history),
       history,
-      batchBytesMax,
+      batchBytesMax: recordBytesMax(settings),
       keptBytesMax: settings.segmentBytes,
       isCatchingUp: () => this.#sender.isCatchingUp(this.nowMs),
       onStored: (keptFrom) => this.#compact(keptFrom),

@@ -52,7 +52,7 @@ export function entryBytes({ command }: Entry<Command>): number {
 
 function transactionBytes(transaction: TransactionCommand): number {
   const parts = [...transaction.if, ...transaction.then, ...transaction.else];
-  return 1024 + 128 * parts.length + JSON_BYTES_PER_UNIT_MAX * textChars(transaction);
+  return 1024 + 160 * parts.length + JSON_BYTES_PER_UNIT_MAX * textChars(transaction);
 }
 
 /** The length of all keys and values in a transaction. */

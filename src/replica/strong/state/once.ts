@@ -6,14 +6,22 @@
  * a clock (HAZARD H19).
  * @module
  */
+import { BYTES_PER_UNIT_MAX } from "../../../base/bytes.ts";
 import { mark } from "../../../base/mark.ts";
 import { PassingMap } from "../../../base/passing_map.ts";
 import { ONCE_CLIENTS_MAX, ONCE_OUTCOMES_MAX, ONCE_RESULTS_CHARS_MAX } from "../../../protocol/limits.ts";
 import type { Once } from "../../../protocol/request.ts";
 import type { Outcome } from "../../../messages/command.ts";
 import type { ClientRecord, OutcomeRecord } from "../../../messages/group.ts";
+import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
-import { hashOfTransaction, resultChars } from "./transaction.ts";
+import { hashOfTransaction, RESULT_BYTES, resultChars } from "./transaction.ts";
+
+/** A client's name is stored in the keys of its record and of an outcome, and in the JSON of both. */
+const NAME_BYTES_PER_UNIT_MAX = 2 * (BYTES_PER_UNIT_MAX + JSON_BYTES_PER_UNIT_MAX);
+
+/** An upper bound for the stored size of a client's record, with the longest name. */
+const CLIENT_BYTES_MAX = 768;
 
 interface KnownClient {
   readonly name: string;
@@ -106,6 +114,16 @@ export class OnceClients {
     if (known.outcomes.size <= ONCE_OUTCOMES_MAX) return;
     mark("once clients: a client with too many unacknowledged outcomes");
     this.#dropOldest(known);
+  }
+
+  /**
+   * An upper bound for the stored size of a client's name and next results, and of the records of the clients that
+   * lose their results to make room.
+   */
+  changeBytesMax(client: string, resultBytes: number): number {
+    const excess = Math.max(0, this.#resultChars + resultBytes - ONCE_RESULTS_CHARS_MAX);
+    const losers = Math.min(this.#clients.size, Math.ceil(excess / RESULT_BYTES));
+    return NAME_BYTES_PER_UNIT_MAX * client.length + resultBytes + CLIENT_BYTES_MAX * losers;
   }
 
   /** Adds a record from the disk or a snapshot. Requires: a client comes before its outcomes. */

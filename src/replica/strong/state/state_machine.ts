@@ -170,9 +170,13 @@ export class StateMachine {
     return evaluate(command, this.leader, (key) => this.get(key));
   }
 
-  /** An upper bound for the stored size of the results of the next command. */
+  /** An upper bound for what the next command stores about clients and their results, beyond `entryBytes`. */
   resultBytesMax(command: Command | undefined): number {
-    return command?.op === "txn" ? resultBytesMax(command, (key) => this.get(key)) : 0;
+    if (command === undefined || command.op === "expire") return 0;
+    const client = command.op === "register" ? command.client : command.once?.client;
+    if (client === undefined) return 0;
+    const bytes = command.op === "txn" ? resultBytesMax(command, (key) => this.get(key)) : 0;
+    return this.#clients.changeBytesMax(client, bytes);
   }
 
   #change(command: WriteCommand | TransactionCommand): Outcome {

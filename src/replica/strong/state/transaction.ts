@@ -18,7 +18,7 @@ import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText } from "./state_hash.ts";
 
 /** The assumed size of a result without its value. */
-const RESULT_BYTES = 96;
+export const RESULT_BYTES = 96;
 
 /** A decimal integer in canonical form: no plus sign and no leading zeros. */
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
