@@ -8,8 +8,11 @@ const KEYSPACES = {
   jobs: { keys: "text", mode: "strong" },
 } as const;
 
-/** Segments have their default size. Each new one takes several syncs, for which all writes wait. */
 const SETTINGS = { segment_bytes: 8_388_608, value_bytes_max: 262_144 };
+const SMALL_SEGMENTS = { ...SETTINGS, segment_bytes: 1_048_576 };
+
+/** Large values fill several small segments at once, and each takes four syncs. So a sync gets this part of a limit. */
+const SMALL_SEGMENTS_SYNC_PART_MAX = 0.02;
 
 /** Enough single calls beside the backlogs for the judges of histories. */
 const STEPS_MAX = 250;
@@ -27,8 +30,8 @@ const COUNTS_MAX = [2400, 600];
 /** The values of a backlog add up to about this length, if they are large. */
 const LARGE_CHARS = 2_000_000;
 
-/** A Raft group commits about one large value in two syncs, so on slower disks a backlog of them exceeds `request_timeout_ms`. */
-const LARGE_STRONG_SYNC_MS_MAX = 20;
+/** A leader has four appends in flight, so where syncs are slow, only a few large values commit within a time limit. */
+const SLOW_STRONG = { syncMsAbove: 20, count: 8 };
 
 const SLOW_FROM_MS = 2000;
 
@@ -42,25 +45,34 @@ export function withBacklogs(scenario: Scenario): Scenario {
   // Leaves out the steps with a pause, which may outlast a limit or a lease.
   const steps = scenario.steps.filter(({ pauseMs }) => !pauseMs && random.chance(keptPerMille));
   const bulk = { ...KEYSPACES.bulk, replication: cluster.replicas };
+  const backlogCount = random.between(1, 2);
+  const backlogs = Array.from({ length: backlogCount }, (_, index) => ({
+    ...drawBacklog(random, { timeoutMs, syncMs, backlogCount, countMax: COUNTS_MAX[index]! }),
+    busyMs: isBusy ? phases.faultsMs : 0,
+  }));
+  const mayBeSmall = syncMs <= SMALL_SEGMENTS_SYNC_PART_MAX * timeoutMs ||
+    backlogs.every(({ valueChars }) => valueChars === 0);
+  const settings = mayBeSmall && random.chance(600) ? SMALL_SEGMENTS : SETTINGS;
   return {
-    ...withCalmCluster(scenario, { ...KEYSPACES, bulk }),
+    ...withCalmCluster(scenario, { ...KEYSPACES, bulk }, settings),
     phases: { ...phases, healthy: true },
     clients: { ...clients, timeoutMs, idleMs: 0 },
     faults: syncMs === 0 ? [] : [slowDisks(cluster.replicas, syncMs)],
     steps,
-    backlogs: Array.from({ length: random.between(1, 2) }, (_, index) => ({
-      ...drawBacklog(random, { timeoutMs, syncMs, countMax: COUNTS_MAX[index]! }),
-      busyMs: isBusy ? phases.faultsMs : 0,
-    })),
+    backlogs,
   };
 }
 
 /** Adds keyspaces, and gives the cluster default settings, correct clocks and a quick network that loses nothing. */
-export function withCalmCluster(scenario: Scenario, keyspaces: Readonly<Record<string, unknown>>): Scenario {
+export function withCalmCluster(
+  scenario: Scenario,
+  keyspaces: Readonly<Record<string, unknown>>,
+  settings = SETTINGS,
+): Scenario {
   const { cluster, network } = scenario;
   return {
     ...scenario,
-    cluster: { ...cluster, keyspace: { ...cluster.keyspace, ...keyspaces }, settings: SETTINGS },
+    cluster: { ...cluster, keyspace: { ...cluster.keyspace, ...keyspaces }, settings },
     changes: [],
     network: {
       ...network,
@@ -80,18 +92,23 @@ function slowDisks(count: number, syncMs: number): Fault {
 
 function drawBacklog(
   random: Random,
-  { timeoutMs, syncMs, countMax }: Record<"timeoutMs" | "syncMs" | "countMax", number>,
+  { timeoutMs, syncMs, backlogCount, countMax }: Record<
+    "timeoutMs" | "syncMs" | "backlogCount" | "countMax",
+    number
+  >,
 ): Omit<Backlog, "busyMs"> {
   const op = random.pick(["put", "increment", "transaction"] as const);
   const isStrong = op !== "put" || random.chance(300);
-  const mayBeLarge = op !== "increment" && (!isStrong || syncMs <= LARGE_STRONG_SYNC_MS_MAX);
-  const valueChars = mayBeLarge ? random.pick([0, 0, 0, 20_000, 200_000]) : 0;
+  const valueChars = op === "increment" ? 0 : random.pick([0, 0, 0, 20_000, 200_000]);
+  const largeCount = isStrong && syncMs > SLOW_STRONG.syncMsAbove
+    ? SLOW_STRONG.count / backlogCount
+    : LARGE_CHARS / valueChars;
   return {
     atMs: SLOW_FROM_MS + random.between(100, 3000),
     client: random.below(2),
     keyspace: isStrong ? "jobs" : "bulk",
     op,
-    count: valueChars > 0 ? LARGE_CHARS / valueChars : random.between(countMax / 2, countMax),
+    count: valueChars > 0 ? largeCount : random.between(countMax / 2, countMax),
     keys: random.pick([1, 5, 5, 50]),
     valueChars,
     hasReads: random.chance(400),
