@@ -5,7 +5,7 @@ const ENGINE = "storage/engine.ts";
 const RECOVERY = "storage/recovery/recovery.ts";
 const ENTRIES = "storage/entries.ts";
 const FRAME = "storage/log/frame.ts";
-const APPLY = "    await this.#sync();\n    this.#answer(batch, this.#merge(batch));\n";
+const APPLY = "    await synced;\n    this.#answer(batch, this.#merge(batch));\n";
 
 /** The bugs, by name. */
 export const STORAGE_BUGS = {
@@ -13,7 +13,7 @@ export const STORAGE_BUGS = {
     changes: [{
       file: ENGINE,
       find: APPLY,
-      put: "    this.#answer(batch, this.#merge(batch));\n    await this.#sync();\n",
+      put: "    this.#answer(batch, this.#merge(batch));\n    await synced;\n",
     }],
     draw: { faults: ["blackout"] },
     judge: "simulator",
@@ -53,7 +53,7 @@ export const STORAGE_BUGS = {
     changes: [{
       file: ENGINE,
       find: APPLY,
-      put: "const results = this.#merge(batch);\nawait this.#sync();\nthis.#answer(batch, results);\n",
+      put: "const results = this.#merge(batch);\nawait synced;\nthis.#answer(batch, results);\n",
     }],
     draw: { faults: ["power", "slow_disk"] },
     judge: "simulator",
