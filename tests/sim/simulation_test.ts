@@ -19,12 +19,12 @@ Deno.test("Equal seeds give equal traces and operations", async () => {
 
 Deno.test("Clusters under faults have no violation, and most of their requests succeed (H24)", async () => {
   for (let seed = 1000; seed < sized(1002, 1020); seed++) {
-    const { findings, operationCount, okCount, simulatedMs } = await simulate(seed);
+    const { findings, operationCount, okCount, simulatedMs, scenario: { phases } } = await simulate(seed);
     assertEquals(findings, [], `Rerun: deno task sim ${seed}`);
     assert(
       okCount * 2 >= operationCount && operationCount >= 200,
       `seed ${seed}: ${okCount} of ${operationCount}`,
     );
-    assertEquals(simulatedMs, 60_000);
+    assertEquals(simulatedMs, phases.faultsMs + phases.calmMs + phases.readsMs);
   }
 });
