@@ -49,6 +49,16 @@ export const MOVE_BUGS = {
     test: "tests/replica/configuration/audit_test.ts",
     testName: "brings no deleted key back",
   },
+  /** The audit counts only the size of its lists, and not the records that they make a peer read. */
+  audit_floods_peer: {
+    changes: [{
+      file: "replica/repair/offers.ts",
+      find: "this.#nowMs, page.recordBytes",
+      put: "this.#nowMs",
+    }],
+    test: "tests/sim/large_values_test.ts",
+    testName: "The audit of a move",
+  },
   /** The audit relies on what a directory has confirmed before it was replaced. */
   audit_outlasts_directory: {
     changes: [{

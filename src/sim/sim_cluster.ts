@@ -45,6 +45,7 @@ import {
 } from "./scenario/given_options.ts";
 import { type Fault, FAULT_KINDS, NO_FAULT } from "./scenario/scenario.ts";
 import { type RunOptions, SimRun } from "./sim_run.ts";
+import { LONG_READ } from "./world/read_meter.ts";
 import { settle } from "./world/settle.ts";
 import type { SimReplica } from "./world/sim_replica.ts";
 import { SimSockets } from "./world/sim_sockets.ts";
@@ -463,7 +464,8 @@ export class SimCluster implements AsyncDisposable {
    */
   stop(): Promise<void> {
     for (const client of this.#applications.keys()) client.close();
-    const [first] = this.#run.world.complaints;
+    // An application may ask for any number of large values at once.
+    const first = this.#run.world.complaints.find(({ kind }) => kind !== LONG_READ);
     return first === undefined ? Promise.resolve() : Promise.reject(new Error(first.sentence));
   }
 

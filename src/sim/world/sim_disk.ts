@@ -20,6 +20,7 @@ export interface SimDiskOptions {
   onUse?(): void;
   /** Called when a sync starts on a file that has unsynced data. */
   onSync?(): void;
+  onRead?(bytes: number): void;
   /** A delay that is added to each sync: its maximum, and its present value. */
   readonly wander?: { readonly maxMs: number; ms(): number };
 }
@@ -49,6 +50,7 @@ export class SimDisk implements Disk {
   readonly #after: (delayMs: number, fn: () => void) => void;
   readonly #onUse: () => void;
   readonly #onSync: () => void;
+  readonly #onRead: SimDiskOptions["onRead"];
   readonly #wander: SimDiskOptions["wander"];
   /** The directory as the running process sees it. */
   #names = new Map<string, SimInode>();
@@ -76,12 +78,15 @@ export class SimDisk implements Disk {
    */
   failingSyncs = 0;
 
-  constructor({ random, after, onUse = (): void => {}, onSync = (): void => {}, wander }: SimDiskOptions) {
+  constructor(
+    { random, after, onUse = (): void => {}, onSync = (): void => {}, onRead, wander }: SimDiskOptions,
+  ) {
     this.#wander = wander;
     this.#random = random;
     this.#after = after;
     this.#onUse = onUse;
     this.#onSync = onSync;
+    this.#onRead = onRead;
   }
 
   /**
@@ -282,6 +287,7 @@ export class SimDisk implements Disk {
       },
       take: (bytes, offset) => this.#take(inode, bytes, offset),
       sync: () => this.#sync(inode),
+      onRead: this.#onRead,
     };
   }
 
@@ -342,6 +348,7 @@ interface FilePorts {
   isAlive(): boolean;
   take(bytes: number, offset: number): number;
   sync(): Promise<void>;
+  onRead?(bytes: number): void;
 }
 
 /** An open file. After its process dies, writes and syncs have no effect, and promises never settle. */
@@ -361,7 +368,9 @@ class SimFile implements DiskFile {
 
   read(buffer: Uint8Array, offset: number): number {
     assert(!this.#isClosed, "cannot read from a closed file");
-    return this.#inode.readInto(buffer, offset);
+    const bytes = this.#inode.readInto(buffer, offset);
+    this.#ports.onRead?.(bytes);
+    return bytes;
   }
 
   write(bytes: Uint8Array, offset: number): number {

@@ -52,6 +52,7 @@ import { DirectoryError, openIdentity } from "../../storage/identity.ts";
 import type { DiskProfile } from "../scenario/scenario.ts";
 import { checkedMachine, haltingMachine } from "./halting_machine.ts";
 import { heldIn } from "./held_copies.ts";
+import { LONG_READ, ReadMeter } from "./read_meter.ts";
 import { SimBackup } from "./sim_backup.ts";
 import type { SimClock } from "./sim_clock.ts";
 import { SimDamage } from "./sim_damage.ts";
@@ -177,6 +178,9 @@ export class SimReplica implements SimEndpoint {
   #machine: Replica | undefined;
   #runner: Runner | undefined;
   readonly #outbox: SimOutbox;
+  readonly #reads = new ReadMeter((bytes) =>
+    this.#world.violate(LONG_READ, `${this.id} read ${bytes} bytes from its disk in one turn`)
+  );
   readonly #askers = new Map<RequestId, Asker>();
   /** Clients that were waiting when power was cut. Their connections break when the machine comes back up. */
   #unclosed: Pick<Asker, "onLost">[] = [];
@@ -629,6 +633,7 @@ export class SimReplica implements SimEndpoint {
     supervisor?.onOpened(engine.reader);
     const store = new SimStore({
       onStored: (writes, changes) => {
+        this.#reads.endWork();
         this.#options.onStored?.(writes);
         if (supervisor !== undefined) supervisor.onStored(writes, changes);
         else if (!flags.isRestored) this.#checkLineage(writes, changes);
@@ -658,7 +663,7 @@ export class SimReplica implements SimEndpoint {
       witness: (keyspace) => this.#witnessOf(keyspace),
     });
     const checked = checkedMachine(machine, (state) => this.#onDirectory(state));
-    const runner = new Runner(haltingMachine(checked, halt), store, {
+    const runner = new Runner(haltingMachine(this.#reads.metered(checked), halt), store, {
       now: () => this.#now(),
       send: (envelope) => this.#outbox.add(envelope),
       reply: (id, result) => this.#reply(id, result),
@@ -675,6 +680,7 @@ export class SimReplica implements SimEndpoint {
     });
     const flush = (): void => {
       if (isAlive()) ticker.endTurn(() => runner.flush());
+      this.#reads.endTurn();
     };
     const ticker = new Ticker({
       tickMs: TICK_MS,
@@ -753,6 +759,8 @@ export class SimReplica implements SimEndpoint {
     const after = (delayMs: number, run: () => void): void =>
       queue.after(delayMs, () => {
         queue.needsSettling = true;
+        // After its sync, a commit reads the values that it replaces.
+        this.#reads.beginWork();
         run();
       });
     this.#diskCount++;
@@ -762,7 +770,14 @@ export class SimReplica implements SimEndpoint {
     };
     const delay = new WanderingDelay(this.#world.draw(`wander of ${this.id}`), this.#options.disk.wanderMs);
     const wander = { maxMs: delay.maxMs, ms: () => this.#world.isWandering ? delay.at(queue.nowMs) : 0 };
-    const disk = new SimDisk({ random, after, wander, onUse, onSync: () => this.#options.onSync(this) });
+    const disk = new SimDisk({
+      random,
+      after,
+      wander,
+      onUse,
+      onSync: () => this.#options.onSync(this),
+      onRead: (bytes) => this.#reads.onRead(bytes),
+    });
     this.mend(disk);
     return disk;
   }
