@@ -170,9 +170,15 @@ export class StateMachine {
     return evaluate(command, this.leader, (key) => this.get(key));
   }
 
-  /** An upper bound for what the next command stores about clients and their results, beyond `entryBytes`. */
+  /**
+   * An upper bound for what the next command stores about clients and their results, beyond `entryBytes`. Expired values
+   * count too, and twice, because both applying and storing their removal read them.
+   */
   resultBytesMax(command: Command | undefined): number {
-    if (command === undefined || command.op === "expire") return 0;
+    if (command === undefined) return 0;
+    if (command.op === "expire") {
+      return command.keys.reduce<number>((bytes, key) => bytes + 2 * (this.get(key)?.value.length ?? 0), 0);
+    }
     const client = command.op === "register" ? command.client : command.once?.client;
     if (client === undefined) return 0;
     const bytes = command.op === "txn" ? resultBytesMax(command, (key) => this.get(key)) : 0;
