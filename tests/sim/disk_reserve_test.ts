@@ -129,3 +129,25 @@ Deno.test("Beyond the margin of the reserve, only deletes that free space are ac
   assertMatch(await outcome(cluster, { op: "delete", key: 2 }), /^disk_full/);
   assertEquals(await outcome(cluster, { op: "delete", key: 1 }), "ok");
 });
+
+Deno.test("Strong keyspaces that fill a disk together leave its reserve, so that deletes make room", async () => {
+  const names = ["main", "k1", "k2", "k3"];
+  await using cluster = await SimCluster.start({
+    replicas: 1,
+    keyspace: Object.fromEntries(names.map((name) => [name, { keys: "text", mode: "strong" }])),
+    settings: { segment_bytes: 524_288, value_bytes_max: 65_536, store_memory_bytes: 4_194_304 },
+  });
+  cluster.fault({ kind: "full_disk", replicas: ["r1"], growthBytes: 4e6, bytes: 1e12, forMs: 1e7 });
+  await cluster.advance(2000);
+  const value = "漢".repeat(5000);
+  const deletes: Request[] = [];
+  await Promise.all(names.map(async (keyspace) => {
+    for (let i = 0; await outcome(cluster, { op: "put", keyspace, key: `${i}`, value }) === "ok"; i++) {
+      deletes.push({ op: "delete", keyspace, key: `${i}` });
+    }
+  }));
+  await cluster.advance(5000);
+  for (const request of deletes) assertEquals(await outcome(cluster, request), "ok");
+  await cluster.advance(5000);
+  assertEquals(await outcome(cluster, { op: "put", key: "again", value }), "ok");
+});

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import { recordBytesMax, writeBytesMax } from "../../config/cluster.ts";
+import { writeBytesMax } from "../../config/cluster.ts";
 import type { RaftEffect } from "../../consensus/effect.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
@@ -19,7 +19,7 @@ import { type GroupBody, type GroupMessage, signOfLife, type SnapshotPart } from
 import { CopyWatch } from "./copy_watch.ts";
 import { replicasToAsk } from "./founding.ts";
 import { holdersAmong, replicaOf } from "./members.ts";
-import { MemberSpace, roomToReport } from "./member_space.ts";
+import { MemberSpace, roomToReport, unstoredBytesMax } from "./member_space.ts";
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, raftOf } from "./options.ts";
@@ -75,7 +75,7 @@ export class Member {
       store: this.store,
       newState: () => new StateMachine(keyspace, core.store, history),
       history,
-      batchBytesMax: recordBytesMax(settings),
+      batchBytesMax: () => unstoredBytesMax(core),
       keptBytesMax: settings.segmentBytes,
       isCatchingUp: () => this.#sender.isCatchingUp(this.nowMs),
       onStored: (keptFrom) => this.#compact(keptFrom),

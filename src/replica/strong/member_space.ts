@@ -6,6 +6,7 @@
  * a put before it enters the log.
  * @module
  */
+import { recordBytesMax, writeBytesMax } from "../../config/cluster.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import { majorityOf } from "../../consensus/quorum.ts";
 import type { Raft } from "../../consensus/raft.ts";
@@ -25,6 +26,17 @@ const REPORTED_BYTES_MAX = 256 * 1024 * 1024;
 /** The `room` of a follower's answers to its leader. */
 export function roomToReport({ putBytes }: { readonly putBytes: number }): number | undefined {
   return putBytes < REPORTED_BYTES_MAX ? Math.floor(putBytes) : undefined;
+}
+
+/**
+ * The size of the changes that a keyspace may apply before it stores them: usually what a segment holds. The store does
+ * not count them yet, so on a nearly full disk the keyspaces share the room for puts, and leave the reserve alone.
+ */
+export function unstoredBytesMax(
+  { config: { settings, keyspaces }, queue }: Pick<Core, "config" | "queue">,
+): number {
+  const share = queue.disk.putBytes / COPIES_ON_DISK / keyspaces.size;
+  return Math.min(recordBytesMax(settings), Math.max(writeBytesMax(settings), share));
 }
 
 /** The disk space of one group. */

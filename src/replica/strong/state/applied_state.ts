@@ -41,7 +41,7 @@ export class AppliedState {
   readonly #store: GroupStore;
   readonly #newState: () => StateMachine;
   readonly #history: History;
-  readonly #batchBytesMax: number;
+  readonly #batchBytesMax: () => number;
   readonly #keptBytesMax: number;
   readonly #isCatchingUp: () => boolean;
   readonly #onStored: (keptFrom: number) => void;
@@ -83,7 +83,7 @@ export class AppliedState {
     /** The history to which the state adds its changes. */
     readonly history: History;
     /** The maximum size of an atomic write. */
-    readonly batchBytesMax: number;
+    readonly batchBytesMax: () => number;
     /**
      * The maximum size of the log entries that are kept after their changes are stored. A higher limit
      * applies while a member is catching up.
@@ -340,7 +340,7 @@ export class AppliedState {
 
   /** Makes room for the next change by storing earlier ones. False if the change must wait for the disk. */
   #makeRoom(bytes: number): boolean {
-    const isFull = this.#changedBytes > 0 && this.#changedBytes + bytes > this.#batchBytesMax;
+    const isFull = this.#changedBytes > 0 && this.#changedBytes + bytes > this.#batchBytesMax();
     if (isFull && this.#isStoring) {
       mark("applied state: entries wait for the disk");
       return false;

@@ -65,7 +65,7 @@ class Member {
       queue,
       store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES),
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),
-      batchBytesMax: BATCH_BYTES,
+      batchBytesMax: () => BATCH_BYTES,
       keptBytesMax: BATCH_BYTES,
       isCatchingUp: () => this.isCatchingUp,
       onStored: (keptFrom) => this.keptFrom = keptFrom,
