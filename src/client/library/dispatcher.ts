@@ -77,7 +77,7 @@ export class Dispatcher {
     this.options = options;
     const hasHeartbeats = options.isApplication;
     this.coordinator = new Coordinator(caller, { hasHeartbeats }, () => this.#own.onSwitch(clock.nowMs()));
-    this.#executions = new Executions(caller, this.coordinator, this.#own);
+    this.#executions = new Executions(caller, this.coordinator, this.#own, this.#suspectLeader.bind(this));
     this.outages = new Outages(caller, options.failFastMs);
     this.order = new KeyOrder((stamp) => {
       this.#stamps.observe(stamp);
@@ -408,13 +408,18 @@ export class Dispatcher {
     if (this.options.isApplication && !this.isClosed) this.outages.suspect(this.clock.nowMs(), scope);
   }
 
+  #suspectLeader(request: Request, { code }: Failure): void {
+    const keyspace = this.keyspaces.of((request as KeyRequest).keyspace);
+    const isStalled = code === "timeout" && keyspace.mode === "strong" && keyspace.mayNeedLeader(request);
+    if (isStalled || code === "no_leader") this.#suspect(keyspace);
+  }
+
   /** Looks for another coordinator after a failure. */
   #leave({ route, request, source: { keyspace } }: Sent, failure: Failure): void {
     const isHeldBack = failure.code === "timeout" && this.mayLackMajority(keyspace, request);
     if (isUnanswered(failure)) this.#suspect("cluster");
-    const isStalled = failure.code === "timeout" && keyspace.mode === "strong" &&
-      keyspace.mayNeedLeader(request);
-    if (isHeldBack || isStalled || failure.code === "no_leader") this.#suspect(keyspace);
+    if (isHeldBack) this.#suspect(keyspace);
+    else this.#suspectLeader(request, failure);
     if (this.options.isApplication && !this.isClosed && (isHeldBack || lacksReplicas(failure))) {
       const required = failure.required ?? requiredCount("QUORUM", keyspace.copies);
       return this.coordinator.seek(route, required, () => this.#strand(route));

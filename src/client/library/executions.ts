@@ -10,7 +10,7 @@
 import { fail } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
-import { isDefinite } from "../../protocol/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
@@ -23,6 +23,8 @@ import type { OwnWrites } from "./own_writes.ts";
 
 /** Gets the first good answer, or else the coordinator's, and the request that was answered. */
 export type OnExecuted = (nowMs: number, outcome: Outcome, answered: Request) => void;
+
+type OnHedgeFailed = (hedged: Request, failure: Failure) => void;
 
 /** An execution that may be hedged. */
 interface InFlight {
@@ -42,6 +44,7 @@ export class Executions {
   readonly #caller: Caller;
   readonly #coordinator: Coordinator;
   readonly #own: OwnWrites;
+  readonly #onHedgeFailed: OnHedgeFailed;
   readonly #policy = new HedgePolicy();
   /** In the order in which they were sent. */
   readonly #inFlight = new PassingMap<InFlight, InFlight>();
@@ -54,10 +57,11 @@ export class Executions {
   /** When the latest eventual write that has succeeded was sent. */
   #writtenMs = -Infinity;
 
-  constructor(caller: Caller, coordinator: Coordinator, own: OwnWrites) {
+  constructor(caller: Caller, coordinator: Coordinator, own: OwnWrites, onHedgeFailed: OnHedgeFailed) {
     this.#caller = caller;
     this.#coordinator = coordinator;
     this.#own = own;
+    this.#onHedgeFailed = onHedgeFailed;
   }
 
   /** Calls `done` once, possibly before returning. */
@@ -192,6 +196,7 @@ export class Executions {
     const leftMs = Math.max(1, Math.round(sentMs + timeoutMs - hedgedMs));
     this.#caller.send(hedged, { replica, timeoutMs: leftMs, limit: calls[0] }, (outcome) => {
       const nowMs = this.#caller.clock.nowMs();
+      if (!outcome.result.ok) this.#onHedgeFailed(hedged, outcome.result.failure);
       const isRefused = !outcome.result.ok && isDefinite(outcome.result.failure);
       for (const call of writers) if (isRefused && call.openHedgeCount > 0) call.openHedgeCount--;
       const hasWon = this.#inFlight.has(entry) && isGood(hedged, outcome);

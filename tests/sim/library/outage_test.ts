@@ -130,3 +130,21 @@ Deno.test("A long backlog survives a moment in which all its calls are refused",
   const puts = Array.from({ length: 3000 }, (_, index) => kv.put(`k${index % 2000}`, "v"));
   assert(await tookMs(cluster, Promise.all(puts)) > 6000);
 });
+
+Deno.test("A client that only reads learns from its hedged requests that the majority is frozen", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger" });
+  await kv.put("k", "v");
+  const { coordinator } = await kv.keyspace("main").put("other", "v");
+  await cluster.advance(1500);
+  const replicas = [coordinator, ALL.find((id) => id !== coordinator)!];
+  cluster.fault({ kind: "pause", replicas, forMs: 1e9 });
+  const reads: Promise<number>[] = [];
+  for (let step = 0; step < 40; step++) {
+    const read = kv.get("k", ONE);
+    reads.push(tookMs(cluster, step < 30 ? read.catch(() => {}) : read));
+    await cluster.advance(200);
+  }
+  const readMs = Math.max(...(await Promise.all(reads)).slice(30));
+  assert(readMs < 100, `a read took ${readMs} ms`);
+});
