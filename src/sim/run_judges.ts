@@ -239,13 +239,20 @@ export function judgeRun(
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
     // Clients go on asking for a keyspace that was dropped.
-    const fairCount = operations.filter(({ code }) => code !== "unknown_keyspace").length;
+    const excused = ["unknown_keyspace", ...maySkewOnlyCopy(run) ? ["clock_skew"] : []];
+    const fairCount = operations.filter(({ code = "" }) => !excused.includes(code)).length;
     if (operations.length < OPERATIONS_MIN || okCount === 0 || okCount * 2 < fairCount) {
       const sentence = `too few requests ended or succeeded: ${okCount} of ${operations.length} succeeded`;
       findings.push({ judge: "simulator", kind: PROVES_NOTHING, sentence, operations: [] });
     }
   }
   return { findings, overBudgetCount };
+}
+
+/** A replica whose clock is far ahead refuses writes. If it has the only copy, no other can take them. */
+function maySkewOnlyCopy({ scenario, configs }: JudgedRun): boolean {
+  return scenario.faults.some(({ kind }) => kind === "clock") &&
+    configs.some(({ keyspaces }) => [...keyspaces.values()].some(({ replication }) => replication === 1));
 }
 
 /** The TTL of each key that the scenario puts with one. */

@@ -216,3 +216,16 @@ Deno.test("Equal seeds reach equal marks, and counting them changes nothing", as
   assertEquals([...runs[0]!], [...runs[1]!]);
   assertEquals(new Set(traces).size, 1);
 });
+
+Deno.test("A run counts although the only copy refuses most writes because its clock is ahead", async () => {
+  const step = Array.from(
+    { length: STEPS_MIN },
+    (_, index) => ({ at_ms: 1000 + 80 * index, client: index, op: "put", key: 7, value: `v${index}` }),
+  );
+  const cluster = { keyspace: { main: { partitioner: "all", replication: 1 } } };
+  const fault = { kind: "clock", at_ms: 3000, replicas: ["r1"], skew_ms: 3_600_000 };
+  const { result } = await story([fault], { cluster, step });
+  const refused = result.histories.get("main")!.operations.filter(({ code }) => code === "clock_skew");
+  assert(refused.length > STEPS_MIN / 2);
+  assertEquals(result.findings, []);
+});
