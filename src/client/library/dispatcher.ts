@@ -482,6 +482,7 @@ export class Dispatcher {
       isUnknown: call.unknown !== undefined,
       isRepeatable: call.isRepeatable,
       isShared,
+      isRaised: (call.execution as Sent | undefined)?.addition === "level",
       isRefusalFinal: call.limits.isRefusalFinal === true,
       replicaCount: this.#caller.candidates.length,
     });

@@ -33,6 +33,8 @@ export interface Failed {
   readonly isRepeatable: boolean;
   /** Whether the failure may be caused by the other calls in the same request. */
   readonly isShared: boolean;
+  /** Whether it was a read at a raised level, whose pause must leave time for a read at its own. */
+  readonly isRaised?: boolean;
   readonly isRefusalFinal: boolean;
   readonly replicaCount: number;
 }
@@ -54,7 +56,8 @@ export function decideRetry(failed: Failed): Decision {
   if (failed.isRefusalFinal && !isUnknown && !mayAskAnother) return { kind: "give_up" };
   // Waiting helps neither with a replica that is out of service, nor with a wrong estimate of its clock.
   const isImmediate = mayAskAnother || (isPastDeadline(failure) && failedCount <= failed.replicaCount);
-  const backoffMs = isImmediate ? 0 : BACKOFF_MS[Math.min(failedCount, BACKOFF_MS.length) - 1]!;
+  const usualMs = isImmediate ? 0 : BACKOFF_MS[Math.min(failedCount, BACKOFF_MS.length) - 1]!;
+  const backoffMs = failed.isRaised ? Math.min(usualMs, Math.ceil(leftMs / 2)) : usualMs;
   const neededMs = TEMPORARY.has(failure.code) ? 0 : AFTER_REFUSAL_MS_MIN;
   return leftMs - backoffMs > neededMs ? { kind: "retry", backoffMs } : { kind: "give_up" };
 }

@@ -148,3 +148,18 @@ Deno.test("A client that only reads learns from its hedged requests that the maj
   const readMs = Math.max(...(await Promise.all(reads)).slice(30));
   assert(readMs < 100, `a read took ${readMs} ms`);
 });
+
+Deno.test("A raised read with a short limit keeps time for its own level", async () => {
+  for (const timeout_ms of [400, 600, 800]) {
+    await using cluster = await start();
+    const kv = await cluster.connect({ keyspace: "main" });
+    const { coordinator } = await kv.put("k", "v", { level: "ALL" });
+    cluster.fault({ kind: "kill", replicas: [coordinator], forMs: 1e9 });
+    await cluster.advance(100);
+    const next = await kv.put("k", "v");
+    const replicas = ALL.filter((id) => id !== coordinator && id !== next.coordinator);
+    cluster.fault({ kind: "pause", replicas, forMs: 1e9 });
+    await cluster.advance(2000);
+    assertEquals(await kv.get("k", { ...ONE, timeout_ms }), "v");
+  }
+});
