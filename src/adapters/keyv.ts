@@ -13,6 +13,9 @@ import { clampTtl, requireOptions } from "./options.ts";
 import { deleteMatching, overwrite, writeIfPresent } from "./writes.ts";
 
 const SHARED = "two instances of Keyv with different namespaces share a store; give each its own KeyvStore";
+const KEYS_LEFT =
+  'KeyvStore: clear() has left keys that contain "::", because they may belong to a namespace. ' +
+  "To clear them too, set noNamespaceAffectsAll: true and give this store a prefix of its own; to keep them, set it to false";
 
 /** Where Keyv's values are kept. */
 export interface KeyvStoreOptions {
@@ -20,6 +23,12 @@ export interface KeyvStoreOptions {
   readonly client: KvClient;
   /** The beginning of each key; "keyv/" by default. */
   readonly prefix?: string;
+  /**
+   * Under Keyv 6, a key such as `User::1` looks like a key of the namespace `User`. If true, `clear` and the iterator
+   * of an instance without a namespace cover all such keys, so give its store a `prefix` of its own. Otherwise they
+   * may skip them. If the option is not set, the first `clear` that leaves keys warns.
+   */
+  readonly noNamespaceAffectsAll?: boolean | undefined;
 }
 
 interface KeyvEntry {
@@ -41,9 +50,15 @@ export class KeyvStore {
   /** Each instance of Keyv 5 adds a listener, and then sets its namespace. */
   #hasNewListener = false;
   #isShared = false;
+  readonly #affectsAll: boolean;
+  #shouldWarn: boolean;
 
   constructor(options: KeyvStoreOptions) {
-    const { client, prefix = "keyv/" } = requireOptions("KeyvStore", options);
+    const { client, prefix = "keyv/", noNamespaceAffectsAll } = requireOptions("KeyvStore", options, [
+      "noNamespaceAffectsAll",
+    ]);
+    this.#affectsAll = noNamespaceAffectsAll === true;
+    this.#shouldWarn = typeof noNamespaceAffectsAll !== "boolean";
     this.#client = client;
     this.#prefix = prefix;
     this.#checkKeyspace = keyspaceCheck("KeyvStore", { client, prefix });
@@ -110,24 +125,28 @@ export class KeyvStore {
   async clear(): Promise<void> {
     if (this.#isShared) throw new Error(`nothing was cleared, because ${SHARED}`);
     const folder = this.#folder;
-    if (!this.#keyv6.isInUse) {
+    if (!this.#keyv6.isInUse || this.#affectsAll) {
       await this.#client.deletePrefix(folder);
       return;
     }
     // Keyv 6 calls this only without a namespace. It clears a namespace through the iterator.
     this.#keyv6.onCall("");
-    await deleteMatching(
+    const leftCount = await deleteMatching(
       this.#client,
       folder,
       ({ key, value }) => this.#keyv6.isPlain(key.slice(folder.length), value),
     );
+    if (leftCount > 0 && this.#shouldWarn) {
+      this.#shouldWarn = false;
+      warn(KEYS_LEFT);
+    }
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Awaited<Value>], void> {
     const folder = this.#folder;
     // The separator is left out, because an application can choose another one. Keyv 6 drops the keys of longer names.
     const prefix = this.#keyv6.isInUse ? namespace ?? "" : "";
-    const isPlain = this.#keyv6.isInUse && prefix === "";
+    const isPlain = this.#keyv6.isInUse && prefix === "" && !this.#affectsAll;
     if (isPlain) this.#keyv6.onCall("");
     for await (const entry of this.#client.scan(folder + prefix)) {
       const key = entry.key.slice(folder.length);

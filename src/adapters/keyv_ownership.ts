@@ -3,7 +3,7 @@
  *
  * Keyv 6 passes the key "1" of the namespace "users" as `users::1`, and does not tell the store its namespace. A key
  * without a namespace may contain `::` too. It belongs to no namespace if the only instance of a store has set it,
- * and that instance turns out to have none.
+ * and that instance turns out to have none, or if it begins with `::`.
  * @module
  */
 
@@ -29,7 +29,7 @@ export class KeyvOwnership {
 
   /** Notes a call for this key, or for all keys that begin with it. */
   onCall(key: string): void {
-    this.#hasNoNamespace ||= beginningOf(key) === undefined;
+    this.#hasNoNamespace ||= !beginningOf(key);
   }
 
   /** The value to store. */
@@ -45,7 +45,7 @@ export class KeyvOwnership {
   /** Whether a stored entry belongs to the instance without a namespace that is calling. */
   isPlain(key: string, stored: string): boolean {
     const beginning = beginningOf(key);
-    if (beginning === undefined || stored.endsWith(MARK)) return true;
+    if (!beginning || stored.endsWith(MARK)) return true;
     return this.#instanceCount === 1 && beginning === this.#firstBeginning;
   }
 }

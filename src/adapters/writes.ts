@@ -40,14 +40,18 @@ export async function writeIfPresent(
   return value !== undefined;
 }
 
-/** Like `deletePrefix`, but only for the entries that match. It too works at `QUORUM`, so that it misses no key. */
+/**
+ * Like `deletePrefix`, but only for the entries that match. It too works at `QUORUM`, so that it misses no key.
+ * Resolves to the number of entries that it has left.
+ */
 export async function deleteMatching(
   client: KvClient,
   prefix: string,
   matches: (entry: { key: string; value: string }) => boolean,
-): Promise<void> {
+): Promise<number> {
   const level = await majorityLevel(client, prefix);
   const keys: string[] = [];
+  let leftCount = 0;
   const flush = (): Promise<unknown> =>
     Promise.all(
       keys.splice(0).map(async (key) => {
@@ -59,9 +63,11 @@ export async function deleteMatching(
     );
   for await (const entry of client.scan(prefix, { level })) {
     if (matches(entry)) keys.push(entry.key);
+    else leftCount++;
     if (keys.length === DELETES_MAX) await flush();
   }
   await flush();
+  return leftCount;
 }
 
 /** A strong keyspace refuses `QUORUM`. */

@@ -1,8 +1,9 @@
 /** The namespaces and bulk calls of Keyv 6. `scripts/package_application.ts` repeats the main cases with the real package. @module */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { KeyvStore } from "../../src/adapters/keyv.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { warningsOf } from "../harness/warnings.ts";
 import { releasedEntries } from "./released_entries.ts";
 
 const KEYSPACE = {
@@ -25,7 +26,7 @@ function underKeyv6(store: KeyvStore): Keyv6Store {
 }
 
 function open(client: KvClient): Keyv6Store {
-  return underKeyv6(new KeyvStore({ client }));
+  return underKeyv6(new KeyvStore({ client, noNamespaceAffectsAll: false }));
 }
 
 Deno.test("Without a namespace, clear and the iterator take all its keys, and none of other namespaces", async () => {
@@ -131,4 +132,25 @@ Deno.test("A bulk call with an invalid key ends after its other writes, and tell
     undefined,
     1,
   ]);
+});
+
+Deno.test("After a restart, noNamespaceAffectsAll decides about keys with ::, and without it clear warns once", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  await open(client).set("::1", "v");
+  assertEquals(
+    [await warningsOf(() => underKeyv6(new KeyvStore({ client })).clear()), await client.count()],
+    [[], 0],
+  );
+  for (const noNamespaceAffectsAll of [undefined, false, true]) {
+    for (const key of ["::1", "User::1"]) await client.put(`keyv//${key}`, "v");
+    const store = underKeyv6(new KeyvStore({ client, noNamespaceAffectsAll }));
+    const listed = await Array.fromAsync(store.iterator(), ([key]) => key);
+    assertEquals(listed, noNamespaceAffectsAll ? ["::1", "User::1"] : ["::1"]);
+    assertEquals(await Array.fromAsync(store.iterator("User")), [["User::1", "v"]]);
+    const warnings = await warningsOf(() => store.clear().then(() => store.clear()));
+    assertEquals(await store.hasMany(["::1", "User::1"]), [false, !noNamespaceAffectsAll]);
+    assertEquals(warnings.length, noNamespaceAffectsAll === undefined ? 1 : 0);
+    for (const text of warnings) assertMatch(text, /noNamespaceAffectsAll.*prefix/);
+  }
 });
