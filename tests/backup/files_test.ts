@@ -308,6 +308,7 @@ const REFUSED: readonly [file: string | Uint8Array, begin: string, advice: strin
   [JSON.stringify(PAGES[0]).replace('"value":"1",', ""), "line 1", "scan --json"],
   [JSON.stringify(PAGES[0]) + '\n{"ok":false,"error":{}}', "line 2", "failed"],
   ['{"ok":false,"error":"timeout","message":"late"}', "line 1", "failed"],
+  ['[{"a":1,"b":2}]', "line 1", "or remove the [ ] around"],
   [FORMAT_1, "this is a gzip file", "restore"],
 ];
 

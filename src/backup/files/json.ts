@@ -24,7 +24,7 @@ const { rawJSON, isRawJSON } = JSON as unknown as {
 
 /** Yields the rows of objects that follow each other, usually one on each line. */
 export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
-  const records = new Records(options);
+  const records = new Records(options, "add --format json for");
   const [begin, whole] = await peek(pieces, HEAD_CHARS);
   const head = begin.join("");
   const [first, isWrapped] = [firstObject(head), isListing(head, options)];
@@ -49,7 +49,7 @@ export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOpt
 
 /** Yields the rows of one object of keys and values, or of one array of entries. */
 export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
-  const records = new Records(options);
+  const records = new Records(options, "remove the [ ] around");
   const items = new Items(options.skipped + 1);
   const wrapper = new WrapperCheck();
   // A field such as `"next":null` may precede the rows, which the warning is to name.
@@ -86,9 +86,12 @@ class Records {
   readonly base64 = new Base64Check();
   readonly #options: RowOptions;
   readonly #listings: Listings;
+  readonly #keyAdvice: string;
   #keyspace: unknown;
 
-  constructor(options: RowOptions) {
+  /** `remedy` says how to have the file read as one object of keys and values. */
+  constructor(options: RowOptions, remedy: string) {
+    this.#keyAdvice = `choose one with --key-column NAME, or ${remedy} one object of keys and values`;
     this.#options = options;
     this.#listings = new Listings(options, this.base64);
   }
@@ -111,10 +114,7 @@ class Records {
       if (Object.hasOwn(fields, name)) return fields[name];
       throw lineError(line, `there is no field "${name}" among ${namesText(Object.keys(fields))}; ${advice}`);
     };
-    const given = field(
-      keyColumn,
-      "choose one with --key-column NAME, or add --format json for one object of keys and values",
-    );
+    const given = field(keyColumn, this.#keyAdvice);
     if (typeof given !== "string" && !isRawJSON(given)) {
       throw lineError(line, `"${keyColumn}" is neither text nor a number`);
     }
