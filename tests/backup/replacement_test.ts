@@ -78,6 +78,18 @@ directoryTest("A kept backup with doubt supersedes no file without doubt", async
   assertEquals(await removedFor({}), ["b.kept-2", "b.kept-3"]);
 });
 
+Deno.test("A local cluster stays the same when its folder is renamed, but a copy is another", () => {
+  const head = (file: string, epoch = "a", account = "1000") => ({
+    configuration: CONFIGURATION,
+    provenance: { epochs: [epoch], local: { account, file } },
+  });
+  const [present, gone] = [import.meta.filename!, `${import.meta.filename}.gone`];
+  assert(isSameCluster(head(gone), head(present)));
+  assert(!isSameCluster(head(gone), head(present, "b")));
+  assert(!isSameCluster(head(gone), head(present, "a", "1001")));
+  assert(!isSameCluster(head(present), head("/copy/cluster.toml")));
+});
+
 Deno.test("Backups are of one cluster by its mark, identity or data directories, and old ones by its members", () => {
   const head = (provenance?: Provenance, changed = {}) => ({
     configuration: { ...CONFIGURATION, ...changed },
@@ -92,7 +104,6 @@ Deno.test("Backups are of one cluster by its mark, identity or data directories,
     [head({ ...a, identity: "x" }), head({ ...b, identity: "x" }), true],
     [head({ ...a, identity: "x" }), head({ ...a, identity: "y" }), false],
     [head({ ...a, local }), head({ ...b, local }, moved), true],
-    [head({ ...a, local }), head({ ...a, local: { ...local, file: "/copy/cluster.toml" } }), false],
     [head(), head(a), true],
     [head(), head(a, moved), false],
     [head(), head(a, { cluster: "shop" }), false],

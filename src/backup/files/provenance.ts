@@ -17,14 +17,27 @@ interface Described {
   readonly provenance?: unknown;
 }
 
-export function isSameCluster(one: Described, other: Described): boolean {
-  if (clusterNameIn(one) !== clusterNameIn(other)) return false;
-  const [a, b] = [provenanceIn(one), provenanceIn(other)];
+export function isSameCluster(older: Described, newer: Described): boolean {
+  if (clusterNameIn(older) !== clusterNameIn(newer)) return false;
+  const [a, b] = [provenanceIn(older), provenanceIn(newer)];
   // Backups of 0.5.0 and earlier have only the configuration.
-  if (a === undefined || b === undefined) return membersIn(one) === membersIn(other);
-  if (a.local && b.local) return a.local.account === b.local.account && a.local.file === b.local.file;
+  if (a === undefined || b === undefined) return membersIn(older) === membersIn(newer);
+  const sharesEpoch = a.epochs.some((epoch) => b.epochs.includes(epoch));
+  if (a.local && b.local) {
+    if (a.local.account !== b.local.account) return false;
+    return a.local.file === b.local.file || (sharesEpoch && hasMoved(a.local.file, b.local.file));
+  }
   if (a.identity && b.identity) return a.identity === b.identity;
-  return a.epochs.some((epoch) => b.epochs.includes(epoch));
+  return sharesEpoch;
+}
+
+/** Whether the old path is gone, or links to the new one. A copy has the same epochs, but leaves the original in place. */
+function hasMoved(from: string, to: string): boolean {
+  try {
+    return Deno.realPathSync(from) === to;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound;
+  }
 }
 
 /** Whether a backup can be told from that of another cluster with the same name and addresses. */

@@ -90,7 +90,7 @@ export async function removeSuperseded({ path, earlier }: SetAside): Promise<str
   const removed: string[] = [];
   for (const candidate of earlier.slice(1)) {
     const old = await intactContents(candidate);
-    if (old === undefined || !isSameCluster(newest.head, old.head)) continue;
+    if (old === undefined || !isSameCluster(old.head, newest.head)) continue;
     if (!supersedes(newest.keyspaces, old.keyspaces)) continue;
     // The backup has been made, even if an old file cannot be removed.
     await Deno.remove(candidate).then(() => removed.push(candidate), () => {});
