@@ -831,13 +831,15 @@ function mapped<From, To>(list: readonly From[], convert: (item: From) => To): r
 
 /** A request may be sent later, or again. By then the program may have changed the object that it passed. */
 function copied<T>(given: T): T {
-  return isFields(given) ? { ...given } : given;
+  if (!isFields(given)) return given;
+  // A spread alone would miss the getters of a class.
+  return { ...(typeof given.toJSON === "function" ? given.toJSON() : given) };
 }
 
 /** Replaces `ttl` with `ttl_ms`. */
 function toWire(operation: Operation): WireOperation {
   if (!isFields(operation) || !("ttl" in operation) || operation.ttl === undefined) return copied(operation);
-  const { ttl: _, ...put } = operation;
+  const { ttl: _, ...put } = copied(operation);
   return { ...put, ttl_ms: ttlMsOf(operation) };
 }
 
