@@ -120,6 +120,15 @@ function ringProblem(present: Agreed, next: Agreed, members: readonly MemberFact
   const old = oldMembers(members, next);
   const name = old.length > 0 ? keyspaceWithOtherCells(present, next) : undefined;
   if (name === undefined) return undefined;
+  // A replica that has restarted does not know the release of a member that has been down since.
+  if (members.every(({ id, isDown }) => isDown || !old.includes(id))) {
+    const down = old.join(" ");
+    return advised(
+      `nothing has changed: ${down} must be up for this change of keyspace ${name}, ` +
+        "which is safe only once every member is known to run 0.6.0 or later",
+      `start ${down} first`,
+    );
+  }
   return advised(
     `nothing has changed: keyspace ${name} could lose keys, because ${
       old.join(" ")

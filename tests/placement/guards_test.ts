@@ -76,3 +76,15 @@ Deno.test("A lease that is switched off during a move leaves no key behind", () 
     assert(!JSON.stringify(off.value).includes("leader_lease"), JSON.stringify(off.value));
   }
 });
+
+Deno.test("A change to the ring asks to start a member that is down, and to upgrade only one that is up", () => {
+  const placed = (partitioner: string): Agreed => ({
+    content: { ...contentOf("r1 r2"), keyspace: { main: { keys: "byte", partitioner, replication: 2 } } },
+  });
+  const refusalOf = ({ isDown }: { isDown: boolean }): string =>
+    changeProblem(placed("all"), placed("consistent-hash"), [
+      { id: "r2", entryBytes: 0, tlsProblem: undefined, mayBeOld: true, isDown },
+    ])!.message;
+  assertStringIncludes(refusalOf({ isDown: true }), "r2 must be up");
+  assertStringIncludes(refusalOf({ isDown: false }), "r2 may run a release before 0.6.0");
+});
