@@ -29,7 +29,7 @@ import { type WatchBatch, watchKeys, type WatchOptions as ReplicaWatchOptions } 
 import type { KvClient } from "../client/library/kv_client.ts";
 import type { ClientDefaults } from "../client/library/open_client.ts";
 import { CallLog } from "./calls/call_log.ts";
-import { judgeRecorded, type Recorded, recordedIn } from "./calls/recorded.ts";
+import { judgeRecorded, type Recorded, recordedIn, withExpiry } from "./calls/recorded.ts";
 import { Application } from "./clients/application.ts";
 import type { KeyRequest } from "./clients/record.ts";
 import { ActiveFaults } from "./faults/active_faults.ts";
@@ -420,8 +420,9 @@ export class SimCluster implements AsyncDisposable {
 
   /**
    * The verdict on the history. The `quorum` model requires that the replicas have already converged. If some calls
-   * cannot be judged, such as those of a key that may have expired, and no others violate the model, the outcome is
+   * cannot be judged, such as an increment without an answer, and no others violate the model, the outcome is
    * `unknown`. Without `keyspace` it judges the default one, or if that is unused, the first that an application used.
+   * A key may be missing once its time to live is over; no model checks that it is.
    */
   verdict(model: Model, keyspace?: string): Verdict {
     return this.#judged(model, keyspace).verdict;
@@ -429,8 +430,10 @@ export class SimCluster implements AsyncDisposable {
 
   #judged(model: Model, keyspace: string | undefined): { history: History; verdict: Verdict } {
     const recorded = this.#recorded(keyspace);
-    const { history } = recorded;
-    const verdict = judgeRecorded(recorded, model);
+    const judged = withExpiry(recorded, model);
+    const verdict = judgeRecorded(judged, model);
+    // A violation refers to the operations as they were judged.
+    const { history } = verdict.outcome === "violated" ? judged : recorded;
     const others = keyspace === undefined
       ? this.#calls.keyspaces.filter((name) => name !== recorded.keyspace)
       : [];

@@ -4,7 +4,7 @@
  * @module
  */
 import type { Operation } from "../history/history.ts";
-import { type Content, NOTHING, type RegisterStep, registerSteps } from "./register.ts";
+import { type Content, EXPIRY, NOTHING, type RegisterStep, registerSteps } from "./register.ts";
 
 /** The number of steps left. Several searches can share a budget. */
 export interface Budget {
@@ -37,7 +37,7 @@ function eventsOf(
   steps: readonly RegisterStep[],
 ): readonly { readonly step: RegisterStep; readonly isEnd: boolean; readonly ms: number }[] {
   const begins = steps.map((step) => ({ step, isEnd: false, ms: step.operation.invokedMs }));
-  const ends = steps.filter(({ isOptional }) => !isOptional)
+  const ends = steps.filter(({ isOptional, operation }) => !isOptional || operation.code === EXPIRY)
     .map((step) => ({ step, isEnd: true, ms: step.operation.endedMs }));
   return [...begins, ...ends].sort((a, b) => a.ms - b.ms || Number(a.isEnd) - Number(b.isEnd));
 }
@@ -71,7 +71,7 @@ class Search {
    * have not ended may have no position yet.
    */
   #configurations = new Map<string, Configuration>();
-  /** Steps that have begun but not ended, by bit number. Optional steps never end. */
+  /** Steps that have begun but not ended, by bit number. Optional steps never end, except expiries. */
   readonly #open: (RegisterStep | undefined)[] = [];
   readonly #bits = new Map<RegisterStep, bigint>();
   readonly #uses = new Map<Content, Uses>();
@@ -126,14 +126,15 @@ class Search {
     this.#configurations = next;
   }
 
-  /** Places a step in every configuration, because its operation has ended. */
+  /** Places a step in every configuration, because its operation has ended. An optional step is dropped instead. */
   onEnd(step: RegisterStep): void {
     const bit = this.#bits.get(step)!;
     const next = new Map<string, Configuration>();
     const seen = new Set<string>();
     for (const configuration of this.#configurations.values()) {
-      if ((configuration.placed & bit) !== 0n) this.#keep(next, without(configuration, bit));
-      else this.#place(configuration, step, { bit, next, seen });
+      if (step.isOptional || (configuration.placed & bit) !== 0n) {
+        this.#keep(next, without(configuration, bit));
+      } else this.#place(configuration, step, { bit, next, seen });
       if (this.#budget.steps < 0) return;
     }
     this.#configurations = next;

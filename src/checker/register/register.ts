@@ -14,6 +14,9 @@ export type Content = number;
 /** The content before the first write and after a deletion. */
 export const NOTHING: Content = 0;
 
+/** The code of a delete that stands for an expiry. Its outcome is unknown, but it cannot happen after its end. */
+export const EXPIRY = "expiry";
+
 /** An operation that reads or writes the register. */
 export interface RegisterStep {
   readonly operation: Operation;

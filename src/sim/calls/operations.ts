@@ -32,8 +32,6 @@ export interface ConversionOptions {
   readonly keyspace: Keyspace;
   /** The operations of the keyspace that were recorded elsewhere. */
   readonly others: readonly Operation[];
-  /** Whether a value that was written at this time may have expired by now. */
-  readonly mayHaveExpired: (writtenMs: number, ttlMs: number) => boolean;
 }
 
 export class CallOperations {
@@ -47,10 +45,14 @@ export class CallOperations {
   readonly briefGets = new Set<Operation>();
   /** Gets that stand for a key in a listing without values, which another of its versions could explain too. */
   readonly listedKeys = new Set<Operation>();
+  /** Increments of existing counters, which keep their time to live. */
+  readonly increments = new Set<Operation>();
+  /** The time to live of each write that has one, in milliseconds. Includes writes that were recorded elsewhere. */
+  readonly ttls = new Map<Operation, number>();
   readonly operations: Operation[] = [];
   readonly #options: ConversionOptions;
-  /** The context tokens of writes, by their index in `operations`. */
-  readonly #contexts = new Map<number, string>();
+  /** The context tokens of writes. */
+  readonly #contexts = new Map<Operation, string>();
 
   constructor(calls: readonly LoggedCall[], options: ConversionOptions) {
     this.#options = options;
@@ -58,15 +60,14 @@ export class CallOperations {
     // Scans and contexts refer to keys and versions that only the other operations name.
     const known = groupBy([...options.others, ...this.operations], ({ key }) => key);
     for (const call of calls) if (call.request.op === "scan") this.#addScan(call, call.request, known);
-    for (const [at, token] of this.#contexts) {
-      const write = this.operations[at]!;
-      this.operations[at] = { ...write, context: this.#coveredBy(token, write.key, known.get(write.key)!) };
+    for (const [write, token] of this.#contexts) {
+      Object.assign(write, { context: this.#coveredBy(token, write.key, known.get(write.key)!) });
     }
   }
 
   #addCall(call: LoggedCall): void {
     const { request, end: { answer } = { answer: UNANSWERED } } = call;
-    if (call.isRecorded) return request.op === "put" ? this.#noteTtl(call, request) : undefined;
+    if (call.isRecorded) return request.op === "put" ? this.#noteRecordedTtl(call, request) : undefined;
     if (!answer.ok && INVALID.includes(answer.failure.code)) return;
     if (request.op === "watch") return void this.unchecked.add("watches");
     if (request.op === "get_many") return void this.unknownReads.add("get_many is not recorded");
@@ -83,10 +84,8 @@ export class CallOperations {
 
   #addWrite(call: LoggedCall, request: KeyRequest, answer: Answer): void {
     const { op, key, expect } = request;
-    const isRefused = !answer.ok && isDefinite(answer.failure);
-    if (op === "put" && !isRefused) this.#noteTtl(call, request);
     if (expect === undefined || op === "put" && !("version" in expect)) {
-      return this.#add(call, request, answer);
+      return void this.#add(call, request, answer);
     }
     // A history has no conditional deletes, and no conditions on versions.
     if (answer.ok && !("version" in expect)) this.#addGet(call, key, "value" in expect ? expect : {});
@@ -105,9 +104,6 @@ export class CallOperations {
       : { if: [], then: [{ op: "increment", key: request.key, by: request.by ?? 1 }], else: [] };
     if (!answer.ok) return this.#addUnanswered(call, transaction, answer.failure);
     const { succeeded, results, receipt } = outcomeOf(answer.value, transaction);
-    for (const each of succeeded ? transaction.then : transaction.else) {
-      if (each.op === "put") this.#noteTtl(call, each);
-    }
     if (!succeeded || transaction.if.some((each) => "version" in each || "exists" in each)) {
       this.unchecked.add("some conditions");
     }
@@ -121,8 +117,9 @@ export class CallOperations {
         (found.value === undefined ? { absent: true } as const : { value: found.value });
       const write: KeyRequest = value === undefined
         ? { op: "delete", key }
-        : { op: "put", key, value, expect };
-      this.#add(call, write, { ok: true, value: { kind: "written", receipt } });
+        : { op: "put", key, value, expect, ttl_ms: written.ttlMs };
+      const operation = this.#add(call, write, { ok: true, value: { kind: "written", receipt } });
+      if (operation && written.keepsTtl) this.increments.add(operation);
     }
   }
 
@@ -186,13 +183,15 @@ export class CallOperations {
     return found;
   }
 
-  #add(call: LoggedCall, request: KeyRequest, answer: Answer): void {
+  #add(call: LoggedCall, request: KeyRequest, answer: Answer): Operation | undefined {
     const operation = this.#operationOf(call, request, answer);
     if (operation === undefined) return;
     if (request.op !== "get" && this.#options.keyspace.config.siblings) {
-      this.#contexts.set(this.operations.length, request.context ?? "");
+      this.#contexts.set(operation, request.context ?? "");
     }
+    if (request.op === "put" && request.ttl_ms !== undefined) this.ttls.set(operation, request.ttl_ms);
     this.operations.push(operation);
+    return operation;
   }
 
   /** Undefined if the key is invalid. */
@@ -220,13 +219,11 @@ export class CallOperations {
     ];
   }
 
-  #noteTtl(
-    { invokedMs }: LoggedCall,
-    { key, ttl_ms }: { readonly key: WireKey; readonly ttl_ms?: number },
-  ): void {
-    if (ttl_ms !== undefined && this.#options.mayHaveExpired(invokedMs, ttl_ms)) {
-      this.#setUnknown(key, "may have expired");
-    }
+  /** Each request that the workload records has a client of its own. */
+  #noteRecordedTtl({ client }: LoggedCall, { ttl_ms }: { readonly ttl_ms?: number }): void {
+    if (ttl_ms === undefined) return;
+    const put = this.#options.others.find((each) => each.client === client);
+    if (put !== undefined) this.ttls.set(put, ttl_ms);
   }
 
   #setUnknown(key: WireKey, reason: string): void {

@@ -3,16 +3,21 @@ import { counted, listed } from "../../base/counted.ts";
 import { groupBy } from "../../base/group_by.ts";
 import type { History, Operation } from "../../checker/history/history.ts";
 import { judgeHistory, type Model } from "../../checker/judge.ts";
+import { judgeLinearizability } from "../../checker/register/linearizability.ts";
 import type { Verdict } from "../../checker/verdict.ts";
 import { CLIENT_STRIDE } from "../clients/record.ts";
+import { RESTART_SPREAD_MS } from "../faults/accidents.ts";
 import type { SimRun } from "../sim_run.ts";
 import type { LoggedCall } from "./call_log.ts";
+import { Expiries } from "./expiries.ts";
 import { CallOperations } from "./operations.ts";
 
 export interface Recorded {
   readonly keyspace: string;
   readonly history: History;
   readonly isStrong: boolean;
+  readonly siblings: boolean;
+  readonly expiries: Expiries;
   readonly calls: Pick<CallOperations, "unknownKeys" | "unknownReads" | "unchecked">;
   /** Gets that may have read versions which their answers do not name. Only `linearizable` needs no versions. */
   readonly vagueGets: ReadonlySet<Operation>;
@@ -24,14 +29,9 @@ export interface Recorded {
 export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCall[]): Recorded | undefined {
   const others = run.workload.operations.get(name) ?? [];
   if (!run.config.keyspaces.has(name) || others.length + logged.length === 0) return undefined;
-  const { nemesis: { clockSpreadMs, counts }, world: { queue } } = run;
   const keyspace = run.placedIn(name);
-  const calls = new CallOperations(logged, {
-    keyspace,
-    others,
-    mayHaveExpired: (writtenMs, ttlMs) =>
-      counts.has("clock") || writtenMs + ttlMs <= queue.nowMs + clockSpreadMs,
-  });
+  const calls = new CallOperations(logged, { keyspace, others });
+  const expiries = expiriesIn(run, calls, others);
   const deletes = groupBy([...others, ...calls.operations].filter(mayDelete), ({ key }) => key);
   const isVague = ({ key, value, version, endedMs }: Operation): boolean =>
     keyspace.config.siblings ||
@@ -41,19 +41,73 @@ export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCal
   const vagueGets = new Set([...calls.briefGets].filter(isVague).map((get) => numbered.get(get)!));
   const history = run.histories(new Map([[name, [...numbered.values()]]])).get(name);
   if (history === undefined) return undefined;
+  for (const get of history.operations.filter(hasFoundNothing)) {
+    if (expiries.expiredAt(get.key, get.endedMs).length > 0) vagueGets.add(get);
+  }
   const isStrong = keyspace.config.mode === "strong";
   // A strong keyspace keeps no tombstones.
   return {
     keyspace: name,
     history: isStrong ? { ...history, collectsTombstones: true } : history,
     isStrong,
+    siblings: keyspace.config.siblings,
+    expiries,
     calls,
     vagueGets,
     listedKeys: new Set([...calls.listedKeys].map((get) => numbered.get(get)!)),
   };
 }
 
-/** The verdict on a history. It is `ok` only if no call was left out. */
+/** Also marks the keys whose expiry cannot be judged. */
+function expiriesIn(run: SimRun, calls: CallOperations, others: readonly Operation[]): Expiries {
+  const { nemesis: { clockSpreadMs, counts }, world: { queue } } = run;
+  // The spread allows for stamps that run ahead after the first start, which shortens no time to live.
+  const earlyMs = counts.has("clock") ? Infinity : clockSpreadMs - RESTART_SPREAD_MS;
+  const due = [...calls.ttls]
+    .map(([put, ttlMs]) => ({ put, dueMs: put.invokedMs + Math.max(0, ttlMs - earlyMs) }))
+    .filter(({ put, dueMs }) => put.outcome !== "fail" && dueMs <= queue.nowMs);
+  const expiries = new Expiries([...others, ...calls.operations], due, calls.increments);
+  for (const { key } of counts.has("clock") ? expiries.deletes() : []) {
+    calls.unknownKeys.set(key, "may have expired while a clock was wrong");
+  }
+  return expiries;
+}
+
+/** Accounts for expiry. To `linearizable` it is a delete; the other models follow versions, which it does not change. */
+export function withExpiry(recorded: Recorded, model: Model): Recorded {
+  const { history, expiries, vagueGets, listedKeys } = recorded;
+  if (model === "linearizable") {
+    const operations = [...history.operations, ...withOwnClients(expiries.deletes()).values()];
+    return { ...recorded, history: { ...history, operations } };
+  }
+  const fresh = freshGets(recorded);
+  const operations = history.operations.filter((each) => !fresh.has(each))
+    .map((each) => vagueGets.has(each) || listedKeys.has(each) ? each : expiries.restoredGet(each));
+  const snapshots = history.snapshots?.map((each) => ({
+    ...each,
+    state: expiries.restoredState(each.state, recorded),
+  }));
+  return {
+    ...recorded,
+    history: { ...history, operations, snapshots },
+    vagueGets: new Set([...vagueGets].filter((get) => !fresh.has(get))),
+  };
+}
+
+/** The vague gets of linearizable keys. They have returned the latest value, so their versions need no check. */
+function freshGets({ history, expiries, vagueGets, siblings }: Recorded): Set<Operation> {
+  const byKey = groupBy([...history.operations, ...expiries.deletes()], ({ key }) => key);
+  return new Set([...groupBy([...vagueGets], ({ key }) => key)].flatMap(([key, gets]) => {
+    // With siblings, a get may rightly return a value that a register would have lost to a later delete.
+    const operations = byKey.get(key)!.filter((each) =>
+      !siblings || each.op !== "get" || vagueGets.has(each)
+    );
+    const { violations, unknown } = judgeLinearizability({ operations });
+    return violations.length === 0 && unknown === undefined ? gets : [];
+  }));
+}
+
+/** The verdict on a history from `withExpiry`. It is `ok` only if every call could be judged. */
 export function judgeRecorded(recorded: Recorded, model: Model): Verdict {
   let verdict = judgeKnown(recorded, model);
   let { history } = recorded;
@@ -95,6 +149,10 @@ function judgeKnown({ history, calls, vagueGets }: Recorded, model: Model): Verd
   }, model);
   if (verdict.outcome !== "ok" || unchecked.size === 0) return verdict;
   return { outcome: "ok", sentence: `${verdict.sentence}; no model checks ${listed([...unchecked])}` };
+}
+
+function hasFoundNothing({ op, outcome, value, version }: Operation): boolean {
+  return op === "get" && outcome === "ok" && value === undefined && version === undefined;
 }
 
 function mayDelete({ op, outcome }: Operation): boolean {

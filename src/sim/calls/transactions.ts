@@ -6,12 +6,18 @@ import type { Operation, Transaction, WireKey } from "../../protocol/request.ts"
 /** The content of a key. It has no value if the key does not exist. */
 export type Content = Pick<OperationResult, "value" | "version">;
 
+interface Written extends Content {
+  readonly ttlMs?: number | undefined;
+  /** Whether the key keeps the time to live that it had before. */
+  readonly keepsTtl?: boolean;
+}
+
 export interface Effect {
   readonly key: WireKey;
   /** The content before the transaction; undefined if the transaction does not reveal it. */
   readonly found: Content | undefined;
   /** The content after the transaction; undefined if it has not written the key. */
-  readonly written: Content | undefined;
+  readonly written: Written | undefined;
 }
 
 /** `nameOf` must return equal names for the different spellings of a key. */
@@ -31,8 +37,14 @@ export function effectsOf(
   return [...groupBy([...checks, ...steps], ({ key }) => nameOf(key)).values()].map((effects) => ({
     key: effects[0]!.key,
     found: effects[0]!.found,
-    written: effects.findLast(({ written }) => written !== undefined)?.written,
+    written: lastOf(effects.flatMap(({ written }) => written ?? [])),
   }));
+}
+
+/** The result of several writes of one key. */
+function lastOf(writes: readonly Written[]): Written | undefined {
+  const [last, replacing] = [writes.at(-1), writes.findLast(({ keepsTtl }) => !keepsTtl)];
+  return last && { ...last, ttlMs: replacing?.ttlMs, keepsTtl: replacing === undefined };
 }
 
 function effectOf(operation: Operation, { value, version, created }: OperationResult): Effect {
@@ -41,12 +53,12 @@ function effectOf(operation: Operation, { value, version, created }: OperationRe
     case "get":
       return { key, found: { value, version }, written: undefined };
     case "put":
-      return { key, found: undefined, written: { value: operation.value, version } };
+      return { key, found: undefined, written: { value: operation.value, version, ttlMs: operation.ttl_ms } };
     case "delete":
       return { key, found: undefined, written: {} };
     case "increment": {
       const found = created ? {} : { value: String(BigInt(value!) - BigInt(operation.by ?? 1)) };
-      return { key, found, written: { value, version } };
+      return { key, found, written: { value, version, keepsTtl: !created } };
     }
   }
 }

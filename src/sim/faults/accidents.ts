@@ -8,7 +8,7 @@ import type { Disturbances } from "./disturbances.ts";
 import { isRole, resolveRoles } from "./roles.ts";
 
 /** Limit on the time by which one restart can advance a replica's clock (`replica/core/clock.ts`). */
-const RESTART_SPREAD_MS = 1100;
+export const RESTART_SPREAD_MS = 1100;
 
 /** Interval between two checks while a fault waits, for example for a leader to be elected. */
 export const LOOK_MS = 25;

@@ -63,6 +63,14 @@ Deno.test("A listing without values is no violation if the key exists, and is on
   assertVerdict(other, "linearizable", "violated");
 });
 
+Deno.test("A count that misses a put after a delete passes no model", async () => {
+  await using cluster = await start();
+  await cluster.delete("new", { level: "ALL" });
+  assertEquals(await (await connectToStale(cluster)).count("new", ONE), 0);
+  assertVerdict(cluster, "linearizable", "violated");
+  assertVerdict(cluster, "sessions", "unknown", "tombstones");
+});
+
 Deno.test("Without a keyspace, the verdict takes the only one in use, or names those that it leaves out", async () => {
   await using cluster = await start();
   const kv = await cluster.connect({ keyspace: "other" });
@@ -180,7 +188,7 @@ Deno.test("Siblings that an application resolves and deletes are no lost writes"
   await cluster.assertConverged();
   for (const model of ["quorum", "sessions", "causal"] as const) assertVerdict(cluster, model, "ok");
   await Array.fromAsync(kv.scan());
-  assertVerdict(cluster, "quorum", "unknown", "siblings");
+  assertVerdict(cluster, "quorum", "ok");
 });
 
 Deno.test("Two sessions of one client are judged apart", async () => {
@@ -195,7 +203,7 @@ Deno.test("Two sessions of one client are judged apart", async () => {
   assertVerdict(cluster, "sessions", "ok");
 });
 
-Deno.test("A key that may have expired makes the verdict unknown, but hides no violation", async () => {
+Deno.test("Expiry makes the verdict unknown only if a clock was wrong, and hides no violation", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();
   await kv.put("token", "t", { ttl: "2s" });
@@ -204,6 +212,8 @@ Deno.test("A key that may have expired makes the verdict unknown, but hides no v
   await cluster.advance(2100);
   assertEquals(await kv.get("plain"), undefined);
   assertEquals(await kv.get("token"), undefined);
+  for (const model of MODELS) assertVerdict(cluster, model, "ok");
+  cluster.fault({ kind: "clock", replicas: ["r1"] });
   for (const model of MODELS) {
     assertVerdict(cluster, model, "unknown", "2 keys cannot be judged: token may have expired");
   }
