@@ -20,6 +20,7 @@ import { Executions } from "./executions.ts";
 import { KeyOrder } from "./key_order.ts";
 import { Keyspaces, type KnownKeyspace } from "./keyspaces.ts";
 import type { Lane } from "./lane.ts";
+import { LeaderAffinity } from "./leader_affinity.ts";
 import { Outages } from "./outages.ts";
 import { OwnWrites } from "./own_writes.ts";
 import { blamesReplica, decideRetry, isPastDeadline, isRefusal, lacksReplicas } from "./retry_policy.ts";
@@ -63,6 +64,7 @@ export class Dispatcher {
   readonly #own = new OwnWrites(this.keyspaces);
   readonly #stamps = new WriteStamps();
   readonly #executions: Executions;
+  readonly #affinity: LeaderAffinity | undefined;
   /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
   #orderedMs = -Infinity;
   /** The peers that the coordinator could not reach at the last heartbeat. */
@@ -78,6 +80,7 @@ export class Dispatcher {
     const hasHeartbeats = options.isApplication;
     this.coordinator = new Coordinator(caller, { hasHeartbeats }, () => this.#own.onSwitch(clock.nowMs()));
     this.#executions = new Executions(caller, this.coordinator, this.#own, this.#suspectLeader.bind(this));
+    if (options.isApplication) this.#affinity = new LeaderAffinity(caller, this.#executions);
     this.outages = new Outages(caller, options.failFastMs);
     this.order = new KeyOrder((stamp) => {
       this.#stamps.observe(stamp);
@@ -318,7 +321,8 @@ export class Dispatcher {
     });
   }
 
-  #onOutcome(nowMs: number, sent: Sent, { result, replica }: Outcome, answered: Request): void {
+  #onOutcome(nowMs: number, sent: Sent, outcome: Outcome, answered: Request): void {
+    const { result, replica } = outcome;
     const { calls, request, source: { lane } } = sent;
     const isBatch = calls.length > 1;
     const answers = isBatch && result.ok ? answersIn(result.value, calls) : undefined;
@@ -331,6 +335,7 @@ export class Dispatcher {
     if ((answers?.[0] ?? result).ok) this.outages.onServed(sent.source.keyspace, answered);
     if (result.ok && !sent.isWrite) this.#learnFromRead(nowMs, sent.sentMs, result.value, answered);
     if (result.ok && sent.isWrite) this.#learnFromWrite(nowMs, sent, answers ?? [result], replica);
+    if (request.op !== "status") this.#affinity?.onAnswer(nowMs, sent.source.keyspace, calls, outcome);
     if (!result.ok && isBatch) lane.onBatchFailed(result.failure.code, request.op, calls.length);
     let failed: [Call, Failure][] | undefined;
     for (let at = 0; at < calls.length; at++) {

@@ -19,7 +19,7 @@ import type { Execution } from "./call.ts";
 import { type Coordinator, STATUS } from "./coordinator.ts";
 import { HEDGE_MS_MIN, HedgePolicy } from "./hedge_policy.ts";
 import { neighbourOf } from "./key_order.ts";
-import type { OwnWrites } from "./own_writes.ts";
+import { type OwnWrites, SPREAD_MS } from "./own_writes.ts";
 
 /** Gets the first good answer, or else the coordinator's, and the request that was answered. */
 export type OnExecuted = (nowMs: number, outcome: Outcome, answered: Request) => void;
@@ -56,6 +56,8 @@ export class Executions {
   #stalledMs = -Infinity;
   /** When the latest eventual write that has succeeded was sent. */
   #writtenMs = -Infinity;
+  /** When an eventual write last ended, with any outcome. */
+  #writeEndedMs = -Infinity;
 
   constructor(caller: Caller, coordinator: Coordinator, own: OwnWrites, onHedgeFailed: OnHedgeFailed) {
     this.#caller = caller;
@@ -95,6 +97,20 @@ export class Executions {
     return this.#own.mayLeave(nowMs);
   }
 
+  /** Whether the client may switch to this replica although its coordinator is well. */
+  mayPrefer(replica: string): boolean {
+    const nowMs = this.#caller.clock.nowMs();
+    if (this.#caller.candidates.indexOf(replica) <= 0 || this.#policy.avoids(nowMs, replica)) return false;
+    for (const [{ execution }] of this.#inFlight) if (!execution.isRepeatable) return false;
+    return nowMs - this.#writeEndedMs >= SPREAD_MS && this.#own.mayLeave(nowMs);
+  }
+
+  prefer(replica: string): void {
+    mark("executions: the client follows the leader");
+    this.strand(this.#caller.coordinator);
+    this.#coordinator.switchTo(replica);
+  }
+
   /** Called when the client has left a replica that is slow or silent. */
   strand(replica: string): void {
     for (const [entry] of this.#inFlight) entry.isStranded ||= entry.execution.route.replica === replica;
@@ -112,6 +128,7 @@ export class Executions {
     const { isRepeatable, sentMs } = entry.execution;
     const { result } = outcome;
     this.#inFlight.delete(entry);
+    if (!isRepeatable) this.#writeEndedMs = nowMs;
     if (result.ok && !isRepeatable) this.#writtenMs = Math.max(this.#writtenMs, sentMs);
     if (result.ok && "once" in answered && "receipt" in result.value) {
       this.#policy.onLeader(result.value.receipt.keyspace, result.value.receipt.coordinator);

@@ -17,7 +17,7 @@ const LATE_TOKENS_MAX = 6;
 const FIRST_EXPLORE_TOKENS = 4;
 
 /** How long a replica is avoided when it is first left. Each further time takes four times as long. */
-const AVOID_MS = 500;
+export const AVOID_MS = 500;
 const AVOID_MS_MAX = 600_000;
 
 /** A replica that the client has left because it was slow. */
@@ -102,6 +102,10 @@ export class HedgePolicy {
     this.#avoided.set(replica, { untilMs: nowMs + forMs, forMs, waitedMs: 0 });
   }
 
+  avoids(nowMs: number, replica: string): boolean {
+    return nowMs < (this.#avoided.get(replica)?.untilMs ?? -Infinity);
+  }
+
   /** Called for the requests that are still at a replica which the client has left. */
   onStranded(replica: string, waitedMs: number): void {
     const avoided = this.#avoided.get(replica);
@@ -112,7 +116,7 @@ export class HedgePolicy {
   pickReplica(replicas: readonly string[], nowMs: number, op: string, waitedMs: number): string | undefined {
     const expectedMs = Math.max(waitedMs, this.#usualMs.get(op) ?? 0);
     const waitAt = (id: string): number => this.#avoided.get(id)?.waitedMs ?? 0;
-    return replicas.filter((id) => 2 * waitAt(id) < expectedMs || nowMs >= this.#avoided.get(id)!.untilMs)
+    return replicas.filter((id) => 2 * waitAt(id) < expectedMs || !this.avoids(nowMs, id))
       .sort((a, b) => waitAt(a) - waitAt(b))[0];
   }
 }

@@ -47,6 +47,11 @@ export class KnownKeyspace {
     return (request.level ?? this.readLevel ?? "LINEARIZABLE") === "LINEARIZABLE";
   }
 
+  /** A small read that needs no key. */
+  probeAt(level: Level | undefined): Request {
+    return { op: "scan", keyspace: this.name, level, limit: 1, keys_only: true };
+  }
+
   /** The numbers under which the client must register before its next write; undefined if it need not. */
   dueRegistration(nowMs: number, uniqueName: () => string): OnceWindow | undefined {
     if (this.mode === "eventual") return undefined;

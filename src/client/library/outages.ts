@@ -130,8 +130,7 @@ export class Outages {
 /** The default level of a strong keyspace may be `ONE`. If it is unknown, the first probes find out. */
 function probeOf(scope: Scope): Request {
   if (scope === "cluster") return STATUS;
-  const level = scope.readLevel === undefined ? undefined : "LINEARIZABLE";
-  return { op: "scan", keyspace: scope.name, level, limit: 1, keys_only: true };
+  return scope.probeAt(scope.readLevel === undefined ? undefined : "LINEARIZABLE");
 }
 
 function scopesOf(keyspace: KnownKeyspace, request: Request): readonly Scope[] {

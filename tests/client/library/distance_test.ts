@@ -36,3 +36,20 @@ for (const op of ["get", "put"] as const) {
     }));
   });
 }
+
+Deno.test("A client does not follow a leader that is far away", async () => {
+  using _ = besideFirst();
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  if (cluster.leader === "r1") await cluster.request({ op: "transfer", keyspace: "main", to: "r2" });
+  const kv = await cluster.connect();
+  for (let count = 0; count < 30; count++) await kv.get("k", { level: "ONE" });
+  for (let count = 0; count < 100; count++) {
+    const beginMs = cluster.nowMs;
+    await kv.get("k");
+    assert(cluster.nowMs - beginMs < 20, `a get has taken ${cluster.nowMs - beginMs} ms`);
+    await cluster.advance(50);
+  }
+});
