@@ -29,7 +29,8 @@ export interface CallerLink extends Link {
   connectionTo?(replica: string): OpenConnection | undefined;
   /**
    * Lets later requests use a new connection, by default only if the address may be that of a load balancer. Requests in
-   * flight still get their answers.
+   * flight still get their answers. Without `evenIfDirect`, the old connection serves again if no new one can be made: a
+   * load balancer takes none while no replica has a majority, although low levels still work.
    */
   retire?(replica: string, options?: { readonly evenIfDirect: boolean }): void;
   /** Called when a connection to a replica has ended. */

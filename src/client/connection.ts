@@ -173,6 +173,8 @@ export class Connection {
    * (a firewall may have dropped the connection), and by `retire`.
    */
   #isReplaced = false;
+  #isSpare = false;
+  #reinstatedMs = -Infinity;
   #isGathering = false;
   /** The encoded requests for the next line, and their total length. */
   #shared: string[] = [];
@@ -346,6 +348,21 @@ export class Connection {
   retire(): void {
     this.#isReplaced ||= performance.now() - this.openedMs >= RETIRE_MS_MIN;
     this.#closeIfReplaced();
+  }
+
+  /** Whether the connection stays open only in case no new one can be made. */
+  get isSpare(): boolean {
+    return this.#isSpare && !this.isClosed;
+  }
+
+  /** Makes the connection a spare, unless it is new or has just been reinstated. */
+  setAside(): void {
+    this.#isSpare ||= performance.now() - Math.max(this.openedMs, this.#reinstatedMs) >= RETIRE_MS_MIN;
+  }
+
+  reinstate(): void {
+    this.#isSpare = false;
+    this.#reinstatedMs = performance.now();
   }
 
   /** Closing also drops the requests that wait to be written. */

@@ -110,13 +110,14 @@ export class TcpLink implements Link {
 
   connectionTo(replica: string): Connection | undefined {
     const open = this.#open.get(replica);
-    return open?.isClosed === false ? open : undefined;
+    return open?.isClosed === false && !open.isSpare ? open : undefined;
   }
 
   retire(replica: string, { evenIfDirect = false } = {}): void {
-    const open = this.connectionTo(replica);
-    if (open === undefined) return;
-    if (evenIfDirect || open.hello.address !== placeText(this.#addresses.get(replica)!)) open.retire();
+    const open = this.#open.get(replica);
+    if (open === undefined || open.isClosed) return;
+    if (evenIfDirect) open.retire();
+    else if (open.hello.address !== placeText(this.#addresses.get(replica)!)) open.setAside();
   }
 
   expire(attempt: Attempt): void {
@@ -188,6 +189,7 @@ export class TcpLink implements Link {
       });
     }
     if (this.#handshakes.get(replica) === handshake) this.#handshakes.delete(replica);
+    if (opened !== undefined) opened = this.#orSpare(replica, opened);
     if (opened instanceof Connection) {
       if (this.#isClosed) opened.close();
       this.#open.set(replica, opened);
@@ -195,6 +197,18 @@ export class TcpLink implements Link {
     for (const done of waiters.keys()) {
       done(performance.now(), opened instanceof Connection ? undefined : opened);
     }
+  }
+
+  /** Goes back to the spare connection if the address takes no new one, and otherwise lets the spare end. */
+  #orSpare(replica: string, opened: Connection | AttemptEnd): Connection | AttemptEnd {
+    const spare = this.#open.get(replica);
+    if (!spare?.isSpare) return opened;
+    if (opened instanceof Connection || opened.kind === "refused") {
+      spare.retire();
+      return opened;
+    }
+    spare.reinstate();
+    return spare;
   }
 
   async #openTo(replica: string, timeoutMs: number, handshake: Handshake): Promise<Connection> {

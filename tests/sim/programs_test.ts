@@ -82,6 +82,21 @@ Deno.test("Only a connection through the balancer can be retired, and its reques
   assert(sockets.connectionTo(BALANCER)!.replica !== before!.replica);
 });
 
+Deno.test("A retired connection serves again while the balancer has no healthy replica", async () => {
+  const { run: { replicas }, sockets, put, pass, ends } = await connected();
+  put(BALANCER, "a");
+  await pass(50);
+  const before = sockets.connectionTo(BALANCER)!;
+  for (const replica of replicas) if (replica !== before.replica) replica.crash("kill");
+  await pass(600);
+  sockets.retire(BALANCER);
+  put(BALANCER, "b");
+  await pass(50);
+  assertEquals(ends, ["a ok", "b ok"]);
+  sockets.retire(BALANCER);
+  assert(sockets.connectionTo(BALANCER) === before, "the next try comes only after a pause");
+});
+
 Deno.test("The balancer forgets an idle connection in silence, and a killed replica closes its own", async () => {
   const { run: { replicas }, sockets, put, pass, ends } = await connected();
   put("r3", "a");

@@ -74,6 +74,9 @@ class Socket {
   readonly openedMs: number;
   /** Whether the client uses this connection for new requests. */
   isOpen = true;
+  /** Whether the connection stays open only in case no new one can be made. */
+  isSpare = false;
+  reinstatedMs = -Infinity;
   readonly #options: SocketsOptions;
   readonly #life: number;
   readonly #idleMsMax: number;
@@ -205,13 +208,16 @@ export class SimSockets implements Link {
   /** The open connection to an address. Each new connection is another object. */
   connectionTo(address: string): { readonly replica: SimReplica } | undefined {
     const socket = this.#sockets.get(address);
-    return socket?.isOpen ? socket : undefined;
+    return socket?.isOpen && !socket.isSpare ? socket : undefined;
   }
 
   /** See `CallerLink`. */
   retire(address: string, { evenIfDirect = false } = {}): void {
-    const ageMs = this.#options.world.queue.nowMs - (this.#sockets.get(address)?.openedMs ?? 0);
-    if ((evenIfDirect || address === BALANCER) && ageMs >= RETIRE_MS_MIN) this.#sockets.delete(address);
+    const { nowMs } = this.#options.world.queue;
+    const socket = this.#sockets.get(address);
+    if (socket === undefined || nowMs - socket.openedMs < RETIRE_MS_MIN) return;
+    if (evenIfDirect) this.#sockets.delete(address);
+    else socket.isSpare ||= address === BALANCER && nowMs - socket.reinstatedMs >= RETIRE_MS_MIN;
   }
 
   expire(attempt: Attempt): void {
@@ -258,7 +264,10 @@ export class SimSockets implements Link {
       cancel: () => {
         handshake.waiters.delete(done);
         const isUseless = handshake.waiters.size === 0 && !handshake.hasHello;
-        if (isUseless && this.#handshakes.get(address) === handshake) this.#handshakes.delete(address);
+        if (isUseless && this.#handshakes.get(address) === handshake) {
+          this.#handshakes.delete(address);
+          this.#reinstate(address);
+        }
       },
     };
   }
@@ -272,7 +281,8 @@ export class SimSockets implements Link {
         drawDelayMs(random),
         () => receive(() => this.#handshakes.get(address) === handshake && action()),
       );
-    const refuse = (): void => answer(() => this.#endHandshake(address, REFUSED));
+    const refuse = (): void =>
+      answer(() => this.#endHandshake(address, this.#reinstate(address) ? undefined : REFUSED));
     queue.after(drawDelayMs(random), () => {
       const replica = address === BALANCER ? balancer?.pick() : replicas.find(({ id }) => id === address);
       if (!replica?.isUp) return refuse();
@@ -291,6 +301,15 @@ export class SimSockets implements Link {
       });
     });
     return handshake;
+  }
+
+  /** Goes back to the spare connection. Returns whether there is one. */
+  #reinstate(address: string): boolean {
+    const socket = this.#sockets.get(address);
+    if (!socket?.isOpen || !socket.isSpare) return false;
+    socket.isSpare = false;
+    socket.reinstatedMs = this.#options.world.queue.nowMs;
+    return true;
   }
 
   #endHandshake(address: string, failed: AttemptEnd | undefined): void {

@@ -24,6 +24,17 @@ Deno.test("Behind a load balancer, a call that is refused goes on over a new con
   assertEquals(replica.connectionCount, 2);
 });
 
+Deno.test("While a load balancer takes no new connection, calls go on over the old one", async () => {
+  const replica: ScriptedReplica = new ScriptedReplica(() =>
+    replica.connectionCount === 1 ? errorOf("unavailable") : RECEIPT
+  );
+  await using _ = replica;
+  await using kv = await connect({ addresses: replica.address, discover: false });
+  replica.dropsNew = true;
+  await kv.put("k", "v");
+  assertEquals(replica.connectionCount, 2);
+});
+
 Deno.test("After a switch, a replica of 0.4.0 gets the stamp of the earlier writes in a session, once", async () => {
   await using replica = new ScriptedReplica(({ op }) => op === "get" ? errorOf("not_found") : RECEIPT);
   replica.version = 8;

@@ -57,6 +57,8 @@ export class ScriptedReplica implements AsyncDisposable {
   version: number | undefined;
   /** Whether the next request ends its connection unread, as after a load balancer has forgotten it. */
   dropsNext = false;
+  /** Whether new connections end before the hello, as at a load balancer without a healthy replica. */
+  dropsNew = false;
   /** How many registrations get no answer. */
   ignoredRegistrations = 0;
   readonly #name: { readonly id: string; readonly cluster: string };
@@ -99,6 +101,7 @@ export class ScriptedReplica implements AsyncDisposable {
     const send = (fields: unknown): Promise<number> =>
       socket.write(new TextEncoder().encode(`${JSON.stringify(fields)}\n`));
     try {
+      if (this.dropsNew) return;
       await send({
         hello: {
           ...{ protocol: 1, ...this.#name, epoch: "ab", nonce: "0".repeat(32), auth: this.needsSecret },
