@@ -28,6 +28,8 @@ async function bench(options: BenchOptions): Promise<number> {
   const { mode, tableName, saveName, binary } = options;
   const peer = mode === "sick" ? "etcd" : options.peer;
   const isLibrary = options.isLibrary || ["sick", "overload", "ycsb", "grow"].includes(mode);
+  // Why: etcd's client for Node is much slower than its Go client, which can only run the plain load.
+  const isPeerOnNode = isLibrary && !(peer === "etcd" && mode === "load");
   if (mode === "engine") {
     // The comparison runs in another process. Why: LevelDB is a native addon, and only
     // `scripts/bench/engine/deno.json` lists it.
@@ -39,9 +41,9 @@ async function bench(options: BenchOptions): Promise<number> {
     return 0;
   }
   // Checks the programs first. Why: a missing one must be reported before the measurement.
-  const server = peer && await PEERS[peer].version({ isLibrary });
+  const server = peer && await PEERS[peer].version({ isLibrary: isPeerOnNode });
   const libraries = isLibrary ? await installLibraries() : undefined;
-  const peerVersion = libraries && peer && peer !== "plain"
+  const peerVersion = libraries && isPeerOnNode && peer && peer !== "plain"
     ? `${server} (client: ${libraries[peer]})`
     : server;
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
@@ -73,7 +75,7 @@ async function bench(options: BenchOptions): Promise<number> {
   await using quartet = await startQuartet(options);
   if (mode === "fill") return show(await fillCluster(quartet, options));
   if (mode === "http") return show(await measureHttp(quartet, options));
-  await using other = peer && await PEERS[peer].start(options);
+  await using other = peer && await PEERS[peer].start({ ...options, isLibrary: isPeerOnNode });
   const rows = await measure(other ? [quartet, other] : [quartet], options);
   const results = resultsOf(machine, options, rows);
   if (saveName !== undefined) publish(saveName, results);
@@ -104,7 +106,7 @@ async function main(args: readonly string[]): Promise<number> {
   if (!options.isLibrary || options.peer !== undefined || options.mode === "help") {
     return await bench(options);
   }
-  for (const { version } of Object.values(PEERS)) await version(options);
+  for (const { version } of Object.values(PEERS)) await version();
   for (const peer of ["redis", "etcd"]) {
     const saveName = options.saveName && `${options.saveName}-${peer}`;
     const code = await bench({ ...parseBenchOptions([...args, "--peer", peer]), saveName });

@@ -124,7 +124,8 @@ async function warmUp(system: System, options: BenchOptions, valueBytes: number)
 /** The load command for a run. Requires: the store has a comparable operation. */
 export async function commandOf(run: Run, system: System, options: BenchOptions): Promise<LoadCommand> {
   const { connectionCount = Math.ceil(run.clientCount / options.clientsPerConnection) } = options;
-  const coordinator = coordinatorOf(run, options);
+  // etcd's client does not look for the leader, so it is sent there.
+  const coordinator = coordinatorOf(run, system.name === "etcd" ? { ...options, isLibrary: false } : options);
   const id = coordinator === "leader" ? await system.leader?.() : coordinator;
   const places = system.places.filter((place) => place.id === id);
   return {

@@ -14,7 +14,9 @@ const FLAGS: Flags = {
     value: "NAME",
     help: "compare with three servers of redis or etcd; plain: compare TLS with no TLS",
   },
-  library: { help: "use the client libraries on Node; without --peer, compare with both stores" },
+  library: {
+    help: "use the client libraries on Node, but etcd's for Go; without --peer, compare with both stores",
+  },
   ops: { value: "OP,OP", help: "put or get, with or without a level, or mix; default: put-TWO,get-ONE,mix" },
   clients: { value: "N,N", help: "number of clients, one run per number; default: 1,16,64,256 (--http: 64)" },
   "value-bytes": { value: "N,N", help: "length of the values; default: 128" },
@@ -184,9 +186,9 @@ export const parseBenchOptions = (args: readonly string[]) => {
   };
 };
 
-/** The coordinator of an operation: the id of a replica, `leader`, or `all` for each replica in turn. */
-export function coordinatorOf({ level }: Operation, { coordinator }: BenchOptions): string {
-  return coordinator ?? (level === undefined ? "leader" : "all");
+/** The coordinator of an operation: the id of a replica, `leader`, or `all` for each in turn or the library's choice. */
+export function coordinatorOf({ level }: Operation, { coordinator, isLibrary }: BenchOptions): string {
+  return coordinator ?? (level === undefined && !isLibrary ? "leader" : "all");
 }
 
 /** The text of `--help`. */
@@ -200,8 +202,9 @@ without a level are linearizable; they go to the leader, or to --coordinator. mi
 With --peer there are three replicas instead of four, both stores run in each round, and ratio is quartet ÷ peer. With
 etcd the defaults are --ops put,get and one connection per 64 clients.
 
-With --library a client is one call in flight, and the defaults are 1, 64 and 1024. The first run downloads ioredis and
-etcd3 with npm. Without --peer, --save NAME writes NAME-redis and NAME-etcd.
+With --library a client is one call in flight, and the defaults are 1, 64 and 1024. quartet's library gets all
+addresses, and chooses its coordinator. The first run downloads ioredis and etcd3 with npm.
+Without --peer, --save NAME writes NAME-redis and NAME-etcd.
 
 --ycsb and --grow use the library too, with 64 calls in flight and values of 1000 bytes. --ycsb loads 100000 keys.
 

@@ -52,7 +52,7 @@ export function resultsOf(machine: Machine, options: BenchOptions, rows: readonl
     connections: connectionCount ?? `one per ${clients}`,
     coordinator: [...coordinators].join(", ").replace(
       "all",
-      options.isLibrary ? "one at random" : "each in turn",
+      options.isLibrary ? "the library's choice" : "each in turn",
     ),
     ...options.isLibrary && { isLibrary: true as const },
     ...options.hasLease && { hasLease: true as const },

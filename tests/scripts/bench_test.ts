@@ -108,6 +108,7 @@ Deno.test("With etcd there are as many replicas, linearizable operations, and cl
   const coordinators = (...flags: string[]): string[] =>
     alone.operations.map((operation) => coordinatorOf(operation, parseBenchOptions(flags)));
   assertEquals(coordinators(), ["leader", "all"]);
+  assertEquals(coordinators("--library"), ["all", "all"]);
   assertEquals(coordinators("--coordinator", "all"), ["all", "all"]);
   assertEquals(coordinators("--coordinator", "r2"), ["r2", "r2"]);
 });
