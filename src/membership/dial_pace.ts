@@ -6,6 +6,9 @@
  *
  * A peer that was linked and has fallen silent is probably frozen or cut off, and more dials would not help. Its link
  * keeps most spare dials until the peer answers one. A new link may use them all, because the first election waits for it.
+ *
+ * A slow hello does not delay later dials, because the peer may only have been starting. Spare dials cost a slow link no
+ * time: the earlier dial goes on until a spare one has shown that the peer can answer much faster.
  * @module
  */
 
@@ -22,11 +25,17 @@ const PATIENCE_MS_MIN = 80;
 /** With more peers than this the patience grows, so that all links together dial no faster. */
 const PEERS_MAX = 4;
 
+/** A welcome counts as lost when it has taken this many times as long as the hello of a later dial. */
+const HELLOS_PER_WELCOME = 3;
+
 /** What the pace depends on. Both may change at run time. */
 export interface DialTerms {
   readonly redialCapMs: number;
   readonly peerCount: number;
 }
+
+/** The two lines that a dial waits for. */
+export type Answer = "hello" | "welcome";
 
 /** The time after which one step of a dial has failed. */
 export function dialTimeoutMs(redialCapMs: number): number {
@@ -42,7 +51,9 @@ export function silenceMsMax(failureTimeoutMs: number): number {
 export class DialPace {
   #usedCount = 0;
   #allowedCount = SPARE_DIALS;
-  #slowestMs = 0;
+  /** How long the latest hello and the latest welcome took. */
+  #helloMs: number | undefined;
+  #welcomeMs = 0;
 
   /** The pace of a link that has been up before. */
   static afterOutage(): DialPace {
@@ -51,10 +62,15 @@ export class DialPace {
     return pace;
   }
 
+  /** How long a dial waits for its welcome before a spare dial that has a hello replaces it. */
+  get takeoverMs(): number {
+    return HELLOS_PER_WELCOME * (this.#helloMs ?? 0);
+  }
+
   /** The silence after which a spare dial begins; undefined if the dial waits for its timeout. */
-  patienceMs({ redialCapMs, peerCount }: DialTerms): number | undefined {
+  patienceMs({ redialCapMs, peerCount }: DialTerms, awaited: Answer = "hello"): number | undefined {
     const leastMs = Math.max(PATIENCE_MS_MIN, redialCapMs / CAP_PARTS) * Math.max(1, peerCount / PEERS_MAX);
-    const patienceMs = Math.max(leastMs, 2 * this.#slowestMs);
+    const patienceMs = awaited === "hello" ? leastMs : Math.max(leastMs, 2 * this.#welcomeMs);
     const hasSpare = this.#usedCount < this.#allowedCount;
     return hasSpare && 2 * patienceMs <= dialTimeoutMs(redialCapMs) ? patienceMs : undefined;
   }
@@ -63,9 +79,15 @@ export class DialPace {
     this.#usedCount++;
   }
 
-  /** Records how long a hello or a welcome took, even a late one. A slow peer thus gets more time. */
+  /** Records how long the answer to a dial, the hello, took. The first restores the dials spent on waiting for it. */
   onAnswer(tookMs: number): void {
+    if (this.#helloMs === undefined) this.#usedCount = Math.min(this.#usedCount, SPARE_DIALS_UNANSWERED);
     this.#allowedCount = SPARE_DIALS;
-    this.#slowestMs = Math.max(this.#slowestMs, tookMs);
+    this.#helloMs = tookMs;
+  }
+
+  /** Records how long a welcome took, even a late one. A slow peer thus gets more time for the next. */
+  onWelcome(tookMs: number): void {
+    this.#welcomeMs = tookMs;
   }
 }

@@ -25,6 +25,7 @@ export class DialRace {
   readonly #outcome = Promise.withResolvers<Greeting | string>();
   /** The dials that may still win. */
   readonly #dials = new Set<{ channel?: LineChannel }>();
+  #winner: LineChannel | undefined;
   #cancelSpare = (): void => {};
 
   constructor(dialler: Dialler) {
@@ -41,6 +42,12 @@ export class DialRace {
   close(reason: string): void {
     this.#dropDials(reason);
     this.#outcome.resolve(reason);
+  }
+
+  /** Gives up, and also closes the winner's connection. */
+  discard(): void {
+    this.close(TOO_LATE);
+    this.#winner?.close(TOO_LATE);
   }
 
   #dropDials(reason: string): void {
@@ -82,6 +89,7 @@ export class DialRace {
     if (!greeting.ok) return this.close(greeting.failure.message);
     this.#dials.delete(dial);
     this.#dropDials(TOO_LATE);
+    this.#winner = greeting.value.channel;
     this.#outcome.resolve(greeting.value);
   }
 }

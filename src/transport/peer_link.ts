@@ -4,7 +4,7 @@
  * @module
  */
 import { type Member, placeText, type Settings } from "../config/cluster.ts";
-import { DialPace, dialTimeoutMs, silenceMsMax } from "../membership/dial_pace.ts";
+import { type Answer, DialPace, dialTimeoutMs, silenceMsMax } from "../membership/dial_pace.ts";
 import { quietMsMax } from "../membership/failure_detector.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -84,7 +84,7 @@ const READ_BYTES_MAX = 64 * 1024;
 const CALL_BACK_MS_MAX = 500;
 /** A peer may learn later than this replica that TLS is on. It is asked again after this time. */
 const ENCRYPT_AGAIN_MS = 3000;
-/** Ends a dial whose welcome is overdue. A spare dial follows at once. */
+/** Ends a dial whose welcome is overdue. The spare dial in `#race` takes over. */
 const OVERDUE = "the welcome is overdue";
 
 /** The link to one peer. After a connection breaks, the link opens another. */
@@ -140,6 +140,7 @@ export class PeerLink {
       const startedMs = this.#context.nowMs();
       const reason = await this.#connectAndServe();
       if (reason === OVERDUE && !this.#isStopped) continue;
+      if (reason === OVERDUE) this.#race?.discard();
       this.#closeOverdue();
       const spentMs = this.#context.nowMs() - startedMs;
       this.#channel?.close(reason);
@@ -325,18 +326,18 @@ export class PeerLink {
       channelOver: (over) => new LineChannel(over, { ...options, halt: (cause) => context.halt(cause) }),
       secure: (plain, hello) => context.secure(plain, hello, this.#member),
       nowMs: () => context.nowMs(),
-      whenSpare: (dial) => this.#whenSpare(pace, dial),
+      whenSpare: (dial) => this.#whenSpare(pace, "hello", dial),
       onConnected,
       onHello: (tookMs) => pace.onAnswer(tookMs),
     });
   }
 
   /** Calls `dial` when the patience ends, which may grow meanwhile. The returned function cancels the call. */
-  #whenSpare(pace: DialPace, dial: () => void): () => void {
+  #whenSpare(pace: DialPace, awaited: Answer, dial: () => void): () => void {
     const { self, settings: { redialCapMs } } = this.#context;
     let cancel = (): void => {};
     const check = (waitedMs: number): void => {
-      const patienceMs = pace.patienceMs({ redialCapMs, peerCount: self.memberIds.size - 1 });
+      const patienceMs = pace.patienceMs({ redialCapMs, peerCount: self.memberIds.size - 1 }, awaited);
       if (patienceMs === undefined || this.#isStopped) return;
       if (waitedMs < patienceMs) cancel = this.#context.after(patienceMs - waitedMs, () => check(patienceMs));
       else {
@@ -352,16 +353,27 @@ export class PeerLink {
   async #answerOn(channel: LineChannel, lines: Line[]): Promise<{ readonly line: unknown } | undefined> {
     const askedMs = this.#context.nowMs();
     const answered = nextLine(channel, lines).then((line) => {
-      if (line !== undefined) this.#pace.onAnswer(this.#context.nowMs() - askedMs);
+      if (line !== undefined) this.#pace.onWelcome(this.#context.nowMs() - askedMs);
       return { line };
     });
-    const spare = Promise.withResolvers<undefined>();
-    const cancel = this.#whenSpare(this.#pace, () => spare.resolve(undefined));
-    const answer = await Promise.race([answered, spare.promise]).finally(cancel);
+    const takeover = Promise.withResolvers<undefined>();
+    let spare: DialRace | undefined;
+    let isWaiting = true;
+    let cancel = this.#whenSpare(this.#pace, "welcome", () => {
+      spare = this.#race = this.#dial(this.#pace, this.#dialTimeoutMs);
+      spare.outcome.then((greeting) => {
+        if (!isWaiting || typeof greeting === "string") return;
+        const leftMs = askedMs + this.#pace.takeoverMs - this.#context.nowMs();
+        cancel = this.#context.after(Math.max(0, leftMs), () => takeover.resolve(undefined));
+      }, takeover.reject);
+    });
+    const answer = await Promise.race([answered, takeover.promise]);
+    isWaiting = false;
+    cancel();
     if (answer === undefined) {
       this.#overdue.add(channel);
       this.#channel = undefined;
-    }
+    } else spare?.discard();
     return answer;
   }
 
@@ -381,14 +393,16 @@ export class PeerLink {
   /** Dials once, and serves the connection to its end. Returns the reason why the connection ended. */
   async #connectAndServe(): Promise<string> {
     const timeoutMs = this.#dialTimeoutMs;
-    // A spare dial keeps the last hello, which saves a call back.
-    if (this.#overdue.size === 0) this.#server = undefined;
     this.#isSecure = undefined;
     this.#isWaiting = false;
     this.#silentMs = 0;
-    this.#race = this.#dial(this.#pace, timeoutMs, () => {
-      this.#deadlineMs = Math.min(this.#deadlineMs, this.#context.nowMs() + timeoutMs);
-    });
+    // After an overdue welcome, the spare dial has its hello already.
+    if (this.#race === undefined || this.#overdue.size === 0) {
+      this.#server = undefined;
+      this.#race = this.#dial(this.#pace, timeoutMs, () => {
+        this.#deadlineMs = Math.min(this.#deadlineMs, this.#context.nowMs() + timeoutMs);
+      });
+    }
     const greeting = await this.#race.outcome;
     this.#server = undefined;
     this.#deadlineMs = Infinity;

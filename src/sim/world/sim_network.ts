@@ -340,7 +340,10 @@ export class SimNetwork {
     const patienceMs = pace.patienceMs({ redialCapMs, peerCount: config.members.length - 1 });
     if (patienceMs !== undefined) pace.onSpareDial();
     link.waitingLife = life;
-    this.#world.queue.after(helloMs + (patienceMs ?? dialTimeoutMs(redialCapMs)), () => {
+    // The spare dial's own hello is part of the time until it takes over.
+    const heldMs = arrived > 0 ? pace.takeoverMs - helloMs : 0;
+    const waitMs = Math.min(Math.max(patienceMs ?? Infinity, heldMs), dialTimeoutMs(redialCapMs));
+    this.#world.queue.after(helloMs + waitMs, () => {
       if (link.waitingLife !== life) return;
       link.waitingLife = undefined;
       this.#attempt(link);
