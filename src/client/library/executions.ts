@@ -41,6 +41,7 @@ const HEDGED: ReadonlySet<Request["op"]> = new Set(
 const NONE: readonly string[] = [];
 
 export class Executions {
+  isClosed = false;
   readonly #caller: Caller;
   readonly #coordinator: Coordinator;
   readonly #own: OwnWrites;
@@ -86,7 +87,7 @@ export class Executions {
   /** Stops the timer for good. */
   close(): void {
     this.#stopTick?.();
-    this.#stopTick = () => {};
+    this.isClosed = true;
   }
 
   /** Whether the client may switch to another replica without a failed call. */
@@ -137,7 +138,7 @@ export class Executions {
   }
 
   #tickLater(scheduledMs: number): void {
-    if (this.#stopTick !== undefined || this.#inFlight.size === 0) return;
+    if (this.isClosed || this.#stopTick !== undefined || this.#inFlight.size === 0) return;
     const { clock } = this.#caller;
     this.#stopTick = clock.after(TICK_MS, () => {
       const nowMs = clock.nowMs();

@@ -7,12 +7,12 @@ const ALL = ["r1", "r2", "r3"];
 const ONE_WAY_MS = 40;
 
 /** Puts all applications next to r1. */
-function besideFirst(): Disposable {
+function besideFirst(oneWayMs = ONE_WAY_MS): Disposable {
   const { attempt } = Application.prototype;
   Application.prototype.attempt = function (sent, done): void {
     if (sent.replica === "r1") return attempt.call(this, sent, done);
-    const answer: typeof done = (_, end) => void this.after(ONE_WAY_MS, () => done(this.nowMs(), end));
-    this.after(ONE_WAY_MS, () => attempt.call(this, sent, answer));
+    const answer: typeof done = (_, end) => void this.after(oneWayMs, () => done(this.nowMs(), end));
+    this.after(oneWayMs, () => attempt.call(this, sent, answer));
   };
   return { [Symbol.dispose]: () => void (Application.prototype.attempt = attempt) };
 }
@@ -52,4 +52,25 @@ Deno.test("A client does not follow a leader that is far away", async () => {
     assert(cluster.nowMs - beginMs < 20, `a get has taken ${cluster.nowMs - beginMs} ms`);
     await cluster.advance(50);
   }
+});
+
+Deno.test("Short pauses of the near replica do not drive a client to a distant leader", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  if (cluster.leader === "r1") await cluster.request({ op: "transfer", keyspace: "main", to: "r2" });
+  const kv = await cluster.connect();
+  {
+    using _ = besideFirst();
+    for (let count = 0; count < 30; count++) await kv.get("k", { level: "ONE" });
+  }
+  using _ = besideFirst(8);
+  for (let count = 0; count < 600; count++) {
+    if (count % 5 === 0) cluster.fault({ kind: "pause", replicas: ["r1"], forMs: 20 });
+    await kv.get("k");
+  }
+  const beginMs = cluster.nowMs;
+  await kv.get("k", { level: "ONE" });
+  assert(cluster.nowMs - beginMs < 16, `the get has taken ${cluster.nowMs - beginMs} ms`);
 });

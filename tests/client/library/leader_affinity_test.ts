@@ -1,5 +1,6 @@
 /** Which clients move to the leader of a strong keyspace. In simulated time. @module */
 import { assertEquals } from "@std/assert";
+import { Caller } from "../../../src/client/caller.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { SimSockets } from "../../../src/sim/world/sim_sockets.ts";
@@ -33,6 +34,10 @@ const MOVING: Record<string, Step> = {
   "puts": (kv) => kv.put("k", "v"),
   "gets a missing key": (kv) => kv.get("k"),
   "gets many keys": (kv) => Promise.all(["a", "b"].map((key) => kv.get(key, { level: "LINEARIZABLE" }))),
+  "needs two leaders in phases": (kv, index) => {
+    const keyspace = kv.keyspace(index < 20 ? "ledger" : "other");
+    return Promise.all([keyspace.put("a", "v"), keyspace.put("b", "v")]);
+  },
   "increments and seldom reads at ONE": async (kv, index) => {
     const sums = await Promise.all(Array.from({ length: 12 }, () => kv.increment("n")));
     assertEquals(await kv.get("n", { level: index < 5 ? "LINEARIZABLE" : "ONE" }), String(Math.max(...sums)));
@@ -56,3 +61,18 @@ for (const [name, step] of Object.entries(STAYING)) {
     assertEquals(await pathOf(step), ["follower"]);
   });
 }
+
+Deno.test("A closed client stops looking for the leader", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  const read = (name: string): Promise<unknown>[] =>
+    [..."abcdefgh"].map((key) => kv.keyspace(name).get(key, { level: "LINEARIZABLE" }));
+  await Promise.all(["ledger", "other"].flatMap(read));
+  kv.close();
+  const sent: string[] = [];
+  const { send } = Caller.prototype;
+  using _ = { [Symbol.dispose]: () => void (Caller.prototype.send = send) };
+  Caller.prototype.send = ({ op }) => void sent.push(op);
+  await cluster.advance(100);
+  assertEquals(sent, []);
+});
