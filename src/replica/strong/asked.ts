@@ -35,6 +35,18 @@ export function seenIndex({ keyspace, request, causal: { session } }: StrongAske
   return mayLackLog(session, keyspace.name) ? undefined : 0;
 }
 
+/** Whether only the leader can answer. A former leader still answers the later pages of its snapshots. */
+export function needsLeader(asked: StrongAsked): boolean {
+  const { request, level } = asked;
+  if (request.op === "scan" && request.snapshot !== undefined && request.after !== undefined) return false;
+  return level !== "ONE" || seenIndex(asked) === undefined;
+}
+
+/** Whether the request joins others that wait for a leader. A transfer is never repeated, so it cannot ask for them. */
+export function mayQueue(asked: StrongAsked): boolean {
+  return asked.request.op !== "transfer" && needsLeader(asked);
+}
+
 /** Whether the request can name a consistency level. */
 export function hasLevel({ op }: StrongRequest): boolean {
   return op !== "register" && op !== "transfer";

@@ -27,10 +27,11 @@ import type { Decision, TransactionCommand } from "../../messages/command.ts";
 import type { ForwardedMessage } from "../../messages/copies.ts";
 import { greatestOf } from "../sessions/tokens.ts";
 import { isDecision, pageAnswer, type ReadKind, valueAnswer, writeAnswer } from "./answers.ts";
-import { hasLevel, seenIndex, type StrongAsked, valueChars } from "./asked.ts";
+import { hasLevel, mayQueue, needsLeader, seenIndex, type StrongAsked, valueChars } from "./asked.ts";
 import type { Group } from "./group.ts";
 import { Expirations } from "./expirations.ts";
 import type { Groups } from "./groups.ts";
+import { LeaderSearch } from "./leader_search.ts";
 import { PageSnapshots } from "./page_snapshots.ts";
 import { isSameLeader, onceOf, type Pending } from "./pending.ts";
 import { keysIn, proposalOf } from "./transactions.ts";
@@ -59,8 +60,7 @@ export class StrongRequests {
   /** The pending requests by id. */
   readonly #pending = new PassingMap<RequestId, Pending>();
   readonly #names: WriteNames;
-  /** The replica that last answered, and so may be the leader, by keyspace. */
-  readonly #lastAnswered = new Map<string, ReplicaId>();
+  readonly #searches = new Map<string, LeaderSearch>();
   #lastRound: number;
   #bytes = 0;
 
@@ -87,7 +87,7 @@ export class StrongRequests {
   configure(): void {
     const { keyspaces } = this.#core.config;
     this.#names.retain(keyspaces);
-    retainKeys(this.#lastAnswered, keyspaces);
+    retainKeys(this.#searches, keyspaces);
   }
 
   /** Starts a request. */
@@ -108,6 +108,8 @@ export class StrongRequests {
       againMs: AGAIN_MS,
       stopWaiting: undefined,
     };
+    // A new request must not overtake those that have waited for the leader.
+    this.#release(asked.keyspace);
     this.#pending.set(asked.id, pending);
     this.#bytes += chars;
     this.#attempt(pending);
@@ -116,7 +118,6 @@ export class StrongRequests {
   /** Retries requests, and ends requests past their deadline. */
   tick(): void {
     const { monotonicMs: nowMs } = this.#core.queue.now;
-    const timeoutMsMax = this.#core.config.settings.electionTimeoutMs;
     this.#expirations.tick();
     this.#snapshots.tick();
     for (const pending of this.#pending.values()) {
@@ -129,25 +130,68 @@ export class StrongRequests {
         this.#checkTransfer(pending);
         continue;
       }
-      if (pending.isLocal) continue;
-      const leader = this.#groups.get(pending.asked.keyspace.name)?.leaderId;
-      if (leader !== undefined && pending.sent !== undefined && !isSameLeader(pending.sent, leader)) {
-        mark("strong requests: a forwarded request follows a new leader");
-        pending.sent = undefined;
-        pending.hint = undefined;
-        pending.notBeforeMs = nowMs;
-      }
-      if (pending.againMs > AGAIN_MS && leader !== undefined) {
-        pending.againMs = AGAIN_MS;
-        pending.notBeforeMs = nowMs;
-      }
-      if (pending.notBeforeMs > nowMs) continue;
-      if (pending.sent !== undefined) {
-        const extraMs = largeWriteMs(valueChars(pending.asked.request)) / 2;
-        if (nowMs - pending.sent.atMs < pending.timeoutMs + extraMs) continue;
-        mark("strong requests: a forwarded request timed out, and is sent again");
-        pending.timeoutMs = Math.min(2 * pending.timeoutMs, timeoutMsMax);
-      }
+      this.#release(pending.asked.keyspace);
+      if (!pending.isLocal && this.#pending.has(pending.asked.id)) this.#retryIfDue(pending, nowMs);
+    }
+  }
+
+  #retryIfDue(pending: Pending, nowMs: number): void {
+    const leader = this.#groups.get(pending.asked.keyspace.name)?.leaderId;
+    if (leader !== undefined && pending.sent !== undefined && !isSameLeader(pending.sent, leader)) {
+      mark("strong requests: a forwarded request follows a new leader");
+      pending.sent = undefined;
+      pending.hint = undefined;
+      pending.notBeforeMs = nowMs;
+    }
+    if (pending.againMs > AGAIN_MS && leader !== undefined) {
+      pending.againMs = AGAIN_MS;
+      pending.notBeforeMs = nowMs;
+    }
+    if (pending.notBeforeMs > nowMs) return;
+    if (pending.sent !== undefined) {
+      if (nowMs - pending.sent.atMs < this.#timeoutMs(pending)) return;
+      mark("strong requests: a forwarded request timed out, and is sent again");
+      pending.timeoutMs = Math.min(2 * pending.timeoutMs, this.#core.config.settings.electionTimeoutMs);
+      const search = this.#searchOf(pending.asked.keyspace);
+      search.onTimeout(pending.sent.to, pending.sent.atMs);
+      pending.hint &&= search.leader ?? pending.hint;
+    }
+    this.#attempt(pending);
+  }
+
+  /** How long a forwarded request waits for its answer. It does not back off while it asks for others. */
+  #timeoutMs(pending: Pending): number {
+    const search = this.#searchOf(pending.asked.keyspace);
+    const timeoutMs = search.waiting.size > 1 && search.isFirst(pending)
+      ? this.#core.config.settings.electionTimeoutMs / FIRST_TIMEOUTS
+      : pending.timeoutMs;
+    return timeoutMs + largeWriteMs(valueChars(pending.asked.request)) / 2;
+  }
+
+  #searchOf({ name }: Keyspace): LeaderSearch {
+    let search = this.#searches.get(name);
+    if (search === undefined) {
+      search = new LeaderSearch((id) => id !== this.#core.selfId && this.#core.peers.isAlive(id));
+      this.#searches.set(name, search);
+    }
+    return search;
+  }
+
+  /** If there is a leader, sends it all requests that wait for one, in the order of their arrival. */
+  #release(keyspace: Keyspace): void {
+    const search = this.#searches.get(keyspace.name);
+    if (search === undefined || search.waiting.size === 0) return;
+    const { selfId, peers, queue } = this.#core;
+    const group = this.#groups.get(keyspace.name);
+    const leader = group?.leaderId ?? search.leader;
+    if (leader === undefined || !(leader === selfId ? group?.isServing : peers.isAlive(leader))) return;
+    const released = [...this.#pending.values()].filter((pending) => search.waiting.delete(pending));
+    for (const pending of released) {
+      const isOver = pending.deadlineMs <= queue.now.monotonicMs || !this.#pending.has(pending.asked.id);
+      if (isOver || pending.isLocal || pending.sent?.to === leader) continue;
+      pending.sent = undefined;
+      pending.hint = group?.leaderId === undefined ? leader : undefined;
+      pending.notBeforeMs = Math.min(pending.notBeforeMs, queue.now.monotonicMs + AGAIN_MS);
       this.#attempt(pending);
     }
   }
@@ -180,6 +224,10 @@ export class StrongRequests {
     const { selfId, peers } = this.#core;
     if (target === undefined || target === selfId || !peers.isAlive(target)) {
       pending.hint = undefined;
+      // The leader is dead, or this replica is about to serve.
+      if (leader !== undefined && target === leader && mayQueue(pending.asked)) {
+        this.#searchOf(keyspace).waiting.add(pending);
+      }
       return;
     }
     if (!isWrite(request)) return this.#forward(pending, target, request);
@@ -187,7 +235,11 @@ export class StrongRequests {
     if (once === undefined) {
       pending.named = this.#names.next(keyspace);
       once = onceOf(pending);
-      if (once === undefined) return;
+      if (once === undefined) {
+        // A write without an id cannot be sent, so it must not hold up the search.
+        this.#searchOf(keyspace).waiting.delete(pending);
+        return;
+      }
     }
     this.#forward(pending, target, { ...request, once } as StrongRequest);
   }
@@ -207,6 +259,7 @@ export class StrongRequests {
       onAnswer: (from, { reply }) => this.#onForwarded(pending, from, round, reply),
       onFailure: (_from, why) => {
         if (why.kind === "late" || pending.sent?.round !== round) return;
+        this.#searchOf(keyspace).onFailed(target);
         mark("strong requests: the replica that had a forwarded request died");
         pending.sent = undefined;
         pending.hint = undefined;
@@ -218,23 +271,54 @@ export class StrongRequests {
   #onForwarded(pending: Pending, from: ReplicaId, round: number, reply: ForwardedMessage["reply"]): void {
     const { id, keyspace } = pending.asked;
     if (this.#pending.get(id) !== pending) return;
-    if (reply.ok) {
-      this.#lastAnswered.set(keyspace.name, from);
-      this.#endForwarded(pending, reply);
-    } else this.#onRefused(pending, from, round, reply.failure);
+    this.#learn(pending, from, reply);
+    if (reply.ok) this.#endForwarded(pending, reply);
+    else this.#onRefused(pending, from, round, reply.failure);
+    this.#release(keyspace);
   }
 
-  /** Picks a replica to ask while no leader is known: the last one to answer, or any other live one. */
-  #pickReplica({ asked: { keyspace } }: Pending): ReplicaId | undefined {
+  /** Records what an answer says about the leader. */
+  #learn({ asked }: Pending, from: ReplicaId, reply: ForwardedMessage["reply"]): void {
+    const search = this.#searchOf(asked.keyspace);
+    const { monotonicMs: nowMs } = this.#core.queue.now;
+    if (reply.ok) search.onAnswered(from);
+    if (reply.ok && reply.value.kind === "led") search.onFound(reply.value.leader, nowMs);
+    else if (!reply.ok && reply.failure.code === "no_leader") {
+      search.onFailed(from);
+      const { leader = from } = reply.failure;
+      if (leader !== from && search.leader === undefined) search.onFound(leader, nowMs);
+    } else if (needsLeader(asked) && (reply.ok || isDecision(reply.failure))) search.onFound(from, nowMs);
+    // When Raft gives up on its leader, requests must not keep going there.
+    if (this.#groups.get(asked.keyspace.name)?.leaderId !== undefined) search.forget();
+  }
+
+  /** Picks a replica to ask while Raft names no leader. Returns undefined if the request must wait. */
+  #pickReplica(pending: Pending): ReplicaId | undefined {
+    const { keyspace, request, level } = pending.asked;
+    const search = this.#searchOf(keyspace);
+    if (!needsLeader(pending.asked)) {
+      const known = (level === "ONE" ? undefined : search.leader) ?? search.takeLastAnswered();
+      if (known !== undefined) return known;
+      const others = this.#liveCopies(keyspace);
+      return others[this.#lastRound % Math.max(1, others.length)];
+    }
+    if (search.leader !== undefined) return search.leader;
+    if (!mayQueue(pending.asked)) return search.guess(this.#liveCopies(keyspace));
+    search.waiting.add(pending);
+    const hasTimedOut = pending.sent !== undefined;
+    // The first request may be a write that waits for this replica's own registration.
+    const isAwaited = request.op === "register" && this.#names.isOwn(keyspace, request.client);
+    const mayAsk = search.isFirst(pending) || hasTimedOut || isAwaited;
+    return mayAsk ? search.guess(this.#liveCopies(keyspace)) : undefined;
+  }
+
+  /** The live peers that may have a copy of a keyspace. */
+  #liveCopies(keyspace: Keyspace): ReplicaId[] {
     const { selfId, peers, config } = this.#core;
-    const last = this.#lastAnswered.get(keyspace.name);
-    this.#lastAnswered.delete(keyspace.name);
-    if (last !== undefined && peers.isAlive(last)) return last;
     // The group may have moved since the request arrived, or may not have moved yet.
     const placed = keyspacesOf(config).get(keyspace.name) ?? keyspace;
-    const others = [...new Set([...placed.formerReplicas, ...placed.replicasOfCell(0)])]
+    return [...new Set([...placed.formerReplicas, ...placed.replicasOfCell(0)])]
       .filter((id) => id !== selfId && peers.isAlive(id));
-    return others[this.#lastRound % Math.max(1, others.length)];
   }
 
   /** Registers this replica with the group of a keyspace, and then sends the waiting writes. */
@@ -268,20 +352,7 @@ export class StrongRequests {
       // On a long link the answer comes after the next attempt. Its hint is still better than a second guess.
       const isHinted = failure.leader !== undefined && failure.leader !== from;
       if (!isLast && !(isHinted && hasGuessedWrong(pending, failure.leader))) return;
-      pending.sent = undefined;
-      pending.hint = failure.leader === from ? undefined : failure.leader;
-      const { monotonicMs: nowMs } = queue.now;
-      const isFollowed = pending.hint !== undefined && pending.notBeforeMs <= nowMs;
-      // A leader hint is not always followed at once. Why: if two replicas name each other as the leader, the
-      // request would go back and forth without a pause.
-      pending.notBeforeMs = nowMs + (isFollowed ? AGAIN_MS : pending.againMs);
-      if (isFollowed) return this.#attempt(pending);
-      const group = this.#groups.get(pending.asked.keyspace.name);
-      if (group === undefined || group.leaderId !== undefined) return;
-      // The delay doubles each time. Why: a partitioned member cannot name a leader, and this replica learns
-      // of a new leader anyway.
-      pending.againMs = Math.min(2 * pending.againMs, this.#core.config.settings.electionTimeoutMs);
-      return;
+      return this.#redirect(pending, isHinted ? failure.leader : undefined);
     }
     const isForgotten = failure.code === "session_expired" && pending.named !== undefined;
     if (isForgotten || isDefinite(failure)) {
@@ -295,6 +366,32 @@ export class StrongRequests {
       (isWrite(pending.asked.request) ? pending.open.length === 0 : pending.sent?.to === from);
     if (isDecision(failure) || isRefused) this.#endForwarded(pending, fail(failure));
     else if (isLast) pending.notBeforeMs = queue.now.monotonicMs + AGAIN_MS;
+  }
+
+  /** Sends a refused request to the leader that `hint` names, or lets it wait. */
+  #redirect(pending: Pending, hint: ReplicaId | undefined): void {
+    pending.sent = undefined;
+    pending.hint = hint;
+    const { monotonicMs: nowMs } = this.#core.queue.now;
+    const isFollowed = pending.hint !== undefined && pending.notBeforeMs <= nowMs;
+    // A leader hint is not always followed at once. Why: if two replicas name each other as the leader, the
+    // request would go back and forth without a pause.
+    pending.notBeforeMs = nowMs + (isFollowed ? AGAIN_MS : pending.againMs);
+    const { asked, asked: { keyspace } } = pending;
+    const search = this.#searchOf(keyspace);
+    if (isFollowed) {
+      // Older requests go first, and this one may be among those that wait.
+      this.#release(keyspace);
+      if (pending.sent === undefined && !pending.isLocal) this.#attempt(pending);
+      return;
+    }
+    const group = this.#groups.get(keyspace.name);
+    if (group?.leaderId !== undefined) return;
+    if (search.leader === undefined && mayQueue(asked)) search.waiting.add(pending);
+    if (!group?.hasState) return;
+    // The delay doubles each time. Why: a partitioned member cannot name a leader, and this replica learns
+    // of a new leader anyway.
+    pending.againMs = Math.min(2 * pending.againMs, this.#core.config.settings.electionTimeoutMs);
   }
 
   /** Handles a write that was not applied because this replica's client registration has expired. */
@@ -323,8 +420,9 @@ export class StrongRequests {
 
   /** Handles a request as the leader. */
   #serve(pending: Pending, group: Group): void {
-    const { request, causal } = pending.asked;
+    const { keyspace, request, causal } = pending.asked;
     pending.isLocal = true;
+    this.#searches.get(keyspace.name)?.waiting.delete(pending);
     switch (request.op) {
       case "get":
       case "scan":
@@ -540,7 +638,9 @@ export class StrongRequests {
   }
 
   /** Removes a pending request. Returns false if the request had already ended. */
-  #forget({ asked: { id, request }, named, stopWaiting }: Pending): boolean {
+  #forget(pending: Pending): boolean {
+    const { asked: { id, keyspace, request }, named, stopWaiting } = pending;
+    this.#searches.get(keyspace.name)?.waiting.delete(pending);
     if (!this.#pending.delete(id)) return false;
     stopWaiting?.();
     this.#bytes -= valueChars(request);

@@ -47,6 +47,11 @@ export class WriteNames {
     return undefined;
   }
 
+  /** Whether `client` is the name under which this replica registers. */
+  isOwn(keyspace: Keyspace, client: string): boolean {
+    return this.#windows.get(keyspace.name)?.client === client;
+  }
+
   /** Records the result of a registration. */
   onRegistered(keyspace: Keyspace, isRegistered: boolean): void {
     const window = this.#windows.get(keyspace.name);

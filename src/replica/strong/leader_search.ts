@@ -1,0 +1,73 @@
+/**
+ * Finds the leader of a strong keyspace when Raft does not name one: on a replica without a copy, during an
+ * election, or in a partition. Requests wait in a queue, and only the first one asks other replicas.
+ * @module
+ */
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Pending } from "./pending.ts";
+
+/** What one replica has learned about one keyspace's leader from the requests that it forwarded. */
+export class LeaderSearch {
+  /** The requests that wait for a leader, including the one that asks. */
+  readonly waiting = new Set<Pending>();
+  readonly #isAlive: (id: ReplicaId) => boolean;
+  #leader: ReplicaId | undefined;
+  #foundMs = -Infinity;
+  #guess: ReplicaId | undefined;
+  #turn = 0;
+  #lastAnswered: ReplicaId | undefined;
+
+  constructor(isAlive: (id: ReplicaId) => boolean) {
+    this.#isAlive = isAlive;
+  }
+
+  /** The replica that answered as the leader or was named as such, and has not failed since. */
+  get leader(): ReplicaId | undefined {
+    if (this.#leader !== undefined && !this.#isAlive(this.#leader)) this.forget();
+    return this.#leader;
+  }
+
+  /** Whether this request asks for all that wait. */
+  isFirst(pending: Pending): boolean {
+    return this.waiting.values().next().value === pending;
+  }
+
+  /** Picks the replica to ask for the leader. It is the same until it fails, so requests keep their order. */
+  guess(candidates: readonly ReplicaId[]): ReplicaId | undefined {
+    if (this.#guess === undefined || !candidates.includes(this.#guess)) {
+      this.#guess = candidates[this.#turn++ % Math.max(1, candidates.length)];
+    }
+    return this.#guess;
+  }
+
+  /** Returns the replica that answered last, once. The pages of a scan thus stay with their snapshot. */
+  takeLastAnswered(): ReplicaId | undefined {
+    const id = this.#lastAnswered;
+    this.#lastAnswered = undefined;
+    return id !== undefined && this.#isAlive(id) ? id : undefined;
+  }
+
+  onAnswered(id: ReplicaId): void {
+    this.#lastAnswered = id;
+  }
+
+  onFound(leader: ReplicaId, nowMs: number): void {
+    this.#leader = leader;
+    this.#foundMs = nowMs;
+  }
+
+  /** Stops asking a replica that has refused a request or died. */
+  onFailed(id: ReplicaId): void {
+    if (id === this.#leader) this.forget();
+    if (id === this.#guess) this.#guess = undefined;
+  }
+
+  /** Stops asking a silent replica. A leader that was confirmed after `sentMs` has only lost a message. */
+  onTimeout(id: ReplicaId, sentMs: number): void {
+    if (id !== this.#leader || this.#foundMs <= sentMs) this.onFailed(id);
+  }
+
+  forget(): void {
+    this.#leader = undefined;
+  }
+}

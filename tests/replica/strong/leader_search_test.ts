@@ -1,0 +1,111 @@
+/** Tests of how forwarded requests find the leader: `src/replica/strong/leader_search.ts`. @module */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { StagedCluster } from "../../harness/staged_cluster.ts";
+
+/** Three replicas with a copy, and one without, which has forwarded a write. */
+class Scene {
+  readonly cluster = new StagedCluster({
+    memberCount: 4,
+    main: { mode: "strong", keys: "text", replication: 3 },
+  });
+  readonly outsider: string;
+  /** The targets of forwarded requests. */
+  targets: string[] = [];
+  isLost: StagedCluster["isCarried"] = () => false;
+
+  constructor() {
+    this.cluster.tick(1000);
+    this.outsider = this.withRole(undefined)[0]!;
+    this.put("0");
+    this.cluster.tick(100);
+    this.cluster.isCarried = (carried) => {
+      if (carried.message.type === "forward") this.targets.push(carried.to);
+      return !this.isLost(carried);
+    };
+  }
+
+  withRole(role: string | undefined): string[] {
+    return [...this.cluster.stages.keys()].filter((id) =>
+      this.cluster.stage(id).status().groups?.[0]?.role === role
+    );
+  }
+
+  /** Starts one put of the same key for each character. */
+  put(values: string, id = this.outsider): number[] {
+    return [...values].map((value) => this.cluster.stage(id).put("a", value, "LINEARIZABLE"));
+  }
+
+  get(level: "ONE" | "LINEARIZABLE" = "LINEARIZABLE"): string {
+    const stage = this.cluster.stage(this.outsider);
+    const asked = stage.request({ op: "get", key: "a", level });
+    this.cluster.tick();
+    return stage.outcome(asked);
+  }
+
+  /** Crashes the leader, and keeps the others from electing one. */
+  loseLeader(): void {
+    this.isLost = ({ message }) => message.type === "group";
+    this.cluster.crash(this.withRole("leader")[0]!);
+    this.cluster.tick(1500);
+  }
+}
+
+Deno.test("A replica without a copy sends all puts to the leader, also after followers have answered gets", () => {
+  const scene = new Scene();
+  for (let count = 0; count < 4; count++) {
+    scene.cluster.stage(scene.outsider).request({ op: "get", key: "a", level: "ONE" });
+  }
+  scene.cluster.tick();
+  scene.targets = [];
+  scene.put("12345");
+  scene.cluster.tick();
+  assertEquals(scene.targets, Array(5).fill(scene.withRole("leader")[0]));
+  assertMatch(scene.get(), /^value 5/);
+});
+
+Deno.test("A replica without a copy forgets a leader that refuses", () => {
+  const scene = new Scene();
+  const [former] = scene.withRole("leader");
+  scene.cluster.stage(former!).request({ op: "transfer", keyspace: "main" });
+  scene.cluster.tick(200);
+  scene.get();
+  scene.put("12");
+  scene.cluster.tick();
+  assertEquals(scene.targets, [former, ...Array(3).fill(scene.withRole("leader")[0])]);
+});
+
+Deno.test("Puts to a silent leader are all repeated after the first timeout, at one other replica", () => {
+  const scene = new Scene();
+  scene.isLost = ({ message }) => message.type === "forward";
+  scene.put("123");
+  scene.cluster.tick(100);
+  const [leader, other] = new Set(scene.targets);
+  assertEquals(scene.targets, [leader, leader, leader, other, other, other]);
+});
+
+for (const hasCopy of [true, false]) {
+  Deno.test(`One request asks for a leader, and then all go to it in order: ${hasCopy ? "with" : "without"} a copy`, () => {
+    const scene = new Scene();
+    const id = hasCopy ? scene.withRole("follower")[0]! : scene.outsider;
+    const stage = scene.cluster.stage(id);
+    scene.put("0", id);
+    scene.cluster.tick(100);
+    scene.loseLeader();
+    scene.targets = [];
+    const asked = scene.put("123456789", id);
+    scene.cluster.tick(200);
+    assert(scene.targets.length <= 5, `${scene.targets}`);
+    scene.isLost = () => false;
+    while (stage.outcome(asked[0]!) === "waiting") scene.cluster.tick(10);
+    for (const each of asked) assertMatch(stage.outcome(each), /^written/);
+    assertMatch(scene.get(), /^value 9/);
+  });
+}
+
+Deno.test("A get at ONE does not wait behind requests that need a leader", () => {
+  const scene = new Scene();
+  scene.cluster.tick(500);
+  scene.loseLeader();
+  scene.put("12");
+  assertMatch(scene.get("ONE"), /^value 0/);
+});
