@@ -47,7 +47,7 @@ const MIB_MS = 250;
 
 const SHORT_WAIT_MS = 5;
 
-/** A spare follower stands in for one whose answer has taken this long, and twice as long as usual. */
+/** Another follower stands in for one whose answer has taken this long, and twice as long as usual. */
 const LATE_MS_MIN = 10;
 
 /** Reads avoid a follower that takes this much more than twice the time of a majority. */
@@ -203,6 +203,7 @@ export class Leadership<C> {
         !isQuiet || nowMs >= sentMs + IDLE_PAUSE_SHARE * timeoutMs;
       this.#ask([...this.#progress].filter(([, progress]) => isDue(progress)).map(([name]) => name));
     }
+    this.#askStandIns();
     return true;
   }
 
@@ -445,32 +446,61 @@ export class Leadership<C> {
   }
 
   /**
-   * Asks just enough members for a majority to confirm the ReadIndex round, preferring those that answered
-   * most recently. Members in `served` confirm the round by acknowledging their entries, and so are skipped.
-   * The round does not count on slow members.
+   * Asks just enough members for a majority to confirm the ReadIndex round. Members in `served` confirm the round by
+   * acknowledging their entries, and so are skipped. The round does not count on slow members.
    */
   #askForRound(served: ReadonlySet<MemberName>): void {
     const { voters } = this.#log.membership;
-    const prompt = this.#promptVoters(served);
+    const timesMs = voters.map((voter) => this.#confirmMsOf(voter, served));
+    const majorityMs = timesMs.toSorted((a, b) => a - b)[majorityOf(voters.length) - 1]!;
+    const prompt = voters.filter((_, i) => timesMs[i]! <= 2 * majorityMs + SLOW_MARGIN_MS);
     const others = prompt.filter((voter) => voter !== this.#options.self && !served.has(voter));
     const neededCount = majorityOf(voters.length) - (prompt.length - others.length);
     if (neededCount > 0) {
-      others.sort((a, b) => this.#progress.get(b)!.heardMs - this.#progress.get(a)!.heardMs);
-      this.#ask(others.slice(0, neededCount));
+      const turnOf = (name: MemberName): number =>
+        Number(this.#hasTurn(this.#progress.get(name)!, majorityMs));
+      this.#ask(this.#lastHeardFirst(others).sort((a, b) => turnOf(b) - turnOf(a)).slice(0, neededCount));
     }
     this.#confirmReads();
   }
 
-  /** The voters that confirm a round about as fast as the fastest majority, which is among them. */
-  #promptVoters(served: ReadonlySet<MemberName>): MemberName[] {
+  /** How long a voter will take to confirm a round. */
+  #confirmMsOf(voter: MemberName, served: ReadonlySet<MemberName>): number {
+    if (voter === this.#options.self) return 0;
+    const { confirmMs, roundTripMs } = this.#progress.get(voter)!;
+    return Math.max(confirmMs, served.has(voter) ? roundTripMs : 0);
+  }
+
+  /**
+   * Whether a round would save the follower's next heartbeat, without delaying the reads. A follower that lacks
+   * entries gets those in place of a heartbeat.
+   */
+  #hasTurn({ sentMs, heardMs, match, confirmMs }: Progress, majorityMs: number): boolean {
+    const { nowMs, timeoutMs } = this.#options;
+    const isHeartbeatNear = nowMs() - sentMs >= timeoutMs / HEARTBEATS_PER_TIMEOUT / 2;
+    // On a fast network, a difference of a millisecond is noise.
+    const isFast = confirmMs <= 2 * majorityMs + 1;
+    return isHeartbeatNear && isFast && heardMs >= sentMs && match === this.#log.lastIndex;
+  }
+
+  /** Asks further voters to confirm the oldest ReadIndex round, in place of those that are late. */
+  #askStandIns(): void {
+    const { reads: { oldest }, self, nowMs } = this.#options;
+    if (oldest === undefined) return;
     const { voters } = this.#log.membership;
-    const timesMs = voters.map((voter) => {
-      if (voter === this.#options.self) return 0;
+    const unasked: MemberName[] = [];
+    let neededCount = majorityOf(voters.length);
+    for (const voter of voters) {
       const progress = this.#progress.get(voter)!;
-      return Math.max(progress.confirmMs, served.has(voter) ? progress.roundTripMs : 0);
-    });
-    const majorityMs = timesMs.toSorted((a, b) => a - b)[majorityOf(voters.length) - 1]!;
-    return voters.filter((_, i) => timesMs[i]! <= 2 * majorityMs + SLOW_MARGIN_MS);
+      if (voter === self || progress.round >= oldest) neededCount--;
+      else if (progress.sentRound < oldest) unasked.push(voter);
+      else if (!progress.isRoundOverdue(nowMs(), LATE_MS_MIN)) neededCount--;
+    }
+    if (neededCount > 0) this.#ask(this.#lastHeardFirst(unasked).slice(0, neededCount));
+  }
+
+  #lastHeardFirst(names: readonly MemberName[]): MemberName[] {
+    return names.toSorted((a, b) => this.#progress.get(b)!.heardMs - this.#progress.get(a)!.heardMs);
   }
 
   #confirmReads(): void {

@@ -12,6 +12,8 @@ export class Progress {
   next: number;
   /** The latest ReadIndex round that the member has confirmed (HAZARD H18). */
   round = 0;
+  /** The latest round that was sent to the member. */
+  sentRound = 0;
   /** The member's latest promise in this term (HAZARD H37). */
   promise: LeasePromise | undefined;
   /** The time of the member's last answer; before the first answer, the time when this object was created. */
@@ -74,7 +76,14 @@ export class Progress {
     return Math.min(...this.#confirmsMs);
   }
 
+  /** Whether the member has owed the confirmation of a round for `timeoutMs`, and for twice as long as usual. */
+  isRoundOverdue(nowMs: number, timeoutMs: number): boolean {
+    const usualMs = Math.max(...this.#confirmsMs, this.#roundTripMs);
+    return this.#timed !== undefined && nowMs - this.#timed.sentMs >= Math.max(timeoutMs, 2 * usualMs);
+  }
+
   onRoundSent(round: number, nowMs: number): void {
+    this.sentRound = round;
     if (round > this.round) this.#timed ??= { round, sentMs: nowMs };
   }
 

@@ -33,6 +33,11 @@ export class ReadRounds {
     return this.#begun.length > 0;
   }
 
+  /** The oldest round that waits for answers. */
+  get oldest(): number | undefined {
+    return this.#begun[0]?.round;
+  }
+
   add(ticket: ReadTicket): void {
     this.#collected.push(ticket);
   }

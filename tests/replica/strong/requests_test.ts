@@ -408,7 +408,8 @@ function checkAnswers(seed: number): number {
     // A crashed replica loses the answers of its clients.
     if (lives.get(id) !== life) continue;
     const reply = cluster.stage(id).reply(number);
-    const isThere = answerOf(cluster, "r1", { op: "get", key }).startsWith("value");
+    // Messages wait for the end of a tick. With long ticks the leader would find its links slow, and hand over.
+    const isThere = answerOf(cluster, "r1", { op: "get", key }, 10).startsWith("value");
     const about = `seed ${seed}: ${id} said of ${key}: ${cluster.stage(id).outcome(number)}`;
     assert(reply !== undefined, about);
     if (reply.ok) okCount++;
