@@ -136,6 +136,7 @@ export class InboundConnection {
       lineBytesMax: context.lineBytesMax,
       readBytesMax: READ_BYTES_MAX,
       outputTurns: context.turns.output,
+      unblocksSender: true,
       onChange: () => {
         if (this.#channel.isClosed) this.#requests.clear();
         this.#account();

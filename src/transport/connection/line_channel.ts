@@ -28,6 +28,11 @@ export interface ChannelOptions {
   readonly readBytesMax: number;
   /** Schedules large writes fairly among connections. If absent, writes never wait for other connections. */
   readonly outputTurns?: OutputTurns;
+  /**
+   * Whether input is discarded after `close` for as long as a write is pending. Why: Deno cannot cancel a write,
+   * which keeps the socket open. A client that reads only after it has sent everything would wait forever.
+   */
+  readonly unblocksSender?: boolean;
   /** Called when output was written, when an injected fault held or dropped output, or on close. */
   onChange(): void;
   /** Stops the replica after a bug. */
@@ -89,8 +94,9 @@ export class LineChannel {
   readonly #onRead = (count: number | null): void => {
     this.#isReading = false;
     try {
+      if (this.#isClosed) return count === null ? this.#closeSocket() : this.#release();
       if (this.#obstruction !== undefined) return this.#onObstructed(this.#digest(count));
-      this.#received(this.#isClosed ? LOST : this.#digest(count));
+      this.#received(this.#digest(count));
     } catch (cause) {
       this.#options.halt(cause);
     }
@@ -98,12 +104,14 @@ export class LineChannel {
   readonly #onWritten = (count: number): void => this.#afterWrite(count);
   readonly #onReadLost = (error: unknown): void => {
     this.#isReading = false;
-    if (this.#obstruction?.hidesLoss) this.#hiddenLoss = String(error);
+    if (this.#isClosed) this.#closeSocket();
+    else if (this.#obstruction?.hidesLoss) this.#hiddenLoss = String(error);
     else this.close(String(error));
   };
   readonly #onWriteLost = (error: unknown): void => {
     this.#writing = undefined;
-    this.close(String(error));
+    if (this.#isClosed) this.#closeSocket();
+    else this.close(String(error));
   };
   readonly #beginRead = (resolve: (input: Input) => void): void => {
     this.#received = resolve;
@@ -146,8 +154,12 @@ export class LineChannel {
    * closes.
    */
   get isLingering(): boolean {
-    const isWriting = this.#writing !== undefined && this.#writing !== NOTHING;
-    return this.#isClosed && (this.#isReading || isWriting);
+    return this.#isClosed && (this.#isReading || this.#isWriting);
+  }
+
+  /** Whether a write of the socket is pending. */
+  get #isWriting(): boolean {
+    return this.#writing !== undefined && this.#writing !== NOTHING;
   }
 
   /** The reason for the loss of the connection; empty while the connection is open. */
@@ -247,11 +259,7 @@ export class LineChannel {
     this.#socket.closeWrite().catch(() => {
       // The connection or its output has already ended.
     });
-    try {
-      this.#socket.close();
-    } catch {
-      // The socket is already closed after an error.
-    }
+    this.#release();
     this.#obstruction?.close();
     this.#obstruction = undefined;
     this.#splitter.drop();
@@ -259,6 +267,20 @@ export class LineChannel {
     this.outbox.drop();
     this.#received(LOST);
     this.#options.onChange();
+  }
+
+  /** Closes the socket of a closed channel, or first discards more input: see `unblocksSender`. */
+  #release(): void {
+    if (!this.#options.unblocksSender || !this.#isWriting) this.#closeSocket();
+    else if (!this.#isReading) this.#startRead();
+  }
+
+  #closeSocket(): void {
+    try {
+      this.#socket.close();
+    } catch {
+      // The socket is already closed.
+    }
   }
 
   /** Splits the bytes in the read buffer into lines. `count` is null at the end of input. */
@@ -328,7 +350,7 @@ export class LineChannel {
       this.#hasProgress = true;
       const bytes = this.#writing!;
       this.#writing = undefined;
-      if (this.#isClosed) return;
+      if (this.#isClosed) return this.#closeSocket();
       if (count < bytes.length) return this.#write(bytes.subarray(count));
       if (this.#texts.length > 0) return this.#continue();
       this.outbox.onWritten();

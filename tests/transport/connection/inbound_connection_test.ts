@@ -48,6 +48,10 @@ class MemorySocket implements Socket {
     return Promise.resolve(Math.min(bytes.length, this.#takes));
   }
 
+  get unreadCount(): number {
+    return this.#input.length;
+  }
+
   /** The result of the next read. */
   feed(input: string): void {
     this.#input.push(new TextEncoder().encode(input));
@@ -134,9 +138,9 @@ Deno.test("A client that reads nothing for thirty seconds is disconnected, and n
   const running = connection.run();
   connection.sweep(0);
   connection.sweep(29_999);
-  assert(!socket.isClosed);
+  assert(!connection.isLingering);
   connection.sweep(30_000);
-  assert(socket.isClosed);
+  assert(connection.isLingering);
   await running;
 });
 
@@ -159,6 +163,7 @@ Deno.test("A connection without a hello is closed after ten seconds if a secret 
   connection.sweep(9_999);
   assert(!guarded.isClosed);
   connection.sweep(10_000);
+  await settled();
   assert(guarded.isClosed);
   await running;
   const free = new MemorySocket("", 1000);
@@ -247,6 +252,7 @@ Deno.test("Beyond the limit a client is refused with a reason, at once or after 
     await settled();
     around.nowMs = 3000;
     connection.sweep(3000);
+    await settled();
     assert(socket.isClosed);
     await running;
   }
@@ -311,7 +317,7 @@ Deno.test("Memory held for a client is reported as it changes, and is 0 in the e
   assert(around.heldBytes > beforeBytes + 100_000);
   assertEquals(connection.heldBytes, around.heldBytes);
   connection.evict({ code: "overloaded", message: "too much" });
-  assert(socket.isClosed);
+  assert(connection.isLingering);
   assertEquals(around.heldBytes, 0);
   await running;
 });
@@ -412,3 +418,23 @@ Deno.test("Beyond the limit only status requests are answered", async () => {
   connection.close("the test ends");
   await running;
 });
+
+for (const outcome of ["resolve", "reject"] as const) {
+  Deno.test(`A client that was dropped for not reading can finish sending, until the write ${outcome}s`, async () => {
+    const socket = new MemorySocket("", 0);
+    const write = Promise.withResolvers<number>();
+    socket.write = () => write.promise;
+    const connection = new InboundConnection(socket, new Surroundings().context());
+    const running = connection.run();
+    await settled();
+    connection.sweep(0);
+    connection.sweep(30_000);
+    await running;
+    for (let piece = 0; piece < 3; piece++) socket.feed('{"id":1,"op":"get","key":"7"}\n');
+    await settled();
+    assertEquals([socket.unreadCount, socket.isClosed], [0, false]);
+    write[outcome](1);
+    await settled();
+    assert(socket.isClosed);
+  });
+}
