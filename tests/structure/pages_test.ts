@@ -102,3 +102,10 @@ async function* filesIn(folder: string): AsyncGenerator<string> {
     else yield join(folder, name).replaceAll("\\", "/");
   }
 }
+
+Deno.test("The pages install Deno before deno install, whose command needs it, and the package from a file", async () => {
+  assertMatch(await pageOf("src/manual/install.md"), /npm install -g deno@[^#]*deno install -g/);
+  for (const path of ["README.md", "scripts/package/readme.md", ...manualPaths()]) {
+    assert(!/npm install (-g )?quartet-kv/.test(await pageOf(path)), `${path}: the package is unpublished`);
+  }
+});
