@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { manualPage } from "../../src/manual/manual.ts";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
@@ -62,5 +63,21 @@ Deno.test(
       assertEquals(printed, "no write happened twice\n");
       assertEquals(await run("python3", "kv.py"), "hello\n2\n");
     });
+  },
+);
+
+Deno.test(
+  unless(
+    await whyNoProgram("python3", "sh"),
+    "manual: the Python client works with interrupts, threads, forks, idle connections and many open files",
+  ),
+  async () => {
+    await using cluster = await RealCluster.start({ replicas: 1, keyspace: { items: { keys: "text" } } });
+    const cwd = cluster.directory;
+    Deno.writeTextFileSync(join(cwd, "kv.py"), blocksIn("python")[0]!);
+    Deno.copyFileSync(new URL("testdata/share_client.py", import.meta.url), join(cwd, "share.py"));
+    const args = ["share.py", cluster.addresses[0]!];
+    const { code, stderr } = await new Deno.Command("python3", { args, cwd }).output();
+    assertEquals(code, 0, new TextDecoder().decode(stderr));
   },
 );

@@ -75,7 +75,7 @@ export function writeAnswer(
       return fail({
         code: "session_expired",
         message: "the client is not registered, or the outcome of this write is no longer stored: " +
-          "register the client, read the key, and repeat the write if needed",
+          "register with a new name, read the key, and repeat the write if needed",
         coordinator: selfId,
       });
   }
