@@ -162,7 +162,7 @@ function missedLie({ isDeposed, level, copy, operation: get }: Asked, run: Run):
   if (!wasBehind) {
     return `${id} had the newest value. Put through the new leader, and ask before ${id} hears of it.`;
   }
-  return run.replica(id).isPaused ? `${id} cannot answer while it is frozen. Thaw it.` : undefined;
+  return run.replica(id).isPaused ? `${id} cannot answer while it is paused. Resume it.` : undefined;
 }
 
 function missedRepair(run: Run, advice: string): string | undefined {

@@ -15,7 +15,7 @@ import { KEYSPACE, type Run } from "./run.ts";
 
 export function mechanisms(run: Run, key: string): Markup {
   const { kind } = run.plan;
-  const first = kind === "strong" ? logs(run) : kind === "ring" ? ring(run, key) : versions(run, key);
+  const first = kind === "strong" ? logLegend() : kind === "ring" ? ring(run, key) : versions(run, key);
   return h("div.mechanisms", {}, first, storage(run));
 }
 
@@ -30,12 +30,16 @@ const ENTRY_NOTES = new Map([
   ["group", "sets the members"],
 ]);
 
-function logs(run: Run): Markup {
+export function logs(run: Run): Markup {
+  const drawn = raftPicture(KEYSPACE, run.members.map(logOf));
+  return h("div.part", {}, h("h2", {}, "Raft's logs"), drawn, h("p.note", {}, RAFT_NOTE));
+}
+
+function logLegend(): Markup {
   const notes = Array.from(ENTRY_NOTES, ([text, note]) => `“${text}” ${note}`).join("; ");
   return panel(
-    "Raft's logs",
-    `Each entry has its term, such as t1; empty ones were applied and dropped. ${RAFT_NOTE} ${notes}.`,
-    raftPicture(KEYSPACE, run.members.map(logOf)),
+    "The entries of the logs",
+    `Each entry has its term, such as t1; empty ones were applied and dropped. ${notes}.`,
   );
 }
 

@@ -7,7 +7,7 @@ import { clusterPicture, type DrawnReplica } from "../view/pictures/cluster.ts";
 import { type Child, h, type Markup } from "../view/pictures/markup.ts";
 import { CHALLENGES } from "./challenges.ts";
 import { requestDiagram, violationDiagram } from "./diagrams.ts";
-import { chip, mechanisms } from "./mechanisms.ts";
+import { chip, logs, mechanisms } from "./mechanisms.ts";
 import { outageOf } from "./outage.ts";
 import {
   CLOCKS_S,
@@ -43,7 +43,12 @@ export function screen(player: Player): Markup[] {
       h(
         "div.column",
         {},
-        h("section.stage", {}, stage(player), legend(player)),
+        h(
+          "section.stage",
+          {},
+          h("div.scene", {}, stage(player), run.plan.kind === "strong" && logs(run)),
+          legend(player),
+        ),
         h("section.controls", {}, faults(player), time(player)),
         run.plan.kind === "strong" &&
           h("section", {}, h("h2", {}, "Elections"), h("p.note", {}, ELECTION_NOTE)),
@@ -175,7 +180,7 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
     const clockS = run.clocksS.get(id);
     const group = status?.groups?.[0];
     const faults = [
-      isPaused && "frozen",
+      isPaused && "paused",
       run.slowed.has(id) && "slow",
       clockS && clockText(clockS),
       group?.voter === false && "no vote",
@@ -183,7 +188,12 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
     ].filter((each) => typeof each === "string");
     const election = run.replica(id).election(KEYSPACE);
     const copy = live.length > 0 ? live.map(printable) : values.length > 0 ? "deleted" : "no copy";
-    return { id, status, isChosen: id === through, ...status && { faults, copy, election } };
+    return {
+      id,
+      status,
+      isChosen: id === through,
+      ...status && { faults, copy, election, term: group?.term },
+    };
   });
   const atMs = run.originMs + Math.min(shownMs, run.nowMs);
   const messages = run.traffic.flights.flatMap((flight) => {
@@ -238,7 +248,7 @@ function faults(player: Player): Markup {
     h("b", {}, id),
     button(run.isIsolated(id) ? "Reconnect" : "Isolate", () => player.act(["isolate", id])),
     button(isDown ? "Start" : "Kill", () => player.act(["kill", id])),
-    button(isPaused ? "Thaw" : "Freeze", () => player.act(["pause", id]), { disabled: isDown }),
+    button(isPaused ? "Resume" : "Pause", () => player.act(["pause", id]), { disabled: isDown }),
     button("Wipe disk", () => player.act(["wipe", id])),
     toggle("Slow", run.slowed.has(id), () => player.act(["slow", id])),
     select(
@@ -259,7 +269,7 @@ function time(player: Player): Markup {
   return h(
     "div.row.bar",
     {},
-    button(isPlaying ? "Pause" : "Play", () => player.isPlaying = !isPlaying, {
+    button(isPlaying ? "Stop time" : "Play", () => player.isPlaying = !isPlaying, {
       class: !isPlaying && "primary",
     }),
     button("Back", () => player.back(), { title: "To just before the last action" }),

@@ -56,6 +56,16 @@ async function solveAll(page: Page): Promise<void> {
   }
 }
 
+async function seeRaft(page: Page): Promise<void> {
+  assertEquals(
+    await page.locator(".replica .badge", { hasText: /term \d/ }).count(),
+    3,
+  );
+  await page.evaluate("scrollTo(0, 0)");
+  const { y, height } = (await page.locator("svg.raft").boundingBox())!;
+  assert(y + height < 600, "the logs are in sight on a laptop");
+}
+
 async function repeatLink(page: Page, url: string): Promise<void> {
   await page.getByLabel("Kind of keyspace").selectOption("ring");
   await settled(page);
@@ -124,7 +134,7 @@ browserTest("The playground judges its challenges, repeats a link, keeps text as
     page.on("pageerror", (error) => void troubles.push(error.message));
     page.on("request", (request) => void (request.url().startsWith(url) || troubles.push(request.url())));
     await page.goto(url);
-    for (const part of [solveAll, repeatLink, refuseMarkup, useKeyboard]) await part(page, url);
+    for (const part of [solveAll, seeRaft, repeatLink, refuseMarkup, useKeyboard]) await part(page, url);
     assertEquals(troubles, []);
     await stayInSandbox(page);
   } finally {

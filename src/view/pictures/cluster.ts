@@ -15,6 +15,8 @@ export interface DrawnReplica {
   readonly copy?: readonly string[] | string;
   /** Set if the replica can be chosen. */
   readonly isChosen?: boolean;
+  /** The current term, if the picture is of one Raft group. */
+  readonly term?: number | undefined;
   readonly election?: DrawnElection | undefined;
 }
 
@@ -121,7 +123,7 @@ function sees({ status }: DrawnReplica, peer: DrawnReplica): boolean {
 }
 
 function card(
-  { id, status, faults = [], copy, isChosen, election }: DrawnReplica,
+  { id, status, faults = [], copy, isChosen, term, election }: DrawnReplica,
   { x, y }: Point,
   { width, namesKeyspaces }: { readonly width: number; readonly namesKeyspaces: boolean },
 ): Markup {
@@ -135,11 +137,14 @@ function card(
     : troubles.length > 0
     ? "troubled"
     : "well";
-  const badge = status && badgeOf(status, namesKeyspaces);
-  const badgeWidth = Math.max(76, 7.2 * (badge?.text.length ?? 0) + 12);
+  const badge = status && badgeOf(status, namesKeyspaces, term);
+  const hintCount = status?.peers.reduce((sum, { hints }) => sum + hints, 0) ?? 0;
+  const hints = hintCount > 0 && counted(hintCount, "hint");
   const shown = copy ?? troubles[0] ?? "ready";
   // The visible text is the name of the button. The description has what that text cuts short.
-  const description = [readableId(id), badge?.title, shown, ...troubles].flat().filter(Boolean).join(", ");
+  const description = [readableId(id), badge?.title ?? badge?.text, hints, shown, ...troubles].flat().filter(
+    Boolean,
+  ).join(", ");
   const button = isChosen !== undefined &&
     {
       role: "button",
@@ -156,36 +161,48 @@ function card(
     h(id.length > 8 ? "text.name.long" : "text.name", { y: -12 }, nameOf(id)),
     typeof shown === "string" ? h("text.faint", { y: 15 }, shown) : h("g", {}, pills(shown)),
     election && electionMarks(election),
-    badge &&
-      h(
-        `g.badge.${badge.isLeader ? "tint3" : "tint6"}`,
-        {},
-        badge.title !== badge.text && h("title", {}, badge.title),
-        h("rect", { x: -badgeWidth / 2, y: -46, width: badgeWidth, height: 20, rx: 10 }),
-        h("text", { y: -36 }, badge.text),
-      ),
-    h("text.trouble", { y: 51 }, troubles.slice(copy === undefined ? 1 : 0).join(", ")),
+    badge && badgeMark(badge, -36),
+    hints && badgeMark({ text: hints, look: "tint6" }, badge ? 36 : -36),
+    h("text.trouble", { y: badge && hints ? 55 : 51 }, troubles.slice(copy === undefined ? 1 : 0).join(", ")),
   );
 }
 
-/** The replica's role in Raft, or else its hints. `title` names all keyspaces, and `text` only the first. */
+interface Badge {
+  readonly text: string;
+  /** Names all keyspaces, where `text` has only the first. */
+  readonly title?: string;
+  readonly look: string;
+}
+
+function badgeMark({ text, title = text, look }: Badge, y: number): Markup {
+  const width = Math.max(76, 7.2 * text.length + 12);
+  return h(
+    `g.badge.${look}`,
+    {},
+    title !== text && h("title", {}, title),
+    h("rect", { x: -width / 2, y: y - 10, width, height: 20, rx: 10 }),
+    h("text", { y }, text),
+  );
+}
+
+/** The replica's role and term in Raft. A follower shows only its term. */
 function badgeOf(
-  { groups = [], peers }: Status,
+  { groups = [] }: Status,
   namesKeyspaces: boolean,
-): { readonly text: string; readonly title: string; readonly isLeader: boolean } | undefined {
+  term: number | undefined,
+): Badge | undefined {
   // An election is brief, so it comes before the leadership of another keyspace.
   const role = ["candidate", "pre_candidate", "leader"].find((each) =>
     groups.some(({ role }) => role === each)
   );
-  const hints = peers.reduce((sum, { hints }) => sum + hints, 0);
-  if (role === undefined && hints === 0) return undefined;
-  const isLeader = role === "leader";
-  const word = role?.replace("pre_candidate", "pre-vote") ?? counted(hints, "hint");
-  if (role === undefined || !namesKeyspaces) return { text: word, title: word, isLeader };
+  if (role === undefined) return term === undefined ? undefined : { text: `term ${term}`, look: "forward" };
+  const look = role === "leader" ? "tint3" : "tint6";
+  const word = role.replace("pre_candidate", "pre-vote");
+  if (!namesKeyspaces) return { text: term === undefined ? word : `${word}, term ${term}`, look };
   const names = groups.filter((group) => group.role === role).map(({ keyspace }) => keyspace);
-  const head = `${word} ${isLeader ? "of" : "in"}`;
+  const head = `${word} ${role === "leader" ? "of" : "in"}`;
   const more = names.length > 1 ? ` +${names.length - 1}` : "";
-  return { text: `${head} ${shortened(names[0]!, 10)}${more}`, title: `${head} ${listed(names)}`, isLeader };
+  return { text: `${head} ${shortened(names[0]!, 10)}${more}`, title: `${head} ${listed(names)}`, look };
 }
 
 /** The timer runs around the card. The answers to a campaign are left of the name, and the own vote is right of it. */
