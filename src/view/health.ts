@@ -66,7 +66,7 @@ export function healthOf(
   const failure = problems.some(({ kind }) => kind === "split" || kind === "fork")
     ? "the replicas may contradict each other"
     : failing.length > 0
-    ? `requests fail through ${listed(failing)}`
+    ? `some requests fail through ${listed(failing)}`
     : undefined;
   const isFailing = failure !== undefined || !statuses.some((status) => status.ready);
   const isWell = problems.length === 0 &&

@@ -40,6 +40,7 @@ function dashboardTest(
       (line) => void (line.text().includes("Security Policy") && troubles.push(line.text())),
     );
     page.on("request", (request) => void (request.url().startsWith(base) || troubles.push(request.url())));
+    page.on("dialog", (dialog) => dialog.accept());
     await page.goto(base);
     await body(page, cluster);
     assertEquals(troubles, []);
@@ -169,7 +170,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   }
   await inspectPage(page, "stale");
 
-  // Looking repairs nothing, although the links are up again.
+  // The table triggers no read repair, although the links are up again.
   await page.getByLabel("Heal the link between r1 and r3").click();
   await sees(page, ".faults", "Healed the link");
   await press(page, "Heal all");
@@ -196,6 +197,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
 
   await cluster.kill9("r3");
   await sees(page, ".causes b", "r3");
+  await sees(page, ".causes .command", /quartet replica --config .* --id r3 --data (?!DIR)/);
   await sees(page, ".impact", "ALL");
   assert(await page.locator("details .note").first().isHidden());
   await page.locator("summary").click();
@@ -211,6 +213,10 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await sees(page, ".verdict", /^Failing.*2 problems/);
   await sees(page, ".stage .replica.apart", "r2");
   await inspectPage(page, "two-faults");
+
+  await cluster.kill9("r1");
+  await sees(page, ".silence .command", "--id r1");
+  await sees(page, ".keys", "does not answer");
 });
 
 dashboardTest("The dashboard browses 100,000 keys, and asks only for those that it shows", {
@@ -449,6 +455,61 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await sees(page, "#receipt", /^conflict/);
     await showsValue(page, name.toUpperCase());
   }
+});
+
+dashboardTest("Enter stores an edit, and otherwise reads the key", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  const methodAfter = async (
+    label: "Key" | "Value" | "Expires",
+    keys: string,
+  ): Promise<string> => {
+    const [request] = await Promise.all([
+      page.waitForRequest(/items\/keys\?/),
+      field(page, label).press(keys),
+    ]);
+    await sees(page, "#receipt", /^ok/);
+    return request.method();
+  };
+  await put(page, "other", "untouched", "ONE");
+  await put(page, "k", "first", "ONE");
+  assertEquals(await methodAfter("Key", "Enter"), "GET");
+  await field(page, "Expires").fill("1h");
+  assertEquals(await methodAfter("Expires", "Enter"), "PUT");
+  await field(page, "Value").fill("second");
+  assertEquals(await methodAfter("Key", "Enter"), "PUT");
+  await field(page, "Value").fill("two");
+  await field(page, "Value").press("Enter");
+  await append(page, "lines");
+  assertEquals(await methodAfter("Value", "Control+Enter"), "PUT");
+  assertEquals((await beside(page, "GET", "items/k")).value, "two\nlines");
+
+  // Looking up another key does not overwrite it with an edit that was left in the form.
+  await field(page, "Value").fill("left over");
+  await field(page, "Key").fill("other");
+  assertEquals(await methodAfter("Key", "Enter"), "GET");
+  await sees(page, "#receipt.notable", "your edit is not stored");
+});
+
+dashboardTest("Delete asks first, and names the key", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  await put(page, "k", "kept", "ONE");
+  const questions: string[] = [];
+  page.removeAllListeners("dialog");
+  page.on(
+    "dialog",
+    (dialog) => questions.push(dialog.message()) === 1 ? dialog.dismiss() : dialog.accept(),
+  );
+  await press(page, "Delete");
+  assertEquals(questions, ['Delete the key "k" from items?']);
+  await refreshes(page, 2);
+  assertEquals((await beside(page, "GET", "items/k")).value, "kept");
+  await press(page, "Delete");
+  await showsValue(page, "");
+  assertEquals((await beside(page, "GET", "items/k")).error.code, "not_found");
 });
 
 browserTest("The dashboard names the members of a cluster without a file by their addresses", async () => {

@@ -35,7 +35,7 @@ clusterTest(
     );
     assertMatch(
       await until("requests at the default level fail in main", 5),
-      /^failing: requests fail through .*r3/m,
+      /^failing: some requests fail through .*r3/m,
     );
     assertEquals((await cluster.client("status")).code, 0);
     assertStringIncludes(await metricsOf(0), "\nquartet_health 1\n");

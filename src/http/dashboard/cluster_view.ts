@@ -27,6 +27,7 @@ import { durationText } from "../../view/time.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 import { picturesOf } from "./pictures.ts";
+import { startCommand } from "./start_commands.ts";
 
 /** A result is reused for this long, counted from the start of its collection. */
 const FRESH_MS = 900;
@@ -85,6 +86,8 @@ type TableName = "links" | "agreement" | "timing" | "groups" | "faults" | "rates
 
 interface Texts extends Readonly<Record<TableName, Table["rows"]>> {
   readonly health: Health;
+  /** By id. Running members have one too, because the page cannot ask once its own replica is down. */
+  readonly start_commands: Readonly<Record<string, string>>;
   /** By member. A fact is a name and a text. */
   readonly cards: readonly { readonly state?: string; readonly facts: readonly [string, string][] }[];
   /** By row of `rates`. */
@@ -99,6 +102,7 @@ export class ClusterView {
   #answer: Promise<HttpResponse> | undefined;
   #begunMs = 0;
   #looks: ReadonlyMap<string, Look> = new Map();
+  #lastStatuses: readonly Status[] = [];
 
   /** `nowMs`: a monotonic clock. */
   constructor(backend: Backend, nowMs: () => number) {
@@ -177,8 +181,14 @@ export class ClusterView {
     );
     const measured = ratesByKeyspace(before, looks);
     const rates = new Map(Array.from(config.keyspaces.keys(), (name) => [name, measured.get(name) ?? IDLE]));
+    this.#lastStatuses = members.flatMap(({ id, status }) =>
+      status ?? this.#lastStatuses.filter((last) => last.id === id)
+    );
     return {
       health: healthIn(views),
+      start_commands: Object.fromEntries(
+        members.map(({ id }) => [id, startCommand(id, config, this.#lastStatuses)]),
+      ),
       cards: members.map((member) =>
         cardOf(member, member.status && requestsPerSecond(before.get(member.id), looks.get(member.id)!))
       ),
@@ -229,7 +239,7 @@ function cardOf(
     "up for": ({ uptime_ms }) => durationText(uptime_ms),
     "requests/s": () => perSecond === undefined ? "" : countText(perSecond),
     memory: ({ machine }) => bytesText(machine?.memory_bytes),
-    data: ({ machine }) => bytesText(machine?.data_bytes),
+    "disk used": ({ machine }) => bytesText(machine?.data_bytes),
     "disk free": ({ machine }) => bytesText(machine?.disk_free_bytes),
     clock: (known) => clockText(clockLeadMs(known)),
     "hints waiting": hintsText,

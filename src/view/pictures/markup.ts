@@ -4,6 +4,8 @@
 export interface PageEvent {
   readonly target: { readonly value: string };
   readonly key?: string;
+  readonly ctrlKey?: boolean;
+  readonly metaKey?: boolean;
   preventDefault(): void;
 }
 

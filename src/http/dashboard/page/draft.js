@@ -13,8 +13,8 @@ import { clusterNowMs } from "./state.js";
  */
 /**
  * `edit` is set once the value is edited, and `ttl` is empty while the expiry is to stay. A write with `context`
- * replaces the versions of the last answer.
- * @typedef {{ base?: Base, edit?: Field, ttl: string, context?: string }} Draft
+ * replaces the versions of the last answer. `isCarriedOver` is set if the key was typed after the last edit.
+ * @typedef {{ base?: Base, edit?: Field, ttl: string, context?: string, isCarriedOver?: boolean }} Draft
  */
 
 /** @type {(value: string) => Field} */

@@ -23,7 +23,7 @@ export function requestForm({ asked }) {
     "section.request",
     {},
     h("h2", {}, "Send a request through ", h("b", {}, readable(asked))),
-    form("form.part", getKey, ...fields(), requestButtons()),
+    form("form.part", submit, ...fields(), requestButtons()),
     h("p.note", { id: "about-value" }, valueNotes().filter(Boolean).join(" ")),
     editNote(),
     unsavedNote(),
@@ -31,6 +31,36 @@ export function requestForm({ asked }) {
     typeof copies === "string" ? copies && h("p.notable", {}, readable(copies)) : copyList(copies),
     receipt && receipt.trace.length > 0 && traceDiagram(receipt.trace),
   );
+}
+
+/** Enter stores an edit, unless the key was typed after it: then the user may only want to look that key up. */
+function enterPuts() {
+  return may("write") && isEdited(state.draft) && !state.draft.isCarriedOver;
+}
+
+function submit() {
+  if (state.key === "") return;
+  if (enterPuts()) writeKey("PUT");
+  else getKey();
+}
+
+/**
+ * In the value, Enter alone begins a new line.
+ * @param {import("../../../view/pictures/markup.ts").PageEvent} event
+ */
+function submitOnCtrlEnter(event) {
+  if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
+  event.preventDefault();
+  submit();
+}
+
+/** @param {Partial<typeof state.draft>} changes */
+function editDraft(changes) {
+  update({ draft: { ...state.draft, ...changes, isCarriedOver: false } });
+}
+
+function confirmDelete() {
+  if (confirm(`Delete the key "${visible(state.key)}" from ${state.keyspace}?`)) writeKey("DELETE");
 }
 
 function fields() {
@@ -42,6 +72,7 @@ function fields() {
     value: key.replaceAll("\n", "\\u000a").replaceAll("\r", "\\u000d"),
     placeholder: chosenKeyspace()?.keys === "byte" && "0 to 255",
     oninput: ({ target }) => typeKey(target.value),
+    onkeydown: submitOnCtrlEnter,
   });
   const valueField = h("textarea", {
     ...VERBATIM,
@@ -50,7 +81,8 @@ function fields() {
     readonly: !may("write") || isLoading && !draft.base,
     placeholder: isLoading && !draft.base && "Loading…",
     "aria-describedby": "about-value",
-    oninput: ({ target }) => update({ draft: { ...state.draft, edit: { text: target.value, spelling } } }),
+    oninput: ({ target }) => editDraft({ edit: { text: target.value, spelling } }),
+    onkeydown: submitOnCtrlEnter,
   });
   return [h("label", {}, h("span", {}, "Key"), keyField), h("label", {}, h("span", {}, "Value"), valueField)];
 }
@@ -67,7 +99,8 @@ function requestButtons() {
     placeholder: expiresMs === undefined
       ? "never, or a time such as 1h"
       : `${expiryText(expiresMs)}, as before`,
-    oninput: ({ target }) => update({ draft: { ...state.draft, ttl: target.value } }),
+    oninput: ({ target }) => editDraft({ ttl: target.value }),
+    onkeydown: submitOnCtrlEnter,
   });
   return h(
     "div.row",
@@ -77,9 +110,11 @@ function requestButtons() {
       "div.row",
       {},
       select("Level", level, levels.map((each) => [each]), (level) => update({ level })),
-      may("write") && button("Put", () => writeKey("PUT"), { class: "primary", disabled }),
-      h("button.primary", { disabled: disabled || !may("read") }, "Get"),
-      may("write") && button("Delete", () => writeKey("DELETE"), { disabled }),
+      may("write") && button("Put", () => writeKey("PUT"), { class: enterPuts() && "primary", disabled }),
+      button("Get", getKey, { class: !enterPuts() && "primary", disabled: disabled || !may("read") }),
+      may("write") && button("Delete", confirmDelete, { disabled }),
+      // A form with several fields ignores Enter unless it has a submit button.
+      h("button", { hidden: true }),
     ),
   );
 }
@@ -114,7 +149,7 @@ function editNote() {
     {},
     hasChanged
       ? h("p.notable", {}, "The key has changed since you began to edit.")
-      : h("p.note", {}, "Your edit is not stored yet."),
+      : h("p.note", {}, `Your edit is not stored yet. Press Put${enterPuts() ? " or Ctrl+Enter" : ""}.`),
     button("Discard the edit", discardEdit, { class: "link" }),
   );
 }

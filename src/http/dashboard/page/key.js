@@ -76,7 +76,9 @@ export function chooseKey(keyspace, key, base) {
  */
 export function typeKey(key) {
   const { edit, ttl } = state.draft;
-  if (key !== state.key) openKey({ key, draft: { edit, ttl }, isLoading: false }, TYPING_MS);
+  if (key !== state.key) {
+    openKey({ key, draft: { edit, ttl, isCarriedOver: true }, isLoading: false }, TYPING_MS);
+  }
 }
 
 /** @type {(changes: Partial<typeof state>, delayMs: number) => void} */
@@ -112,7 +114,12 @@ export async function getKey() {
     draft.base = baseOf(json.siblings ?? [{ ...json.version, value: json.value }]);
   }
   const before = typeof copies === "string" ? undefined : copies;
-  update({ draft, receipt: receiptOf("GET", answer, begunMs, before) });
+  const receipt = receiptOf("GET", answer, begunMs, before);
+  if (json && isEdited(draft)) {
+    receipt.text += " · your edit is not stored";
+    receipt.look = "notable";
+  }
+  update({ draft, receipt });
   copiesPoll.restart();
 }
 

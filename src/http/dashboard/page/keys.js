@@ -124,7 +124,7 @@ function pageNote() {
   if (page.more && page.entries.length < PAGE_KEYS) {
     return `Skipped ${page.skipped} deleted keys. Next goes on.`;
   }
-  if (rowsOf(page).length > 0) return "Each replica's own copy. Looking repairs nothing.";
+  if (rowsOf(page).length > 0) return "What each replica stores. This table triggers no read repair.";
   if (cursors.length > 0) return "There are no more keys.";
   if (search !== "") return "No key matches.";
   return `This keyspace is empty.${may("write") ? " Put a key below." : ""}`;

@@ -43,7 +43,7 @@ function receiptParts(reply, verb) {
     version?.expires_ms !== undefined && `expires ${expiryText(version.expires_ms)}`,
     owed.length > 0 && `owed ${owed.join(" ")}`,
     repaired.length > 0 && `repaired ${repaired.join(" ")}`,
-    verb === "answered" && version && `written ${timeText(version.wall_ms)}`,
+    verb === "answered" && version && `version of ${timeText(version.wall_ms)}`,
     `coordinator ${coordinator}`,
   ];
 }

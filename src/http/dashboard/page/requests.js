@@ -45,8 +45,12 @@ export async function ask(method, target, { body, headers: more, timeoutMs = 10_
       document.getElementById("secret")?.focus();
     }
     return response.ok ? { json } : { error: json.error ?? { code: response.status, message: "no reason" } };
-  } catch (error) {
-    return { error: { code: "no answer", message: error instanceof Error ? error.message : String(error) } };
+  } catch {
+    // The browser's own message, such as "Failed to fetch", names neither the replica nor a reason.
+    const outcome = method === "GET" ? "" : " The request may have taken effect.";
+    return {
+      error: { code: "no answer", message: `The replica at ${location.host} does not answer.${outcome}` },
+    };
   }
 }
 

@@ -24,6 +24,7 @@ export function wholePage(logIn) {
   return [
     header(view),
     verdict(view),
+    silence === "" ? "" : silenceHelp(view),
     h(
       "main",
       { class: [silence !== "" && "outdated", hasLongNames && "long-names"].filter(Boolean).join(" ") },
@@ -105,13 +106,33 @@ function verdict({ shown: { health, move } }) {
 }
 
 /** @param {ClusterState} view */
-function causeList({ shown: { health: { state: word, causes, impact = [], notes = [] } } }) {
-  const items = causes.map(({ text, remedy }) =>
+function silenceHelp(view) {
+  const others = view.replicas.length > 1 ? " The links above open this page on the other replicas." : "";
+  return h(
+    "section.silence",
+    {},
+    h(
+      "p",
+      {},
+      `This page is out of date.${others} If ${readable(view.asked)} is down, start it on its machine:`,
+    ),
+    startLine(view, view.asked),
+  );
+}
+
+/** @type {(view: ClusterState, id: string) => Markup} */
+const startLine = ({ shown }, id) => h("code.command", {}, shown.start_commands[id]);
+
+/** @param {ClusterState} view */
+function causeList(view) {
+  const { state: word, causes, impact = [], notes = [] } = view.shown.health;
+  const items = causes.map(({ kind, replicas, text, remedy }) =>
     h(
       "li",
       {},
       h("p", {}, h("b", {}, readable(text))),
       remedy && h("p.remedy", {}, readable(remedy)),
+      kind === "down" && replicas.map((id) => startLine(view, id)),
     )
   );
   const details = causes.flatMap(({ effects }) => effects).map((effect) => h("p.note", {}, readable(effect)));

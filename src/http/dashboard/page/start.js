@@ -19,10 +19,10 @@ let shownReceipt = state.receipt;
 const clusterPoll = new Poll({
   timeoutMs: 3000,
   target: () => "/v1/cluster",
-  show({ json }) {
+  show({ json, error }) {
     const seconds = Math.round((performance.now() - answeredMs) / 1000);
     if (json) showCluster(json);
-    else update({ silence: `No status for ${seconds} s. Try the page of another replica.` });
+    else update({ silence: `No status for ${seconds} s: ${error.message}` });
     return POLL_MS;
   },
 });

@@ -15,7 +15,7 @@ export const RATE_POINTS = 60;
  * @type {Record<string, { parts?: (view: ClusterState) => Child[], mechanism?: string }>}
  */
 const TABS = {
-  Replicas: { parts: (view) => [replicaTable(view)] },
+  Replicas: { parts: (view) => [replicaTable(view), h("p.note.whole", {}, DISK_NOTE)] },
   Links: { parts: linkParts },
   Requests: { parts: (view) => [rateTable(view)] },
   Events: { mechanism: "events" },
@@ -30,6 +30,9 @@ const TABS = {
   Storage: { mechanism: "storage" },
   Configuration: { mechanism: "config" },
 };
+
+const DISK_NOTE =
+  "“disk used” includes the space that a replica reserves for its log, even while it has no keys.";
 
 /** A comparison of Merkle trees is work for all replicas, so only a click starts one. */
 let isComparing = false;

@@ -1,0 +1,20 @@
+/** The commands that the dashboard offers for starting a replica that is down. @module */
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { startAgain } from "../../protocol/remedy.ts";
+import type { Status } from "../../protocol/status.ts";
+import { typedRemedies } from "../../view/remedies.ts";
+
+/** `statuses` has the last status that each member has sent. A member without one may get placeholders. */
+export function startCommand(id: string, { local }: ClusterConfig, statuses: readonly Status[]): string {
+  const flags = local?.mark && statuses.map(localFlags).find(Boolean);
+  if (flags) return `quartet replica --local restart ${id} ${flags}`;
+  return typedRemedies([startAgain(id)], statuses)[0]!.command;
+}
+
+/** The flags that name a local cluster, from the command of one of its replicas, whose data is in `DIR/ID`. */
+function localFlags({ start }: Status): string | undefined {
+  const match = / (--config .+) --id (\S+) (--data .+?)[\\/]\2(['"]?)(?: --|$)/.exec(start?.command ?? "");
+  if (match === null) return undefined;
+  const [, config, , data, closingQuote] = match;
+  return `${config} ${data}${closingQuote}`;
+}
