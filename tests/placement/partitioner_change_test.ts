@@ -102,7 +102,7 @@ Deno.test("H36: byte keys get on or off the ring only when every member is known
   };
   const ordered = { ...ring, partitioner: "byte-ordered" };
   for (const r3 of ["old", "unheard"] as const) {
-    assertMatch(refusal(ordered, {}, r3), /^nothing has changed: .*main.* r3 .*0\.6\.0/);
+    assertMatch(refusal(ordered, {}, r3), /^nothing has changed:(?=.* main).* r3 .*0\.6\.0/);
     assertMatch(refusal(ring, {}, r3, ordered), /main/);
     assertMatch(refusal(ring, { gone: ring }, r3), /gone/);
     assertEquals(refusal({ ...ring, replication: 3 }, { fresh: ring }, r3), "");

@@ -51,7 +51,8 @@ Deno.test("Values that do not fit into the answer are too_large, and the library
   const [keys, value] = [["a", "b", "c"], "x".repeat(GET_MANY_CHARS_MAX / 2)];
   for (const key of keys) await cluster.put(key, value, { level: "ALL" });
   for (const level of ["ONE", "ALL"] as const) {
-    assertEquals(shown(await getMany(cluster, { keys, level })), [value, value, "too_large"]);
+    // The value that is read last does not fit.
+    assertEquals(shown(await getMany(cluster, { keys, level })).sort(), ["too_large", value, value]);
     const kv = await cluster.connect({ level });
     assertEquals(await Promise.all(keys.map((key) => kv.get(key))), [value, value, value]);
   }

@@ -7,6 +7,9 @@ import { StagedCluster } from "../../harness/staged_cluster.ts";
 const BIG = "x".repeat(2000);
 const TIMEOUT_MS = 2000;
 
+/** With such a small segment, the state is stored after every few values. */
+const SMALL_SEGMENT = { value_bytes_max: 8192, segment_bytes: 65_536 };
+
 /** Three replicas with r1 as leader. */
 function ledCluster(settings: StageOptions["settings"] = {}): StagedCluster {
   const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" }, settings });
@@ -47,11 +50,11 @@ Deno.test("H20: a leader whose disk is full hands over, and its pending requests
 });
 
 Deno.test("H20: a leader whose disk has room for log entries but not for the state hands over", () => {
-  const cluster = ledCluster({ value_bytes_max: 1024 });
+  const cluster = ledCluster(SMALL_SEGMENT);
   // One value fits into a write, and two do not.
-  cluster.stage("r1").disk.roomBytes = 1500;
+  cluster.stage("r1").disk.roomBytes = 11_000;
   const write = (key: string): string => {
-    const asked = cluster.stage("r2").request({ op: "put", key, value: "x".repeat(900) });
+    const asked = cluster.stage("r2").request({ op: "put", key, value: "x".repeat(7000) });
     cluster.tick(100);
     return cluster.stage("r2").outcome(asked);
   };
@@ -65,12 +68,12 @@ Deno.test("H20: a leader whose disk has room for log entries but not for the sta
 });
 
 Deno.test("H12, H20: a replica whose disk has no room for the state forwards reads of entries that it lacks", () => {
-  const cluster = ledCluster({ value_bytes_max: 1024 });
+  const cluster = ledCluster(SMALL_SEGMENT);
   const [leader, full] = [cluster.stage("r1"), cluster.stage("r3")];
-  full.disk.roomBytes = 1500;
+  full.disk.roomBytes = 11_000;
   let session = "";
   for (let i = 0; i < 10; i++) {
-    const asked = leader.request({ op: "put", key: `k${i}`, value: "x".repeat(900), session });
+    const asked = leader.request({ op: "put", key: `k${i}`, value: "x".repeat(7000), session });
     cluster.tick(100);
     const reply = leader.reply(asked);
     assert(reply?.ok && reply.value.kind === "written");
@@ -94,8 +97,8 @@ Deno.test("H12, H20: a replica whose disk has no room for the state forwards rea
 });
 
 Deno.test("H20: a watch through a replica with a full disk says that changes may be missing, and gets them later", () => {
-  for (const roomBytes of [100, 1500]) {
-    const cluster = ledCluster({ value_bytes_max: 1024 });
+  for (const [roomBytes, length] of [[100, 900], [11_000, 7000]] as const) {
+    const cluster = ledCluster(SMALL_SEGMENT);
     const full = cluster.stage("r3");
     const changes: unknown[] = [];
     let after: string | undefined;
@@ -110,23 +113,24 @@ Deno.test("H20: a watch through a replica with a full disk says that changes may
     };
     assert(!watch());
     full.disk.roomBytes = roomBytes;
-    for (let i = 0; i < 10; i++) put(cluster, "r1", `k${i}`, 100, "x".repeat(900));
+    for (let i = 0; i < 10; i++) put(cluster, "r1", `k${i}`, 100, "x".repeat(length));
     cluster.tick(1000);
-    watch();
+    // An answer may have room for only one value.
+    for (let i = 0; i < 10; i++) watch();
     assert(watch() && changes.length < 10, `${changes.length} changes with room for ${roomBytes} bytes`);
     full.disk.roomBytes = Infinity;
     cluster.tick(3000);
-    watch();
+    for (let i = 0; i < 10; i++) watch();
     assert(!watch());
     assertEquals(changes.length, 10);
   }
 });
 
 Deno.test("H20: if no disk has room for the state, the leadership seldom changes", () => {
-  const cluster = ledCluster({ value_bytes_max: 1024 });
-  for (const { disk } of cluster.stages.values()) disk.roomBytes = 1500;
+  const cluster = ledCluster(SMALL_SEGMENT);
+  for (const { disk } of cluster.stages.values()) disk.roomBytes = 11_000;
   for (let i = 0; i < 10; i++) {
-    cluster.stage("r1").request({ op: "put", key: `k${i}`, value: "x".repeat(900) });
+    cluster.stage("r1").request({ op: "put", key: `k${i}`, value: "x".repeat(7000) });
     cluster.tick(100);
   }
   const termOf = (): number => cluster.stage("r1").status().groups![0]!.term;
@@ -201,11 +205,11 @@ for (
   ] as const
 ) {
   Deno.test(`H20: a ${op} that waits for an entry takes no memory after its deadline, while no disk has room to apply it`, () => {
-    const cluster = ledCluster({ value_bytes_max: 1024, request_timeout_ms: TIMEOUT_MS });
+    const cluster = ledCluster({ ...SMALL_SEGMENT, request_timeout_ms: TIMEOUT_MS });
     const stage = cluster.stage("r1");
-    for (const { disk } of cluster.stages.values()) disk.roomBytes = 1500;
+    for (const { disk } of cluster.stages.values()) disk.roomBytes = 11_000;
     for (let i = 0; i < 10; i++) {
-      stage.put(`k${i}`, "x".repeat(900), "LINEARIZABLE");
+      stage.put(`k${i}`, "x".repeat(7000), "LINEARIZABLE");
       cluster.tick(100);
     }
     const request = (): number =>
