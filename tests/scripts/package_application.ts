@@ -224,7 +224,7 @@ async function visitDuringRestarts(folder: string, cluster: RealCluster): Promis
   const url = `http://127.0.0.1:${listener.addr.port}/`;
   const env = { REPLICAS: cluster.addresses.join(), PORT: String(listener.addr.port) };
   listener.close();
-  await using _service = new Deno.Command("node", { args: ["shop.mjs"], cwd: folder, env }).spawn();
+  await using service = new Deno.Command("node", { args: ["shop.mjs"], cwd: folder, env }).spawn();
   const first = await eventually(() => fetch(url), { withinMs: 60_000, what: "the service answers" });
   const headers = { cookie: first.headers.getSetCookie()[0]!.split(";")[0]! };
   let count = (await first.json()).visits;
@@ -239,6 +239,8 @@ async function visitDuringRestarts(folder: string, cluster: RealCluster): Promis
     await restart;
   }
   await visit();
+  service.kill("SIGTERM");
+  assertEquals((await service.status).code, 0);
 }
 
 async function killAndRestart(cluster: RealCluster, id: string): Promise<void> {

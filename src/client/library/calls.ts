@@ -4,9 +4,11 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
+import { onAbort } from "../abort.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
-import type { Clock } from "../clock.ts";
+import { type Clock, pause } from "../clock.ts";
+import { TICK_MS } from "../patience.ts";
 import { isJoinable } from "./batch.ts";
 import { type Answer, Call, type CallOptions, type Limits, type Need, TIMEOUT_MS_MAX } from "./call.ts";
 import { Dispatcher, type DispatcherOptions } from "./dispatcher.ts";
@@ -36,6 +38,11 @@ export class Calls {
   readonly clock: Clock;
   /** Aborted by `close`. */
   readonly closed: AbortSignal;
+  /** The calls of the program that `drain` waits for. */
+  openCount = 0;
+  readonly #draining = new AbortController();
+  /** Aborted by `drain`. */
+  readonly draining: AbortSignal = this.#draining.signal;
   readonly #caller: Caller;
   readonly #defaults: Limits;
   readonly #closing: AbortController;
@@ -169,6 +176,27 @@ export class Calls {
     for (const byLevel of [...this.#readQueues.values(), ...this.#writeQueues.values()]) {
       for (const queue of byLevel.values()) queue.invariants();
     }
+  }
+
+  /** Lets `drain` wait for this work. */
+  track<T>(work: Promise<T>): Promise<T> {
+    this.openCount++;
+    return work.finally(() => this.openCount--);
+  }
+
+  /** Closes when no call is open, or the limits are reached. Resolves to whether all calls had ended. */
+  async drain({ timeoutMs, signal }: Limits): Promise<boolean> {
+    this.#draining.abort();
+    onAbort(this.closed, onAbort(signal, () => this.close()));
+    onAbort(this.closed, this.clock.after(timeoutMs, () => this.close()));
+    let isIdle = this.openCount === 0;
+    // The pause lets a program release its lock after its last call.
+    do {
+      await pause(this.clock, TICK_MS, this.closed);
+      if (!this.isClosed) isIdle = this.openCount === 0;
+    } while (!isIdle && !this.isClosed);
+    this.close();
+    return isIdle;
   }
 
   /** Ends all calls and closes all connections. */

@@ -51,7 +51,7 @@ export function watchChanges(
 ): AsyncGenerator<Change, void, void> {
   const { onFailure, signal, key, prefix, after } = options;
   const end = new AbortController();
-  onAbort(end.signal, onAbort(signal, () => end.abort()));
+  for (const each of [signal, calls.draining]) onAbort(end.signal, onAbort(each, () => end.abort()));
   // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
   // coordinator changes.
   const { ask, ...ports } = watchPorts(calls.apart());

@@ -27,7 +27,7 @@ import { deletedCount, deletePrefix } from "../delete_prefix.ts";
 import { changeExpiry } from "../expire.ts";
 import { pageLimit } from "../pages.ts";
 import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
-import type { Answer, CallOptions, Need } from "./call.ts";
+import { type Answer, type CallOptions, CLOSED, type Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
@@ -170,6 +170,8 @@ export class KvClient implements AsyncDisposable {
   readonly #defaults: Defaults;
   readonly #session: SessionToken | undefined;
   readonly #source: CallSource;
+  /** Whether this client makes the steps of a call that has begun, which `drain` does not refuse. */
+  #isAdmitted = false;
 
   /** Applications call `connect` instead of this constructor. */
   constructor(calls: Calls, defaults: Defaults, session?: SessionToken) {
@@ -225,15 +227,17 @@ export class KvClient implements AsyncDisposable {
     if ((options as PutOptions | null)?.context !== undefined) {
       refuse("resolve reads its own context; use put");
     }
-    const { value, siblings = [{ value }], context } = await this.#reading("resolve", key, options);
-    if (context === undefined) {
-      refuse("this keyspace has no siblings (siblings = true is not set); use put or cas");
-    }
-    const merged = await merge(siblings.flatMap((sibling) => sibling.value ?? []));
-    const replacing = { ...options, context };
-    return await (merged === null
-      ? this.#delete(key, replacing)
-      : this.#put(undefined, key, merged, replacing));
+    return await this.#whole(async (kv) => {
+      const { value, siblings = [{ value }], context } = await kv.#reading("resolve", key, options);
+      if (context === undefined) {
+        refuse("this keyspace has no siblings (siblings = true is not set); use put or cas");
+      }
+      const merged = await merge(siblings.flatMap((sibling) => sibling.value ?? []));
+      const replacing = { ...options, context };
+      return await (merged === null
+        ? kv.#delete(key, replacing)
+        : kv.#put(undefined, key, merged, replacing));
+    });
   }
 
   /**
@@ -324,13 +328,14 @@ export class KvClient implements AsyncDisposable {
   async batch(operations: readonly Operation[], options: PutOptions = NO_OPTIONS): Promise<BatchResult[]> {
     this.#checked("batch", options);
     const latest = new Map<string, Promise<BatchResult>>();
+    const kv = this.#forSteps();
     return await Promise.all(operations.map((operation) => {
       const { key } = operation;
       const result = latest.get(String(key))?.then(({ error }) =>
         error !== undefined && isTemporary(error.failure)
           ? { key, error: notSentAfter(error) }
-          : this.#carryOut(operation, options)
-      ) ?? this.#carryOut(operation, options);
+          : kv.#carryOut(operation, options)
+      ) ?? kv.#carryOut(operation, options);
       latest.set(String(key), result);
       return result;
     }));
@@ -405,8 +410,9 @@ export class KvClient implements AsyncDisposable {
     options: Omit<KeysOptions, "limit"> = {},
   ): Promise<number> {
     const given = this.#selection("count", prefix, options, ["limit", "key"]);
+    const kv = this.#forSteps();
     const count = (used: KeysOptions): ReturnType<typeof countRange> =>
-      countRange(this.#scanner(used), this.#rangeOf(used));
+      countRange(kv.#scanner(used), this.#rangeOf(used));
     return orThrow((await beginListing("count", prefix, given, count)).answer);
   }
 
@@ -419,15 +425,16 @@ export class KvClient implements AsyncDisposable {
   async deletePrefix(prefix: string, options: ReadOptions = NO_OPTIONS): Promise<number> {
     const refused = ["prefix", "after", "before", "separator", "limit", "key", "context"];
     const { keyspace, level } = this.#rangeOf(this.#checked("deletePrefix", options, refused));
+    const kv = this.#forSteps();
     const deletion = await deletePrefix({
-      send: this.#scanner(options),
+      send: kv.#scanner(options),
       delete: async (key, { session, level: found }) => {
-        const client = session === undefined ? this : this.session(session);
+        const client = session === undefined ? kv : kv.#forSteps(new SessionToken(session));
         const receipt = await client.#delete(
           key,
           level === undefined ? { ...options, level: found } : options,
         );
-        if (client !== this) this.#session?.add(receipt.session);
+        if (client !== kv) this.#session?.add(receipt.session);
         return receipt;
       },
     }, { keyspace, prefix, level });
@@ -512,6 +519,15 @@ export class KvClient implements AsyncDisposable {
     return this.#session?.token;
   }
 
+  /**
+   * Closes gently: refuses new calls, ends watches and waits for locks, lets the calls and releases that have begun
+   * end, and then calls `close`. Resolves to false if `timeout_ms` (by default that of a call) or the signal has cut this
+   * short. It releases no lock: one that is still held is renewed until the end, and then left to expire.
+   */
+  async drain(options: CallOptions = NO_OPTIONS): Promise<boolean> {
+    return await this.#calls.drain(this.#calls.limitsOf(this.#checked("drain", options)));
+  }
+
   /** Closes the connections, also for all clients that share them. A write in flight may still happen, and
    * locks that are held are left to expire. */
   close(): void {
@@ -538,6 +554,23 @@ export class KvClient implements AsyncDisposable {
     const { keyspace = this.#defaults.keyspace } = options as Partial<Defaults>;
     if (keyspace === this.#defaults.keyspace) return options;
     return refuse(`a call cannot choose its keyspace; use kv.keyspace(${show(keyspace)})`)!;
+  }
+
+  #admit(): void {
+    if (!this.#isAdmitted && this.#calls.draining.aborted) throw new QuartetError(CLOSED);
+  }
+
+  /** The client for the steps of a call that begins now. */
+  #forSteps(session: SessionToken | undefined = this.#session): KvClient {
+    const kv = new KvClient(this.#calls, this.#defaults, session);
+    kv.#isAdmitted = this.#isAdmitted || !this.#calls.draining.aborted;
+    return kv;
+  }
+
+  /** Runs a call for which `drain` must also wait between its requests. */
+  #whole<T>(steps: (kv: KvClient) => Promise<T>): Promise<T> {
+    this.#admit();
+    return this.#calls.track(steps(this.#forSteps()));
   }
 
   /** The options of a listing or a watch, from both of its arguments. */
@@ -593,18 +626,16 @@ export class KvClient implements AsyncDisposable {
         `timeout_ms is ${timeout_ms}; allowed: above 0, up to ${DAY_MS}; tryLock does not wait`,
       );
     }
-    return await acquire(this.#leasePlace, name, {
-      ttlMs: leaseTtlMs(ttlMsOf(options)),
-      timeout_ms: timeout_ms && Number(timeout_ms),
-      signal,
-      isTry,
-    });
+    const terms = { ttlMs: leaseTtlMs(ttlMsOf(options)), timeout_ms: timeout_ms && Number(timeout_ms) };
+    return await this.#whole(() => acquire(this.#leasePlace, name, { ...terms, signal, isTry }));
   }
 
   async #lease(method: Method, key: WireKey, value: string, options: IncrementOptions): Promise<RenewedKey> {
     const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(method, options)));
     const lease = new RenewedKey(this.#leasePlace, { key, value, ttlMs, isUnique: false });
-    await lease.begin({ timeout_ms: this.#calls.timeoutOf(options), signal: options.signal });
+    await this.#whole(() =>
+      lease.begin({ timeout_ms: this.#calls.timeoutOf(options), signal: options.signal })
+    );
     return lease;
   }
 
@@ -623,7 +654,8 @@ export class KvClient implements AsyncDisposable {
       return answer;
     };
     const limits = this.#calls.limitsOf(options);
-    return this.#calls.inSteps(limits, { ...this.#source, readsSiblings }, (ask) => steps(inSession(ask)));
+    const source = { ...this.#source, readsSiblings };
+    return this.#whole(() => this.#calls.inSteps(limits, source, (ask) => steps(inSession(ask))));
   }
 
   /** One operation of a batch. */
@@ -686,7 +718,9 @@ export class KvClient implements AsyncDisposable {
   }
 
   #start(request: Request, options: CallOptions, need: Need, settle: (answer: Answer) => void): void {
+    this.#admit();
     this.#calls.start(request, this.#calls.limitsOf(options), need, this.#source, settle);
+    this.#calls.openCount++;
   }
 
   /** The fields that every write has. */
@@ -707,6 +741,7 @@ export class KvClient implements AsyncDisposable {
     resolve: (value: T | Promise<T>) => void,
   ): (answer: Answer) => void {
     return (answer) => {
+      this.#calls.openCount--;
       this.#addToSession(answer);
       try {
         resolve(convert(answer));
@@ -741,8 +776,9 @@ export class KvClient implements AsyncDisposable {
     }
     const { clock } = this.#calls;
     if (left === 0) return;
+    const kv = this.#forSteps();
     const send = (used: KeysOptions, after = used.after): ReturnType<typeof rangePage> =>
-      rangePage(this.#scanner(used), { ...this.#rangeOf(used), keys_only, after, limit: pageLimit(left) });
+      rangePage(kv.#scanner(used), { ...this.#rangeOf(used), keys_only, after, limit: pageLimit(left) });
     const { used, answer } = await beginListing(method, first, given, send);
     for (let page = orThrow(answer);;) {
       const { entries, more, last } = page;
@@ -750,7 +786,12 @@ export class KvClient implements AsyncDisposable {
       left -= count;
       const ahead = more && left > 0 ? send(used, last) : undefined;
       const sinceMs = clock.nowMs();
-      for (let at = 0; at < count; at++) yield entries[at]!;
+      try {
+        if (ahead !== undefined) this.#calls.openCount++;
+        for (let at = 0; at < count; at++) yield entries[at]!;
+      } finally {
+        if (ahead !== undefined) this.#calls.openCount--;
+      }
       if (ahead === undefined) return;
       // After a long pause of the program the early page is stale, and its time limit may have passed.
       const isFresh = clock.nowMs() - sinceMs < AHEAD_MS && !used.signal?.aborted;

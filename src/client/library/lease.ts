@@ -146,7 +146,11 @@ export class RenewedKey implements Lease {
     return undefined;
   }
 
-  async release(): Promise<boolean> {
+  release(): Promise<boolean> {
+    return this.#place.calls.track(this.#release());
+  }
+
+  async #release(): Promise<boolean> {
     if (this.signal.aborted) return false;
     const { calls, keyspace } = this.#place;
     this.#stop("it was released");

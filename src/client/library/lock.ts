@@ -72,7 +72,7 @@ export async function acquire(
   const { isTry, signal, timeout_ms = isTry ? calls.timeoutOf({}) : undefined } = options;
   const wait = new AbortController();
   const stops = [
-    ...[signal, calls.closed].map((each) => onAbort(each, () => wait.abort())),
+    ...[signal, calls.closed, calls.draining].map((each) => onAbort(each, () => wait.abort())),
     timeout_ms === undefined ? () => {} : calls.clock.after(timeout_ms, () => wait.abort()),
   ];
   let cause = "the cluster has not answered, or has no leader";
@@ -104,7 +104,7 @@ export async function acquire(
     if (contender !== undefined && !hasLeft) error.cause = MAY_BE_IN_LINE;
     throw error;
   }
-  if (calls.isClosed) throw new QuartetError(CLOSED);
+  if (calls.isClosed || calls.draining.aborted) throw new QuartetError(CLOSED);
   const held = contender?.isBehind === true && (hasLeft || isTry);
   const message =
     `the lock ${JSON.stringify(name)} was not acquired${held && isTry ? "" : ` within ${timeout_ms} ms`}: ` +
@@ -181,7 +181,7 @@ class Contender {
   async leave(): Promise<boolean> {
     const late = new AbortController();
     const cancel = this.#place.calls.clock.after(LEAVE_MS + this.#writeMs, () => late.abort());
-    const result = await unlessAborted(this.withdraw(), late.signal);
+    const result = await unlessAborted(this.#place.calls.track(this.withdraw()), late.signal);
     cancel();
     return result?.ok === true;
   }

@@ -24,6 +24,7 @@ export const OPTIONS_OF = {
   ],
   keyspace: ["level"],
   session: [],
+  drain: LIMITS,
   get: READ,
   entry: READ,
   read: READ,

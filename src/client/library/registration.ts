@@ -20,6 +20,7 @@ export interface Registration extends AsyncDisposable {
 export class ReturningKey implements Registration {
   readonly key: WireKey;
   readonly #end = new AbortController();
+  readonly #place: LeasePlace;
   readonly #kept: Promise<void>;
   #lease: RenewedKey;
   #refusal: Error | undefined;
@@ -27,6 +28,7 @@ export class ReturningKey implements Registration {
   /** Requires: `first` has begun. */
   constructor(place: LeasePlace, first: RenewedKey) {
     this.key = first.key;
+    this.#place = place;
     this.#lease = first;
     onAbort(this.#end.signal, onAbort(place.calls.closed, () => this.#end.abort()));
     this.#kept = this.#keep(place, first.terms);
@@ -38,8 +40,7 @@ export class ReturningKey implements Registration {
 
   async release(): Promise<boolean> {
     this.#end.abort();
-    await this.#kept;
-    return await this.#lease.release();
+    return await this.#place.calls.track(this.#kept.then(() => this.#lease.release()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
