@@ -78,6 +78,8 @@ export type Request =
     readonly value: string;
     /** The value expires after this time; absent if the value never expires. */
     readonly ttl_ms?: number;
+    /** With `expect`: the expiry time that was read. It overrides `ttl_ms`, which replicas of 0.6.0 use instead. */
+    readonly expires_ms?: number;
     /** In eventual keyspaces: the version from which `value` was read. See `replica/eventual/renewal.ts`. */
     readonly renews?: { readonly stamp: number; readonly origin: string };
     readonly level?: Level;

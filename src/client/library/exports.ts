@@ -20,6 +20,7 @@ export type { WatchOptions, WatchProgress } from "./changes.ts";
 export type { Lease } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";
 export type { Registration } from "./registration.ts";
+export type { Updater } from "./update.ts";
 export { QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";

@@ -37,6 +37,7 @@ import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
 import { isTemporary } from "./retry_policy.ts";
 import { SessionToken } from "./session_token.ts";
+import { type Updater, Updates } from "./update.ts";
 import { watchChanges, type WatchOptions } from "./changes.ts";
 
 /** Options of a read. */
@@ -287,6 +288,37 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
+   * Replaces a value with the result of `change`, and resolves to the key's value after that. `change` gets undefined
+   * for a missing key; it returns null to delete the key, or undefined to leave it alone. It runs again if the key was
+   * written meanwhile, but never after an unknown outcome. The key keeps its expiry time, unless a time to live is
+   * given. Updates of one key in one client take turns. Needs a strong keyspace.
+   */
+  async update(
+    key: WireKey,
+    change: Updater<string>,
+    options: Omit<PutOptions, "context" | "level"> = NO_OPTIONS,
+  ): Promise<string | undefined> {
+    const { timeout_ms, signal } = this.#checked("update", options);
+    const target = { key, ...this.#where(NO_OPTIONS) };
+    const update = { target, change, timeout_ms, signal, ttl_ms: ttlMsOf(options) };
+    return await this.#whole((kv) => Updates.of(kv.#calls).run({ ...update, ask: kv.#ask.bind(kv) }));
+  }
+
+  /** Like `update`, for a value in JSON. Here too null deletes the key; only `putJson` stores a bare null. */
+  async updateJson<T = unknown>(
+    key: WireKey,
+    change: Updater<T>,
+    options: Omit<PutOptions, "context" | "level"> = NO_OPTIONS,
+  ): Promise<T | undefined> {
+    const changeText: Updater<string> = async (text) => {
+      const value = await change(fromJson(key, text));
+      return value === undefined ? undefined : value === null ? null : toJson(value);
+    };
+    const { timeout_ms, signal, ttl, ttl_ms } = this.#checked("updateJson", options);
+    return fromJson(key, await this.update(key, changeText, { timeout_ms, signal, ttl, ttl_ms }));
+  }
+
+  /**
    * Adds `by` to the integer stored at a key, and resolves to the sum. The increment is applied at most once,
    * even if the client retries. Needs a strong keyspace. Throws `RangeError` if the increment was applied, but
    * its sum is not a safe integer; `batch` and `transaction` return any sum, as text.
@@ -459,20 +491,12 @@ export class KvClient implements AsyncDisposable {
 
   /** Reads a value that `putJson` has written; undefined if the key does not exist. */
   async getJson<T = unknown>(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<T | undefined> {
-    const value = await this.#read("getJson", key, options, "value", textOf);
-    if (value === undefined) return undefined;
-    try {
-      return JSON.parse(value);
-    } catch (cause) {
-      throw new TypeError(`the value of key ${JSON.stringify(key)} is not JSON; read it with get`, { cause });
-    }
+    return fromJson(key, await this.#read("getJson", key, options, "value", textOf));
   }
 
   /** Writes a value as JSON. Throws `TypeError` for what JSON would lose, such as NaN, a `Map` or binary data. */
   async putJson(key: WireKey, value: unknown, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
-    const text = JSON.stringify(value, refuseLossy);
-    if (text === undefined) throw new TypeError(`a value of type ${typeof value} cannot be written as JSON`);
-    return await this.#put("putJson", key, text, options);
+    return await this.#put("putJson", key, toJson(value), options);
   }
 
   /** Reads bytes that `putBytes` has written; undefined if the key does not exist. */
@@ -836,6 +860,21 @@ function bytesOf(value: ArrayBufferView | ArrayBuffer): Uint8Array {
   throw new TypeError(
     `putBytes takes a typed array or an ArrayBuffer, not a value of type ${typeNameOf(value)}`,
   );
+}
+
+function fromJson<T>(key: WireKey, value: string | undefined): T | undefined {
+  if (value === undefined) return undefined;
+  try {
+    return JSON.parse(value);
+  } catch (cause) {
+    throw new TypeError(`the value of key ${JSON.stringify(key)} is not JSON; read it with get`, { cause });
+  }
+}
+
+function toJson(value: unknown): string {
+  const text = JSON.stringify(value, refuseLossy);
+  if (text === undefined) throw new TypeError(`a value of type ${typeof value} cannot be written as JSON`);
+  return text;
 }
 
 /** Types whose content `JSON.stringify` drops. */

@@ -37,6 +37,8 @@ export const OPTIONS_OF = {
   delete: [...READ, "context"],
   resolve: [...READ, ...TTL],
   cas: [...READ, ...TTL],
+  update: LEASE,
+  updateJson: LEASE,
   increment: [...READ, ...TTL],
   transaction: READ,
   expire: READ,

@@ -3,6 +3,7 @@ import { utf8Length } from "../../base/bytes.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { LoggedRequest, Once, Operation, Transaction, WireKey } from "../../protocol/request.ts";
 import type { ExpireCommand, Outcome, Proposal, RegisterCommand } from "../../messages/command.ts";
 import type { StrongAsked } from "./asked.ts";
@@ -89,8 +90,10 @@ export function proposalOf(
       return { op: "txn", if: [], then: [increment], else: [], room: COUNTER_ROOM, once };
     }
     default: {
-      const { value, ttl_ms: ttlMs } = request.op === "put" ? request : {};
-      const expires = ttlMs === undefined ? undefined : ttlStartMs() + ttlMs;
+      const { value, ttl_ms: ttlMs, expires_ms } = request.op === "put" ? request : {};
+      const expires = ttlMs === undefined
+        ? undefined
+        : Math.min(expires_ms ?? ttlStartMs() + ttlMs, ttlStartMs() + TTL_MS_MAX);
       return { op: "write", key: keyspace.wireKey(key), value, expires, expect: request.expect, once };
     }
   }

@@ -45,7 +45,7 @@ export class CallOperations {
   readonly briefGets = new Set<Operation>();
   /** Gets that stand for a key in a listing without values, which another of its versions could explain too. */
   readonly listedKeys = new Set<Operation>();
-  /** Increments of existing counters, which keep their time to live. */
+  /** Increments and updates of existing keys, which keep their time to live. */
   readonly increments = new Set<Operation>();
   /** The time to live of each write that has one, in milliseconds. Includes writes that were recorded elsewhere. */
   readonly ttls = new Map<Operation, number>();
@@ -189,7 +189,8 @@ export class CallOperations {
     if (request.op !== "get" && this.#options.keyspace.config.siblings) {
       this.#contexts.set(operation, request.context ?? "");
     }
-    if (request.op === "put" && request.ttl_ms !== undefined) this.ttls.set(operation, request.ttl_ms);
+    if (request.op === "put" && request.expires_ms !== undefined) this.increments.add(operation);
+    else if (request.op === "put" && request.ttl_ms !== undefined) this.ttls.set(operation, request.ttl_ms);
     this.operations.push(operation);
     return operation;
   }

@@ -264,14 +264,17 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   if (typeof value !== "string" || !value.isWellFormed()) {
     return refuseField("value", value, "a well-formed string");
   }
-  const { renews } = input;
+  const { renews, expires_ms } = input;
   if (ttl_ms === undefined && input.ttl === undefined && renews === undefined) {
     return ok({ op, key, value, ...optional });
   }
   if (!isOptional(renews, isDot)) return refuseField("renews", renews, 'the "version" of an earlier answer');
   const dot = renews && { stamp: renews.stamp, origin: renews.origin };
   const ttl = parseTtl(input);
-  return ttl.ok ? ok({ op, key, value, ...present({ ttl_ms: ttl.value, renews: dot }), ...optional }) : ttl;
+  if (!ttl.ok) return ttl;
+  const isKept = expect !== undefined && Number.isSafeInteger(expires_ms) && Number(expires_ms) > 0;
+  const expiry = { ttl_ms: ttl.value, expires_ms: isKept ? Number(expires_ms) : undefined };
+  return ok({ op, key, value, ...present({ ...expiry, renews: dot }), ...optional });
 }
 
 /** Adds the `WriteStamps` to a parsed write. The library sends them with every write, so the write is not copied. */

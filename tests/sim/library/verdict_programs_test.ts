@@ -66,6 +66,15 @@ const STRONG_PROGRAMS: Record<string, Program> = {
       await cluster.advance(EXPIRED_MS);
     }
   },
+  "update of an expiring key": async (kv, cluster) => {
+    const clients = [kv, await cluster.connect()];
+    await kv.put("n", "0", TTL);
+    for (let round = 0; round < 5; round++) {
+      await Promise.all(clients.map((each) => each.updateJson<number>("n", (n = 0) => n + 1)));
+      await cluster.advance(1000);
+    }
+    await kv.update("n", () => null);
+  },
   "reservation": async (kv, cluster) => {
     const then = [{ op: "put", key: "seat", value: "ann", ...TTL }, {
       op: "increment",
