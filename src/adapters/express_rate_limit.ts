@@ -4,6 +4,7 @@ import type { KvClient, OperationResult } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
+import { asOneCall } from "./writes.ts";
 
 /** Where hits are counted. */
 export interface RateLimitStoreOptions {
@@ -59,8 +60,10 @@ export class RateLimitStore {
   /** A failure becomes a warning: express-rate-limit 7 does not catch it, and it would end the process. */
   async decrement(key: string): Promise<void> {
     try {
-      // The hit may have been counted in an earlier window.
-      if (await this.#addIfPresent(key, -1) < 0) await this.#addIfPresent(key, 1);
+      await asOneCall(this.#client, async (client) => {
+        // The hit may have been counted in an earlier window.
+        if (await this.#addIfPresent(client, key, -1) < 0) await this.#addIfPresent(client, key, 1);
+      });
     } catch (error) {
       warn(`RateLimitStore: a hit may still count: ${error}`);
     }
@@ -76,9 +79,9 @@ export class RateLimitStore {
   }
 
   /** A plain increment would create a counter that never expires. */
-  async #addIfPresent(name: string, by: number): Promise<number> {
+  async #addIfPresent(client: KvClient, name: string, by: number): Promise<number> {
     const key = this.prefix + name;
-    const { results } = await this.#client.transaction({
+    const { results } = await client.transaction({
       if: [{ key, exists: true }],
       then: [{ op: "increment", key, by }],
     });

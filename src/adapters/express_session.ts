@@ -3,7 +3,7 @@ import type { Entry, KvClient } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
-import { overwrite, writeIfPresent } from "./writes.ts";
+import { asOneCall, overwrite, writeIfPresent } from "./writes.ts";
 
 /** Where sessions are kept. */
 export interface SessionStoreOptions {
@@ -80,7 +80,7 @@ export function createSessionStore<Store extends object>(
   }
 
   /** Unlike a put, `expire` does not undo what other requests have saved, or bring back a destroyed session. */
-  async function touch(id: string, data: Session): Promise<void> {
+  async function touch(client: KvClient, id: string, data: Session): Promise<void> {
     const key = prefix + id;
     const ms = clampTtl(leftMs(data));
     await client.expire(key, ms).catch(async (error) => {
@@ -103,7 +103,8 @@ export function createSessionStore<Store extends object>(
     createSession,
     get: (id: string, done: Callback<unknown>) => call(load(id), done),
     set: (id: string, data: Session, done?: Callback) => call(save(id, data), done),
-    touch: (id: string, data: Session, done?: Callback) => call(touch(id, data), done),
+    touch: (id: string, data: Session, done?: Callback) =>
+      call(asOneCall(client, (client) => touch(client, id, data)), done),
     destroy: (id: string, done?: Callback) => call(client.delete(prefix + id).then(() => {}), done),
     all: (done: Callback<Session[]>) => call(all(), done),
     length: (done: Callback<number>) => call(client.count(prefix), done),

@@ -10,7 +10,7 @@ import { warn } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
 import { KeyvOwnership, withoutMark } from "./keyv_ownership.ts";
 import { clampTtl, requireOptions } from "./options.ts";
-import { deleteMatching, overwrite, writeIfPresent } from "./writes.ts";
+import { asOneCall, deleteMatching, overwrite, writeIfPresent } from "./writes.ts";
 
 const SHARED = "two instances of Keyv with different namespaces share a store; give each its own KeyvStore";
 const KEYS_LEFT =
@@ -131,10 +131,14 @@ export class KeyvStore {
     }
     // Keyv 6 calls this only without a namespace. It clears a namespace through the iterator.
     this.#keyv6.onCall("");
-    const leftCount = await deleteMatching(
+    const leftCount = await asOneCall(
       this.#client,
-      folder,
-      ({ key, value }) => this.#keyv6.isPlain(key.slice(folder.length), value),
+      (client) =>
+        deleteMatching(
+          client,
+          folder,
+          ({ key, value }) => this.#keyv6.isPlain(key.slice(folder.length), value),
+        ),
     );
     if (leftCount > 0 && this.#shouldWarn) {
       this.#shouldWarn = false;

@@ -1,4 +1,4 @@
-/** What the adapters share. They use only the public methods of a client, which may come from another copy of the package. @module */
+/** What the adapters share. They need only the public methods of a client, which may come from another copy of the package. @module */
 import type { KvClient } from "../client/library/exports.ts";
 import { unknownField } from "../protocol/fields.ts";
 import { TTL_MS_MAX } from "../protocol/limits.ts";

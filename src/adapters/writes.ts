@@ -7,6 +7,11 @@ const eventual = new WeakSet<KvClient>();
 /** The number of deletes that `deleteMatching` sends at a time. */
 const DELETES_MAX = 256;
 
+/** Runs steps that a `drain` lets end once they have begun. Clients before 0.7.0 have no `drain`. */
+export function asOneCall<T>(client: KvClient, steps: (client: KvClient) => Promise<T>): Promise<T> {
+  return Reflect.get(client, Symbol.for("quartet.asOneCall"))?.call(client, steps) ?? steps(client);
+}
+
 /** A put that also replaces siblings. Otherwise each put would add one, until the key refuses all writes. */
 export async function overwrite(
   client: KvClient,
@@ -14,30 +19,34 @@ export async function overwrite(
   value: string,
   ttl_ms?: number,
 ): Promise<void> {
-  const { beside } = await client.put(key, value, { ttl_ms });
-  if (beside) await client.resolve(key, ([newest]) => newest === undefined ? null : value, { ttl_ms });
+  await asOneCall(client, async (client) => {
+    const { beside } = await client.put(key, value, { ttl_ms });
+    if (beside) await client.resolve(key, ([newest]) => newest === undefined ? null : value, { ttl_ms });
+  });
 }
 
 /** Carries out a write if its key exists, and resolves to whether it did. Only in a strong keyspace is that atomic. */
 export async function writeIfPresent(
-  client: KvClient,
+  owner: KvClient,
   write: { op: "delete"; key: string } | { op: "put"; key: string; value: string; ttl_ms: number },
 ): Promise<boolean> {
   const { key } = write;
-  if (!eventual.has(client)) {
-    try {
-      return (await client.transaction({ if: [{ key, exists: true }], then: [write] })).succeeded;
-    } catch (error) {
-      if ((error as QuartetError).code !== "malformed_request") throw error;
+  return await asOneCall(owner, async (client) => {
+    if (!eventual.has(owner)) {
+      try {
+        return (await client.transaction({ if: [{ key, exists: true }], then: [write] })).succeeded;
+      } catch (error) {
+        if ((error as QuartetError).code !== "malformed_request") throw error;
+      }
     }
-  }
-  const { value, context } = await client.read(key);
-  // A read may miss the latest put, so a delete is sent in any case.
-  if (write.op === "delete") await client.delete(key);
-  else if (value !== undefined) await client.put(key, write.value, { context, ttl_ms: write.ttl_ms });
-  // The key and the value are valid, so the transaction was refused because of the keyspace.
-  eventual.add(client);
-  return value !== undefined;
+    const { value, context } = await client.read(key);
+    // A read may miss the latest put, so a delete is sent in any case.
+    if (write.op === "delete") await client.delete(key);
+    else if (value !== undefined) await client.put(key, write.value, { context, ttl_ms: write.ttl_ms });
+    // The key and the value are valid, so the transaction was refused because of the keyspace.
+    eventual.add(owner);
+    return value !== undefined;
+  });
 }
 
 /**

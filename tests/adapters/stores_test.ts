@@ -146,3 +146,28 @@ Deno.test("In an outage, a decrement and a reset warn, a get tells Keyv 5, and t
     /^RateLimitStore: a hit may still count: .*\nRateLimitStore: .*reset.*\nsession store: .*$/,
   );
 });
+
+Deno.test("A drain lets the calls of the stores end with all their steps", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "carts" });
+  const call = sessionsIn(client);
+  const cache = new KeyvStore({ client });
+  const cache6 = new KeyvStore({ client, prefix: "six/" });
+  void cache6.capabilities;
+  const limiter = new RateLimitStore({ client: client.keyspace("ledger") });
+  await Promise.all([cache.set("a", "1"), cache.set("b", "1"), cache6.set("c", "1"), call("set", "s", {})]);
+  for (const value of ["{}", "{ }"]) await client.put("session/t", value);
+  await client.keyspace("ledger").put("rate/ann", "0");
+  const results = await Promise.allSettled([
+    call("set", "s", await call("load", "s")),
+    call("touch", "t", {}),
+    cache.set("a", "2"),
+    cache.delete("b"),
+    cache6.clear(),
+    limiter.decrement("ann"),
+    client.drain(),
+  ]);
+  assertEquals(results.map(({ status }) => status), results.map(() => "fulfilled"));
+  assertEquals(await (await cluster.connect({ keyspace: "ledger" })).get("rate/ann"), "0");
+  await assertRejects(() => cache.set("a", "3"), Error, "closed");
+});

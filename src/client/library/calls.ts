@@ -184,17 +184,22 @@ export class Calls {
     return work.finally(() => this.openCount--);
   }
 
+  /** Precedes a refusal by `drain`. Without it, a program that tries again in a loop would block the event loop. */
+  beforeRefusal(): Promise<void> {
+    return pause(this.clock, 1, this.closed);
+  }
+
   /** Closes when no call is open, or the limits are reached. Resolves to whether all calls had ended. */
   async drain({ timeoutMs, signal }: Limits): Promise<boolean> {
     this.#draining.abort();
+    let isIdle = false;
+    onAbort(this.closed, () => isIdle = this.openCount === 0);
     onAbort(this.closed, onAbort(signal, () => this.close()));
     onAbort(this.closed, this.clock.after(timeoutMs, () => this.close()));
-    let isIdle = this.openCount === 0;
     // The pause lets a program release its lock after its last call.
     do {
       await pause(this.clock, TICK_MS, this.closed);
-      if (!this.isClosed) isIdle = this.openCount === 0;
-    } while (!isIdle && !this.isClosed);
+    } while (this.openCount > 0 && !this.isClosed);
     this.close();
     return isIdle;
   }

@@ -60,7 +60,8 @@ export function watchChanges(
     ...ports,
     onFailure: (failure) => onFailure?.(new QuartetError(failure)),
   }, { keyspace, key, prefix, after, signal: end.signal });
-  const changes = changesOf(batches, batches.next(), options, end);
+  const first = calls.draining.aborted ? calls.beforeRefusal().then(() => batches.next()) : batches.next();
+  const changes = changesOf(batches, first, options, end);
   // A generator takes `return` and `throw` only between two changes, so the wait for the next one is ended first.
   const { return: finish, throw: interrupt } = changes;
   changes.return = (value) => (end.abort(), finish.call(changes, value));

@@ -174,6 +174,17 @@ export class KvClient implements AsyncDisposable {
   /** Whether this client makes the steps of a call that has begun, which `drain` does not refuse. */
   #isAdmitted = false;
 
+  // For `asOneCall` of the adapters, which may come from another copy of the package.
+  static {
+    Reflect.set(
+      this.prototype,
+      Symbol.for("quartet.asOneCall"),
+      function (this: KvClient, steps: never): unknown {
+        return this.#whole(steps);
+      },
+    );
+  }
+
   /** Applications call `connect` instead of this constructor. */
   constructor(calls: Calls, defaults: Defaults, session?: SessionToken) {
     this.#calls = calls;
@@ -461,7 +472,7 @@ export class KvClient implements AsyncDisposable {
     const deletion = await deletePrefix({
       send: kv.#scanner(options),
       delete: async (key, { session, level: found }) => {
-        const client = session === undefined ? kv : kv.#forSteps(new SessionToken(session));
+        const client = session === undefined ? kv : kv.session(session);
         const receipt = await client.#delete(
           key,
           level === undefined ? { ...options, level: found } : options,
@@ -535,7 +546,8 @@ export class KvClient implements AsyncDisposable {
    */
   session(saved = ""): KvClient {
     mergeOptions("session", NO_OPTIONS, arguments[1]);
-    return new KvClient(this.#calls, this.#defaults, new SessionToken(saved));
+    const session = new SessionToken(saved);
+    return this.#isAdmitted ? this.#forSteps(session) : new KvClient(this.#calls, this.#defaults, session);
   }
 
   /** The session as text, which another process can pass to `session`; undefined without a session. */
@@ -580,21 +592,25 @@ export class KvClient implements AsyncDisposable {
     return refuse(`a call cannot choose its keyspace; use kv.keyspace(${show(keyspace)})`)!;
   }
 
-  #admit(): void {
-    if (!this.#isAdmitted && this.#calls.draining.aborted) throw new QuartetError(CLOSED);
+  get #isRefused(): boolean {
+    return !this.#isAdmitted && this.#calls.draining.aborted;
+  }
+
+  async #refusal(): Promise<never> {
+    await this.#calls.beforeRefusal();
+    throw new QuartetError(CLOSED);
   }
 
   /** The client for the steps of a call that begins now. */
   #forSteps(session: SessionToken | undefined = this.#session): KvClient {
     const kv = new KvClient(this.#calls, this.#defaults, session);
-    kv.#isAdmitted = this.#isAdmitted || !this.#calls.draining.aborted;
+    kv.#isAdmitted = !this.#isRefused;
     return kv;
   }
 
   /** Runs a call for which `drain` must also wait between its requests. */
   #whole<T>(steps: (kv: KvClient) => Promise<T>): Promise<T> {
-    this.#admit();
-    return this.#calls.track(steps(this.#forSteps()));
+    return this.#isRefused ? this.#refusal() : this.#calls.track(steps(this.#forSteps()));
   }
 
   /** The options of a listing or a watch, from both of its arguments. */
@@ -617,7 +633,7 @@ export class KvClient implements AsyncDisposable {
       const session = this.#session?.token;
       // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
       const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
-      this.#start(request, options, "answer", this.#settling(receiptIn, resolve));
+      this.#start(request, options, "answer", receiptIn, resolve);
     });
   }
 
@@ -733,16 +749,23 @@ export class KvClient implements AsyncDisposable {
       const { keyspace } = this.#defaults;
       const { level = this.#defaults.level } = this.#checked(method, options);
       const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
-      this.#start(request, options, need, this.#settling(convert, resolve));
+      this.#start(request, options, need, convert, resolve);
     });
   }
 
   #ask(request: Request, options: CallOptions): Promise<Result<Reply, Failure>> {
-    return new Promise((resolve) => this.#start(request, options, "answer", this.#settling(whole, resolve)));
+    return new Promise((resolve) => this.#start(request, options, "answer", whole, resolve));
   }
 
-  #start(request: Request, options: CallOptions, need: Need, settle: (answer: Answer) => void): void {
-    this.#admit();
+  #start<T>(
+    request: Request,
+    options: CallOptions,
+    need: Need,
+    convert: (answer: Answer) => T,
+    resolve: (value: T | Promise<T>) => void,
+  ): void {
+    if (this.#isRefused) return resolve(this.#refusal());
+    const settle = this.#settling(convert, resolve);
     this.#calls.start(request, this.#calls.limitsOf(options), need, this.#source, settle);
     this.#calls.openCount++;
   }

@@ -80,3 +80,24 @@ Deno.test("drain renews a held lock until its time limit, and then closes", asyn
   assert(cluster.nowMs - beginMs < 2100);
   await assertRejects(() => stuck, QuartetError, "closed");
 });
+
+Deno.test("Two drains at once both report that all calls have ended", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger" });
+  const put = kv.put("k", "v");
+  assertEquals(await Promise.all([kv.drain(), kv.keyspace("carts").drain()]), [true, true]);
+  await put;
+});
+
+Deno.test("A loop that repeats a refused call or watch does not keep a drain from ending", async () => {
+  await using cluster = await start();
+  for (const method of ["get", "lock", "watch"] as const) {
+    const kv = await cluster.connect({ keyspace: "ledger" });
+    let isDrained = false;
+    void kv.drain().then((result) => isDrained = result);
+    for (let tries = 0; tries < 1000 && !isDrained; tries++) {
+      await (method === "watch" ? kv.watch("k").next() : kv[method]("k")).catch(() => {});
+    }
+    assert(isDrained, method);
+  }
+});
