@@ -10,6 +10,7 @@ import { aborted, type Answer, type CallOptions, CLOSED } from "./call.ts";
 import type { Calls } from "./calls.ts";
 import { STATUS } from "./coordinator.ts";
 import { QuartetError } from "./quartet_error.ts";
+import { BACKOFF_MS_MAX } from "./retry_policy.ts";
 
 /** Returns the new value, null to delete the key, or undefined to leave it alone. */
 export type Updater<T> = (value: T | undefined) => T | null | void | Promise<T | null | void>;
@@ -21,7 +22,6 @@ interface Update extends CallOptions {
   readonly ask: (request: KeyRequest, options: CallOptions) => Promise<Answer>;
 }
 
-const BACKOFF_MS_MAX = 250;
 const CLOCK_AGE_MS_MAX = 5000;
 const LATE =
   "the update has written nothing in time: the key is busy, or the function or the cluster is slow";
