@@ -556,8 +556,9 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Closes gently: refuses new calls, ends watches and waits for locks, lets the calls and releases that have begun
-   * end, and then calls `close`. Resolves to false if `timeout_ms` (by default that of a call) or the signal has cut this
+   * Refuses new calls, also those made by the function of an update, and ends watches and waits for locks. It lets the
+   * calls and releases that have begun end,
+   * and then calls `close`. Resolves to false if `timeout_ms` (by default that of a call) or the signal has cut this
    * short. It releases no lock: one that is still held is renewed until the end, and then left to expire.
    */
   async drain(options: CallOptions = NO_OPTIONS): Promise<boolean> {

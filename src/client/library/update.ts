@@ -30,7 +30,7 @@ const OF_CLIENT = new WeakMap<Calls, Updates>();
 
 export class Updates {
   readonly #calls: Calls;
-  /** For each key: the end of all its updates, and when one last succeeded, which restarts default time limits. */
+  /** For each key: the end of all its updates, and when one was last served, which restarts default time limits. */
   readonly #lines = new Map<string, { end?: Promise<unknown>; movedMs: number }>();
   /** A replica's wall clock, less the client's monotonic one (NaN if unknown), and when it was asked for. */
   #time = { askedMs: -Infinity, offsetMs: Promise.resolve(0) };
@@ -51,7 +51,10 @@ export class Updates {
     const line = this.#lines.get(name) ?? { movedMs: startMs };
     const leftMs = (): number => Math.max(startMs, isElastic ? line.movedMs : 0) + timeoutMs - clock.nowMs();
     const result = this.#within(update, leftMs, line.end).then(() => this.#repeat(update, leftMs));
-    const end = line.end = Promise.allSettled([line.end, result.then(() => line.movedMs = clock.nowMs())])
+    const onEnded = (outcome: unknown): void => {
+      if (!(outcome instanceof QuartetError)) line.movedMs = clock.nowMs();
+    };
+    const end = line.end = Promise.allSettled([line.end, result.then(onEnded, onEnded)])
       .then((): unknown => line.end === end && this.#lines.delete(name));
     this.#lines.set(name, line);
     return await result;

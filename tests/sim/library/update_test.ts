@@ -64,3 +64,16 @@ Deno.test("A drain lets started updates end, and refuses new ones", async () => 
   await drained;
   assertEquals(await updates, [1, 2, 3]);
 });
+
+Deno.test("Updates wait for as long as the functions of earlier ones throw", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 1,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  const kv = await cluster.connect();
+  const soldOut = (): Promise<never> =>
+    cluster.advance(1000).then(() => Promise.reject(new RangeError("sold out")));
+  await Promise.all(
+    Array.from({ length: 8 }, () => assertRejects(() => kv.update("k", soldOut), RangeError)),
+  );
+});
