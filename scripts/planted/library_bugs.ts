@@ -127,6 +127,16 @@ export const LIBRARY_BUGS = {
       put: "",
     }],
   },
+  update_without_condition: {
+    test: "tests/sim/programs_test.ts",
+    testName: "count with update",
+    changes: [{ file: "client/library/update.ts", find: "...target, expect }", put: "...target }" }],
+  },
+  update_refused_by_drain: {
+    test: "tests/sim/programs_test.ts",
+    testName: "count with update",
+    changes: [{ file: "client/library/kv_client.ts", find: "kv.#ask.bind(kv)", put: "this.#ask.bind(this)" }],
+  },
   unknown_write_sent_again: {
     test: "tests/client/library/kv_client_test.ts",
     testName: "is not repeated after a lost connection",

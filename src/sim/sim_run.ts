@@ -394,6 +394,7 @@ export class SimRun {
     const clients = programs ?? workload;
     clients.start(scenario.steps);
     programs?.startBacklogs(scenario.backlogs ?? []);
+    if (scenario.clients.counters) programs?.startCounting(faultsMs);
     programs?.startStreams(scenario.streams ?? [], faultsMs);
     await world.runUntil(faultsMs);
     nemesis.heal();
@@ -453,13 +454,14 @@ export class SimRun {
 
   #judgeCalls(histories: ReadonlyMap<string, History>): Finding[] {
     if (this.#library === undefined) return [];
-    const { programs: { calls, watched, backlogs, streams }, stored } = this.#library;
+    const { programs: { calls, watched, backlogs, counter, streams }, stored } = this.#library;
     const { scenario, config, configs, nemesis, disturbances } = this;
     return judgeCalls({
       calls,
       watched,
       backlogs,
       streams,
+      counter,
       stored,
       histories,
       scenario,

@@ -210,3 +210,13 @@ Deno.test("About two seeds in five use the library, some of them behind a balanc
   assert(count >= 12 && count <= 20, `${count} of 40`);
   assert(drawn.some(({ balancer }) => balancer));
 });
+
+Deno.test("Programs that count with update and then drain lose no count while replicas freeze", async () => {
+  const { findings } = await runScenario(scenarioOf({
+    cluster: { replicas: 3, keyspace: { counters: { keys: "text", mode: "strong" } } },
+    phases: { faults_ms: 8000, calm_ms: 5000 },
+    clients: { library: true, counters: true },
+    fault: [{ kind: "pause", at_ms: 4000, for_ms: 1500, replicas: ["r1", "r2"] }],
+  }));
+  assertEquals(findings.filter(({ kind }) => kind !== "proves_nothing"), []);
+});

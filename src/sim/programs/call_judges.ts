@@ -28,11 +28,13 @@ const CALL_JUDGES = [
   "progress",
   "healthy",
   "outage",
+  "counters",
 ] as const;
 
 /** The judges of calls that apply to a scenario with programs. */
-export function callJudgesOf({ phases, streams }: Scenario): string[] {
+export function callJudgesOf({ clients, phases, streams }: Scenario): string[] {
   return CALL_JUDGES.filter((judge) => judge !== "healthy" || phases.healthy)
+    .filter((judge) => judge !== "counters" || clients.counters)
     .filter((judge) => judge !== "outage" || streams !== undefined);
 }
 
@@ -42,6 +44,7 @@ export interface JudgedCalls {
   readonly watched: readonly Watched[];
   readonly backlogs: readonly BacklogOutcome[];
   readonly streams: readonly StreamOutcome[];
+  readonly counter: { readonly broken: readonly BrokenPromise[] };
   readonly histories: ReadonlyMap<string, History>;
   readonly stored: StoredWrites;
   readonly scenario: Scenario;
@@ -64,6 +67,7 @@ export function judgeCalls(run: JudgedCalls): Finding[] {
     ...[...byKey.values()].flatMap((ofKey) => judgeKey(ofKey, run)),
     ...findingsOf("watches", watches),
     ...findingsOf("progress", judgeProgress(calls)),
+    ...findingsOf("counters", hasForked(run) ? [] : run.counter.broken),
     ...findingsOf("healthy", judgeHealth(run)),
     ...findingsOf("outage", judgeStreams(run.streams, outageOf(run.scenario))),
   ];

@@ -8,6 +8,8 @@ import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { Backlog, Step, Stream } from "../scenario/scenario.ts";
 import { SimBalancer } from "../world/sim_balancer.ts";
 import { BacklogRun } from "./backlog.ts";
+import { Counter } from "./counters.ts";
+import { failureOf } from "./invoke.ts";
 import { Program, type ProgramOptions, usualLimitMs } from "./program.ts";
 import { StreamRun } from "./stream.ts";
 
@@ -17,7 +19,12 @@ const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
 /** Enough to open a connection. */
 const AT_ONCE_MS = 10;
 
+/** Programs that count are numbered from here. They start in pairs, so that they contend. */
+const FIRST_COUNTING = 500;
+const COUNTING_PAIRS = 10;
+
 export class Programs {
+  readonly counter = new Counter("counters");
   readonly backlogs: BacklogRun[] = [];
   readonly streams: StreamRun[] = [];
   readonly #options: Omit<ProgramOptions, "program">;
@@ -107,12 +114,26 @@ export class Programs {
     }
   }
 
+  startCounting(endMs: number): void {
+    const { world } = this.#options;
+    const random = world.draw("counting");
+    for (let pair = 0; pair < COUNTING_PAIRS; pair++) {
+      world.queue.after(random.between(0, endMs), () => {
+        for (const offset of [1, 2]) {
+          this.#programOf({ client: FIRST_COUNTING + 2 * pair + offset, coordinator: "" })
+            .whenConnected((kv) => this.counter.count(kv, random));
+        }
+      });
+    }
+  }
+
   stop(): void {
     for (const program of this.#programs.values()) program.stop();
   }
 
   /** Lets each program put and then get a key in each of its keyspaces. Requires: all faults have ended. */
   callAgain(): void {
+    if (this.#options.profile.counters) this.#checkCounter();
     const { keyspaces } = this.#options.config();
     for (const [client, own] of groupBy(this.#steps, ({ client }) => client)) {
       const lasts = new Map(own.filter(({ ttlMs }) => ttlMs === 0).map((step) => [step.keyspace, step]));
@@ -130,6 +151,14 @@ export class Programs {
   /** Records the calls that are still in progress. */
   finish(): void {
     for (const { recorder } of this.#programs.values()) recorder.finish();
+  }
+
+  #checkCounter(): void {
+    this.#programOf({ client: FIRST_COUNTING, coordinator: "" }).whenConnected((kv) =>
+      this.counter.check(kv).catch((error) =>
+        this.#options.world.violate("calm_call", `the counter cannot be read: ${failureOf(error).message}`)
+      )
+    );
   }
 
   #expectSuccess(program: Program | undefined, [step, ...rest]: readonly Step[]): void {

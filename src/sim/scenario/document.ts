@@ -177,6 +177,7 @@ const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly stee
     library: FLAG,
     defaultLimits: FLAG,
     failFast: FLAG,
+    counters: FLAG,
     balancer: FLAG,
     idleMs: DURATION,
     batches: FLAG,
@@ -186,7 +187,7 @@ const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly stee
     timeoutMs: 3000,
     backOffMs: 0,
     sessions: false,
-    ...absent("library", "defaultLimits", "failFast", "balancer", "idleMs", "batches", "steers"),
+    ...absent("library", "defaultLimits", "failFast", "counters", "balancer", "idleMs", "batches", "steers"),
   },
 };
 
@@ -439,8 +440,11 @@ function problemIn(scenario: Scenario): string | undefined {
   const declared = new Set(configsOf(scenario).flatMap(({ keyspaces }) => [...keyspaces.keys()]));
   const step = [...steps, ...scenario.backlogs ?? []].find(({ keyspace }) => !declared.has(keyspace));
   if (step) return `[[step]] or [load]: there is no keyspace ${step.keyspace}`;
+  if (scenario.clients.counters && config.value.keyspaces.get("counters")?.mode !== "strong") {
+    return "[clients]: counters = true needs a strong keyspace named counters";
+  }
   const needsLibrary = scenario.clients.balancer || scenario.clients.defaultLimits ||
-    scenario.clients.failFast ||
+    scenario.clients.failFast || scenario.clients.counters ||
     steps.some((each) => CALL_FIELDS.some((name) => each[name]));
   if (needsLibrary && !scenario.clients.library) {
     return "[clients]: the fields for programs need library = true";

@@ -18,7 +18,7 @@ import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
 import { withOutage } from "./draw_outage.ts";
-import { withBusyProgram, withPrograms } from "./draw_programs.ts";
+import { withBusyProgram, withCounters, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
 import { withWander } from "./draw_wander.ts";
@@ -276,6 +276,7 @@ function drawWithOptions(seed: number, given: DrawOptions): Scenario {
   if (hasFounder) return withFounder(plain);
   const stepped = hasExpiry || given.faults ? plain : withClockSteps(plain);
   const scenario = library ? withPrograms(moves || given.faults ? stepped : withSickness(stepped)) : stepped;
+  if (library && isOpen && !moves) return withCounters(scenario);
   return hasExpiry ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
 }
 

@@ -38,6 +38,14 @@ export function withPrograms(scenario: Scenario): Scenario {
   return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
 }
 
+/** Adds programs that count to half of the scenarios. They have a keyspace of their own. */
+export function withCounters(scenario: Scenario): Scenario {
+  const { seed, cluster, clients } = scenario;
+  if (cluster.replicas < 3 || !Random.of(seed, "has counters").chance(500)) return scenario;
+  const keyspace = { ...cluster.keyspace, counters: { keys: "text", replication: 3, mode: "strong" } };
+  return { ...scenario, cluster: { ...cluster, keyspace }, clients: { ...clients, counters: true } };
+}
+
 /** Makes one program busy whenever a replica is cut off, and lets it write a key that needs that replica. */
 export function withBusyProgram(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "busy program");

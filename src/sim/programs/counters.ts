@@ -1,0 +1,64 @@
+/** Short-lived programs that count with `update` and then drain, and the judge of their counters. @module */
+import type { Random } from "../../base/random.ts";
+import type { BrokenPromise } from "../../checker/calls/call.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import { isDefinite } from "../../protocol/failure.ts";
+import { failureOf } from "./invoke.ts";
+
+const KEY = "count";
+
+export class Counter {
+  readonly #keyspace: string;
+  /** What the acknowledged updates have returned. */
+  readonly #sums: number[] = [];
+  /** Updates that are under way, or have an unknown outcome. */
+  #unknownCount = 0;
+  readonly #broken: BrokenPromise[] = [];
+
+  constructor(keyspace: string) {
+    this.#keyspace = keyspace;
+  }
+
+  get broken(): readonly BrokenPromise[] {
+    return this.#broken;
+  }
+
+  /** The whole life of one program. */
+  async count(client: KvClient, random: Random): Promise<void> {
+    const kv = client.keyspace(this.#keyspace);
+    const limit = (): number | undefined => random.chance(250) ? random.pick([10, 50, 300]) : undefined;
+    const updates = Array.from({ length: random.between(1, 5) }, () => this.#add(kv, limit()));
+    if (random.chance(500)) await updates[0];
+    const isDrained = await kv.drain({ timeout_ms: limit() });
+    const cut = (await Promise.all(updates)).find((error) => error?.startsWith("this client"));
+    if (isDrained && cut) this.#report("drain", `a drain has succeeded, but an update failed: ${cut}`);
+  }
+
+  /** Compares the counter with the outcomes of its updates. */
+  async check(client: KvClient): Promise<void> {
+    const least = this.#sums.length;
+    const text = await client.keyspace(this.#keyspace).get(KEY, { level: "LINEARIZABLE" });
+    const [found, most] = [Number(text ?? 0), this.#sums.length + this.#unknownCount];
+    if (found >= least && found <= most) return;
+    this.#report("count", `a counter is ${found} after ${least} to ${most} updates`);
+  }
+
+  /** Resolves to the error message, if there is one. */
+  async #add(kv: KvClient, timeout_ms: number | undefined): Promise<string | undefined> {
+    this.#unknownCount++;
+    try {
+      const sum = (await kv.updateJson<number>(KEY, (count = 0) => count + 1, { timeout_ms }))!;
+      if (this.#sums.includes(sum)) this.#report("count", `two updates have counted to ${sum}`);
+      this.#sums.push(sum);
+      this.#unknownCount--;
+    } catch (error) {
+      const failure = failureOf(error);
+      if (isDefinite(failure)) this.#unknownCount--;
+      return failure.message;
+    }
+  }
+
+  #report(kind: string, sentence: string): void {
+    this.#broken.push({ kind, sentence, keyspace: this.#keyspace, operations: [] });
+  }
+}
