@@ -36,9 +36,9 @@ const SLOW_JOIN_MS = 10_000;
 /** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
 const ADDED_WITHIN_MS = 10_000;
 
-/** Why a replica cannot start. With `mayPass`, a later attempt may succeed. */
+/** Why a replica cannot start. With `isRetryable`, a later attempt may succeed. */
 export interface StartProblem extends Problem {
-  readonly mayPass?: true;
+  readonly isRetryable?: true;
   readonly remedy?: Remedy | undefined;
 }
 
@@ -88,7 +88,7 @@ export async function findStart(
   const stored = isRebuilt ? undefined : await readStored(site);
   const isNew = isRebuilt || !await hasStore(site);
   if (file.isFromEnvironment) {
-    // A configuration that version 0.1.0 has outlived, after a step back to it, is still number 0.
+    // After a downgrade to 0.1.0, prefer `view.json` to configuration 0.
     const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;
     if (view?.ok === false) return fail({ message: view.failure });
     return startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });
@@ -131,14 +131,14 @@ async function findCluster(
           `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers`,
           `if ${id} is being added, start it again when the cluster runs`,
         );
-        return fail({ ...problem, mayPass: true });
+        return fail({ ...problem, isRetryable: true });
       }
       if (members.clock.nowMs() > endMs) {
         const problem = advised(
           `the cluster has no replica ${id}`,
           `add it with quartet client member add ${id} HOST:PORT, and start it again`,
         );
-        return fail({ ...problem, mayPass: true });
+        return fail({ ...problem, isRetryable: true });
       }
       if (isFirst) onWait(ADDED_WITHIN_MS);
       await pause(members.clock, ASK_INTERVAL_MS);

@@ -169,8 +169,8 @@ export class LiveMembers implements LiveView {
         ...(force && { force }),
       });
       if (result.ok) return undefined;
-      const mayPass = current.step !== undefined || ["conflict", "timeout"].includes(result.failure.code);
-      if (!mayPass || this.#clock.nowMs() > endMs) return result;
+      const isRetryable = current.step !== undefined || ["conflict", "timeout"].includes(result.failure.code);
+      if (!isRetryable || this.#clock.nowMs() > endMs) return result;
       await pause(this.#clock, RETRY_MS);
     }
   }

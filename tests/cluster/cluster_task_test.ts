@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
-import { readClusterFile } from "../../src/cli/local/data_directory.ts";
+import { readSupervisorState } from "../../src/cli/local/data_directory.ts";
 import { askSupervisor } from "../../src/cli/local/control.ts";
 import { findProcess, isRunning } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
@@ -66,7 +66,7 @@ class Bench implements AsyncDisposable {
   }
 
   pidOf(id: string): number {
-    const replica = readClusterFile(this.data)?.replicas.find((candidate) => candidate.id === id);
+    const replica = readSupervisorState(this.data)?.replicas.find((candidate) => candidate.id === id);
     if (!replica) throw new Error(`cluster.json names no ${id}`);
     return replica.pid;
   }
@@ -159,7 +159,7 @@ Deno.test("While a cluster runs, a second start and clean are refused", async ()
 Deno.test("Ctrl-C in the terminal stops all replicas once, and their logs are shown until then", async () => {
   await using bench = new Bench();
   const foreground = await bench.foreground();
-  const replicas = readClusterFile(bench.data)!.replicas;
+  const replicas = readSupervisorState(bench.data)!.replicas;
   assertEquals(replicas.map(({ id }) => id), ["r1", "r2"]);
   await bench.expect("restart", "r2");
   await eventually(() => /^r[12] \| .+/m.test(foreground.output), {
@@ -179,7 +179,7 @@ Deno.test("Ctrl-C in the terminal stops all replicas once, and their logs are sh
   await foreground.ended;
   assertStringIncludes(foreground.output, "cluster | r1 stopped, r2 stopped");
   assertEquals(replicas.filter((replica) => isRunning(replica)), []);
-  assertEquals(readClusterFile(bench.data), undefined);
+  assertEquals(readSupervisorState(bench.data), undefined);
 });
 
 Deno.test({
@@ -188,7 +188,7 @@ Deno.test({
     await using bench = new Bench();
     const flags = bench.command([]).slice(3);
     const foreground = await bench.foreground(["task", "cluster", ...flags]);
-    const { replicas } = readClusterFile(bench.data)!;
+    const { replicas } = readSupervisorState(bench.data)!;
     foreground.child.kill("SIGKILL");
     await eventually(() => replicas.every((replica) => !isRunning(replica)), {
       withinMs: 10_000,
@@ -257,14 +257,14 @@ Deno.test("A replica that does not become ready ends the start, and the end of i
     assertStringIncludes(stderr, "the cluster did not start, and all replicas were stopped");
     assertMatch(stderr, /r2 ended with exit code \d+ before it was ready/);
     assertMatch(stderr, / r2 \| .*data\/r2/);
-    assertEquals(readClusterFile(bench.data), undefined);
+    assertEquals(readSupervisorState(bench.data), undefined);
   }
 });
 
 Deno.test("Replicas whose supervisor was killed are found and stopped", async () => {
   await using bench = new Bench();
   await bench.expect("-d");
-  const { supervisor, replicas } = readClusterFile(bench.data)!;
+  const { supervisor, replicas } = readSupervisorState(bench.data)!;
   Deno.kill(supervisor.pid, "SIGKILL");
   await eventually(() => !isRunning(supervisor), { withinMs: 5000, what: "the supervisor has ended" });
   const again = await bench.task("-d");
@@ -315,7 +315,7 @@ Deno.test("An old cluster.json is reported, and a process that reuses its pid is
 Deno.test("The control port requires the token, and only its owner can read cluster.json", async () => {
   await using bench = new Bench();
   await bench.expect("-d");
-  const file = readClusterFile(bench.data)!;
+  const file = readSupervisorState(bench.data)!;
   await assertRejects(() => askSupervisor({ ...file, token: "guess" }, "stop"));
   assertStringIncludes(await askSupervisor(file, "status"), "ready");
   if (Deno.build.os !== "windows") {

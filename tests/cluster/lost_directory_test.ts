@@ -2,7 +2,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
-import { readClusterFile } from "../../src/cli/local/data_directory.ts";
+import { readSupervisorState } from "../../src/cli/local/data_directory.ts";
 import { isRunning } from "../../src/cli/local/os_process.ts";
 import { unless } from "../harness/abilities.ts";
 import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
@@ -31,7 +31,7 @@ Deno.test({
     try {
       const started = await cluster("-d");
       assertEquals(started.code, 0, started.stderr);
-      const { supervisor, replicas } = readClusterFile(data)!;
+      const { supervisor, replicas } = readSupervisorState(data)!;
       const first = await put("kept");
       assertEquals(first.code, 0, first.stderr);
 

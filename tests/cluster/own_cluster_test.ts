@@ -1,7 +1,7 @@
 /** Tests of which cluster a client without a cluster file uses, and of replicas that were started by hand. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { readClusterFile } from "../../src/cli/local/data_directory.ts";
+import { readSupervisorState } from "../../src/cli/local/data_directory.ts";
 import { isRunning } from "../../src/cli/local/os_process.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { unless } from "../harness/abilities.ts";
@@ -86,7 +86,7 @@ Deno.test({
     assertMatch(await putFrom(machine.folder("old/below")), /acked r1 /);
 
     await service.end("SIGTERM");
-    const { supervisor } = readClusterFile(join(forgotten, "quartet-local/data"))!;
+    const { supervisor } = readSupervisorState(join(forgotten, "quartet-local/data"))!;
     Deno.kill(supervisor.pid, "SIGKILL");
     await eventually(() => !isRunning(supervisor), { withinMs: 10_000, what: "the supervisor has ended" });
     assertMatch(await putFrom(away), /acked r1 /);
@@ -223,7 +223,7 @@ Deno.test({
     await run("-d");
     await run("kill", "r2");
     await startByHand();
-    const { supervisor } = readClusterFile(join(here, "quartet-local/data"))!;
+    const { supervisor } = readSupervisorState(join(here, "quartet-local/data"))!;
     Deno.kill(supervisor.pid, "SIGKILL");
     await eventually(() => !isRunning(supervisor), { withinMs: 10_000, what: "the supervisor has ended" });
     // This process has the lock file open too, and is no replica.

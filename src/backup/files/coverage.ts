@@ -98,8 +98,10 @@ export async function* newerThan(
 type Snapshot = Saved & { readonly beganMs: number };
 
 /**
- * Whether an entry of `own` is the later one, if `last` lacks it or has another value, `old`. `last` has the writes up to
- * `untilMs`. An index falls with `--accept-loss`, and begins again in a new cluster, so it decides only where the times do not.
+ * Whether an entry of `own` is newer than the base backup's entry, `old`, which may be missing.
+ *
+ * The base backup, `last`, has the writes up to `untilMs`. The log index decides only where the times do not, because
+ * it falls with `--accept-loss`, and begins again in a new cluster.
  */
 function laterThan(
   last: Snapshot & { readonly untilMs: number },

@@ -42,7 +42,7 @@ export interface ClusterSetup extends Launch {
  * The content of `cluster.json`, which later commands use to find the supervisor. The file contains the token
  * for the control port, so only the file's owner may read it.
  */
-export interface ClusterFile {
+export interface SupervisorState {
   readonly supervisor: OsProcess;
   readonly controlPort: number;
   readonly token: string;
@@ -57,9 +57,9 @@ export interface ClusterFile {
 /** The running processes of a cluster, and its `cluster.json`. */
 export interface FoundCluster {
   /** The content of `cluster.json`; undefined if the file does not exist or is not valid. */
-  readonly file?: ClusterFile;
+  readonly file?: SupervisorState;
   readonly supervisor?: OsProcess;
-  readonly replicas: readonly (ClusterFile["replicas"][number] & { readonly isByHand?: true })[];
+  readonly replicas: readonly (SupervisorState["replicas"][number] & { readonly isByHand?: true })[];
 }
 
 export function replicaDirectories({ config, dataDirectory }: ClusterSetup): string[] {
@@ -76,7 +76,7 @@ export function clusterFilePath(dataDirectory: string): string {
 }
 
 /** Reads `cluster.json`; undefined if the file does not exist or is not valid. */
-export function readClusterFile(dataDirectory: string): ClusterFile | undefined {
+export function readSupervisorState(dataDirectory: string): SupervisorState | undefined {
   try {
     const file = Object(JSON.parse(Deno.readTextFileSync(clusterFilePath(dataDirectory))));
     return file.supervisor && Array.isArray(file.replicas) ? file : undefined;
@@ -99,7 +99,7 @@ export function findCluster(
   dataDirectory: string,
   { isThorough = false, configFile }: { readonly isThorough?: boolean; readonly configFile?: string } = {},
 ): FoundCluster {
-  const stored = readClusterFile(dataDirectory);
+  const stored = readSupervisorState(dataDirectory);
   const file = stored && !isCopy(stored, dataDirectory) ? stored : undefined;
   if (isListingCostly()) {
     const isSupervised = file?.machine === Deno.hostname() && isLocked(join(dataDirectory, SUPERVISOR_LOCK));
@@ -138,9 +138,9 @@ function isLocked(path: string): boolean {
 }
 
 /** Whether the file came with a copy of the directory. It then leads to the processes of the original. */
-function isCopy({ directory, token }: ClusterFile, dataDirectory: string): boolean {
+function isCopy({ directory, token }: SupervisorState, dataDirectory: string): boolean {
   if (directory === undefined || directory === Deno.realPathSync(dataDirectory)) return false;
-  return attempt(() => readClusterFile(directory))?.token === token;
+  return attempt(() => readSupervisorState(directory))?.token === token;
 }
 
 /** Names the replicas whose supervisor has exited or cannot be reached, and the command that stops them. */

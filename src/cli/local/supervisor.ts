@@ -28,10 +28,10 @@ import {
 } from "./by_hand.ts";
 import { type ControlReply, serveControl } from "./control.ts";
 import {
-  type ClusterFile,
   clusterFilePath,
   type ClusterSetup,
-  readClusterFile,
+  readSupervisorState,
+  type SupervisorState,
   TOUCH_MS,
   unknownUserText,
 } from "./data_directory.ts";
@@ -183,7 +183,7 @@ class Supervisor {
     };
     const onLost = ({ id, dataDirectory }: ReplicaProcess): void => {
       // Without `cluster.json`, only `stop` finds this supervisor.
-      const verb = readClusterFile(setup.dataDirectory) ? `restart ${id}` : "stop";
+      const verb = readSupervisorState(setup.dataDirectory) ? `restart ${id}` : "stop";
       const problem = `has lost its data directory ${shortPath(dataDirectory)} and refuses all requests`;
       report(`${id} ${problem}; next: ${clusterCommand} ${verb}`);
     };
@@ -383,7 +383,7 @@ class Supervisor {
 
   #save(): void {
     if (this.#stopped) return;
-    const content: ClusterFile = {
+    const content: SupervisorState = {
       supervisor: this.#process,
       controlPort: this.server.addr.port,
       token: this.#token,

@@ -275,8 +275,8 @@ async function runReplica(
       { onFound, tryAddresses: () => void tryAddresses(addresses), ...startPorts(process, log) },
     );
     if (!prepared.ok) {
-      const { message, mayPass, remedy } = prepared.failure;
-      const exitCode = await refuse(message, mayPass ? EXIT_UNAVAILABLE : EXIT_MISUSE);
+      const { message, isRetryable, remedy } = prepared.failure;
+      const exitCode = await refuse(message, isRetryable ? EXIT_UNAVAILABLE : EXIT_MISUSE);
       for (const line of startLines(remedy && startedBy(remedy, command))) stderr.write(line);
       return exitCode;
     }

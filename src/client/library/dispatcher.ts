@@ -65,7 +65,7 @@ export class Dispatcher {
   readonly #stamps = new WriteStamps();
   readonly #executions: Executions;
   readonly #affinity: LeaderAffinity | undefined;
-  /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
+  /** Send time of the last write ordered by a session. Older replicas need one, because they ignore stamps. */
   #orderedMs = -Infinity;
   /** The peers that the coordinator could not reach at the last heartbeat. */
   #downCount = 0;

@@ -140,7 +140,7 @@ export class RenewedKey implements Lease {
       // A renewal must not wait behind the transactions that have the lease as their condition.
       const result = await this.#write({ if: [this.#guard] }, { ...limits, order: "none" });
       if (result.ok) return this.signal.aborted ? undefined : result.value;
-      if (!mayPass(result.failure)) this.#lose(result.failure.message);
+      if (!isRetryable(result.failure)) this.#lose(result.failure.message);
       await pause(this.#place.calls.clock, RETRY_MS, this.#isDraining ? this.#silence.signal : this.signal);
     }
     return undefined;
@@ -238,6 +238,6 @@ export class RenewedKey implements Lease {
 }
 
 /** Whether a new write may succeed after this failure. */
-export function mayPass(failure: Failure): boolean {
+export function isRetryable(failure: Failure): boolean {
   return isTemporary(failure) || failure.code === "session_expired";
 }

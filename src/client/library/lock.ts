@@ -19,7 +19,7 @@ import { watchKeys } from "../watch.ts";
 import { aborted, type CallOptions, CLOSED } from "./call.ts";
 import type { Calls } from "./calls.ts";
 import { watchPorts } from "./changes.ts";
-import { type Lease, type LeasePlace, type LeaseTerms, mayPass, RenewedKey, transact } from "./lease.ts";
+import { isRetryable, type Lease, type LeasePlace, type LeaseTerms, RenewedKey, transact } from "./lease.ts";
 import { LockLine } from "./lock_line.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { isTemporary } from "./retry_policy.ts";
@@ -87,7 +87,7 @@ export async function acquire(
         if (lock !== undefined) return lock;
       } catch (error) {
         if (wait.signal.aborted) break;
-        if (!(error instanceof QuartetError && (mayPass(error.failure) || error.code === "conflict"))) {
+        if (!(error instanceof QuartetError && (isRetryable(error.failure) || error.code === "conflict"))) {
           throw error;
         }
         cause = error.message;

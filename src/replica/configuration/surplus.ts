@@ -84,7 +84,7 @@ interface SurplusOptions {
   readonly core: Pick<Core, "selfId" | "queue" | "warnings"> & { readonly store: StoreReader };
   readonly leaves: Leaves;
   readonly config: ClusterConfig;
-  /** Absent if this process has already seen the replicas of all its surplus confirm it. */
+  /** Absent if the new owners have confirmed every key since this process started. */
   readonly offers?: Offers | undefined;
   /** Whether the directory has missed the purge, and so has also forgotten what its Raft members did afterwards. */
   readonly isLate?: boolean;

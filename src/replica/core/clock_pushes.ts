@@ -33,7 +33,7 @@ const RESERVE = stampOf(PUSH_RESERVE_MS);
 /** The speed of the limit, as a part of real time. */
 const LIMIT_SPEED = 1 / 2;
 
-/** The limit applies when the front is further ahead of the wall clock than a restart puts it. */
+/** The limit applies when the front is over a second ahead of the wall clock. A restart explains less. */
 const AHEAD = stampOf(1000);
 
 /** `status` reports stamps that are further ahead than an ordinary `after_stamp` puts them. */
@@ -61,7 +61,7 @@ export class ClockPushes {
   readonly #options: ClockPushesOptions;
   /** Undefined until it is first needed. The bucket is full until then. */
   #limit: Dated | undefined;
-  /** The latest time that most wall clocks have shown. Clients compute deadlines from it even if no write has. */
+  /** The latest time that most wall clocks have shown. Deadlines may be this high although no stamp is. */
   #peak: Dated = { stamp: 0, atMs: 0 };
   /** The greatest deadline of a forwarded write that any replica has given up on. */
   #abandoned: Stamp = 0;

@@ -125,8 +125,8 @@ class PeerOffers {
   }
 
   /**
-   * Omits the versions that may have been deleted while this directory was away (HAZARD H14). Why: a replica that no
-   * longer holds the keyspace is not left out, and a holder with new keys or a new directory has no floor to stop them.
+   * Omits the versions that may have been deleted while this directory was away (HAZARD H14). Nothing else would stop
+   * them: the check for missed deletes skips former replicas, and a holder with new keys or a new directory has no floor.
    */
   #undeleted(keyspace: Keyspace, entries: readonly Entry[]): Entry[] {
     const missed = this.#repair.core.collecting.missedUntil(keyspace.name);

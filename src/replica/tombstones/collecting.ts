@@ -94,7 +94,7 @@ export class Collecting {
       spaces.some(({ name, isHeld }) => isHeld && (this.#most.get(name) ?? 0) > kept.lowest);
   }
 
-  /** The stamp up to which the local versions may be deleted ones, because of a missed collection; otherwise 0. */
+  /** Versions up to this stamp may have been deleted elsewhere. It is 0 unless this replica has missed a collection. */
   missedUntil(keyspace: string): Stamp {
     const most = this.#most.get(keyspace) ?? 0;
     return most > this.#options.kept.lowest ? most : 0;

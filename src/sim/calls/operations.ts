@@ -43,7 +43,7 @@ export class CallOperations {
   readonly unchecked = new Set<string>();
   /** Gets whose answers have no receipt, and therefore may not list tombstones and siblings. */
   readonly briefGets = new Set<Operation>();
-  /** Gets that stand for a key in a listing without values, which another of its versions could explain too. */
+  /** Gets inferred from a listing without values. Their version is a guess. */
   readonly listedKeys = new Set<Operation>();
   /** Increments and updates of existing keys, which keep their time to live. */
   readonly increments = new Set<Operation>();

@@ -138,7 +138,7 @@ export class Machine implements Supervisor {
     this.#lab.spawn(
       this.#start(turn).catch((error) => {
         if (!(error instanceof SimDiskError || error instanceof DiskFullError)) throw error;
-        if (turn === this.#turn) this.#fail({ message: error.message, mayPass: true });
+        if (turn === this.#turn) this.#fail({ message: error.message, isRetryable: true });
       }),
     );
   }
@@ -207,7 +207,7 @@ export class Machine implements Supervisor {
 
   onExit(cause: "failure" | "restart" | "leave", flags: StartFlags = {}): void {
     if (cause === "restart") return this.#lab.spawn(this.#restart(this.#turn, flags));
-    if (cause === "failure") return this.#fail({ message: "the store cannot be opened", mayPass: true });
+    if (cause === "failure") return this.#fail({ message: "the store cannot be opened", isRetryable: true });
     if (!this.file.isFromEnvironment) return;
     this.#setAside("has left the cluster");
     const joined = { number: 0, value: { content: this.#lab.viewOf(this, [this]).content } };
@@ -292,7 +292,9 @@ export class Machine implements Supervisor {
     const turn = this.#turn;
     this.#lab.world.trace(`${this.id} exits: ${refusal.message}`);
     this.refusal = refusal;
-    if (refusal.mayPass) this.#lab.world.queue.after(RESTART_MS, () => turn === this.#turn && this.start());
+    if (refusal.isRetryable) {
+      this.#lab.world.queue.after(RESTART_MS, () => turn === this.#turn && this.start());
+    }
   }
 
   /** `--rebuild` is a person's order, but only once, and the product promises that other replicas have the keys. */
