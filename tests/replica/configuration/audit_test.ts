@@ -68,6 +68,15 @@ for (const [name, [from, to]] of Object.entries(MOVES)) {
   });
 }
 
+Deno.test("H36: a member that leaves hands over all its keys, even if their values fill many pages", () => {
+  const [from, to] = MOVES["a member leaves"];
+  const changing = new ChangingCluster(from);
+  const value = "a".repeat(30_000);
+  for (const key of KEPT) changing.ask("r1", { op: "put", key, value, level: "ALL" });
+  blind(changing).change(to);
+  assertEquals(missing(changing), []);
+});
+
 Deno.test("H36: the audit counts the keys that it had to send, and sends none after a good move", () => {
   const [from, to] = MOVES["the keys get more copies"];
   const [good, bad] = [collected(from), blind(collected(from))];
