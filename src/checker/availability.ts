@@ -13,8 +13,11 @@ import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import type { Judgement, Violation } from "./verdict.ts";
 
-/** Errors that can occur when too few replicas are live. Other errors, such as a full disk, are allowed. */
-const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
+/**
+ * The errors that must not occur while enough replicas are live. Our other codes report an answer, a mistake of the
+ * client or a limit, such as a full disk. Unknown codes are allowed, because a history may come from another store.
+ */
+const UNEXCUSED = ["unavailable", "no_leader", "timeout", "connection_lost", "internal", "corrupt"];
 
 /** Reports failed requests, slow requests and possibly stale answers despite enough live replicas. */
 export function judgeAvailability(
@@ -69,6 +72,6 @@ function problemOf({ outcome, code, invokedMs, endedMs }: Operation, deadlineMs:
       ? `, taking ${tookMs.toFixed(1)} ms instead of at most ${deadlineMs} ms`
       : undefined;
   }
-  const isUnreachable = code === undefined ? outcome === "info" : UNREACHABLE.includes(code);
-  return isUnreachable ? "" : undefined;
+  const isViolation = code === undefined ? outcome === "info" : UNEXCUSED.includes(code);
+  return isViolation ? "" : undefined;
 }
