@@ -6,6 +6,9 @@ import { type ClusterTable, membersOf, memberTables, votersOf } from "../../conf
 import { parseClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Change } from "../../placement/changes.ts";
+import { lossOf } from "../../placement/dropped.ts";
+import { kindOf } from "../../placement/key_kinds.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 import type { ConfigurationWatch } from "../configuration_watch.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
@@ -129,7 +132,7 @@ export class Moves {
         }
         if (result.ok || refusal && !change.gone?.length) return void (this.#open = undefined);
         // A lost machine must be removed, even if a move has to end first, or a keyspace cannot be created.
-        const next = this.#open = refusal ? withoutRefused(change, refusal.message) : change;
+        const next = this.#open = refusal ? withoutBlocked(change, value) : change;
         this.#world.queue.after(RETRY_MS, () => this.#ask(next));
       },
     });
@@ -137,9 +140,15 @@ export class Moves {
   }
 }
 
-/** The change without the keyspaces that a refusal names, because their old data is in the way. */
-function withoutRefused(change: Change, message: string): Change {
-  const tables = Object.entries(change.content.keyspace as ClusterTable);
-  const keyspace = Object.fromEntries(tables.filter(([name]) => !message.includes(`keyspace "${name}"`)));
+/** The change without the dropped keyspaces whose old data is being purged, is of another kind, or is incomplete. */
+function withoutBlocked(change: Change, agreed: Agreed): Change {
+  const next = parseClusterConfig(change.content);
+  if (!next.ok) return change;
+  const keyspace = { ...change.content.keyspace as ClusterTable };
+  for (const [name, { kind, purge }] of Object.entries(agreed.dropped ?? {})) {
+    const wanted = next.value.keyspaces.get(name);
+    if (wanted === undefined) continue;
+    if (purge || kindOf(wanted) !== kind || lossOf(agreed, wanted) !== undefined) delete keyspace[name];
+  }
   return { ...change, content: { ...change.content, keyspace } };
 }
