@@ -105,3 +105,28 @@ Deno.test("The operator forces a change if a lost machine and a wiped replica le
   assertEquals(run.nemesis.diskLosses.map(({ replica }) => replica), ["r4", "r3"]);
   assertEquals(findings.map(({ sentence }) => sentence), []);
 });
+
+Deno.test("The operator removes a lost machine although the same change cannot create a keyspace again", async () => {
+  const [main, other] = [{ replication: 3 }, { replication: 3, keys: "text" }];
+  const scenario = parseScenario({
+    name: "blocked",
+    seed: 1,
+    phases: { faults_ms: 6000 },
+    cluster: { replicas: 4, keyspace: { main, other } },
+    change: [
+      { keyspace: { other: false } },
+      { members: ["r1", "r2", "r3"], keyspace: { other: { ...other, keys: "byte" } } },
+    ],
+    fault: [
+      { kind: "move", change: 1, at_ms: 2500 },
+      { kind: "move", change: 2, at_ms: 4000, replicas: ["r4"] },
+    ],
+    step: [{ at_ms: 2000, client: 1, op: "put", key: 7, value: "a" }],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const run = new SimRun(scenario.value, {});
+  const { findings } = await run.run();
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+  const { members, keyspaces } = run.replicas[0]!.config;
+  assertEquals([members.length, [...keyspaces.keys()]], [3, ["main"]]);
+});
