@@ -52,7 +52,7 @@ export class StreamRun implements StreamOutcome {
     try {
       if (op === "put") await kv.put(key, String(this.calls.length).padEnd(valueChars, "."), { level });
       else if (op === "get") await kv.get(key, { level });
-      else await Array.fromAsync(kv.scan(key, { level }));
+      else for await (const _ of kv.scan(key, { level }));
     } catch (error) {
       call.error = failureOf(error).message;
     }
