@@ -21,7 +21,7 @@ export const LIBRARY_BUGS = {
   },
   new_route_not_reported: {
     test: ORDER_TEST,
-    testName: "reads its put at ONE",
+    testName: "a full disk has made it switch",
     changes: [{ file: "client/library/coordinator.ts", find: "if (!isFirst) this.#onSwitch();", put: "" }],
   },
   write_without_after_stamp: {

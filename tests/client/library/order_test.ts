@@ -108,6 +108,17 @@ story(
   },
 );
 
+story("After a full disk has made it switch, a client reads its own put", async (cluster, kv, used) => {
+  cluster.partition([used]);
+  await kv.put("k", "first", { level: "ONE" });
+  cluster.fault({ kind: "full_disk", replicas: [used] });
+  const large = "v".repeat(500_000);
+  const isStoredThere = (): Promise<boolean> =>
+    kv.put("other", large, { level: "ONE" }).then(({ coordinator }) => coordinator === used, () => false);
+  while (await isStoredThere());
+  assertEquals(await kv.get("k", { level: "ONE" }), "first");
+});
+
 Deno.test("After its replica has died, a client reads its own put at ONE through either other replica", async () => {
   for (const index of [0, 1]) {
     await using cluster = await SimCluster.start({ replicas: 3, keyspace: { main: { keys: "text" } } });
