@@ -153,3 +153,26 @@ Deno.test("H37: after timeout_now a leader has no lease for the rest of its term
   assertMatch(run("settle; transfer r1 r2; drop; lead r1 600; read r1 x; settle"), /r1 answers read x/);
   assertEquals(run("lease r1"), "r1 has no lease");
 });
+
+Deno.test("H37: a follower obeys timeout_now only from its leader, and only in the present term", () => {
+  const roleAfter = (from: string, term: number): string => {
+    const { raft } = Follower.bound();
+    // r1 was elected again, and may have a lease in its new term.
+    const heartbeat = { term: 2, previous_index: 0, previous_term: 0, entries: [], commit: 0, round: 0 };
+    raft.receive(1, "r1", { kind: "append", ...heartbeat });
+    raft.receive(2, from, { kind: "timeout_now", term });
+    return raft.role;
+  };
+  assertEquals(roleAfter("r1", 1), "follower");
+  assertEquals(roleAfter("r3", 2), "follower");
+  assertEquals(roleAfter("r1", 2), "candidate");
+});
+
+Deno.test("After a handover the new leader names itself as the leader", () => {
+  const follower = Follower.bound();
+  const { raft } = follower;
+  raft.receive(1, "r1", { kind: "timeout_now", term: 1 });
+  follower.sent();
+  raft.receive(2, "r3", { kind: "vote", term: 2, granted: true });
+  assertEquals([raft.role, raft.leader], ["leader", "r2"]);
+});

@@ -1,6 +1,6 @@
 /** Tests of the storage hazards in `src/README.md`. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Merge } from "../../src/ports.ts";
+import { DiskFullError, type Merge } from "../../src/ports.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
 import { readManifest, writeManifest } from "../../src/storage/manifest.ts";
 import { appendMerge, SEGMENT_BYTES, StoreUnderTest, write } from "./tested_store.ts";
@@ -93,6 +93,16 @@ Deno.test("H3: an unsealed last frame with a flipped bit is dropped and reported
     assertEquals(store.said.length, 1, `flip at ${offset}`);
     assert(store.said[0]!.startsWith("warn:") && store.said[0]!.includes(`file=${log} offset=${begin}`));
   }
+});
+
+Deno.test("H3: a dropped frame is also reported if it is the first of its segment", async () => {
+  const store = await StoreUnderTest.opened({ memoryBytes: 1024 * 1024 });
+  for (const name of ["a", "b"]) await store.put(name, "x".repeat(3000));
+  store.disk.kill();
+  store.disk.flipBit("log-2", 100, 1);
+  await store.open();
+  assertEquals(store.all().map(([name]) => name), ["a"]);
+  assert(store.said[0]?.includes("file=log-2 offset=8"), String(store.said));
 });
 
 Deno.test("H3: after the log was sealed, the same flipped bit is corruption", async () => {
@@ -401,4 +411,20 @@ Deno.test("H29: with a manifest that lacks the size, a segment shorter than the 
   store.disk.kill();
   store.disk.truncate(`log-${store.logs().at(-2)}`, 512);
   assertEquals(await startOf(store, keyCount), "refused");
+});
+
+Deno.test("H29: a start without room for its manifest keeps the segments that the old one needs", async () => {
+  const { store, keyCount } = await withLongLog();
+  store.disk.kill();
+  const { disk, time } = store;
+  // Without `last`, as in old directories, only their frames show which segments are needed.
+  const manifest = (await time.finish(readManifest(disk, disk.names())))!;
+  await time.finish(writeManifest(disk, { ...manifest, last: undefined, size: undefined }));
+  const open = disk.open.bind(disk);
+  disk.open = (name) => name === "manifest.tmp" ? Promise.reject(new DiskFullError("no room")) : open(name);
+  const error = await store.open().catch((cause: unknown) => cause);
+  assert(error instanceof DiskFullError, String(error));
+  disk.open = open;
+  disk.kill();
+  assertEquals(await startOf(store, keyCount), "whole");
 });

@@ -113,6 +113,37 @@ Deno.test("a damaged table loses only its damaged blocks, and no older value com
   assert(lostCount > 40 && wholeCount > 0, `${lostCount} keys lost, ${wholeCount} tables without a loss`);
 });
 
+/** A stopped store with one table of several blocks. Each key is the direct successor of the one before. */
+async function withAdjacentKeys(): Promise<{ store: StoreUnderTest; file: string; names: string[] }> {
+  const store = await StoreUnderTest.opened({ segmentBytes: 64 * 1024, memoryBytes: 1024 * 1024 });
+  const names = Array.from({ length: 30 }, (_, i) => "k" + "\0".repeat(i));
+  await store.apply(...names.map((name) => write(name, "x".repeat(1000))));
+  await store.powerCut();
+  await store.close();
+  return { store, file: tablesOf(store)[0]![0]!, names };
+}
+
+Deno.test("the lost range of a damaged block has no key of another block", async () => {
+  const { store, file, names } = await withAdjacentKeys();
+  store.disk.flipBit(file, Math.floor(store.disk.peek(file).length / 2), 1);
+  const lost: KeyRange[] = [];
+  const copy = await copyOf(store, { damaged: [file], onLost: (all) => (lost.push(...all), []) });
+  await copy.open();
+  assertEquals(lost.length, 1);
+  assertEquals(
+    names.filter((name) => name >= lost[0]!.begin && name < lost[0]!.end),
+    names.filter((name) => copy.get(name) === undefined),
+  );
+});
+
+Deno.test("a table without its footer keeps all blocks, even if their keys are adjacent", async () => {
+  const { store, file, names } = await withAdjacentKeys();
+  store.disk.truncate(file, store.disk.peek(file).length - 1);
+  const copy = await copyOf(store, { damaged: [file], onLost: () => [] });
+  await copy.open();
+  assertEquals(copy.all().map(([name]) => name), names);
+});
+
 Deno.test("a part of a table that the disk cannot read is damage, and only its keys are lost", async () => {
   const { store, versions } = await written(7);
   const file = tablesOf(store).flat().find((table) => store.disk.peek(table).length > 5000)!;

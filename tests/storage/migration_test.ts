@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import type { StoreWrite } from "../../src/ports.ts";
+import { FrameEncoder } from "../../src/storage/log/frame.ts";
 import { MANIFEST, readManifest } from "../../src/storage/manifest.ts";
 import { writeSealed } from "../../src/storage/sealed_file.ts";
 import { writeDirectory } from "./format_1.ts";
@@ -103,4 +104,14 @@ Deno.test("after a start that wrote many tables the first writes do not wait for
   const outcome = store.submit(write("k", "v"));
   while (outcome.result === undefined) await store.time.run(1);
   assert(store.time.nowMs - beginMs < 100, `${store.time.nowMs - beginMs} ms`);
+});
+
+Deno.test("after a clean stop, a log without a tag opens even if an old value in it looks like a frame", async () => {
+  const store = await StoreUnderTest.opened({ entropy: { uint32: () => 0 } });
+  await store.put("a", "kept");
+  await store.close();
+  const leftover = new FrameEncoder().finish({ segment: 1, sequence: 100, syncedUntil: 99 });
+  (await store.disk.open("log-1")).write(leftover, SEGMENT_BYTES / 2);
+  await store.open();
+  assertEquals(store.all(), [["a", "kept"]]);
 });

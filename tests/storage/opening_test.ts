@@ -39,3 +39,14 @@ Deno.test("A store with an entry larger than segment_bytes allows is refused wit
   // The size of the same entry as a hint.
   assertEquals((await fitting.apply(write("large".padEnd(38), "x".repeat(3009))))?.kind, "applied");
 });
+
+Deno.test("A segment of another kind or a later format is refused", async () => {
+  for (const offset of [0, 4]) {
+    const store = await StoreUnderTest.opened();
+    await store.put("k", "v");
+    store.disk.flipBit("log-1", offset, 1);
+    const error = await failureOf(store);
+    assert(error instanceof CorruptionError, String(error));
+    assertEquals([error.file, error.offset], ["log-1", offset]);
+  }
+});

@@ -24,6 +24,7 @@ class Stage {
   log!: RaftLog<Command>;
   saves!: Saves;
   appliedIndex = 0;
+  largestBatchBytes = 0;
   /** Whether the disk becomes full when it has a state. */
   isFullAfterState = false;
   #queue!: EffectQueue;
@@ -65,6 +66,8 @@ class Stage {
     for (let effects = this.#queue.take(); effects.length > 0; effects = this.#queue.take()) {
       for (const effect of effects) {
         assert(effect.kind === "store");
+        const bytes = effect.writes.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+        this.largestBatchBytes = Math.max(this.largestBatchBytes, bytes);
         const queue = this.#queue;
         this.disk.apply(effect.writes, (result) => queue.onStored(effect.ticket, result));
       }
@@ -137,6 +140,16 @@ Deno.test("A restart finds the replaced log, and no old entries", () => {
   const expected = stage.entriesTo(4);
   stage.restart();
   assertEquals([stage.log.lastIndex, stage.entriesTo(4)], [4, expected]);
+});
+
+Deno.test("Entries that exceed one batch are stored in several", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 12; i++) stage.append(BATCH_BYTES / 4);
+  stage.save();
+  assert(stage.largestBatchBytes <= BATCH_BYTES, `a batch of ${stage.largestBatchBytes} bytes`);
+  const expected = stage.entriesTo(12);
+  stage.restart();
+  assertEquals(stage.entriesTo(12), expected);
 });
 
 Deno.test("Entries after a gap that a full disk left are not in the log after a restart", () => {
