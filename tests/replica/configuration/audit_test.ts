@@ -69,12 +69,19 @@ for (const [name, [from, to]] of Object.entries(MOVES)) {
 }
 
 Deno.test("H36: a member that leaves hands over all its keys, even if their values fill many pages", () => {
-  const [from, to] = MOVES["a member leaves"];
+  const [from, to] = [ring("r1 r2", 1, { partitioner: "all" }), ring("r2", 1, { partitioner: "all" })];
   const changing = new ChangingCluster(from);
-  const value = "a".repeat(30_000);
+  // Together they also exceed the 2 MiB that the audit reads at a time.
+  const value = "a".repeat(75_000);
   for (const key of KEPT) changing.ask("r1", { op: "put", key, value, level: "ALL" });
+  let offeredCount = 0;
+  changing.isCarried = ({ message }) => {
+    if (message.type === "list" && message.offer) offeredCount += message.digests.length;
+    assert(offeredCount <= 2 * KEPT.length, "the audit offers the same keys again and again");
+    return true;
+  };
   blind(changing).change(to);
-  assertEquals(missing(changing), []);
+  assertEquals(KEPT.filter((key) => !holders(changing, key).includes("r2")), []);
 });
 
 Deno.test("H36: the audit counts the keys that it had to send, and sends none after a good move", () => {

@@ -111,6 +111,13 @@ Deno.test("An empty second cluster joins the first one without a vote, and fetch
   assert(alone.learn(FOREIGN).status().recovering);
 });
 
+Deno.test("A lone replica stores no floors of its own while it joins another cluster on a slow disk", () => {
+  const r1 = founder(table("r1")).restarted();
+  r1.disk.isHeld = true;
+  r1.learn(FOREIGN).after(300).mended();
+  assertEquals([r1.after(0).state, r1.disk.entries.has(FLOORS_KEY)], ["filling", false]);
+});
+
 Deno.test("A second cluster with data stops serving and changing when the first one turns up", () => {
   const r1 = founder().learn(known(1)).withKey().hear("r2", LOST, { identity: "other" }).learn(FOREIGN);
   assertEquals([r1.chosen, r1.status().ready, change(r1)], [known(1), false, "unavailable definite"]);

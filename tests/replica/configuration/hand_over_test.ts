@@ -8,6 +8,13 @@ import { known, MemberStage, STRONG, table, WENT_BACK } from "../../harness/memb
 const { founder } = MemberStage;
 const DRAINED = { drained: true } as const;
 const MOVED = { moved: ["main"] };
+const PURGED = {
+  partitioner: "all",
+  replication: 3,
+  on: ["r1", "r2", "r3"],
+  kind: "eventual",
+  purge: true,
+} as const;
 
 /** r3 begins no comparisons, because it has the greatest id. It loses the key 7 in a move to `TWO`. */
 const R3 = { id: "r3" };
@@ -88,6 +95,12 @@ Deno.test("Without a file, a move waits for a silent member only if it joins, or
   assert(waits(ALL, TWO, {}), "with a file it always waits");
 });
 
+Deno.test("H26: without a file, a move still waits for every live member", () => {
+  const r3 = handingOver(founder(ALL, { ...R3, isFromEnvironment: true }));
+  r3.hear("r1", {}, DRAINED).hear("r2", {}, { ...DRAINED, waits: "busy" });
+  assertEquals(r3.shown.waits_for, "busy");
+});
+
 Deno.test("A purge does not end before the data is deleted", () => {
   const former = table("r1 r2 r3", {}, { carts: { keys: "text" } });
   const r3 = founder(former, R3);
@@ -95,14 +108,7 @@ Deno.test("A purge does not end before the data is deleted", () => {
     r3.plant(`k${key}`, [{ stamp: 1, origin: "r2.e2", value: "a" }], "carts");
   }
   const [key, value] = [...r3.disk.entries].find(([key]) => key.startsWith("d"))!;
-  const carts = {
-    partitioner: "all",
-    replication: 3,
-    on: ["r1", "r2", "r3"],
-    kind: "eventual",
-    purge: true,
-  } as const;
-  r3.learn(known(1, ALL, { former, step: "hand over", dropped: { carts } }));
+  r3.learn(known(1, ALL, { former, step: "hand over", dropped: { carts: PURGED } }));
   // A write was under way when the deletion passed its key.
   r3.disk.plant(key, value);
   // The deletion pauses while a peer has a newer configuration.
@@ -197,4 +203,30 @@ Deno.test("Large values that are given once more follow each other without a new
     }
   }
   assertEquals([1, 2, 3].map((key) => r3.values(key).length), [0, 0, 0]);
+});
+
+Deno.test("H14: a former replica gives away only the versions above a floor that it has missed", () => {
+  const r3 = founder(TWO, R3);
+  for (const key of [4, 5, 6]) r3.plant(key, [{ stamp: key, origin: "r2.e2", value: "a" }]);
+  r3.learn(known(3, table("r1 r2 r3", { replication: 2 }), MOVED));
+  r3.hear("r1 r2", { collection: { layout: "0".repeat(16), promise: 5, floors: { main: 5 } } });
+  const given = confirm(r3, [4, 5, 6]).takeSent("give");
+  assertEquals(given.map(({ message }) => message.entries.map(({ key }) => key)), [[6], [6]]);
+});
+
+Deno.test("A purge deletes one batch at a time, so that it cannot end before a batch has failed", () => {
+  const former = table("r1 r2 r3", {}, { carts: { keys: "text" } });
+  const r3 = founder(former, R3);
+  for (let key = 0; key < 600; key++) {
+    r3.plant(`k${key}`, [{ stamp: 1, origin: "r2.e2", value: "a" }], "carts");
+  }
+  const apply = r3.disk.apply.bind(r3.disk);
+  let pendingCount = 0;
+  r3.disk.apply = (writes, done) => {
+    if (writes[0]?.key.startsWith("d")) pendingCount++;
+    else apply(writes, done);
+  };
+  r3.learn(known(1, ALL, { former, step: "hand over", dropped: { carts: PURGED } }));
+  r3.hear("r1 r2", {}, DRAINED).after(300);
+  assertEquals([pendingCount, r3.shown.waits_for], [1, "r3 deletes the data of carts"]);
 });

@@ -53,6 +53,9 @@ Deno.test("H17: a vote on a change is on disk before it is answered, and is not 
   assertEquals(r1.stored!.vote.promised, { round: 5000, by: "r2" });
   r1.disk.roomBytes = 0;
   assertEquals([ask(r1, prepare(5001)), ask(r1, prepare(5001))], [[], []]);
+  r1.disk.roomBytes = Infinity;
+  r1.tick(600);
+  assertEquals(r1.stored!.vote.promised, { round: 5001, by: "r2" }, "it is stored when there is room");
 });
 
 Deno.test("A malformed configuration is not taken for a known one", () => {

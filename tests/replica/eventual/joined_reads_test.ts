@@ -1,7 +1,12 @@
 /** Gets that travel together, in simulated clusters whose copies differ. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Message } from "../../../src/messages/envelope.ts";
-import { lineBytesMin, READ_MANY_VERSION, SMALL_VALUE_BYTES } from "../../../src/protocol/limits.ts";
+import {
+  lineBytesMin,
+  READ_BYTES_IN_FLIGHT_MAX,
+  READ_MANY_VERSION,
+  SMALL_VALUE_BYTES,
+} from "../../../src/protocol/limits.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -114,4 +119,26 @@ Deno.test("A peer answers by its Merkle leaf only if that is equal, and never fo
   assertEquals(JSON.stringify(copyAtPeer()), "true");
   put("new");
   assertStringIncludes(JSON.stringify(copyAtPeer()), '"value":"new"');
+});
+
+Deno.test("A get_many at ONE is answered if every get compares its copies", () => {
+  const cluster = new StagedCluster({ memberCount: 3, settings: { read_repair_interval_ms: 0 } });
+  const r1 = cluster.stage("r1");
+  const id = r1.request({ op: "get_many", keys: [1, 2], level: "ONE" });
+  cluster.carry();
+  assertEquals(r1.reply(id), { ok: true, value: { kind: "values", values: [null, null] } });
+});
+
+Deno.test("Gets that a peer has refused no longer count towards the bytes in flight", () => {
+  const r1 = new StagedCluster({ memberCount: 2 }).stage("r1");
+  const keys = [...Array(16).keys()];
+  const version = { stamp: 1, origin: "r2.e2", value: "x".repeat(SMALL_VALUE_BYTES - 100) };
+  for (const key of keys) r1.plant(key, [version]);
+  for (let bytes = 0; bytes < READ_BYTES_IN_FLIGHT_MAX; bytes += keys.length * version.value.length) {
+    r1.request({ op: "get_many", keys, level: "ALL" });
+    const { round } = r1.takeSent("read_many")[0]!.message;
+    r1.deliver("r2", { type: "refused", round, code: "unavailable", message: "not now" });
+  }
+  r1.plant(99, [{ ...version, value: version.value.repeat(2) }]);
+  assertEquals(r1.outcome(r1.get(99, "ALL")), "waiting");
 });

@@ -64,6 +64,13 @@ Deno.test("A put after a get through the same coordinator replaces the value tha
   stage.put(8, "mine");
   assertEquals(stage.values(8), ["mine"]);
 
+  // Without read repair, only the answer tells the coordinator of the stamp.
+  const unrepaired = ReplicaStage.whole({ main: { read_repair: "off" } });
+  unrepaired.get(7, "TWO");
+  answer(unrepaired, "r3", asked(unrepaired).round, [ahead]);
+  unrepaired.put(7, "mine");
+  assert(unrepaired.held(7)[0]!.stamp > ahead.stamp);
+
   // A read without comparison takes a separate path.
   const alone = ReplicaStage.whole({ main: { read_repair: "off" } });
   alone.plant(7, [ahead]);

@@ -4,6 +4,7 @@ import type { Receipt } from "../../../src/protocol/reply.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { reaches } from "../../../src/replica/eventual/read_round.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { known, MemberStage, table } from "../../harness/member_stage.ts";
 
 /** r4 has no copies. */
 function start(coordination: string, settings = {}): Promise<SimCluster> {
@@ -23,6 +24,8 @@ async function ask(
 
 Deno.test("With spread a replica or a proxy shows the write that it has acknowledged, and keeps the turns", async () => {
   await using cluster = await start("spread");
+  // r3 always lacks the latest write of another coordinator when its turn comes.
+  cluster.fault({ kind: "slow_disk", replicas: ["r3"], firstMs: 20, lastMs: 20 });
   for (const [through, session] of [["r1", undefined], ["r4", undefined], ["r2", ""]] as const) {
     const turns: string[] = [];
     for (let round = 0; round < 15; round++) {
@@ -103,4 +106,19 @@ Deno.test("A write with the same stamp stands in for a recent write only if it w
     true,
     false,
   ]);
+});
+
+Deno.test("A coordinator that loses a key right after its write waits for a replica that has the write", () => {
+  const [former, content] = [table(), table("r1 r2 r3", { replication: 2 })];
+  const r3 = MemberStage.founder(former, { id: "r3" });
+  r3.learn(known(1, content, { former, step: "copy", joint: true })).hear("r1 r2");
+  const put = r3.put(7, "a", "ONE");
+  r3.ack("r2", r3.takeSent("write").find(({ to }) => to === "r2")!.message.round);
+  assert(r3.reply(put)?.ok);
+  r3.learn(known(2, content, { former, step: "hand over", settled: 1 })).hear("r1 r2");
+  const get = r3.get(7, "ONE");
+  const { round } = r3.takeSent("read")[0]!.message;
+  r3.deliver("r1", { type: "answer", round, versions: [] });
+  r3.deliver("r2", { type: "answer", round, versions: r3.held(7) });
+  assertEquals(r3.outcome(get), "value a answered=r1,r2");
 });

@@ -6,6 +6,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { FloorReport } from "../../../src/messages/heartbeat.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
+import { known, MemberStage, table } from "../../harness/member_stage.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -130,7 +131,10 @@ Deno.test("H14: the lowest position does not rise while a member is dead or reco
     if (change === "away") cluster.crash("r3");
     cluster.tick(2000);
     if (change === "recovering") {
-      cluster.isCarried = ({ from }) => from !== "r3";
+      cluster.isCarried = ({ from, message }) => {
+        if (from === "r3" && "known_epochs" in message) Object.assign(message, { recovering: true });
+        return true;
+      };
       cluster.stage("r1").deliver("r3", heartbeat("r3", { recovering: true }));
     }
     cluster.stage("r1").delete(7, "TWO");
@@ -319,4 +323,33 @@ Deno.test("H14: a put that waits for the disk holds the floors back, and then su
     "written acked=r1,r2,r3 owed=",
   ]);
   assertEquals(cluster.values(9), ["r1=x", "r2=x", "r3=x"]);
+});
+
+Deno.test("H14: a restored directory forgets its floors on disk, so that they refuse no keys after a restart", () => {
+  const r2 = collected();
+  r2.restart({ isRestored: true });
+  r2.tick();
+  r2.restart();
+  r2.tick();
+  r2.meet("r1", { isRecovering: true });
+  assertEquals([answersTo(r2, giveTo("e2")), r2.values(7)], [["given"], ["old"]]);
+});
+
+Deno.test("H14: a new directory adopts the floors later if its disk is full at first", () => {
+  const stage = new ReplicaStage({ memberCount: 2 });
+  stage.tick();
+  stage.linkUp("r2");
+  const promises = [0, Infinity].map((roomBytes) => {
+    stage.disk.roomBytes = roomBytes;
+    stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: reportOf(5) }));
+    return toldBy(stage)?.promise;
+  });
+  assertEquals(promises, [undefined, 5]);
+});
+
+Deno.test("H14: the view changes with the placement, so that earlier passes close no gap", () => {
+  const r1 = MemberStage.founder();
+  const first = toldBy(r1)!.layout;
+  r1.learn(known(1, table("r1 r2 r3", { replication: 2 }), { former: table(), step: "copy" }));
+  assert(toldBy(r1)!.layout !== first);
 });
