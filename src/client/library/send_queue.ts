@@ -215,7 +215,9 @@ export class SendQueue implements CallOwner {
     this.#order.leave(call);
     for (const each of next) {
       if (each.state === "held" && each.isUntried) each.restart(call.answeredMs);
-      each.owner.release(each);
+      // Restarts of time limits pass along the held writes in their order, which a futile release would change.
+      const isStillHeld = this.#order.neighboursOf(each, "before").some(({ state }) => state === "held");
+      if (!isStillHeld) each.owner.release(each);
     }
   }
 

@@ -214,3 +214,18 @@ Deno.test("A write does not overtake a queued get of its key", async () => {
     assertEquals(values.at(-1), "old", keyspace);
   }
 });
+
+Deno.test("In a busy program, a backlog of puts and gets of one key outlasts its timeout_ms", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE, network: { near_ms: 10 } });
+  const kv = await cluster.connect({ keyspace: "main", timeout_ms: 3000 });
+  await kv.put("k", "v");
+  slowDown(cluster, 300);
+  let isOver = false;
+  const calls = times(1000, (index): Promise<unknown> => index % 3 ? kv.put("k", "v") : kv.read("k"));
+  calls.catch(() => {}).then(() => isOver = true);
+  while (!isOver) {
+    cluster.pauseClient(kv, 500);
+    await cluster.advance(510);
+  }
+  await calls;
+});
