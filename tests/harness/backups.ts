@@ -130,7 +130,11 @@ export async function runBackups(
       const expected = [...acknowledged[name]];
       let strikes = 0;
       const copy = await copyOf(job, { keyspace: keyspaceOf(name, KEYSPACES[name], IDS) }, () => {
-        if (strikes < 2 && random.chance(100) && ++strikes) strike();
+        // Random faults often spare the snapshot, so the first backup always loses its leader.
+        if (name === "ledger" && round === 0 && strikes === 0) {
+          strikes++;
+          cluster.fault({ kind: "kill", replicas: [cluster.leader ?? "r1"], forMs: 300 });
+        } else if (strikes < 2 && random.chance(100) && ++strikes) strike();
       });
       const keys = new Set(copy.entries.map(({ key }) => key));
       const missing = expected.filter((key) => !keys.has(key));
