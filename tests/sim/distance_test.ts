@@ -52,16 +52,21 @@ for (const mode of ["eventual", "strong"]) {
   });
 }
 
-Deno.test("A distant replica outside a group follows the first hint to the leader, although it has asked again", async () => {
+/** Reads through five distant replicas. r5 has no copy, and asks r1 first. */
+async function assertGetsTakeThreeRoundTrips(leader: string): Promise<void> {
   const keyspace = { main: { mode: "strong", keys: "text", replication: 4 } };
   const cluster = await SimCluster.start({ replicas: 5, keyspace });
   await cluster.until(() => cluster.leader !== undefined);
+  if (cluster.leader !== leader) {
+    await cluster.request({ op: "transfer", keyspace: "main", to: leader }, { through: "r1" });
+  }
+  assertEquals(cluster.leader, leader);
   assert((await cluster.request({ op: "put", key: "a", value: "b" }, { through: cluster.leader })).ok);
   const ids = ["r1", "r2", "r3", "r4", "r5"];
   for (const id of ids) cluster.fault({ kind: "slow_link", replicas: [id], delayMs: 150 });
   await cluster.advance(1000);
   const beganMs = cluster.nowMs;
-  // The replica outside the group guesses another member for each of its gets.
+  // The replica outside the group guesses another member after each timeout.
   const gets = ids.flatMap((through) =>
     [1, 2, 3, 4].map(() => cluster.request({ op: "get", key: "a" }, { through }))
   );
@@ -69,4 +74,12 @@ Deno.test("A distant replica outside a group follows the first hint to the leade
   // One round trip for the hint, one to the leader, and one in which the leader confirms the read.
   assert(cluster.nowMs - beganMs < 1000, `${cluster.nowMs - beganMs} ms`);
   await cluster.stop();
+}
+
+Deno.test("A distant replica outside a group follows the first hint to the leader, although it has asked again", async () => {
+  await assertGetsTakeThreeRoundTrips("r4");
+});
+
+Deno.test("A distant replica outside a group holds back no gets when its first guess is the leader", async () => {
+  await assertGetsTakeThreeRoundTrips("r1");
 });

@@ -15,6 +15,7 @@ export class LeaderSearch {
   #foundMs = -Infinity;
   #guess: ReplicaId | undefined;
   #turn = 0;
+  #isFresh = true;
   #lastAnswered: ReplicaId | undefined;
 
   constructor(isAlive: (id: ReplicaId) => boolean) {
@@ -25,6 +26,11 @@ export class LeaderSearch {
   get leader(): ReplicaId | undefined {
     if (this.#leader !== undefined && !this.#isAlive(this.#leader)) this.forget();
     return this.#leader;
+  }
+
+  /** Whether no replica has been found or has failed yet, so that nothing speaks against the first guess. */
+  get isFresh(): boolean {
+    return this.#isFresh;
   }
 
   /** Whether this request asks for all that wait. */
@@ -52,12 +58,14 @@ export class LeaderSearch {
   }
 
   onFound(leader: ReplicaId, nowMs: number): void {
+    this.#isFresh = false;
     this.#leader = leader;
     this.#foundMs = nowMs;
   }
 
   /** Stops asking a replica that has refused a request or died. */
   onFailed(id: ReplicaId): void {
+    this.#isFresh = false;
     if (id === this.#leader) this.forget();
     if (id === this.#guess) this.#guess = undefined;
   }

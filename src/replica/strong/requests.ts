@@ -308,7 +308,9 @@ export class StrongRequests {
     const hasTimedOut = pending.sent !== undefined;
     // The first request may be a write that waits for this replica's own registration.
     const isAwaited = request.op === "register" && this.#names.isOwn(keyspace, request.client);
-    const mayAsk = search.isFirst(pending) || hasTimedOut || isAwaited;
+    // A replica without a copy has no sign of an election at first, and its guess may be the leader.
+    const isFirstGuess = search.isFresh && !this.#groups.get(keyspace.name)?.hasState;
+    const mayAsk = search.isFirst(pending) || hasTimedOut || isAwaited || isFirstGuess;
     return mayAsk ? search.guess(this.#liveCopies(keyspace)) : undefined;
   }
 
