@@ -14,6 +14,8 @@ const OWNER = {
   freezes: Freezes.of(REAL_CLOCK),
   isOutage: false,
   resume: idle,
+  onRefused: idle,
+  refresh: idle,
   release: idle,
   onFinished: idle,
 };

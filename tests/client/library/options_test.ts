@@ -12,8 +12,11 @@ import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
 
-/** A call of each method with these options. */
-function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "connect">, () => unknown> {
+/** A call of each method that leaves the client open, with these options. */
+function callsWith(
+  kv: KvClient,
+  options: object,
+): Record<Exclude<Method, "connect" | "drain">, () => unknown> {
   return {
     keyspace: () => kv.keyspace("ledger", options),
     session: () => Reflect.apply(kv.session, kv, ["", options]),
@@ -29,6 +32,8 @@ function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "conne
     delete: () => kv.delete("k", options),
     resolve: () => kv.keyspace("carts").resolve("k", () => null, options),
     cas: () => kv.cas("k", undefined, "v", options),
+    update: () => kv.update("u", () => "1", options),
+    updateJson: () => kv.updateJson("u", () => 1, options),
     increment: () => kv.increment("n", 1, options),
     transaction: () => kv.transaction({ then: [{ op: "get", key: "k" }] }, options),
     expire: () => kv.expire("k", "1h", options),
