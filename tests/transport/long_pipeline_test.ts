@@ -18,8 +18,10 @@ const context = createSecureContext({ cert: issued.certificate, key: issued.key 
 
 async function sendFlood(client: RawHttp): Promise<void> {
   let isOver = false;
-  const sending = client.send(FLOOD).finally(() => isOver = true);
-  await Promise.all([sending, eventually(() => isOver, { withinMs: 10_000, what: "the send ends" })]);
+  const sending = client.send(FLOOD);
+  sending.catch(() => {}).then(() => isOver = true);
+  await eventually(() => isOver, { withinMs: 10_000, what: "the send ends" });
+  await sending;
 }
 
 for (const kind of ["TCP", "TLS"]) {
