@@ -96,8 +96,10 @@ Deno.test("the gauge reports the memory use and the closest limit", () => {
 Deno.test("with a low limit garbage is collected as soon as the heap has grown", () => {
   let count = 0;
   const gauge = new MemoryGauge(400 * MIB, () => count++);
+  const { heapUsed, external } = Deno.memoryUsage();
   gauge.tick();
-  const grown = new Uint8Array(Deno.memoryUsage().heapUsed + 64 * MIB);
+  // This is enough even if V8 now frees all that earlier tests have left.
+  const grown = new Uint8Array(2 * (heapUsed + external) + 64 * MIB);
   gauge.tick();
   gauge.tick();
   assertEquals([count, grown[0]], [1, 0]);
