@@ -87,6 +87,9 @@ export interface StateWrites {
   readonly needless: readonly StoreWrite[];
 }
 
+/** One write, or several that must be in the same batch. */
+type AtomicWrite = StoreWrite | StoreWrite[];
+
 /** An upper bound for the overhead of a write. */
 const WRITE_SLACK_BYTES = 16;
 
@@ -251,24 +254,23 @@ export class GroupStore {
   }
 
   /** The writes that remove the entries from `first` on. */
-  #cut(first: number, log: RaftLog<Command>): StoreWrite[] {
-    const writes: StoreWrite[] = [];
+  #cut(first: number, log: RaftLog<Command>): AtomicWrite[] {
+    const writes: AtomicWrite[] = [];
     // The log in memory may have been truncated further by now.
     const end = Math.min(first, log.lastIndex + 1);
     while (this.#records.length > 0 && this.#records.at(-1)!.last >= first) {
       const record = this.#records.pop()!;
       // A record may start with entries that were compacted in memory. Those entries are dropped too.
       const begin = Math.max(record.first, log.begin.index + 1);
-      const isKept = begin < end;
-      // The kept entries are written before the old record is deleted. Why: otherwise a power failure between
-      // the two writes could lose the kept entries.
-      if (isKept) {
-        writes.push({ key: logKey(this.#name, begin), value: encodeLogRecord(recordOf(log, begin, end)) });
+      const deletion = { key: logKey(this.#name, record.first), value: NOTHING };
+      if (begin >= end) {
+        writes.push(deletion);
+        continue;
       }
-      if (!isKept || begin !== record.first) {
-        writes.push({ key: logKey(this.#name, record.first), value: NOTHING });
-      }
-      if (isKept) this.#records.push({ first: begin, last: end - 1 });
+      const kept = { key: logKey(this.#name, begin), value: encodeLogRecord(recordOf(log, begin, end)) };
+      // The kept entries move atomically. Why: a full disk could refuse them and still accept the deletion.
+      writes.push(begin === record.first ? kept : [kept, deletion]);
+      this.#records.push({ first: begin, last: end - 1 });
     }
     return writes;
   }
@@ -380,7 +382,7 @@ export class GroupStore {
   /**
    * Stores writes in order, in as few batches as possible. Passes true to `then` if all writes were stored.
    */
-  #applyAll(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {
+  #applyAll(writes: readonly AtomicWrite[], then: (isStored: boolean) => void): void {
     if (writes.length === 0) return then(STORED);
     let openCount = 0;
     let isStored = true;
@@ -391,12 +393,16 @@ export class GroupStore {
     const batches: StoreWrite[][] = [[]];
     let bytes = 0;
     for (const write of writes) {
-      const size = write.key.length + write.value.length + WRITE_SLACK_BYTES;
+      const parts = Array.isArray(write) ? write : [write];
+      const size = parts.reduce(
+        (sum, { key, value }) => sum + key.length + value.length + WRITE_SLACK_BYTES,
+        0,
+      );
       if (bytes > 0 && bytes + size > this.#batchBytesMax) {
         batches.push([]);
         bytes = 0;
       }
-      batches.at(-1)!.push(write);
+      batches.at(-1)!.push(...parts);
       bytes += size;
     }
     openCount = batches.length;

@@ -207,6 +207,27 @@ Deno.test("Entries that a full disk did not delete when the log was truncated do
   }
 });
 
+Deno.test("H17: a full disk keeps the entries before a truncation that takes several batches", () => {
+  // One of these lengths fills the first batch just as the record with the kept entry is rewritten.
+  for (let tailCount = 120; tailCount <= 150; tailCount++) {
+    const stage = new Stage();
+    for (let i = 0; i < 3; i++) stage.append();
+    stage.save();
+    stage.apply(1, 1);
+    for (let i = 0; i < tailCount; i++) {
+      stage.append();
+      stage.save();
+    }
+    const expected = stage.entriesTo(2);
+    stage.replace(3);
+    stage.disk.roomBytes = 30;
+    stage.save();
+    stage.restart();
+    assert(stage.log.lastIndex >= 2, `${tailCount} records followed the lost entry`);
+    assertEquals(stage.entriesTo(2), expected);
+  }
+});
+
 /** Adds, replaces and drops entries on a slow disk that is sometimes full, until the power fails. */
 function checkLog(seed: number): void {
   const random = new Random(seed);
