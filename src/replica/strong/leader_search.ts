@@ -28,7 +28,7 @@ export class LeaderSearch {
     return this.#leader;
   }
 
-  /** Whether no replica has been found or has failed yet, so that nothing speaks against the first guess. */
+  /** Whether no replica has been found or has failed since the search began, so that all may try the guess. */
   get isFresh(): boolean {
     return this.#isFresh;
   }
@@ -68,6 +68,15 @@ export class LeaderSearch {
     this.#isFresh = false;
     if (id === this.#leader) this.forget();
     if (id === this.#guess) this.#guess = undefined;
+  }
+
+  /**
+   * Starts afresh after a refusal that does not say who leads, as from a replica that is starting, overloaded or full.
+   * Why: another replica may serve, and if none does, requests must not wait to be refused one by one.
+   */
+  onUnable(id: ReplicaId): void {
+    this.onFailed(id);
+    this.#isFresh = true;
   }
 
   /** Stops asking a silent replica. A leader that was confirmed after `sentMs` has only lost a message. */

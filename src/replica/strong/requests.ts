@@ -287,7 +287,8 @@ export class StrongRequests {
       search.onFailed(from);
       const { leader = from } = reply.failure;
       if (leader !== from && search.leader === undefined) search.onFound(leader, nowMs);
-    } else if (needsLeader(asked) && (reply.ok || isDecision(reply.failure))) search.onFound(from, nowMs);
+    } else if (!reply.ok && !isDecision(reply.failure)) search.onUnable(from);
+    else if (needsLeader(asked)) search.onFound(from, nowMs);
     // When Raft gives up on its leader, requests must not keep going there.
     if (this.#groups.get(asked.keyspace.name)?.leaderId !== undefined) search.forget();
   }

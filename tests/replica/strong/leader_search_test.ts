@@ -1,5 +1,6 @@
 /** Tests of how forwarded requests find the leader: `src/replica/strong/leader_search.ts`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { ErrorCode } from "../../../src/protocol/error_codes.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 /** Three replicas with a copy, and one without, which has forwarded a write. */
@@ -40,6 +41,16 @@ class Scene {
     const asked = stage.request({ op: "get", key: "a", level });
     this.cluster.tick();
     return stage.outcome(asked);
+  }
+
+  /** Makes some replicas refuse all forwarded requests. */
+  refuse(code: ErrorCode, isRefusing: (id: string) => boolean): void {
+    this.isLost = ({ from, to, message }) => {
+      if (message.type !== "forward" || !isRefusing(to)) return false;
+      const reply = { ok: false, failure: { code, message: "refused" } } as const;
+      this.cluster.stage(from).deliver(to, { type: "forwarded", round: message.round, reply });
+      return true;
+    };
   }
 
   /** Crashes the leader, and keeps the others from electing one. */
@@ -108,4 +119,25 @@ Deno.test("A get at ONE does not wait behind requests that need a leader", () =>
   scene.loseLeader();
   scene.put("12");
   assertMatch(scene.get("ONE"), /^value 0/);
+});
+
+for (const code of ["unavailable", "overloaded", "unknown_keyspace"] as const) {
+  Deno.test(`A replica without a copy turns away from a former leader that answers ${code}`, () => {
+    const scene = new Scene();
+    const [former] = scene.withRole("leader");
+    scene.cluster.stage(former!).request({ op: "transfer", keyspace: "main" });
+    scene.cluster.tick(200);
+    scene.refuse(code, (id) => id === former);
+    assertMatch(scene.get(), new RegExp(`^${code}`));
+    assertMatch(scene.get(), /^value 0/);
+  });
+}
+
+Deno.test("Waiting requests do not take turns to be refused for a full disk", () => {
+  const scene = new Scene();
+  scene.loseLeader();
+  scene.refuse("disk_full", () => true);
+  const asked = scene.put("123456789");
+  scene.cluster.tick(100);
+  for (const each of asked) assertMatch(scene.cluster.stage(scene.outsider).outcome(each), /^disk_full/);
 });
