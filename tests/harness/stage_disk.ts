@@ -24,10 +24,20 @@ import { segmentBytesMin } from "../../src/storage/log/wal.ts";
 
 /** A map that also keeps its keys in order. */
 class Entries extends Map<ByteString, Uint8Array> {
-  readonly sortedKeys: ByteString[] = [];
+  #sorted: ByteString[] = [];
+  /** Keys that `#sorted` lacks. Inserting thousands of them one by one would take quadratic time. */
+  readonly #added: ByteString[] = [];
+
+  get sortedKeys(): ByteString[] {
+    if (this.#added.length === 0) return this.#sorted;
+    const added = this.#added.splice(0);
+    if (added.length > 100) this.#sorted = this.#sorted.concat(added).sort();
+    else for (const key of added) this.#sorted.splice(this.countBelow(key), 0, key);
+    return this.#sorted;
+  }
 
   override set(key: ByteString, value: Uint8Array): this {
-    if (!this.has(key)) this.sortedKeys.splice(this.countBelow(key), 0, key);
+    if (!this.has(key)) this.#added.push(key);
     return super.set(key, value);
   }
 
