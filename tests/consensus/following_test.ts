@@ -55,3 +55,11 @@ Deno.test("A rejection answers no round, because the term may not be on disk yet
     rejected: { index: 7, next: 4 },
   });
 });
+
+Deno.test("A follower with a slow disk answers repeated entries, so that it is not taken for dead", () => {
+  const following = new Following(2);
+  for (let i = 0; i < 2; i++) {
+    following.onAppend(5, 0, 3);
+    assertEquals(matchOf(following, 3), 3);
+  }
+});

@@ -176,3 +176,10 @@ Deno.test("After a handover the new leader names itself as the leader", () => {
   raft.receive(2, "r3", { kind: "vote", term: 2, granted: true });
   assertEquals([raft.role, raft.leader], ["leader", "r2"]);
 });
+
+Deno.test("H37: a member that has made promises still says so in the state that it saves after a restart", () => {
+  const { raft } = new Follower(Follower.bound().raft.state, { isOn: false });
+  raft.receive(1, "r3", { kind: "vote", term: 2, granted: false });
+  raft.flush();
+  assert(raft.take().find((effect) => effect.kind === "save")?.state?.makesPromises);
+});

@@ -105,3 +105,14 @@ Deno.test("A member that needed no snapshot is asked whether it has the entries 
   progress.onSnapshot(7, 5, { isStored: false });
   assertEquals([progress.match, progress.next, progress.presumedMatch], [0, 8, 7]);
 });
+
+Deno.test("A late answer takes back neither the match, nor the round, nor the promise", () => {
+  const progress = progressAfter(10, 11);
+  for (const number of [10, 11, 10]) {
+    progress.onMatch(number, 20);
+    progress.onRoundConfirmed(number, 20);
+    progress.onPromise({ sent: { monotonic_ms: number, wall_ms: 0 }, ms: 300 });
+  }
+  progress.onPromise(undefined);
+  assertEquals([progress.match, progress.round, progress.promise?.sent.monotonic_ms], [11, 11, 11]);
+});

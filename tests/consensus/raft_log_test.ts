@@ -107,3 +107,26 @@ Deno.test("A log rejects a decreasing term, and an index that it does not have",
   assertThrows(() => log.compact(5), Error, "the log ends at 4");
   assertThrows(() => log.truncate(3), Error, "compacted up to 3");
 });
+
+Deno.test("A removed voter may stand until its removal is committed, and a learner never", () => {
+  const log = logOf(3);
+  log.append({ term: 1, membership: { voters: ["r1"], learners: ["r2"] } });
+  const votersAt = (commit: number): string[] =>
+    ["r0", "r1", "r2"].filter((name) => log.isVoter(name, commit));
+  assertEquals([votersAt(3), votersAt(4)], [["r0", "r1"], ["r1"]]);
+});
+
+Deno.test("A log needs a snapshot only for an uncommitted entry that it lacks and cannot get from the leader's log", () => {
+  const log = logOf(3, 1, 2, 2);
+  const lacks = (index: number, term: number, keptFrom?: number): boolean =>
+    log.lacks({ index, term }, 4, keptFrom);
+  assertEquals([lacks(5, 3), lacks(7, 2), lacks(7, 2, 5)], [true, true, true]);
+  assertEquals([lacks(2, 1), lacks(4, 2), lacks(5, 2), lacks(7, 2, 4)], [false, false, false, false]);
+});
+
+Deno.test("A snapshot leaves none of the entries and memberships of a log", () => {
+  const log = logOf(3);
+  log.append({ term: 1, membership: { voters: ["r0", "r1"], learners: [] } });
+  log.restore({ index: 7, term: 2, membership: FIRST });
+  assertEquals([log.end, log.membership], [{ last_index: 7, last_term: 2 }, FIRST]);
+});

@@ -105,3 +105,11 @@ Deno.test("A refused save begins again after `retry`, with the state although on
   saves.retry();
   assertEquals([saves.isDiskFull, saves.next(NEW, 6)?.first], [false, 6]);
 });
+
+Deno.test("Even a single entry is written with its term, until that term is on disk", () => {
+  const saves = new Saves(OLD, 3);
+  const { ticket } = saves.next(NEW, 3)!;
+  assertEquals(saves.next(NEW, 4)!.state, NEW);
+  saves.end(ticket, STORED);
+  assertEquals(saves.next(NEW, 5)!.state, undefined);
+});
