@@ -5,7 +5,7 @@ import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { keyspacesOf } from "../../../src/placement/keyspace.ts";
 import { dataKey } from "../../../src/placement/store_keys.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
-import { table } from "../../harness/member_stage.ts";
+import { known, MemberStage, table } from "../../harness/member_stage.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, index) => `key ${index}`);
 const [DELETED, KEPT] = [KEYS.slice(0, 8), KEYS.slice(8)];
@@ -193,4 +193,30 @@ Deno.test("H14: an old copy of a former replica knows that it has missed deletes
   changing.isCarried = () => true;
   changing.until(() => KEYS.every((key) => !holders(changing, key).includes("r4")));
   assertEquals(DELETED.flatMap((key) => holders(changing, key)), []);
+});
+
+Deno.test("H36: each live holder that may lack a key is asked for it, unless another former replica does that", () => {
+  const cases: [former: ClusterTable, next: ClusterTable, silent: string[], asked: string][] = [
+    [table("r1 r3"), table("r1 r2"), [], "r2"],
+    [table("r1 r3"), table("r1 r2"), ["r2"], "r1"],
+    [table("r1 r3"), table("r1 r2 r3"), [], "r2"],
+    [table("r1 r3"), table("r2 r3"), [], ""],
+    [table("r1 r3"), table("r2 r3"), ["r1"], "r2"],
+    [table("r1 r2 r3"), table("r1 r2"), [], "r1 r2"],
+    // r3 has the key from an earlier move.
+    [table("r1 r2 r3", { replication: 1 }), table("r1 r2"), [], "r1 r2"],
+  ];
+  for (const [at, [former, next, silent, asked]] of cases.entries()) {
+    const r3 = MemberStage.founder(former, { id: "r3", isFromEnvironment: true }).withKey();
+    r3.learn(known(1, next, { former, step: "copy", joint: true }), "r1");
+    r3.learn(known(2, next, { former, step: "hand over", settled: 1 }), "r1").hear("r1 r2", {}, {
+      drained: true,
+    });
+    for (const id of silent) {
+      r3.takeAll();
+      r3.lose(id);
+    }
+    const offers = r3.after(0).takeSent("list").filter(({ message }) => message.offer);
+    assertEquals(offers.map(({ to }) => to).join(" "), asked, `case ${at}`);
+  }
 });

@@ -191,7 +191,7 @@ Deno.test("H17: a vote waits for its own write, not for one that was under way",
   assert(!r1.learn(known(1)).votes("r2", known(1)));
   r1.disk.sync(1);
   assert(!r1.votes("r2", known(1)));
-  assert(r1.mended().after(0).votes());
+  assertEquals(r1.mended().takeSent("voted").filter(({ message }) => message.answer.isGranted).length, 2);
 });
 
 Deno.test("A running replica takes no newer format, no move of an earlier release, and no purge that it has missed", () => {

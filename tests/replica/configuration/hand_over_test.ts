@@ -1,5 +1,6 @@
 /** Tests of `mover.ts` and `surplus.ts`, with one replica: the evidence on which a step ends, and data is deleted. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { ByteString } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { groupKey } from "../../../src/placement/store_keys.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/limits.ts";
@@ -44,6 +45,8 @@ Deno.test("H26: a barrier ends when every member runs it, has finished its earli
     r3.learn(known(1, ALL, { former: TWO, ...step })).fill();
     const awaited = (report: object) => r3.hear("r1 r2", {}, report).shown.waits_for;
     assertEquals(awaited(DRAINED), "r3 finishes earlier writes");
+    const { drained, waits } = r3.heartbeat().configuration!;
+    assertEquals([drained, waits], [undefined, "r3 finishes earlier writes"]);
     for (const { to, message } of writes) r3.ack(to, message.round);
     assertMatch(awaited({ ...DRAINED, running: 0 })!, /^waits for r1/);
     assertMatch(awaited({ ...DRAINED, identity: "other" })!, /^waits for r1/);
@@ -127,6 +130,7 @@ Deno.test("Keys are deleted unasked only by a process that has done its part of 
   const left = (r3: MemberStage, number = 3) => r3.learn(known(number, TWO, MOVED)).after(100).values(7);
   assertEquals([left(done(begun())), left(begun()), left(done(begun()), 4)], [[], ["a"], ["a"]]);
   assertEquals(left(begun().hear("r1 r2", {}, DRAINED)), ["a"], "the audit has no answer");
+  assertEquals(left(done(begun().restarted())), ["a"], "an earlier process has done the joint step");
   const partial = done(begun({ isFromEnvironment: true }));
   partial.lose("r1");
   assertEquals(left(partial), ["a"]);
@@ -165,7 +169,9 @@ Deno.test("A Raft copy stays until a member with the same configuration reports 
       groupKey("main", "m"),
     );
   assert(isKept(0, 4) && isKept(1, 3));
+  assertEquals(r1.status().groups?.length, 1);
   assert(!isKept(1, 4));
+  assertEquals(r1.status().groups ?? [], [], "no member runs without its log");
 });
 
 Deno.test("H26: a leaving replica skips its comparisons only on a full disk, among members of this release", () => {
@@ -203,6 +209,18 @@ Deno.test("Large values that are given once more follow each other without a new
     }
   }
   assertEquals([1, 2, 3].map((key) => r3.values(key).length), [0, 0, 0]);
+});
+
+Deno.test("Large values are offered and deleted in batches, and a key that is only in the index is skipped", () => {
+  const r3 = founder(TWO, R3);
+  const keys = [1, 2, 3, 4];
+  for (const key of keys) r3.plant(key, [{ stamp: 1, origin: "r2.e2", value: "a".repeat(500_000) }]);
+  r3.disk.entries.delete(r3.disk.keys("d")[0] as ByteString);
+  const left = () => keys.filter((key) => r3.held(key).length > 0);
+  confirm(r3.learn(known(3, TWO, MOVED)).hear("r1 r2"));
+  assertEquals(left(), [4]);
+  confirm(r3.after(50));
+  assertEquals(left(), []);
 });
 
 Deno.test("H14: a former replica gives away only the versions above a floor that it has missed", () => {
