@@ -120,8 +120,9 @@ export class Saves {
       this.#isDiskFull = true;
       if (state !== undefined) this.#submitted = this.#state;
       // Entries up to `#index` are never written again. Why: a snapshot may have replaced the entries that
-      // the disk refused.
-      if (last >= first) this.#firstUnsaved = Math.min(this.#firstUnsaved, Math.max(first, this.#index + 1));
+      // the disk refused. The entries of later saves no longer count. Why: if such a save were refused after
+      // the retry began, a second retry would remove entries from the disk that the first had acknowledged.
+      if (last >= first) this.truncate(Math.max(first, this.#index + 1));
       return;
     }
     if (state !== undefined) this.#state = state;
@@ -130,7 +131,7 @@ export class Saves {
     if (last >= first && first <= this.#index + 1) this.#index = Math.max(this.#index, last);
   }
 
-  /** The log has removed the entries from `index` on. */
+  /** Forgets the entries from `index` on, for example because the log has removed them. */
   truncate(index: number): void {
     this.#index = Math.min(this.#index, index - 1);
     this.#firstUnsaved = Math.min(this.#firstUnsaved, index);
