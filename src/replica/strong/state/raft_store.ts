@@ -87,6 +87,12 @@ export interface StateWrites {
   readonly needless: readonly StoreWrite[];
 }
 
+/** The indexes of the entries in a log record. */
+interface RecordRange {
+  readonly first: number;
+  readonly last: number;
+}
+
 /** One write, or several that must be in the same batch. */
 type AtomicWrite = StoreWrite | StoreWrite[];
 
@@ -106,7 +112,9 @@ export class GroupStore {
   readonly #batchBytesMax: number;
   #isClosed = false;
   /** The records of the current log. Invariant: ascending, without gaps. */
-  #records: { readonly first: number; last: number }[] = [];
+  #records: RecordRange[] = [];
+  /** The deletions of records that were found outside the log at startup, until the disk has stored them. */
+  #strays: readonly StoreWrite[] = [];
   /** Saves that wait until the log is truncated. */
   #waiting: (() => void)[] | undefined;
   /** The number of calls of `markIncomplete`. */
@@ -178,9 +186,17 @@ export class GroupStore {
     // log may end before the applied index, or conflict with the applied state.
     if (run.length > 0 && termIn(run, index) !== term) forgetRun();
     this.#records = run.map(({ first, entries }) => ({ first, last: first + entries.length - 1 }));
-    this.#applyAll(strays, () => {});
+    this.#strays = strays;
+    this.#deleteStrays(() => {});
     const { first = index + 1, previousTerm = term } = run[0] ?? {};
     return { first, previousTerm, entries: run.flatMap(({ entries }) => entries) };
+  }
+
+  #deleteStrays(then: () => void): void {
+    this.#applyAll(this.#strays, (isStored) => {
+      if (isStored) this.#strays = [];
+      then();
+    });
   }
 
   /** Stores `member`, and replaces the log from `first` on. Without entries, the log is not changed. */
@@ -193,6 +209,8 @@ export class GroupStore {
     },
     then: (isStored: boolean) => void,
   ): void {
+    // The caller has to try again. Why: at the next startup, a stray record could hide the new entries.
+    if (entries.length > 0 && this.#strays.length > 0) return this.#deleteStrays(() => then(REFUSED));
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
     const save = (): void => {
       const writes = member === undefined ? [] : [this.memberWrite(member)];
@@ -211,7 +229,7 @@ export class GroupStore {
         if (isStored) this.#append([], { first, previousTerm, entries }, then);
         else {
           // Some records may still be on disk: the next save has to truncate them again.
-          this.#records = records;
+          this.#restoreRecords(records);
           then(REFUSED);
         }
         const waiting = this.#waiting!;
@@ -220,6 +238,16 @@ export class GroupStore {
       });
     };
     this.#inOrder(save);
+  }
+
+  /** Restores the records after a refused truncation. One of its batches may still have moved the kept entries. */
+  #restoreRecords(records: readonly RecordRange[]): void {
+    const kept = this.#records.at(-1)?.first;
+    const isOnDisk = kept !== undefined && this.#stored.get(logKey(this.#name, kept)) !== undefined;
+    this.#records = records.map(({ first, last }) => ({
+      first: isOnDisk && first < kept && kept <= last ? kept : first,
+      last,
+    }));
   }
 
   #inOrder(save: () => void): void {

@@ -39,9 +39,9 @@ class Stage {
   }
 
   /** Restarts with what is on the disk. */
-  restart(): FoundGroup | undefined {
+  restart(roomBytes = Infinity): FoundGroup | undefined {
     this.disk.losePower();
-    this.disk.roomBytes = Infinity;
+    this.disk.roomBytes = roomBytes;
     this.disk.recover(leavesOf(STRONG_CONFIG, { write: () => {} }), STRONG_CONFIG);
     this.#queue = new EffectQueue();
     this.#store = new GroupStore(
@@ -105,6 +105,28 @@ class Stage {
       (isStored) => saves.end(ticket, { isStored }),
     );
     this.run();
+  }
+
+  /** Appends entries, and saves them together. */
+  add(count: number): void {
+    for (let i = 0; i < count; i++) this.append();
+    this.save();
+  }
+
+  /** Lets a held disk store or refuse its next batch. */
+  step(roomBytes = Infinity): void {
+    this.disk.roomBytes = roomBytes;
+    this.disk.sync(1);
+    this.disk.roomBytes = Infinity;
+    this.run();
+  }
+
+  /** Checks that a restart finds all acknowledged entries. */
+  expectDurable(about?: string): void {
+    const { index } = this.saves;
+    const expected = this.entriesTo(index);
+    this.restart();
+    assertEquals(this.entriesTo(Math.min(index, this.log.lastIndex)), expected, about);
   }
 
   /** Applies and stores everything up to `index`, then compacts the log up to `keptFrom`. */
@@ -228,6 +250,58 @@ Deno.test("H17: a full disk keeps the entries before a truncation that takes sev
   }
 });
 
+Deno.test("H17: a save that is refused after its entries were submitted again does not undo them", () => {
+  for (let stepCount = 2; stepCount <= 4; stepCount++) {
+    const stage = new Stage();
+    stage.disk.isHeld = true;
+    stage.add(1);
+    stage.add(1);
+    for (let i = 0; i < 2; i++) {
+      stage.step(FULL_BYTES);
+      stage.save();
+    }
+    for (let i = 0; i < stepCount; i++) stage.step();
+    assertEquals(stage.saves.index, 2);
+    stage.expectDurable(`after ${stepCount} batches`);
+  }
+});
+
+Deno.test("H17: records that a start on a full disk could not delete do not hide later entries", () => {
+  const stage = new Stage();
+  stage.disk.isHeld = true;
+  stage.add(1);
+  stage.add(3);
+  stage.step(FULL_BYTES);
+  stage.step();
+  stage.restart(FULL_BYTES);
+  stage.add(2);
+  stage.disk.roomBytes = Infinity;
+  for (let i = 0; i < 2; i++) stage.save();
+  stage.add(4);
+  stage.apply(2, 2);
+  assertEquals(stage.saves.index, 6);
+  stage.expectDurable();
+});
+
+Deno.test("H17: a truncation of which a full disk refused one batch does not hide later entries", () => {
+  for (const rooms of [[FULL_BYTES, Infinity], [Infinity, FULL_BYTES]]) {
+    const stage = new Stage();
+    stage.add(6);
+    stage.apply(1, 1);
+    for (let i = 0; i < 150; i++) stage.add(1);
+    stage.replace(6);
+    stage.disk.isHeld = true;
+    stage.save();
+    for (const roomBytes of rooms) stage.step(roomBytes);
+    stage.disk.isHeld = false;
+    stage.apply(2, 2);
+    stage.replace(4);
+    stage.save();
+    assertEquals(stage.saves.index, 4);
+    stage.expectDurable(`room for ${rooms}`);
+  }
+});
+
 /** Adds, replaces and drops entries on a slow disk that is sometimes full, until the power fails. */
 function checkLog(seed: number): void {
   const random = new Random(seed);
@@ -236,10 +310,11 @@ function checkLog(seed: number): void {
     for (let at = 0; at < 30; at++) {
       const { log, saves, disk } = stage;
       const what = random.below(100);
-      if (what < 40) stage.append(random.pick([1, 1, 1500]));
-      else if (what < 50 && log.lastIndex > Math.max(log.begin.index, stage.appliedIndex)) {
+      if (what < 35) stage.append(random.pick([1, 1, 1500]));
+      else if (what < 42 && log.lastIndex > Math.max(log.begin.index, stage.appliedIndex)) {
         stage.replace(random.between(Math.max(log.begin.index, stage.appliedIndex) + 1, log.lastIndex));
-      } else if (what < 80) stage.save();
+      } else if (what < 68) stage.save();
+      else if (what < 80) stage.step(random.pick([FULL_BYTES, Infinity]));
       else if (what < 87) disk.isHeld = true;
       else if (what < 94) {
         disk.isHeld = false;
@@ -258,7 +333,7 @@ function checkLog(seed: number): void {
     const expected = stage.entriesTo(index);
     const appliedTerm = stage.log.termAt(appliedIndex);
     const values = valuesOf(stage.state);
-    stage.restart();
+    stage.restart(random.pick([FULL_BYTES, Infinity]));
     const about = `seed ${seed}, life ${life}`;
     assertEquals([stage.appliedIndex, stage.log.termAt(appliedIndex)], [appliedIndex, appliedTerm], about);
     assert(
