@@ -1,6 +1,8 @@
 /** Gets that travel together, in simulated clusters whose copies differ. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import type { Copy } from "../../../src/messages/copies.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
+import type { Level } from "../../../src/protocol/level.ts";
 import {
   lineBytesMin,
   READ_BYTES_IN_FLIGHT_MAX,
@@ -8,6 +10,8 @@ import {
   SMALL_VALUE_BYTES,
 } from "../../../src/protocol/limits.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { known, LOST, MemberStage, table } from "../../harness/member_stage.ts";
+import { ReplicaStage } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 for (const [replicas, read_repair] of [[3, undefined], [5, "blocking"]] as const) {
@@ -134,11 +138,97 @@ Deno.test("Gets that a peer has refused no longer count towards the bytes in fli
   const keys = [...Array(16).keys()];
   const version = { stamp: 1, origin: "r2.e2", value: "x".repeat(SMALL_VALUE_BYTES - 100) };
   for (const key of keys) r1.plant(key, [version]);
-  for (let bytes = 0; bytes < READ_BYTES_IN_FLIGHT_MAX; bytes += keys.length * version.value.length) {
+  const ask = (): number => {
     r1.request({ op: "get_many", keys, level: "ALL" });
-    const { round } = r1.takeSent("read_many")[0]!.message;
-    r1.deliver("r2", { type: "refused", round, code: "unavailable", message: "not now" });
+    return r1.takeSent("read_many")[0]!.message.round;
+  };
+  for (let bytes = 0; bytes < READ_BYTES_IN_FLIGHT_MAX; bytes += keys.length * version.value.length) {
+    r1.deliver("r2", { type: "refused", round: ask(), code: "unavailable", message: "not now" });
+    r1.deliver("r2", { type: "answer_many", round: ask(), copies: keys.map(() => true) });
   }
   r1.plant(99, [{ ...version, value: version.value.repeat(2) }]);
   assertEquals(r1.outcome(r1.get(99, "ALL")), "waiting");
+});
+
+const OLD = { versions: [{ stamp: 10, origin: "r2.e2", value: "old" }] };
+const NEW = { versions: [{ stamp: 20, origin: "r2.e2", value: "new" }] };
+
+/** Begins a get_many of the key 7. The result delivers a peer's copy or refusal, and returns the outcome so far. */
+function begin(stage: ReplicaStage, level: Level): (peer: string, copy: Copy | true | "refused") => string {
+  const id = stage.request({ op: "get_many", keys: [7], level });
+  const sent = stage.takeSent("read_many");
+  return (peer, copy) => {
+    const { round } = sent.find(({ to }) => to === peer)!.message;
+    if (copy === "refused") {
+      stage.deliver(peer, { type: "refused", round, code: "unavailable", message: "no" });
+    } else stage.deliver(peer, { type: "answer_many", round, copies: [copy] });
+    const reply = stage.reply(id);
+    if (!reply?.ok || reply.value.kind !== "values") return stage.outcome(id);
+    return JSON.stringify(reply).includes("timeout") ? "timeout" : String(reply.value.values[0]);
+  };
+}
+
+Deno.test("A joined get returns the newest of the answers that meet its level, in whichever order they differ", () => {
+  const cases = [
+    ["r1", "ALL", [true, true, true], "waiting waiting null"],
+    ["r1", "ALL", [true, NEW, true], "waiting waiting new"],
+    ["r1", "TWO", ["refused", true, NEW], "waiting null null"],
+    ["r1", "TWO", [true, "refused", NEW], "null null null"],
+    ["r1", "THREE", [true, "refused", "refused"], "waiting waiting timeout"],
+    ["r5", "TWO", [OLD, OLD, NEW], "waiting old old"],
+    ["r5", "TWO", [OLD, NEW, OLD], "waiting new new"],
+    ["r5", "TWO", [NEW, true, OLD], "waiting new new"],
+  ] as const;
+  for (const [id, level, copies, expected] of cases) {
+    const stage = ReplicaStage.whole({ id, memberCount: 5, main: { replication: 4 } });
+    const answer = begin(stage, level);
+    assertEquals(copies.map((copy, at) => answer(`r${at + 2}`, copy)).join(" "), expected);
+    assertEquals(stage.values(7), id === "r1" && copies.some((copy) => copy === NEW) ? ["new"] : []);
+    assertEquals(stage.metrics().requestsInFlight, 0);
+  }
+});
+
+Deno.test("A joined get does not wait for a peer that was dead when it began", () => {
+  const stage = ReplicaStage.whole({ memberCount: 3 });
+  stage.lose("r3");
+  assertEquals(begin(stage, "TWO")("r2", "refused"), "timeout");
+});
+
+Deno.test("Gets are not joined on a recovering coordinator, or if too few replicas are live", () => {
+  const lonely = ReplicaStage.whole();
+  lonely.lose("r3");
+  const recovering = new MemberStage().hear("r2 r3", LOST);
+  for (const [stage, level] of [[lonely, "ALL"], [recovering, "TWO"]] as const) {
+    stage.request({ op: "get_many", keys: [7], level });
+    assertEquals(stage.takeSent("read_many"), []);
+  }
+});
+
+Deno.test("H26: equal copies do not answer a joined get after its key has got other replicas", () => {
+  const former = table("r1 r2 r3", { replication: 2 });
+  const stage = MemberStage.founder(former);
+  const answer = begin(stage, "ALL");
+  stage.learn(known(1, table(), { former, step: "copy", joint: true })).hear("r2 r3");
+  assertEquals(answer("r2", { versions: [] }), "waiting");
+});
+
+Deno.test("Long keys that do not fit into one line are still read", () => {
+  const settings = { value_bytes_max: 1024, line_bytes_max: lineBytesMin(1024) };
+  const cluster = new StagedCluster({ memberCount: 2, main: { keys: "text" }, settings });
+  const keys = Array.from({ length: settings.line_bytes_max / 5000 }, (_, at) => "\x01".repeat(1000) + at);
+  const id = cluster.stage("r1").request({ op: "get_many", keys, level: "ALL" });
+  cluster.carry();
+  assertEquals(cluster.stage("r1").reply(id), {
+    ok: true,
+    value: { kind: "values", values: keys.map(() => null) },
+  });
+});
+
+Deno.test("A joined get fails at its deadline", () => {
+  const stage = ReplicaStage.whole({ settings: { request_timeout_ms: 500 } });
+  const [early, late] = [begin(stage, "TWO"), begin(stage, "TWO")];
+  stage.tick(450);
+  assertEquals(early("r2", NEW), "new");
+  stage.tick(50);
+  assertEquals(late("r2", NEW), "timeout");
 });

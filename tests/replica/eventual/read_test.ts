@@ -1,7 +1,10 @@
 /** Tests of coordinated reads on a real `Replica`: `src/replica/eventual/reads.ts`. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { READ_BYTES_IN_FLIGHT_MAX } from "../../../src/protocol/limits.ts";
+import type { Level } from "../../../src/protocol/level.ts";
+import { READ_BYTES_IN_FLIGHT_MAX, REQUESTS_IN_FLIGHT_MAX } from "../../../src/protocol/limits.ts";
+import { encodeSession } from "../../../src/protocol/tokens.ts";
 import type { Version } from "../../../src/versions/version.ts";
+import { known, LOST, MemberStage, table } from "../../harness/member_stage.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 
 const OLD: Version = { stamp: 10, origin: "r2.e2", value: "old" };
@@ -381,4 +384,187 @@ Deno.test("A get that fails because a replica refused names the replica and the 
   const { round } = asked(stage);
   stage.deliver("r3", { type: "refused", round, code: "overloaded", message: "r3 is asked for too much" });
   assertStringIncludes(stage.failure(get).message, "; r3 refused: r3 is asked for too much; try again");
+});
+
+/** A session that has seen a write of a former member. */
+const SESSION = encodeSession({ stamp: 5000, vector: { "r9.e9": 5000 } });
+
+function getInSession(stage: ReplicaStage, level: Level, session = SESSION): number {
+  return stage.request({ op: "get", key: 7, level, session });
+}
+
+/** The outcome of a get, and whether it may lack writes that its session has seen. */
+function freshness(stage: ReplicaStage, get: number): string {
+  return stage.outcome(get) +
+    (JSON.stringify(stage.reply(get))?.includes('"maybe_stale":true') ? " stale" : "");
+}
+
+Deno.test("H12: a get with a session waits for a fresh answer, but leaves half of its time to a blocking repair", () => {
+  const cases = [["background", undefined, 500, "r1,r2 stale"], ["background", [0], 0, "r1,r2"], [
+    "blocking",
+    undefined,
+    250,
+    "r1,r2 repaired=r1 stale",
+  ], ["blocking", [0], 0, "r1,r2 repaired=r1"]] as const;
+  for (const [read_repair, covered, waitMs, ending] of cases) {
+    const stage = ReplicaStage.whole({ main: { read_repair }, settings: { request_timeout_ms: 500 } });
+    const get = getInSession(stage, "TWO");
+    stage.deliver("r2", { type: "answer", round: asked(stage).round, versions: [NEW], covered });
+    while (stage.outcome(get) === "waiting" && stage.nowMs < 1000) stage.tick(50);
+    assertEquals([freshness(stage, get), stage.nowMs], [`value new answered=${ending}`, waitMs]);
+  }
+});
+
+Deno.test("A get that stops waiting for a recent write still has its whole time to reach the level", () => {
+  const stage = ReplicaStage.whole({ settings: { request_timeout_ms: 500 } });
+  const get = stage.request({ op: "get", key: 7, level: "TWO", after_stamp: NEW.stamp });
+  const { round } = asked(stage);
+  stage.tick(450);
+  answer(stage, "r2", round, [NEW]);
+  assertEquals(stage.outcome(get), "value new answered=r1,r2");
+});
+
+Deno.test("At ONE the local copy is not enough if it lacks a recent write or those of the session", () => {
+  for (const fields of [{ after_stamp: NEW.stamp }, { session: SESSION }]) {
+    const stage = ReplicaStage.whole({ memberCount: 3, main: { read_repair: "off" } });
+    stage.plant(7, [OLD]);
+    stage.lose("r3");
+    const get = stage.request({ op: "get", key: 7, level: "ONE", ...fields });
+    answer(stage, "r2", asked(stage).round, [NEW]);
+    assertEquals(stage.outcome(get), "value new answered=r1,r2");
+  }
+});
+
+Deno.test("H12: a new session that finds the sibling of another session also gets what its writer had seen", () => {
+  const stage = ReplicaStage.whole({ memberCount: 2, main: { siblings: true } });
+  stage.plant(7, [{ ...NEW, deps: { [OLD.origin]: OLD.stamp } }]);
+  const get = getInSession(stage, "ONE", "");
+  answer(stage, "r2", asked(stage).round, []);
+  answer(stage, "r2", asked(stage).round, [OLD]);
+  assertEquals(freshness(stage, get), "value new answered=r1,r2");
+  assertStringIncludes(JSON.stringify(stage.reply(get)), '"value":"old"');
+});
+
+Deno.test("H12: the sibling of a session makes a get read the local copy again, and give up on a peer that has died", () => {
+  const stage = ReplicaStage.whole({ memberCount: 3, main: { siblings: true } });
+  const get = getInSession(stage, "ONE");
+  const { round } = asked(stage);
+  answer(stage, "r3", round, []);
+  stage.lose("r3");
+  stage.plant(7, [OLD]);
+  answer(stage, "r2", round, [{ ...NEW, deps: { [OLD.origin]: OLD.stamp } }]);
+  assertEquals(freshness(stage, get), "value new answered=r1,r2,r3 stale");
+  assertStringIncludes(JSON.stringify(stage.reply(get)), '"value":"old"');
+});
+
+Deno.test("H7: neither the answer nor the repaired copy of a recovering replica counts", () => {
+  const stage = new MemberStage(table("r1 r2 r3 r4", { read_repair: "blocking" })).hear("r2 r3 r4", LOST);
+  stage.plant(7, [OLD]);
+  const get = stage.get(7, "TWO");
+  const { round } = asked(stage);
+  answer(stage, "r2", round, [NEW]);
+  stage.deliver("r3", { type: "answer", round, versions: [], recovering: true });
+  answer(stage, "r4", round, [OLD]);
+  assertEquals(repairs(stage), ["repair new to r3", "repair new to r4"]);
+  stage.deliver("r3", { type: "written", round: repairRounds.get("r3")!, recovering: true });
+  assertEquals(stage.outcome(get), "waiting");
+  onRepaired(stage, "r4");
+  assertEquals(stage.outcome(get), "value new answered=r2,r4 repaired=r1,r3,r4");
+});
+
+Deno.test("H26: a get begins again if a move reaches its joint step, and then needs the next replicas", () => {
+  const [former, content] = [table("r1 r2 r3", { replication: 2 }), table()];
+  const stage = MemberStage.founder(former);
+  const get = stage.get(7, "ALL");
+  const { round } = asked(stage);
+  stage.learn(known(1, content, { former, step: "copy", joint: true })).hear("r2 r3");
+  answer(stage, "r2", round, [OLD]);
+  assertEquals([stage.outcome(get), asked(stage).to], ["waiting", ["r2", "r3"]]);
+  stage.lose("r3");
+  assertEquals(stage.failure(get).code, "unavailable");
+});
+
+Deno.test("A comparison that waits is forgotten with its keyspace", () => {
+  const stage = MemberStage.founder(table("r1 r2 r3", {}, { items: {} }));
+  stage.request({ op: "get_many", keyspace: "items", keys: [7], level: "ONE" });
+  assertEquals(asked(stage.learn(known(1)).after(100)).to, []);
+});
+
+Deno.test("H14: the local copy is not repaired with a version below the floor, and the get does not count it", () => {
+  const stage = new MemberStage(table("r1 r2 r3", { read_repair: "blocking" }));
+  stage.hear("r2 r3", { collection: { layout: "0".repeat(16), promise: 50, floors: { main: 50 } } }).tick();
+  const get = stage.get(7, "ALL");
+  const { to, round } = asked(stage);
+  for (const peer of to) answer(stage, peer, round, [OLD]);
+  assertEquals([stage.outcome(get), stage.values(7)], ["timeout definite acked=r1,r2,r3", []]);
+});
+
+Deno.test("read_repair blocking: the get fails if the local disk refuses the repair, or is too slow", () => {
+  for (const fault of [{ roomBytes: 0 }, { isHeld: true }]) {
+    const stage = ReplicaStage.whole({ memberCount: 2, main: { read_repair: "blocking" } });
+    const get = stage.get(7, "ALL");
+    Object.assign(stage.disk, fault);
+    answer(stage, "r2", asked(stage).round, [NEW]);
+    if (fault.isHeld) stage.tick(stage.config.settings.requestTimeoutMs);
+    assertEquals(stage.outcome(get), "timeout definite acked=r1,r2");
+  }
+});
+
+Deno.test("A put after a get_many replaces the value of a clock that was ahead, whether or not the copies agree", () => {
+  const ahead = { ...NEW, stamp: 2 ** 52 };
+  for (const copy of [true, { versions: [OLD] }] as const) {
+    const stage = ReplicaStage.whole({ memberCount: 2, main: { read_repair: "off" } });
+    stage.plant(7, [ahead]);
+    stage.request({ op: "get_many", keys: [7], level: "ALL" });
+    const { round } = stage.takeSent("read_many")[0]!.message;
+    stage.deliver("r2", { type: "answer_many", round, copies: [copy] });
+    stage.put(7, "mine");
+    assertEquals(stage.values(7), ["mine"]);
+  }
+});
+
+Deno.test("At ONE the local copy is not enough while its replica recovers, or loses the key in a joint step", () => {
+  const [former, content] = [table(), table("r1 r2 r3", { replication: 2 })];
+  const losing = MemberStage.founder(former, { id: "r3" });
+  losing.learn(known(1, content, { former, step: "copy", joint: true })).hear("r1 r2");
+  for (const stage of [losing, new MemberStage().hear("r2 r3", LOST)]) {
+    const get = stage.withKey().get(7);
+    answer(stage, "r2", asked(stage).round, [NEW]);
+    assertMatch(stage.outcome(get), /^value new/);
+  }
+});
+
+Deno.test("H14: a coordinator that has missed a collection does not use its copy, and does not wait for it", () => {
+  const collection = { layout: "0".repeat(16), promise: 50, floors: { main: 50 } };
+  const stage = MemberStage.founder().withKey().hear("r2 r3", { collection });
+  const get = getInSession(stage, "ONE");
+  const { to, round } = asked(stage);
+  for (const peer of to) answer(stage, peer, round, []);
+  assertEquals(stage.outcome(get), "not_found definite acked=r2,r3");
+});
+
+Deno.test("A traced get that asks no peer is answered, and the next put replaces its value", () => {
+  const stage = ReplicaStage.whole({ main: { read_repair: "off" } });
+  stage.plant(7, [{ ...NEW, stamp: 2 ** 52 }]);
+  const get = stage.request({ op: "get", key: 7, level: "ONE", trace: true });
+  stage.put(7, "mine");
+  assertEquals([stage.outcome(get), stage.values(7)], ["value new answered=r1", ["mine"]]);
+});
+
+Deno.test("H12: with siblings a session asks the peers even if the local copy has all its writes", () => {
+  for (const siblings of [false, true]) {
+    const stage = ReplicaStage.whole({ main: { siblings, read_repair: "off" } });
+    const put = stage.reply(stage.request({ op: "put", key: 7, value: "v", level: "ONE", session: "" }));
+    assert(put?.ok && put.value.kind === "written");
+    const get = getInSession(stage, "ONE", put.value.receipt.session);
+    assertEquals(stage.outcome(get), siblings ? "waiting" : "value v answered=r1");
+  }
+});
+
+Deno.test("Gets count towards the limit of requests until they fail", () => {
+  const stage = ReplicaStage.whole({ memberCount: 3 });
+  for (let count = 0; count < REQUESTS_IN_FLIGHT_MAX; count++) stage.get(7, "ALL");
+  assertEquals(stage.outcome(stage.get(7, "TWO")), "overloaded definite");
+  stage.lose("r3");
+  assertEquals(stage.outcome(stage.get(7, "TWO")), "waiting");
 });

@@ -1,10 +1,16 @@
 /** A client that keeps to one replica reads its own writes, whichever replicas coordinate its requests. @module */
 import { assert, assertEquals } from "@std/assert";
+import type { ByteString } from "../../../src/base/bytes.ts";
+import { type Keyspace, keyspacesOf } from "../../../src/placement/keyspace.ts";
+import type { Level } from "../../../src/protocol/level.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
-import type { Request } from "../../../src/protocol/request.ts";
+import type { KeyRequest, Request } from "../../../src/protocol/request.ts";
 import { reaches } from "../../../src/replica/eventual/read_round.ts";
+import { mayBeReadElsewhere, RecentWrites } from "../../../src/replica/eventual/recent_writes.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { encodeRecord } from "../../../src/versions/record.ts";
 import { known, MemberStage, table } from "../../harness/member_stage.ts";
+import { configOf, type StageOptions } from "../../harness/replica_stage.ts";
 
 /** r4 has no copies. */
 function start(coordination: string, settings = {}): Promise<SimCluster> {
@@ -121,4 +127,109 @@ Deno.test("A coordinator that loses a key right after its write waits for a repl
   r3.deliver("r1", { type: "answer", round, versions: [] });
   r3.deliver("r2", { type: "answer", round, versions: r3.held(7) });
   assertEquals(r3.outcome(get), "value a answered=r1,r2");
+});
+
+/** The recent writes of r1 alone. Each of its local copies has the stamp 5. r3 is dead, and r4 is silent. */
+class Memory {
+  readonly #core = {
+    selfId: "r1",
+    config: configOf({}),
+    queue: { now: { monotonicMs: 60_000 } },
+    peers: { isAlive: (id: string) => id === "r2" || id === "r4", isSilent: (id: string) => id === "r4" },
+    store: { get: () => encodeRecord([{ stamp: 5, origin: "r1.e1", value: "v" }]) },
+  };
+  readonly #recent: RecentWrites;
+
+  constructor(options: StageOptions = {}) {
+    this.#core.config = configOf(options);
+    this.#recent = new RecentWrites(this.#core as never);
+  }
+
+  get main(): Keyspace {
+    return keyspacesOf(this.#core.config).get("main")!;
+  }
+
+  configure(options: StageOptions): this {
+    this.#core.config = configOf(options);
+    this.#recent.configure();
+    return this;
+  }
+
+  after(passMs: number): this {
+    this.#core.queue.now.monotonicMs += passMs;
+    this.#recent.tick();
+    return this;
+  }
+
+  write(stamp: number, { acked = "r2", key = "k", keyspace = this.main } = {}): this {
+    const receipt = { version: { stamp, origin: "r2.e2" }, acked: acked.split(" ") } as never;
+    this.#recent.onAnswer(keyspace, key as ByteString, { ok: true, value: { kind: "written", receipt } });
+    return this;
+  }
+
+  fail(): this {
+    this.#recent.onAnswer(this.main, "k" as ByteString, {
+      ok: false,
+      failure: { code: "timeout", message: "" },
+    });
+    return this;
+  }
+
+  /** The stamp that the next request for the key k must not miss, or 0. */
+  awaited(level: Level = "ONE", request: KeyRequest = { op: "get", key: "k" }): number {
+    return this.stamped(request, level).after_stamp ?? 0;
+  }
+
+  stamped(request: KeyRequest, level: Level): KeyRequest {
+    return this.#recent.addStamp(request, this.main, "k" as ByteString, level);
+  }
+}
+
+const SPREAD = { main: { coordination: "spread" } };
+const MOVING = { moving: { from: { memberCount: 3 }, step: "hand over" } } as const;
+
+Deno.test("A get awaits the latest write unless its level must meet it or no holder answers; a delete always follows it", () => {
+  const memory = new Memory().write(7).write(9).write(8);
+  assertEquals([memory.awaited("THREE"), memory.awaited("ALL")], [9, 0]);
+  const get = { op: "get", key: "k" } as const;
+  assertEquals(memory.stamped(get, "ONE"), { ...get, after_stamp: 9, after_origin: "r2.e2" });
+  assertEquals([8, 10].map((after_stamp) => memory.awaited("ONE", { op: "get", key: "k", after_stamp })), [
+    9,
+    10,
+  ]);
+  assertEquals(["r1", "r2 r3", "r3 r4"].map((acked) => memory.write(9, { acked }).awaited()), [9, 9, 0]);
+  assertEquals(memory.awaited("ALL", { op: "delete", key: "k" }), 9);
+});
+
+Deno.test("A write is remembered for two generations, whether or not other keys are written", () => {
+  const memory = new Memory().write(9);
+  assertEquals([1, 1, 4998, 4999, 1].map((passMs) => memory.after(passMs).awaited()), [9, 9, 9, 9, 0]);
+  for (const key of "kabc") memory.write(9, { key });
+  assertEquals(memory.awaited(), 9);
+});
+
+Deno.test("A write that began or ended during a move is remembered although all replicas have acknowledged it", () => {
+  const awaited = [[{}, {}], [MOVING, {}], [{}, MOVING]].map(([before, after]) => {
+    const memory = new Memory(before);
+    const keyspace = memory.main;
+    return memory.configure(after!).write(9, { acked: "r1 r2 r3 r4", keyspace }).awaited();
+  });
+  assertEquals(awaited, [0, 9, 9]);
+  assertEquals([{}, SPREAD, MOVING].map((options) => mayBeReadElsewhere(new Memory(options).main)), [
+    false,
+    true,
+    true,
+  ]);
+});
+
+Deno.test("After each change to spread, the local copy stands in for earlier writes for one generation", () => {
+  for (const memory of [new Memory(), new Memory(SPREAD).configure({})]) {
+    assertEquals(memory.configure(SPREAD).after(4999).awaited(), 5);
+    assertEquals(memory.after(1).awaited(), 0);
+  }
+  assertEquals([4, 6].map((stamp) => new Memory().configure(SPREAD).write(stamp).awaited()), [5, 6]);
+});
+
+Deno.test("A failed write is not remembered, and a write of another key is not awaited", () => {
+  assertEquals(new Memory().fail().write(9, { key: "other" }).awaited(), 0);
 });

@@ -67,3 +67,15 @@ Deno.test("H14: a heartbeat gives exactly its sender's floors or is dropped, des
   }
   assert(counts.shortened > 1000 && counts.dropped > 100, JSON.stringify(counts));
 });
+
+Deno.test("A heartbeat arrives as it is if it has whole floors or none, or comes from an unknown member", () => {
+  const peers = { has: (id: string) => id === "r2", speaks: () => false, ping: () => {} };
+  const tables = new FloorTables({ peers, keyspaces: new Map(), nextRound: () => 1 });
+  const whole = { ...PLAIN, floors: { a: 3 }, own: { a: 4 } };
+  assertEquals(tables.encode("r2", whole), whole, "an older peer gets whole floors");
+  assertEquals(tablesOf(1, new Map()).encode("r2", undefined), undefined);
+  const shortened = { ...PLAIN, changes: { number: 5, since: 5 } };
+  for (const [peer, report] of [["r2", whole], ["r2", undefined], ["r9", shortened]] as const) {
+    assertEquals(tables.decode(peer, heartbeatOf(report)), heartbeatOf(report));
+  }
+});

@@ -8,6 +8,7 @@ import { stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { type ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { type Carried, StagedCluster } from "../../harness/staged_cluster.ts";
+import { FloorParts } from "./floor_parts.ts";
 
 /** Long enough for a grace period of 5 s and the passes after it. */
 const LONG_MS = 15_000;
@@ -343,4 +344,102 @@ Deno.test("H14: floors wait for a member with another view, and status names it"
   remove(cluster, 7);
   assertEquals(cluster.values(7), DELETED);
   assertEquals(cluster.stage("r1").status().tombstones![0]!.held_back_by, ["r3"]);
+});
+
+const READY = { own: { main: 90 }, wants: true } as const;
+
+/** r1, whose peers have its view and the floor 90. The first heartbeats change the view. */
+function ready(parts = new FloorParts()): FloorParts {
+  return parts.hear("r2 r3").hear("r2 r3", READY);
+}
+
+function compare(parts: FloorParts, until: number): FloorParts {
+  for (const peer of ["r2", "r3"]) parts.floors.onCompared(peer, { ...parts.floors.closing, until });
+  return parts;
+}
+
+function removeAbsent(parts: FloorParts, absentMs: number): void {
+  Object.assign(parts.config, { agreement: { absentMs } });
+}
+
+/** An event, and the lowest position, the own floor and the kept floor after it. */
+const OBSTACLES: readonly (readonly [string, (parts: FloorParts) => unknown, readonly number[]])[] = [
+  ["none", () => {}, [100, 100, 90]],
+  ["a gap in the own feed", (r1) => r1.gaps.r1 = 30, [100, 30, 30]],
+  ["a gap in a peer's feed", (r1) => r1.gaps.r3 = 30, [100, 30, 30]],
+  ["r1 recovers", (r1) => r1.isRecovering = true, [0, 0, 0]],
+  ["r1 has lost its floors", (r1) => r1.kept.forget(), [0, 0, 0]],
+  ["r3 recovers", (r1) => r1.hear("r3", READY, { recovering: true }), [0, 0, 0]],
+  ["r3 has another view", (r1) => r1.hear("r3", { ...READY, layout: "other" }), [0, 0, 0]],
+  ["r3 has another directory", (r1) => r1.hear("r3", READY, { epoch: "e9" }), [0, 0, 0]],
+  ["r3 has no floor here", (r1) => r1.hear("r3", { own: { other: 90 } }), [100, 100, 0]],
+  ["r3 has foreign keys", (r1) => r1.hear("r3", { ...READY, foreign: ["main"] }), [100, 0, 0]],
+  ["r1 has foreign keys", (r1) => r1.hasForeignKeys = true, [100, 0, 0]],
+  ["they missed a collection", (r1) => r1.hear("r3", { floors: { main: 1 } }).hasForeignKeys = true, [
+    0,
+    0,
+    0,
+  ]],
+  ["passes end below a doubt", (r1) => compare(r1, 39).hear("r3", { ...READY, doubt: 40 }), [100, 39, 39]],
+  ["passes reach a doubt", (r1) => compare(r1, 40).hear("r3", { ...READY, doubt: 40 }), [100, 100, 90]],
+  ["the view changes after passes", (r1) => {
+    compare(r1, 40).clock.observe(40);
+    ready(r1.configure({ main: { replication: 2 } }));
+  }, [100, 0, 0]],
+  ["keys move", (r1) => ready(r1.configure({ moving: { from: { memberCount: 2 }, step: "copy" } })), [
+    100,
+    0,
+    0,
+  ]],
+  ["a removed member may return", (r1) => removeAbsent(r1, STAGE_WALL_MS), [0, 0, 0]],
+  ["its hints are too old", (r1) => removeAbsent(r1, STAGE_WALL_MS - r1.config.settings.hintAgeMaxMs), [
+    100,
+    100,
+    90,
+  ]],
+];
+
+Deno.test("H14: each obstacle alone stops the floors that it makes unsafe", () => {
+  for (const [name, happen, expected] of OBSTACLES) {
+    const r1 = ready();
+    happen(r1);
+    const { kept } = r1.settle();
+    assertEquals([kept.lowest, kept.of("main").own, kept.removableUntil("main")], expected, name);
+  }
+});
+
+Deno.test("H14: a report has the doubt and the foreign keys at once after a restart or a change", () => {
+  for (const isRestart of [true, false]) {
+    const r1 = new FloorParts().raise().sync();
+    r1.clock.observe(100);
+    r1.hasForeignKeys = true;
+    const { floors } = isRestart ? r1.restart() : r1.configure({ memberCount: 2 });
+    const { doubt, foreign } = floors.report()!;
+    assertEquals([doubt, foreign], [100, ["main"]]);
+  }
+});
+
+Deno.test("H14: a replica claims no own floor while it recovers or after a change, but always reports its position", () => {
+  const r1 = new FloorParts().raise().sync();
+  const claims = (): unknown[] => {
+    const { promise, floors, own } = r1.floors.report()!;
+    return [promise, floors?.main, own?.main, r1.floors.ownOf("main")];
+  };
+  r1.isRecovering = true;
+  assertEquals(claims(), [100, 50, undefined, 0]);
+  r1.isRecovering = false;
+  assertEquals(claims(), [100, 50, 60, 60]);
+  r1.configure({ memberCount: 4 });
+  assertEquals(claims(), [100, 50, undefined, 0]);
+  r1.configure({ main: { anti_entropy: false } });
+  assertEquals(r1.floors.report()?.promise, 100);
+});
+
+Deno.test("H14: only the latest directory of a present member is current", () => {
+  const { floors } = ready().hear("r2", {}, { epoch: "e9" }).configure({ memberCount: 2 });
+  assertEquals([floors.isCurrent("r2", "e9"), floors.isCurrent("r2", "e2"), floors.isCurrent("r3", "e3")], [
+    true,
+    false,
+    false,
+  ]);
 });

@@ -9,6 +9,7 @@ import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import { known, MemberStage, table } from "../../harness/member_stage.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import { FloorParts } from "./floor_parts.ts";
 
 const LONG_MS = 15_000;
 
@@ -352,4 +353,91 @@ Deno.test("H14: the view changes with the placement, so that earlier passes clos
   const first = toldBy(r1)!.layout;
   r1.learn(known(1, table("r1 r2 r3", { replication: 2 }), { former: table(), step: "copy" }));
   assert(toldBy(r1)!.layout !== first);
+});
+
+/** A placement in which r1 has only some of the keys. */
+const RING = { main: { partitioner: "byte-ordered", replication: 2 } };
+
+Deno.test("H14: a version exactly at a limit is not stored, and is acknowledged only if the replica has had it", () => {
+  const r1 = new FloorParts().raise().sync();
+  r1.kept.hear(r1.main, 70);
+  const fates = (cause: "put" | "hint" | "repair"): string =>
+    [60, 61, 70, 71, 100, 101].map((stamp) => {
+      const { kind } = r1.kept.sift(r1.main, [{ ...OLD, stamp }], cause);
+      assertEquals(r1.kept.mayStore(r1.main, [{ ...OLD, stamp }], cause), kind === "store");
+      return kind;
+    }).join(" ");
+  assertEquals(fates("put"), "refused refused refused refused refused store");
+  assertEquals(fates("hint"), "known known known store store store");
+  assertEquals(fates("repair"), "known refused refused store store store");
+  r1.configure({ main: { anti_entropy: false } });
+  assertEquals(fates("put"), "refused refused refused store store store");
+});
+
+Deno.test("H14: up to the kept floor, a pass brings only live values from a sender that has reached it", () => {
+  const { kept, main } = new FloorParts();
+  const floor = stampOf(5);
+  kept.raise(main, { own: floor, proven: floor, isRemoving: true });
+  const at = { ...OLD, stamp: floor };
+  const versions = [{ ...at, stamp: floor + 1 }, at, { ...at, expires: 6 }, { ...at, expires: 5 }, {
+    ...at,
+    value: undefined,
+  }];
+  assertEquals(kept.siftPassed(main, versions, floor - 1), versions.slice(0, 1));
+  assertEquals(kept.siftPassed(main, versions, floor), versions.slice(0, 3));
+});
+
+Deno.test("H14: floors that the disk has refused are not used, and are stored later", () => {
+  const r1 = new FloorParts().raise().sync("disk_full");
+  const stored = (): number[] => [r1.kept.lowest, r1.kept.removableUntil("main")];
+  assertEquals(stored(), [0, 0]);
+  r1.kept.tick();
+  r1.sync().restart();
+  assertEquals([stored(), r1.clock.last], [[100, 50], 100]);
+});
+
+Deno.test("H14: a write that ends after a reset of the floors does not bring them back", () => {
+  for (const reset of [(r1: FloorParts) => r1.configure(RING), (r1: FloorParts) => r1.kept.forget()]) {
+    const r1 = new FloorParts().raise().sync();
+    const floors: number[] = [];
+    r1.kept.raiseLowest(101, () => floors.push(r1.kept.removableUntil("main"), r1.kept.of("main").own));
+    reset(r1);
+    r1.sync();
+    assertEquals(floors, [0, 0]);
+  }
+});
+
+Deno.test("H14: floors that a change has reset stay reset if a restart undoes the change", () => {
+  const changes = [[{}, 60, 50], [{ memberCount: 2 }, 0, 50], [RING, 0, 0]] as const;
+  for (const [change, ...expected] of changes) {
+    const r1 = new FloorParts().raise().sync().configure(change).sync().configure({}).restart();
+    const { own, floor, most } = r1.kept.of("main");
+    assertEquals([own, floor, most], [...expected, 50]);
+  }
+});
+
+Deno.test("H14: the kept floor of a peer is adopted only up to the lowest position, and never falls", () => {
+  const { kept, main } = new FloorParts().raise();
+  const adopted = [40, 101, 100].map((floor) => {
+    kept.hear(main, floor);
+    return kept.of("main").most;
+  });
+  assertEquals(adopted, [50, 50, 100]);
+});
+
+Deno.test("H14: a new directory stores the adopted position and floors in one write, and adopts only once", () => {
+  const r1 = new FloorParts({ isNew: true });
+  const results: string[] = [];
+  const adopt = (lowest: number): void =>
+    r1.kept.adopt(lowest, new Map([["gone", 9], ["main", 50]]), (begun) => results.push(begun));
+  adopt(100);
+  r1.sync("disk_full").settle();
+  assertEquals([r1.clock.last, r1.kept.isKnown, r1.restart().kept.isKnown], [100, false, false]);
+  adopt(100);
+  r1.sync().restart();
+  adopt(200);
+  r1.sync();
+  assertEquals([results, r1.kept.lowest, r1.kept.of("main").most], [["open", "kept", "kept"], 100, 50]);
+  r1.kept.forget();
+  assertEquals(r1.kept.sift(r1.main, [OLD], "hint").kind, "refused");
 });

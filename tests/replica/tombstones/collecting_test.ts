@@ -1,10 +1,13 @@
 /** Tests of tombstone collection on real replicas: `src/replica/tombstones/collecting.ts` (H14). @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { ByteString } from "../../../src/base/bytes.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import { type Stamp, stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
+import { table } from "../../harness/member_stage.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import { FloorParts } from "../feed/floor_parts.ts";
 
 /** Long enough for a grace period of 5 s and the passes after it. */
 const LONG_MS = 15_000;
@@ -482,5 +485,89 @@ Deno.test("Thousands of tombstones are removed in batches", () => {
   for (const stage of cluster.stages.values()) {
     assertEquals(tombstones(stage), { held: 0, collected: 3000, held_back_by: [] });
     assert(Math.max(...stage.disk.batchSizes) < 1000);
+  }
+});
+
+Deno.test("H14: a directory has missed a collection only if a floor of its keyspaces is above its position", () => {
+  for (const [floors, until] of [[{ main: 100, unknown: 200 }, 0], [{ main: 101 }, 101]] as const) {
+    const { collecting } = new FloorParts().raise().sync().hear("r2", { floors });
+    assertEquals([collecting.hasMissedCollection, collecting.missedUntil("main")], [until > 0, until]);
+    assert(!new FloorParts({ isNew: true }).hear("r2", { floors }).collecting.hasMissedCollection);
+  }
+});
+
+Deno.test("H14: after a restart a peer with copies is left out until its directory reports a position at the floor", () => {
+  const r1 = new FloorParts({ main: { replication: 2 } }).raise().sync().restart();
+  const isLeftOut = (promise: number, fields = {}): boolean =>
+    r1.hear("r2", { promise, floors: { unknown: 200 } }, fields).collecting.isPeerLeftOut("r2");
+  assertEquals(["r2", "r3"].map((id) => r1.collecting.isPeerLeftOut(id)), [true, false]);
+  assertEquals([isLeftOut(49, { recovering: true }), isLeftOut(50), isLeftOut(49)], [true, false, false]);
+  assert(isLeftOut(49, { epoch: "e8" }));
+  assert(!isLeftOut(0, { epoch: "e9", collection: undefined, recovering: true }), "a new directory");
+  assert(!isLeftOut(50));
+  assert(
+    r1.configure({ memberCount: 1 }).configure({}).collecting.isPeerLeftOut("r2"),
+    "a member that returns",
+  );
+});
+
+Deno.test("H30: a missing key counts as deleted only on a replica that stores it, is complete and collects", () => {
+  const main = { partitioner: "byte-ordered", replication: 1 };
+  const r1 = new FloorParts({ main }).raise().sync();
+  const deletedUntil = (key?: string): number => r1.collecting.deletedUntil(r1.main, key as ByteString);
+  assertEquals([undefined, "\x00", "\xff"].map(deletedUntil), [50, 50, 0]);
+  r1.isRecovering = true;
+  assertEquals(deletedUntil(), 0);
+  r1.configure({ main: { ...main, anti_entropy: false } }).isRecovering = false;
+  assertEquals(deletedUntil(), 0);
+});
+
+Deno.test("H14: each new floor of a peer limits hints as soon as the lowest position has reached it", () => {
+  const r1 = new FloorParts().hear("r2", { floors: { main: 70 } }).raise().sync().hear("r3");
+  assertEquals(r1.kept.of("main").most, 70);
+  assertEquals(r1.hear("r3", { floors: { main: 80 } }).kept.of("main").most, 80);
+});
+
+Deno.test("H14: a filled directory knows its floors only when all holders have met it and the write has ended", () => {
+  const r1 = new FloorParts({ isNew: true });
+  const results: string[] = [];
+  const ask = (): void => r1.collecting.adoptFloors({ isFilled: true }, (begun) => results.push(begun));
+  // The directory of r2 that has met r1 is replaced.
+  const stranger = { epoch: "e9", known_epochs: [] };
+  r1.hear("r2").hear("r2 r2", {}, stranger).hear("r3", { promise: 70 });
+  ask();
+  assert(!r1.sync().kept.isKnown);
+  r1.hear("r2", { promise: 80 }, { epoch: "e9" });
+  ask();
+  r1.sync();
+  ask();
+  assertEquals([results, r1.kept.lowest], [["open", "open", "kept"], 80]);
+});
+
+Deno.test("H14: a new directory without copies waits for one holder that has met it and knows its floors", () => {
+  const r1 = new FloorParts({ isNew: true, file: table("r2 r3") });
+  r1.hear("r2", {}, { known_epochs: [] }).hear("r3", {}, { collection: undefined, recovering: true });
+  assert(!r1.sync().kept.isKnown);
+  assertEquals(r1.hear("r2", { promise: 70 }).sync().kept.lowest, 70);
+});
+
+Deno.test("H14: while no keyspace collects, a new directory still adopts a position that only its last peer has", () => {
+  for (const promise of [0, 70]) {
+    const r1 = new FloorParts({ isNew: true, main: { anti_entropy: false } });
+    assert(!r1.hear("r2").sync().kept.isKnown);
+    const { kept } = r1.hear("r3", { promise }).sync();
+    assertEquals([kept.isKnown, kept.lowest], [true, promise]);
+  }
+});
+
+Deno.test("H14: a keyspace that returns keeps its floors, unless it was purged", () => {
+  for (const purged of [{}, { items: 1 }]) {
+    const r1 = new FloorParts({ others: { items: {} } }).hear("r2", { floors: { items: 70 } });
+    Object.assign(r1.configure({}).config, { agreement: { purged } });
+    r1.collecting.configure();
+    assertEquals(
+      r1.configure({ others: { items: {} } }).collecting.hasMissedCollection,
+      !("items" in purged),
+    );
   }
 });
