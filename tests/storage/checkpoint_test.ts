@@ -5,7 +5,7 @@ import { Random } from "../../src/base/random.ts";
 import { SimDisk } from "../../src/sim/world/sim_disk.ts";
 import { type CheckpointHandlers, readCheckpoint } from "../../src/storage/recovery/checkpoint.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
-import { writeCheckpoint } from "./format_1.ts";
+import { writeCheckpoint, writeDirectory } from "./format_1.ts";
 import { appendMerge, deriveOneEntry, StoreUnderTest, write } from "./tested_store.ts";
 
 function each(onEntry: CheckpointHandlers["onEntry"]): CheckpointHandlers {
@@ -117,13 +117,12 @@ Deno.test("a power cut at any moment of a start loses nothing", async () => {
 });
 
 Deno.test("a checkpoint that ends early, or lacks an entry, is corruption", async () => {
-  const store = await StoreUnderTest.opened();
-  for (let i = 0; i < 5; i++) await store.put(`k${i}`, "x");
-  await store.close();
-  await store.open();
-  store.disk.kill();
+  const store = new StoreUnderTest();
+  const content = { entries: [write("a", "x"), write("b", "x")], commits: [], segmentBytes: 4096 };
+  await store.time.finish(writeDirectory(store.disk, content));
   const name = store.disk.names().find((each) => each.startsWith("checkpoint-"))!;
   const { length } = store.disk.peek(name);
+  assert(length > 0);
   for (let bytes = 0; bytes < length; bytes += 3) {
     const copy = new StoreUnderTest();
     for (const each of store.disk.names()) (await copy.disk.open(each)).write(store.disk.peek(each), 0);

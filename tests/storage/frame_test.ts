@@ -114,3 +114,20 @@ Deno.test("random bytes never throw and are never read as a frame", () => {
     reader.looksStarted(random.below(310), 1);
   }
 });
+
+Deno.test("a frame without writes is found in the last bytes of a file", () => {
+  assertEquals([...new FrameReader(frame(1, 1), 1).places(0)].map(({ at }) => at), [0]);
+});
+
+Deno.test("a write with the longest key may fill its frame without padding", () => {
+  const write: [string, string] = ["k".repeat(0xffff), "abc"];
+  assertEquals(writesOf(frame(1, 1, write), 1), [write]);
+});
+
+Deno.test("a truncated frame looks started once its segment and sequence number are complete", () => {
+  const bytes = frame(3, 9, ["key", "value"]);
+  for (let length = 0; length < bytes.length; length++) {
+    const reader = new FrameReader(bytes.subarray(0, length), 3);
+    assertEquals([reader.looksStarted(0, 9), reader.looksStarted(0, 7)], [length >= 24, false], `${length}`);
+  }
+});

@@ -1,9 +1,11 @@
 /** Tests of `src/storage/recovery/mending.ts`. @module */
-import { assert, assertEquals } from "@std/assert";
-import { type ByteString, decodeText } from "../../src/base/bytes.ts";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { type ByteString, decodeText, encodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
 import { type Derivation, DiskFullError, type KeyRange, type StoreReader } from "../../src/ports.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
+import { writeTables } from "../../src/storage/levels/write_tables.ts";
+import { writeManifest } from "../../src/storage/manifest.ts";
 import { Table } from "../../src/storage/table/table.ts";
 import { key, type SetUp, StoreUnderTest, write } from "./tested_store.ts";
 
@@ -142,6 +144,93 @@ Deno.test("a table without its footer keeps all blocks, even if their keys are a
   const copy = await copyOf(store, { damaged: [file], onLost: () => [] });
   await copy.open();
   assertEquals(copy.all().map(([name]) => name), names);
+});
+
+/** The keys of tables 1 to 7, from the newest table to the oldest, and the tables of each level. */
+const TABLE_KEYS = ["bm", "bcl", "abcd", "efg", "hij", "klm", "abcdefghijklmn"];
+const LEVELS = [[1, 2], [3, 4, 5, 6], [7]];
+
+/** A stopped store in which each value is the number of its table. Each key has a block of its own. */
+async function withLevels(): Promise<StoreUnderTest> {
+  const store = new StoreUnderTest();
+  for (const [index, letters] of TABLE_KEYS.entries()) {
+    const keys = [...letters].map(key);
+    const cursor = {
+      key: keys.shift(),
+      value: encodeText(`${index + 1}`),
+      next: () => void (cursor.key = keys.shift()),
+    };
+    const options = {
+      bitsPerKey: 10,
+      sequence: 0,
+      tableBytes: Infinity,
+      isOldest: false,
+      nextNumber: () => index + 1,
+    };
+    await store.time.finish(writeTables(store.disk, cursor, options, () => Promise.resolve(Infinity)));
+  }
+  await store.time.finish(
+    writeManifest(store.disk, { tables: LEVELS, segment: 1, sequence: 1, applied: 0, started: false }),
+  );
+  return store;
+}
+
+Deno.test("an empty table file hides older values between its neighbours, or all of them in level 0", async () => {
+  const store = await withLevels();
+  const cases: [number[], string][] = [
+    [[], "31234445556217"],
+    [[1], ".............."],
+    [[2], ".1..........1."],
+    [[3], ".12.4445556217"],
+    [[4], "3123...5556217"],
+    [[6], "3123444555.21."],
+    [[7], "3123444555621."],
+    [[4, 5], "3123......6217"],
+    [[3, 5, 7], ".12.444...621."],
+  ];
+  for (const [tables, expected] of cases) {
+    const lost: KeyRange[] = [];
+    const copy = await copyOf(store, { onLost: (all) => (lost.push(...all), []) });
+    for (const table of tables) copy.disk.truncate(`table-${table}`, 0);
+    await copy.open();
+    const found = [...TABLE_KEYS.at(-1)!].map((name) =>
+      copy.get(name) ?? (lost.some(({ begin, end }) => name >= begin && name < end) ? "." : "?")
+    );
+    assertEquals(found.join(""), expected, `without ${tables}`);
+  }
+});
+
+Deno.test("two damaged tables of level 0 lose one block each, and the older one shows no outdated value", async () => {
+  const copy = await copyOf(await withLevels(), { damaged: ["table-1", "table-2"], onLost: () => [] });
+  copy.disk.flipBit("table-1", 10, 1);
+  const [, second] = (await Table.open(copy.disk, 2, new Map())).places();
+  copy.disk.flipBit("table-2", second!.place.offset, 1);
+  await copy.open();
+  assertEquals([..."abcdlm"].map((name) => copy.get(name) ?? ".").join(""), "3..321");
+});
+
+Deno.test("a read error that is not damage ends the start, whichever read of a table meets it", async () => {
+  const store = await withLevels();
+  for (const damaged of [[], ["table-1"]]) {
+    const failingAt = async (failing: number): Promise<number> => {
+      const copy = await copyOf(store, { damaged, onLost: () => [] });
+      const open = copy.disk.open.bind(copy.disk);
+      let count = 0;
+      copy.disk.open = async (name) => {
+        const file = await open(name);
+        const read = file.read.bind(file);
+        file.read = (buffer, offset) => {
+          if (name === "table-1" && ++count === failing) throw new Error("ENOMEM");
+          return read(buffer, offset);
+        };
+        return file;
+      };
+      await copy.open();
+      return count;
+    };
+    const readCount = await failingAt(Infinity);
+    for (let at = 1; at <= readCount; at++) await assertRejects(() => failingAt(at), Error, "ENOMEM");
+  }
 });
 
 Deno.test("a part of a table that the disk cannot read is damage, and only its keys are lost", async () => {

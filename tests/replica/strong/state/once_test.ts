@@ -1,5 +1,5 @@
 /** Tests of `src/replica/strong/state/once.ts`. @module */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../../../src/base/random.ts";
 import {
   ONCE_CLIENTS_MAX,
@@ -9,6 +9,7 @@ import {
 import type { Outcome } from "../../../../src/messages/command.ts";
 import type { ClientRecord, OutcomeRecord } from "../../../../src/messages/group.ts";
 import { type ClientChanges, OnceClients } from "../../../../src/replica/strong/state/once.ts";
+import { resultChars } from "../../../../src/replica/strong/state/transaction.ts";
 import { StateHash } from "../../../../src/replica/strong/state/state_hash.ts";
 
 const EXPIRED: Outcome = { kind: "expired" };
@@ -171,7 +172,8 @@ Deno.test("H19: only the log decides which clients are forgotten, despite restar
 });
 
 Deno.test("Large results of transactions are removed from the least recently active client first", () => {
-  const clients = new OnceClients();
+  const [hash, copyHash] = [new StateHash(), new StateHash()];
+  const clients = new OnceClients(hash);
   const outcome = (value: string): Outcome => ({ kind: "transacted", succeeded: true, results: [{ value }] });
   const large = "x".repeat(ONCE_RESULTS_CHARS_MAX / 4);
   const transact = (client: string, sequence: number, value: string): Outcome => {
@@ -185,12 +187,52 @@ Deno.test("Large results of transactions are removed from the least recently act
   transact("a", 1, large);
   transact("b", 0, large);
   transact("b", 1, large);
+  clients.takeChanges();
   transact("c", 0, large);
   assertEquals(transact("a", 1, "again"), EXPIRED);
   assertEquals([transact("b", 0, "again"), transact("c", 0, "again")], [outcome(large), outcome(large)]);
   // The changes and the records describe the same state.
-  const copy = new OnceClients();
+  const copy = new OnceClients(copyHash);
   for (const record of clients.records()) copy.load(record);
-  assertEquals(copy.records(), clients.records());
+  assertEquals([copy.records(), copyHash.value], [clients.records(), hash.value]);
   assertEquals(clients.takeChanges().clients.get("a")?.ackedBelow, 2);
+});
+
+Deno.test("Results are kept up to exactly their limit, and a client without results loses nothing to them", () => {
+  const clients = new OnceClients();
+  const outcome = (value: string): Outcome => ({ kind: "transacted", succeeded: true, results: [{ value }] });
+  const largest = outcome("x".repeat(ONCE_RESULTS_CHARS_MAX - resultChars(outcome(""))));
+  for (const client of ["a", "b"]) clients.register(client);
+  write(clients, { sequence: 0 }, 1);
+  for (const [sequence, result] of [outcome("small"), largest].entries()) {
+    const once = { client: "b", sequence, acked_below: 0 };
+    assertEquals(clients.look(once), "new");
+    clients.remember(once, result);
+    assert(clients.look(once) === result);
+  }
+  assertEquals(["a", "b"].map((client) => write(clients, { client, sequence: 0 }, 2)), [written(1), EXPIRED]);
+});
+
+Deno.test("The hash differs if a client or an outcome differs", () => {
+  const hashes = [{}, { isNew: true }, { stamp: 2 }, { origin: "r2.e2" }].flatMap((change) =>
+    [0, 1].map((ackedBelow) => {
+      const hash = new StateHash();
+      const outcome = { ...written(1), ...change } as Outcome;
+      const client = { client: "a", since: 1 };
+      new Shelf([{ ...client, heardAt: 1, ackedBelow }, { ...client, sequence: 1, outcome }]).load(hash);
+      return hash.value;
+    })
+  );
+  assertEquals(new Set(hashes).size, hashes.length);
+});
+
+Deno.test("Each change is reported once, so that the writes of a state do not grow", () => {
+  const clients = new OnceClients();
+  for (const client of ["a", "b"]) clients.register(client);
+  const counts = [0, 1, 1].map((acked_below, sequence) => {
+    write(clients, { sequence, acked_below }, 1);
+    const changes = clients.takeChanges();
+    return [changes.clients.size, changes.outcomes.length, changes.needless.length];
+  });
+  assertEquals(counts, [[2, 1, 0], [1, 1, 1], [1, 1, 0]]);
 });

@@ -9,11 +9,12 @@ import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import { type FoundGroup, GroupStore } from "../../../../src/replica/strong/state/raft_store.ts";
+import { type FoundGroup, GroupStore, hasCopy } from "../../../../src/replica/strong/state/raft_store.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_CONFIG, STRONG_KEYSPACE, valuesOf } from "../../../harness/strong_state.ts";
 
 const NOBODY: Membership = { voters: [], learners: [] };
+const MEMBER = { term: 1, vote: undefined, group: "r1.e1" };
 const BATCH_BYTES = 4000;
 const FULL_BYTES = 10;
 
@@ -23,18 +24,18 @@ class Stage {
   state!: StateMachine;
   log!: RaftLog<Command>;
   saves!: Saves;
+  store!: GroupStore;
   appliedIndex = 0;
   largestBatchBytes = 0;
   /** Whether the disk becomes full when it has a state. */
   isFullAfterState = false;
   #queue!: EffectQueue;
-  #store!: GroupStore;
   #term = 1;
   #stamp = 0;
 
   constructor() {
     assertEquals(this.restart(), undefined);
-    this.#store.saveMember({ term: 1, vote: undefined, group: "r1.e1" }, () => {});
+    this.store.saveMember(MEMBER, () => {});
     this.run();
   }
 
@@ -44,13 +45,13 @@ class Stage {
     this.disk.roomBytes = roomBytes;
     this.disk.recover(leavesOf(STRONG_CONFIG, { write: () => {} }), STRONG_CONFIG);
     this.#queue = new EffectQueue();
-    this.#store = new GroupStore(
+    this.store = new GroupStore(
       { queue: this.#queue, store: this.disk.reader },
       STRONG_KEYSPACE,
       BATCH_BYTES,
     );
     this.state = new StateMachine(STRONG_KEYSPACE, this.disk.reader);
-    const found = this.#store.recover(this.state);
+    const found = this.store.recover(this.state);
     this.run();
     const { index } = found?.applied ?? NOTHING_APPLIED;
     const { first = 1, previousTerm = 0, entries = [] } = found ?? {};
@@ -100,7 +101,7 @@ class Stage {
     const entries = Array.from({ length: lastIndex + 1 - first }, (_, at) => this.log.entryAt(first + at));
     const ticket = this.saves.begin(undefined, lastIndex);
     const { saves } = this;
-    this.#store.saveLog(
+    this.store.saveLog(
       { member: undefined, log: this.log, first, entries },
       (isStored) => saves.end(ticket, { isStored }),
     );
@@ -135,7 +136,7 @@ class Stage {
       this.state.apply(this.log.entryAt(this.appliedIndex + 1).command!);
     }
     const applied = { ...NOTHING_APPLIED, index, term: this.log.termAt(index)! };
-    const store = this.#store;
+    const store = this.store;
     store.saveState(store.stateWrites(this.state, applied), (isStored) => {
       // A refused store is repeated later; this test drops it, and the disk has room next time.
       if (!isStored) return;
@@ -299,6 +300,138 @@ Deno.test("H17: a truncation of which a full disk refused one batch does not hid
     stage.save();
     assertEquals(stage.saves.index, 4);
     stage.expectDurable(`room for ${rooms}`);
+  }
+});
+
+Deno.test("A log that ends before the applied entry, or has another entry there, is dropped", () => {
+  for (const [index, term, range] of [[2, 1, [0, 3]], [2, 2, [2, 2]], [4, 1, [4, 4]]] as const) {
+    const stage = new Stage();
+    stage.add(3);
+    stage.store.saveApplied({ ...NOTHING_APPLIED, index, term }, () => {});
+    stage.run();
+    stage.restart();
+    assertEquals([stage.log.begin.index, stage.log.lastIndex, stage.log.lastTerm], [...range, term]);
+    stage.log.append({ term });
+    stage.save();
+    stage.expectDurable();
+  }
+});
+
+Deno.test("New entries never follow an old entry that a full disk did not replace", () => {
+  const stage = new Stage();
+  stage.add(1);
+  stage.disk.isHeld = true;
+  stage.replace(1);
+  stage.save();
+  stage.add(1);
+  stage.step(FULL_BYTES);
+  stage.step();
+  assertEquals(stage.restart()!.entries.map(({ term }) => term), [1]);
+});
+
+Deno.test("A repeated save stores the member together with its entry", () => {
+  const stage = new Stage();
+  stage.disk.isHeld = true;
+  for (const roomBytes of [FULL_BYTES, Infinity]) {
+    stage.store.saveLog(
+      { member: { ...MEMBER, term: 2 }, log: stage.log, first: 1, entries: [{ term: 2 }] },
+      () => {},
+    );
+    stage.run();
+    stage.step(roomBytes);
+  }
+  const { member, entries } = stage.restart()!;
+  assertEquals([member.term, entries.length], [2, 1]);
+});
+
+Deno.test("A save without entries stores the vote, and does not change the log", () => {
+  const stage = new Stage();
+  const vote = (): void => {
+    stage.store.saveLog(
+      { member: { ...MEMBER, vote: "r2" }, log: stage.log, first: 1, entries: [] },
+      () => {},
+    );
+    stage.run();
+  };
+  stage.add(3);
+  vote();
+  const { member, entries } = stage.restart()!;
+  assertEquals([member.vote, entries.length], ["r2", 3]);
+  vote();
+  stage.replace(2);
+  stage.save();
+  stage.expectDurable();
+});
+
+Deno.test("Each write reports whether it was stored, and a closed store neither writes nor reports", () => {
+  const applied = { ...NOTHING_APPLIED, index: 1, term: 1 };
+  const writes: ((stage: Stage, then: (isStored: boolean) => void) => void)[] = [
+    ({ store }, then) => store.saveMember(MEMBER, then),
+    ({ store }, then) => store.saveApplied(applied, then),
+    ({ store }, then) => store.markIncomplete({ member: MEMBER, applied }, then),
+    ({ store }, then) => store.clear(then),
+    ({ store, state }, then) => store.saveState(store.stateWrites(state, applied), then),
+    ({ store, log }, then) => store.saveLog({ member: MEMBER, log, first: 2, entries: [{ term: 2 }] }, then),
+  ];
+  for (const write of writes) {
+    const stage = new Stage();
+    const reports: boolean[] = [];
+    const begin = (): void => write(stage, (isStored) => reports.push(isStored));
+    stage.add(2);
+    for (const roomBytes of [0, Infinity]) {
+      stage.disk.roomBytes = roomBytes;
+      begin();
+      stage.run();
+    }
+    stage.add(1);
+    const { length } = stage.disk.batchSizes;
+    begin();
+    stage.store.close();
+    begin();
+    stage.run();
+    assertEquals([reports, stage.disk.batchSizes.length], [[false, true], length + 1], String(write));
+  }
+});
+
+Deno.test("A member has a copy if it has an entry or a state, unless the state is incomplete", () => {
+  const stage = new Stage();
+  assertEquals([hasCopy(undefined), hasCopy(stage.restart())], [false, false]);
+  stage.add(1);
+  assert(hasCopy(stage.restart()));
+  stage.apply(1, 1);
+  const found = stage.restart()!;
+  assert(hasCopy(found));
+  stage.store.markIncomplete(found, () => {});
+  stage.run();
+  assert(!hasCopy(stage.restart()));
+});
+
+Deno.test("Clearing deletes more records than one scan finds", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 600; i++) stage.add(1);
+  let isCleared = false;
+  stage.store.clear((isStored) => isCleared = isStored);
+  stage.run();
+  assertEquals([isCleared, stage.disk.keys("rmain\0")], [true, ["rmain\0m"]]);
+  assert(stage.largestBatchBytes <= BATCH_BYTES);
+});
+
+Deno.test("H19: an outcome stays on disk until a state without it is stored", () => {
+  for (const [roomBytes, kept] of [[50, 0], [Infinity, 1]] as const) {
+    const stage = new Stage();
+    stage.log.append({ term: 1, command: { op: "register", client: "c" } });
+    const states = [0, 1].map((sequence) => {
+      const once = { client: "c", sequence, acked_below: sequence };
+      stage.log.append({
+        term: 1,
+        command: { op: "write", key: "k", value: "v", stamp: 1 + sequence, once },
+      });
+      stage.apply(stage.log.lastIndex, 0);
+      stage.disk.roomBytes = roomBytes;
+      return stage.state.freeze().clients;
+    });
+    stage.restart();
+    assertEquals([stage.state.freeze().clients, stage.disk.keys("rmain\0o").length], [states[kept], 1]);
   }
 });
 
