@@ -426,3 +426,24 @@ Deno.test("mending on a full disk removes free segments to make room", async () 
   assert(copy.all().length > 0);
   assert(!copy.disk.names().includes(free[0]!));
 });
+
+Deno.test("no key is given up while the disk cannot write", async () => {
+  // The oldest table hides nothing, so its loss needs no new table.
+  const lost: KeyRange[] = [];
+  const copy = await copyOf(await withLevels(), { onLost: (all) => (lost.push(...all), []) });
+  copy.disk.truncate("table-7", 0);
+  copy.disk.writableBytes = 0;
+  await assertRejects(() => copy.open(), DiskFullError);
+  assertEquals(lost, []);
+});
+
+Deno.test("a damaged table and its replacement both stay if the new manifest may not be durable", async () => {
+  const copy = await copyOf(await withLevels(), { damaged: ["table-1"] });
+  const rename = copy.disk.rename.bind(copy.disk);
+  copy.disk.rename = (from, to) => {
+    if (to === "manifest") copy.disk.failingSyncs = 1;
+    return rename(from, to);
+  };
+  await assertRejects(() => copy.open(), Error, "EIO");
+  for (const name of ["table-1", "table-8"]) assert(copy.disk.names().includes(name), name);
+});
