@@ -47,7 +47,7 @@ export class Joining {
   resume({ member, applied, first, previousTerm, entries }: FoundGroup): void {
     const { index, term, membership } = applied;
     // All entries in an incomplete snapshot are committed, so a candidate that lacks them must get no vote.
-    if (this.#member.applied.isIncomplete) this.#member.store.compactLog(Infinity);
+    if (this.#member.applied.isIncomplete) this.#member.store.dropLog();
     const log = this.#member.applied.isIncomplete
       ? new RaftLog<Command>({ index, term, membership })
       : new RaftLog({ index: first - 1, term: previousTerm, membership }, entries);

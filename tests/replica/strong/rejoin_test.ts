@@ -43,12 +43,17 @@ Deno.test("H17: a member that starts again acknowledges no term before it is on 
   hear({ term: 2, previous_index: 1, entries: [{ term: 2, leader: "r2.e2" }] });
   // The group was recovered without this member, which starts again between the two writes.
   hear({ term: 5 }, { generation: 1 });
-  stage.disk.sync();
-  hear({ term: 5 }, { generation: 1 });
-  stage.disk.sync(1);
-  assertEquals(acknowledged(), []);
-  stage.disk.sync();
-  assertEquals(acknowledged(), [5]);
+  const terms = new Set<number>();
+  for (let count = 0; count < 8; count++) {
+    stage.disk.sync(1);
+    hear({ term: 5 }, { generation: 1 });
+    const stored = JSON.parse(decodeText(stage.disk.entries.get(groupKey("main", "m"))!));
+    for (const term of acknowledged()) {
+      assertEquals(term, stored.term, `after ${count + 1} batches`);
+      terms.add(term);
+    }
+  }
+  assertEquals([...terms], [2, 5]);
 });
 
 Deno.test("A member that the leader adds again under an earlier name asks for its current name", () => {

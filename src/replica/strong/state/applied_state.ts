@@ -311,7 +311,7 @@ export class AppliedState {
       this.#isIncomplete = false;
       this.#storedIndex = applied.index;
       // Entries of the old log may have been saved after the first part.
-      this.#store.compactLog(Infinity);
+      this.#store.dropLog();
       this.#onStamp(applied.stamp);
       done();
     });

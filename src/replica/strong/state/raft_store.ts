@@ -113,9 +113,9 @@ export class GroupStore {
   #isClosed = false;
   /** The records of the current log. Invariant: ascending, without gaps. */
   #records: RecordRange[] = [];
-  /** The deletions of records that were found outside the log at startup, until the disk has stored them. */
+  /** The deletions of records that are outside the log and may overlap it, until the disk has stored them. */
   #strays: readonly StoreWrite[] = [];
-  /** Saves that wait until the log is truncated. */
+  /** Writes of the log or the member that wait until the log is truncated. */
   #waiting: (() => void)[] | undefined;
   /** The number of calls of `markIncomplete`. */
   #incompleteCount = 0;
@@ -193,8 +193,9 @@ export class GroupStore {
   }
 
   #deleteStrays(then: () => void): void {
-    this.#applyAll(this.#strays, (isStored) => {
-      if (isStored) this.#strays = [];
+    const strays = this.#strays;
+    this.#applyAll(strays, (isStored) => {
+      if (isStored && strays === this.#strays) this.#strays = [];
       then();
     });
   }
@@ -213,7 +214,7 @@ export class GroupStore {
     if (entries.length > 0 && this.#strays.length > 0) return this.#deleteStrays(() => then(REFUSED));
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
     const save = (): void => {
-      const writes = member === undefined ? [] : [this.memberWrite(member)];
+      const writes = member === undefined ? [] : [this.#memberWrite(member)];
       // If the last record starts at `first`, no truncation is needed: the new record replaces it in the
       // batch that stores `member`. Why: after a refused save, the next save must not store `member` without
       // the entries.
@@ -313,6 +314,18 @@ export class GroupStore {
     this.#applyAll(writes, () => {});
   }
 
+  /** Deletes all log records. New entries are refused until that has succeeded. */
+  dropLog(): void {
+    this.#inOrder(() => {
+      const writes = this.#records.splice(0).map(({ first }) => ({
+        key: logKey(this.#name, first),
+        value: NOTHING,
+      }));
+      this.#strays = this.#strays.concat(writes);
+      this.#deleteStrays(() => {});
+    });
+  }
+
   /** Returns the writes that update the stored state. Requires: the caller stores `writes` atomically. */
   stateWrites(state: StateMachine, applied: AppliedRecord): StateWrites {
     const { values, clients, outcomes, needless } = state.takeChanges();
@@ -337,15 +350,17 @@ export class GroupStore {
 
   /** Stores the member record. */
   saveMember(member: MemberRecord, then: (isStored: boolean) => void): void {
-    this.#apply([this.memberWrite(member)], ({ kind }) => then(kind === "applied"));
+    this.#inOrder(() => this.#applyAll([this.#memberWrite(member)], then));
   }
 
   /** Marks the state as incomplete until a whole snapshot is stored. `clear` deletes old data. */
   markIncomplete({ member, applied }: IncompleteState, then: (isStored: boolean) => void): void {
     this.#incompleteCount++;
-    this.#records = [];
-    const writes = [this.memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })];
-    this.#apply(writes, ({ kind }) => then(kind === "applied"));
+    const writes = [this.#memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })];
+    this.#inOrder(() => {
+      this.#records = [];
+      this.#apply(writes, ({ kind }) => then(kind === "applied"));
+    });
   }
 
   /** Deletes all values, clients, outcomes and log records. Requires: the state is marked as incomplete. */
@@ -391,7 +406,13 @@ export class GroupStore {
     this.#apply([this.#appliedWrite(applied)], ({ kind }) => then(kind === "applied"));
   }
 
+  /** Returns a write that the caller stores at once. It is repeated after waiting saves, which would overwrite it. */
   memberWrite(member: MemberRecord): StoreWrite {
+    if (this.#waiting !== undefined) this.saveMember(member, () => {});
+    return this.#memberWrite(member);
+  }
+
+  #memberWrite(member: MemberRecord): StoreWrite {
     return { key: groupKey(this.#name, "m"), value: toJson(member) };
   }
 

@@ -303,6 +303,43 @@ Deno.test("H17: a truncation of which a full disk refused one batch does not hid
   }
 });
 
+Deno.test("H17: a log that a full disk did not drop after a snapshot does not hide later entries", () => {
+  const stage = new Stage();
+  stage.add(1);
+  stage.add(4);
+  stage.disk.roomBytes = FULL_BYTES;
+  stage.store.dropLog();
+  stage.run();
+  stage.disk.roomBytes = Infinity;
+  stage.replace(1);
+  stage.add(1);
+  stage.save();
+  stage.add(2);
+  stage.apply(2, 2);
+  assertEquals(stage.saves.index, 4);
+  stage.expectDurable();
+});
+
+Deno.test("A save that waits for a truncation does not overwrite a later record of the member", () => {
+  const member = { ...MEMBER, isDamaged: true } as const;
+  const writes: ((stage: Stage) => void)[] = [
+    ({ store, disk }) => disk.apply([store.memberWrite(member)], () => {}),
+    ({ store }) => store.saveMember(member, () => {}),
+    ({ store }) => store.markIncomplete({ member, applied: NOTHING_APPLIED }, () => {}),
+  ];
+  for (const write of writes) {
+    const stage = new Stage();
+    stage.add(3);
+    stage.disk.isHeld = true;
+    stage.replace(2);
+    stage.save();
+    stage.store.saveLog({ member: MEMBER, log: stage.log, first: 3, entries: [] }, () => {});
+    write(stage);
+    for (let i = 0; i < 6; i++) stage.step();
+    assert(stage.restart()!.member.isDamaged, String(write));
+  }
+});
+
 Deno.test("A log that ends before the applied entry, or has another entry there, is dropped", () => {
   for (const [index, term, range] of [[2, 1, [0, 3]], [2, 2, [2, 2]], [4, 1, [4, 4]]] as const) {
     const stage = new Stage();
