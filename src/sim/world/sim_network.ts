@@ -207,7 +207,7 @@ export class SimNetwork {
     const way = this.#link(from, to);
     // Responses use the connection of their request.
     const link = needsLink ? way : this.#link(to, from);
-    if (needsLink && !link.isUp) return;
+    if (needsLink && (!link.isUp || this.#skipsHandshake(link))) return;
     const { resetCount } = link;
     const { random } = way;
     const profile = this.#profile;
@@ -249,6 +249,12 @@ export class SimNetwork {
       if (link.to !== id || !link.isUp || this.#isCut(link)) continue;
       this.#world.queue.after(1 + link.random.below(4), () => this.#drop(link));
     }
+  }
+
+  /** Whether a connection has outlived the process at its far end, whose successor would refuse a new one. */
+  #skipsHandshake({ from, to, toLife }: Link): boolean {
+    const target = this.#endpoints.get(to)!;
+    return toLife !== target.life && target.isUp && !mayLink(this.#endpoints.get(from)!, target, to);
   }
 
   /** Queues a line behind the earlier ones. Returns the time until its last byte has left. */

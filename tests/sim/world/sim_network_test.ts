@@ -1,11 +1,13 @@
 /** Tests of `src/sim/world/sim_network.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
+import type { ClusterConfig } from "../../../src/config/cluster.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import type { NetworkProfile } from "../../../src/sim/scenario/scenario.ts";
 import type { EventQueue } from "../../../src/sim/world/event_queue.ts";
 import { type SimEndpoint, SimNetwork } from "../../../src/sim/world/sim_network.ts";
 import { SimWorld } from "../../../src/sim/world/sim_world.ts";
 import { encodeMessage } from "../../../src/transport/codec/message.ts";
+import { configOf } from "../../harness/replica_stage.ts";
 
 const GOOD: NetworkProfile = {
   sites: [],
@@ -20,6 +22,7 @@ const GOOD: NetworkProfile = {
 class Listener implements SimEndpoint {
   isUp = true;
   life = 1;
+  config?: ClusterConfig;
   readonly rounds: number[] = [];
   readonly messages: Message[] = [];
   readonly links: string[] = [];
@@ -74,6 +77,16 @@ Deno.test("A good network opens connections, and delivers each message once, thr
   const carried = b.messages.find(({ type }) => type === "answer");
   assertEquals(carried, message);
   assert(carried !== message, "the message is a copy");
+});
+
+Deno.test("An old connection does not reach a restarted process with which no handshake would succeed", () => {
+  const { a, b, send, pass } = pair();
+  a.config = configOf({ memberCount: 3 });
+  b.config = configOf({ memberCount: 4 });
+  b.life++;
+  send(1);
+  pass(10);
+  assertEquals(b.rounds, []);
 });
 
 Deno.test("Messages are lost or repeated at the given rates, and `calm` ends both", () => {
