@@ -154,7 +154,7 @@ export class SimRun {
         });
       },
       isMoving: () => this.#moves.problem !== undefined,
-      hasGone: () => this.#moves.hasGone,
+      isFragile: () => this.#moves.isFragile,
       isJoining: (id) => this.#moves.isJoining(id),
       mayStrike: () => this.workload.okPerMille >= scenario.phases.okPerMilleMin,
       onForked: () => {

@@ -4,6 +4,8 @@ import type { ClusterTable } from "../../src/config/agreed.ts";
 import { afterChange } from "../../src/placement/changes.ts";
 import { KNOWN } from "../../src/messages/configuration.ts";
 import type { Agreed } from "../../src/protocol/agreed.ts";
+import { acceptLoss } from "../../src/protocol/remedy.ts";
+import { remediesOf } from "../../src/view/remedies.ts";
 import { ChangingCluster, handingOver, settled } from "../harness/changing_cluster.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, index) => `key ${index}`);
@@ -98,6 +100,32 @@ Deno.test("H7: a wiped replica of a dropped keyspace copies its keys, though mos
   changing.end();
   assertEquals(lost(changing, "r3"), []);
 });
+
+for (const ids of ["r1 r2 r3", "r2 r3 r4"]) {
+  Deno.test(`A strong keyspace that lost the disk of r2 while it was dropped comes back on ${ids}`, () => {
+    const changing = new ChangingCluster(table("r1 r2 r3", STRONG));
+    const { cluster } = changing;
+    for (const key of KEYS) changing.ask("r1", { op: "put", keyspace: "carts", key, value: "a" });
+    cluster.tick(1000);
+    changing.change(table("r1 r2 r3"));
+    if (!ids.includes("r1")) changing.change(table(ids));
+    cluster.add("r2", { file: table(ids), joined: changing.known });
+    cluster.start("r2");
+    cluster.tick(1000);
+    assertEquals(changing.begin(table(ids, STRONG)), undefined);
+    // Without r1, the only copy is no majority.
+    if (!ids.includes("r1")) {
+      cluster.tick(3000);
+      const [remedy] = remediesOf(ids.split(" "), ids.split(" ").map((id) => cluster.stage(id).status()));
+      assertEquals(remedy, acceptLoss("r3", "carts"));
+      cluster.crash("r3");
+      cluster.stage("r3").restart({ acceptLoss: ["carts"] });
+      cluster.start("r3");
+    }
+    changing.end();
+    assertEquals(lost(changing, "r2"), []);
+  });
+}
 
 Deno.test("H26: while a keyspace that is created again hands over its writes, its keys cannot move again", () => {
   let agreed: Agreed = { content: table("r1 r2 r3", MAIN) };
