@@ -210,10 +210,10 @@ export class GroupStore {
     },
     then: (isStored: boolean) => void,
   ): void {
-    // The caller has to try again. Why: at the next startup, a stray record could hide the new entries.
-    if (entries.length > 0 && this.#strays.length > 0) return this.#deleteStrays(() => then(REFUSED));
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
     const save = (): void => {
+      // The caller has to try again. Why: at the next startup, a stray record could hide the new entries.
+      if (entries.length > 0 && this.#strays.length > 0) return this.#deleteStrays(() => then(REFUSED));
       const writes = member === undefined ? [] : [this.#memberWrite(member)];
       // If the last record starts at `first`, no truncation is needed: the new record replaces it in the
       // batch that stores `member`. Why: after a refused save, the next save must not store `member` without

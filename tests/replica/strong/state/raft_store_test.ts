@@ -320,6 +320,29 @@ Deno.test("H17: a log that a full disk did not drop after a snapshot does not hi
   stage.expectDurable();
 });
 
+Deno.test("H17: a log that is dropped during a truncation does not take later entries with it", () => {
+  for (const roomBytes of [Infinity, FULL_BYTES]) {
+    const stage = new Stage();
+    stage.add(3);
+    stage.disk.isHeld = true;
+    stage.replace(2);
+    stage.save();
+    stage.store.dropLog();
+    stage.replace(1);
+    stage.save();
+    stage.step();
+    stage.add(1);
+    stage.step();
+    stage.step(roomBytes);
+    for (let i = 0; i < 6; i++) {
+      stage.step();
+      stage.save();
+    }
+    assertEquals(stage.saves.index, 2);
+    stage.expectDurable(`room for ${roomBytes}`);
+  }
+});
+
 Deno.test("A save that waits for a truncation does not overwrite a later record of the member", () => {
   const member = { ...MEMBER, isDamaged: true } as const;
   const writes: ((stage: Stage) => void)[] = [
