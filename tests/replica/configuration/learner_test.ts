@@ -1,5 +1,6 @@
 /** Tests of `src/replica/configuration/learner.ts`: joining another cluster, and learning of one's removal. @module */
 import { assert, assertEquals } from "@std/assert";
+import { stopForeign } from "../../../src/protocol/remedy.ts";
 import { known, LOST, MemberStage, table } from "../../harness/member_stage.ts";
 
 const { founder } = MemberStage;
@@ -27,6 +28,17 @@ Deno.test("H17: a new directory gives up the vote of a founder when it joins ano
   assert(r1.stored!.mayFound);
   r1.deliver("r2", { type: "vote", round: 1, chosen: FOREIGN });
   assertEquals([r1.chosen, r1.stored!.mayFound, r1.after(0).votes()], [FOREIGN, undefined, false]);
+});
+
+Deno.test("A replica names a second cluster and its remedy until that cluster falls silent", () => {
+  const r1 = founder().withKey().learn(known(1)).learn(FOREIGN);
+  const shown = (): unknown[] => {
+    const { warnings = [], remedies = [] } = r1.status();
+    return [warnings.some(({ name }) => name === "second_cluster"), remedies];
+  };
+  assertEquals(shown(), [true, [stopForeign(["r2"])]]);
+  r1.after(6000);
+  assertEquals(shown(), [false, []]);
 });
 
 Deno.test("A new replica is not removed by a configuration from before it was added", () => {

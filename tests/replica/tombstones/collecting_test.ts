@@ -562,12 +562,14 @@ Deno.test("H14: while no keyspace collects, a new directory still adopts a posit
 
 Deno.test("H14: a keyspace that returns keeps its floors, unless it was purged", () => {
   for (const purged of [{}, { items: 1 }]) {
-    const r1 = new FloorParts({ others: { items: {} } }).hear("r2", { floors: { items: 70 } });
+    const floors = { items: 70 };
+    const r1 = new FloorParts({ others: { items: {} } }).hear("r2", { floors });
     Object.assign(r1.configure({}).config, { agreement: { purged } });
     r1.collecting.configure();
     assertEquals(
       r1.configure({ others: { items: {} } }).collecting.hasMissedCollection,
       !("items" in purged),
     );
+    assert(r1.hear("r2", { floors }).collecting.hasMissedCollection, "a peer still reports the floor");
   }
 });

@@ -9,7 +9,12 @@ import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import { type FoundGroup, GroupStore, hasCopy } from "../../../../src/replica/strong/state/raft_store.ts";
+import {
+  type FoundGroup,
+  GroupStore,
+  hasCopy,
+  logKey,
+} from "../../../../src/replica/strong/state/raft_store.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_CONFIG, STRONG_KEYSPACE, valuesOf } from "../../../harness/strong_state.ts";
 
@@ -474,6 +479,16 @@ Deno.test("Clearing deletes more records than one scan finds", () => {
   stage.run();
   assertEquals([isCleared, stage.disk.keys("rmain\0")], [true, ["rmain\0m"]]);
   assert(stage.largestBatchBytes <= BATCH_BYTES);
+});
+
+Deno.test("Clearing stops when the next snapshot begins, and spares what is stored afterwards", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 600; i++) stage.add(1);
+  let isCleared = false;
+  stage.store.clear(() => isCleared = true);
+  stage.store.markIncomplete({ member: MEMBER, applied: NOTHING_APPLIED }, () => {});
+  stage.add(1);
+  assertEquals([isCleared, stage.disk.entries.has(logKey("main", 601))], [false, true]);
 });
 
 Deno.test("H19: an outcome stays on disk until a state without it is stored", () => {
