@@ -9,8 +9,8 @@ export const SHIPPED_LIST = "tests/shipped.txt";
 /** The folders in `tests/` that `deno task ok` runs after the quick tests. */
 export const GATE_FOLDERS = ["tests/smoke/", "tests/sim/"];
 
-/** The folders that only `deno task test --all` and `deno task report` run. */
-export const LONG_FOLDERS = ["tests/soak/", "tests/scripts/", "tests/cluster/", "tests/browser/"];
+/** The folders that only `deno task test --all` and `deno task report` run. Those that fail most often come first. */
+export const LONG_FOLDERS = ["tests/cluster/", "tests/browser/", "tests/scripts/", "tests/soak/"];
 
 export interface Selection {
   readonly paths: readonly string[];
