@@ -116,7 +116,10 @@ export class OwnWrites {
     if (written === undefined || nowMs - written.lastMs >= SPREAD_MS || level === "LINEARIZABLE") {
       return request;
     }
-    if (keyspace!.mode === "strong") return { ...request, level: "LINEARIZABLE" };
+    // A level that a strong keyspace lacks must still be refused. Why: callers tell the mode by that refusal.
+    if (keyspace!.mode === "strong") {
+      return (level ?? "ONE") === "ONE" ? { ...request, level: "LINEARIZABLE" } : request;
+    }
     // No other level is sure to be as high as an unknown default.
     if (level === undefined) return { ...request, level: "ALL" };
     return isMajority(level, keyspace!.copies) ? request : { ...request, level: "QUORUM" };

@@ -1,5 +1,5 @@
 /** Which clients move to the leader of a strong keyspace. In simulated time. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { Caller } from "../../../src/client/caller.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
@@ -32,6 +32,10 @@ async function pathOf(step: Step): Promise<string[]> {
 
 const MOVING: Record<string, Step> = {
   "puts": (kv) => kv.put("k", "v"),
+  "puts, and is then refused a get at QUORUM,": async (kv, index) => {
+    if (index < 55) return kv.put("k", "v");
+    await assertRejects(() => kv.get("k", { level: "QUORUM" }), Error, "does not support QUORUM");
+  },
   "gets a missing key": (kv) => kv.get("k"),
   "gets many keys": (kv) => Promise.all(["a", "b"].map((key) => kv.get(key, { level: "LINEARIZABLE" }))),
   "needs two leaders in phases": (kv, index) => {
