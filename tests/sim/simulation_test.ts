@@ -21,8 +21,10 @@ Deno.test("Clusters under faults have no violation, and most of their requests s
   for (let seed = 1000; seed < sized(1002, 1020); seed++) {
     const { findings, operationCount, okCount, simulatedMs, scenario: { phases } } = await simulate(seed);
     assertEquals(findings, [], `Rerun: deno task sim ${seed}`);
+    // In a lasting outage most calls belong to streams, which are not counted here.
+    const countMin = phases.okPerMilleMin === 0 ? 20 : 200;
     assert(
-      okCount * 2 >= operationCount && operationCount >= 200,
+      okCount * 2 >= operationCount && operationCount >= countMin,
       `seed ${seed}: ${okCount} of ${operationCount}`,
     );
     assertEquals(simulatedMs, phases.faultsMs + phases.calmMs + phases.readsMs);
