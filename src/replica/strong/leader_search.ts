@@ -15,7 +15,8 @@ export class LeaderSearch {
   #foundMs = -Infinity;
   #guess: ReplicaId | undefined;
   #turn = 0;
-  #isFresh = true;
+  /** When a replica was last found or has last failed. */
+  #newsMs = -Infinity;
   #lastAnswered: ReplicaId | undefined;
 
   constructor(isAlive: (id: ReplicaId) => boolean) {
@@ -28,9 +29,9 @@ export class LeaderSearch {
     return this.#leader;
   }
 
-  /** Whether no replica has been found or has failed since the search began, so that all may try the guess. */
-  get isFresh(): boolean {
-    return this.#isFresh;
+  /** Whether no replica has been found or has failed since this time, so that all may try the guess. */
+  isQuietSince(ms: number): boolean {
+    return this.#newsMs < ms;
   }
 
   /** Whether this request asks for all that wait. */
@@ -58,14 +59,17 @@ export class LeaderSearch {
   }
 
   onFound(leader: ReplicaId, nowMs: number): void {
-    this.#isFresh = false;
     this.#leader = leader;
-    this.#foundMs = nowMs;
+    this.#newsMs = this.#foundMs = nowMs;
   }
 
   /** Stops asking a replica that has refused a request or died. */
-  onFailed(id: ReplicaId): void {
-    this.#isFresh = false;
+  onFailed(id: ReplicaId, nowMs: number): void {
+    this.#newsMs = nowMs;
+    this.#avoid(id);
+  }
+
+  #avoid(id: ReplicaId): void {
     if (id === this.#leader) this.forget();
     if (id === this.#guess) this.#guess = undefined;
   }
@@ -75,13 +79,13 @@ export class LeaderSearch {
    * Why: another replica may serve, and if none does, requests must not wait to be refused one by one.
    */
   onUnable(id: ReplicaId): void {
-    this.onFailed(id);
-    this.#isFresh = true;
+    this.#newsMs = -Infinity;
+    this.#avoid(id);
   }
 
   /** Stops asking a silent replica. A leader that was confirmed after `sentMs` has only lost a message. */
-  onTimeout(id: ReplicaId, sentMs: number): void {
-    if (id !== this.#leader || this.#foundMs <= sentMs) this.onFailed(id);
+  onTimeout(id: ReplicaId, sentMs: number, nowMs: number): void {
+    if (id !== this.#leader || this.#foundMs <= sentMs) this.onFailed(id, nowMs);
   }
 
   forget(): void {

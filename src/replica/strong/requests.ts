@@ -153,7 +153,7 @@ export class StrongRequests {
       mark("strong requests: a forwarded request timed out, and is sent again");
       pending.timeoutMs = Math.min(2 * pending.timeoutMs, this.#core.config.settings.electionTimeoutMs);
       const search = this.#searchOf(pending.asked.keyspace);
-      search.onTimeout(pending.sent.to, pending.sent.atMs);
+      search.onTimeout(pending.sent.to, pending.sent.atMs, nowMs);
       pending.hint &&= search.leader ?? pending.hint;
     }
     this.#attempt(pending);
@@ -259,7 +259,7 @@ export class StrongRequests {
       onAnswer: (from, { reply }) => this.#onForwarded(pending, from, round, reply),
       onFailure: (_from, why) => {
         if (why.kind === "late" || pending.sent?.round !== round) return;
-        this.#searchOf(keyspace).onFailed(target);
+        this.#searchOf(keyspace).onFailed(target, queue.now.monotonicMs);
         mark("strong requests: the replica that had a forwarded request died");
         pending.sent = undefined;
         pending.hint = undefined;
@@ -284,7 +284,7 @@ export class StrongRequests {
     if (reply.ok) search.onAnswered(from);
     if (reply.ok && reply.value.kind === "led") search.onFound(reply.value.leader, nowMs);
     else if (!reply.ok && reply.failure.code === "no_leader") {
-      search.onFailed(from);
+      search.onFailed(from, nowMs);
       const { leader = from } = reply.failure;
       if (leader !== from && search.leader === undefined) search.onFound(leader, nowMs);
     } else if (!reply.ok && !isDecision(reply.failure)) search.onUnable(from);
@@ -309,8 +309,9 @@ export class StrongRequests {
     const hasTimedOut = pending.sent !== undefined;
     // The first request may be a write that waits for this replica's own registration.
     const isAwaited = request.op === "register" && this.#names.isOwn(keyspace, request.client);
-    // A replica without a copy has no sign of an election at first, and its guess may be the leader.
-    const isFirstGuess = search.isFresh && !this.#groups.get(keyspace.name)?.hasState;
+    // Without a copy or recent news, a replica has no sign of an election, and its guess may be the leader.
+    const recentMs = this.#core.queue.now.monotonicMs - this.#core.config.settings.electionTimeoutMs;
+    const isFirstGuess = search.isQuietSince(recentMs) && !this.#groups.get(keyspace.name)?.hasState;
     const mayAsk = search.isFirst(pending) || hasTimedOut || isAwaited || isFirstGuess;
     return mayAsk ? search.guess(this.#liveCopies(keyspace)) : undefined;
   }

@@ -102,8 +102,11 @@ for (const hasCopy of [true, false]) {
     scene.put("0", id);
     scene.cluster.tick(100);
     scene.loseLeader();
+    // Only a refusal tells a replica without a copy that there is an election.
+    const asked = scene.put("1", id);
+    scene.cluster.tick();
     scene.targets = [];
-    const asked = scene.put("123456789", id);
+    asked.push(...scene.put("23456789", id));
     scene.cluster.tick(200);
     assert(scene.targets.length <= 5, `${scene.targets}`);
     scene.isLost = () => false;
@@ -118,6 +121,7 @@ Deno.test("A get at ONE does not wait behind requests that need a leader", () =>
   scene.cluster.tick(500);
   scene.loseLeader();
   scene.put("12");
+  scene.cluster.tick();
   assertMatch(scene.get("ONE"), /^value 0/);
 });
 
@@ -136,8 +140,20 @@ for (const code of ["unavailable", "overloaded", "unknown_keyspace"] as const) {
 Deno.test("Waiting requests do not take turns to be refused for a full disk", () => {
   const scene = new Scene();
   scene.loseLeader();
+  scene.put("0");
+  scene.cluster.tick();
   scene.refuse("disk_full", () => true);
   const asked = scene.put("123456789");
   scene.cluster.tick(100);
   for (const each of asked) assertMatch(scene.cluster.stage(scene.outsider).outcome(each), /^disk_full/);
+});
+
+Deno.test("Long after its leader has gone, a replica without a copy holds no request back", () => {
+  const scene = new Scene();
+  scene.cluster.crash(scene.withRole("leader")[0]!);
+  scene.cluster.tick(5000);
+  scene.isLost = ({ message }) => message.type === "forward";
+  scene.put("123");
+  scene.cluster.tick();
+  assertEquals([scene.targets.length, new Set(scene.targets).size], [3, 1]);
 });
