@@ -9,7 +9,7 @@ export const SHIPPED_LIST = "tests/shipped.txt";
 /** The folders in `tests/` that `deno task ok` runs after the quick tests. */
 export const GATE_FOLDERS = ["tests/smoke/", "tests/sim/"];
 
-/** The folders that only `deno task test --all` and `deno task report` run. Those that fail most often come first. */
+/** The folders that only `deno task test --all` and `deno task report` run, in this order. */
 export const LONG_FOLDERS = ["tests/cluster/", "tests/browser/", "tests/scripts/", "tests/soak/"];
 
 export interface Selection {

@@ -1,6 +1,7 @@
 /**
  * Finds the leader of a strong keyspace when Raft does not name one: on a replica without a copy, during an
- * election, or in a partition. Requests wait in a queue, and only the first one asks other replicas.
+ * election, or in a partition. Requests wait in a queue, and only the first one asks other replicas. On a replica
+ * without a copy all of them ask, unless it has seen a recent sign of an election.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -15,7 +16,7 @@ export class LeaderSearch {
   #foundMs = -Infinity;
   #guess: ReplicaId | undefined;
   #turn = 0;
-  /** When a replica was last found or has last failed. */
+  /** When a leader was last found, or a forwarded request last failed. */
   #newsMs = -Infinity;
   #lastAnswered: ReplicaId | undefined;
 
@@ -29,7 +30,7 @@ export class LeaderSearch {
     return this.#leader;
   }
 
-  /** Whether no replica has been found or has failed since this time, so that all may try the guess. */
+  /** Whether no leader was found and no forwarded request has failed since this time. */
   isQuietSince(ms: number): boolean {
     return this.#newsMs < ms;
   }
