@@ -128,13 +128,12 @@ export function isMajorityLost(
   isMember: (id: string) => boolean = () => true,
 ): boolean {
   const { group: { members: known, last, lost: replaced = [] } } = latestLog(members);
-  // Before the first election, new members have no list of voters, but have not lost any data.
-  if (last <= 1 || leaderOf(members) !== undefined) return false;
+  if (last === 0 || leaderOf(members) !== undefined) return false;
   const voters = known.filter(({ learner }) => !learner).map(({ id }) => id);
-  const lost = voters.filter((voter) =>
-    !isMember(voter) || replaced.includes(voter) ||
-    members.some(({ id, group }) => id === voter && !group.voter)
-  );
+  // Before the first election, only the founder has the list of voters. The others report no vote, but can vote.
+  const lacksVote = (voter: string): boolean =>
+    last > 1 && members.some(({ id, group }) => id === voter && !group.voter);
+  const lost = voters.filter((voter) => !isMember(voter) || replaced.includes(voter) || lacksVote(voter));
   return 2 * (voters.length - lost.length) <= voters.length;
 }
 
