@@ -117,6 +117,8 @@ export class GroupStore {
   #strays: readonly StoreWrite[] = [];
   /** Writes of the log or the member that wait until the log is truncated. */
   #waiting: (() => void)[] | undefined;
+  /** The last record that `memberWrite` has given out. */
+  #overtaking: MemberRecord | undefined;
   /** The number of calls of `markIncomplete`. */
   #incompleteCount = 0;
 
@@ -211,10 +213,10 @@ export class GroupStore {
     then: (isStored: boolean) => void,
   ): void {
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
-    const save = (): void => {
+    const save = (newer?: MemberRecord): void => {
       // The caller has to try again. Why: at the next startup, a stray record could hide the new entries.
       if (entries.length > 0 && this.#strays.length > 0) return this.#deleteStrays(() => then(REFUSED));
-      const writes = member === undefined ? [] : [this.#memberWrite(member)];
+      const writes = member === undefined ? [] : [this.#memberWrite(newer ?? member)];
       // If the last record starts at `first`, no truncation is needed: the new record replaces it in the
       // batch that stores `member`. Why: after a refused save, the next save must not store `member` without
       // the entries.
@@ -251,9 +253,11 @@ export class GroupStore {
     }));
   }
 
-  #inOrder(save: () => void): void {
-    if (this.#waiting === undefined) save();
-    else this.#waiting.push(save);
+  /** Runs `save` once no truncation is under way, with the record that has overtaken it meanwhile, if any. */
+  #inOrder(save: (newer?: MemberRecord) => void): void {
+    if (this.#waiting === undefined) return save();
+    const before = this.#overtaking;
+    this.#waiting.push(() => save(this.#overtaking === before ? undefined : this.#overtaking));
   }
 
   #append(
@@ -350,14 +354,14 @@ export class GroupStore {
 
   /** Stores the member record. */
   saveMember(member: MemberRecord, then: (isStored: boolean) => void): void {
-    this.#inOrder(() => this.#applyAll([this.#memberWrite(member)], then));
+    this.#inOrder((newer) => this.#applyAll([this.#memberWrite(newer ?? member)], then));
   }
 
   /** Marks the state as incomplete until a whole snapshot is stored. `clear` deletes old data. */
   markIncomplete({ member, applied }: IncompleteState, then: (isStored: boolean) => void): void {
     this.#incompleteCount++;
-    const writes = [this.#memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })];
-    this.#inOrder(() => {
+    this.#inOrder((newer) => {
+      const writes = [this.#memberWrite(newer ?? member), this.#appliedWrite({ ...applied, isTorn: true })];
       this.#records = [];
       this.#apply(writes, ({ kind }) => then(kind === "applied"));
     });
@@ -406,9 +410,12 @@ export class GroupStore {
     this.#apply([this.#appliedWrite(applied)], ({ kind }) => then(kind === "applied"));
   }
 
-  /** Returns a write that the caller stores at once. It is repeated after waiting saves, which would overwrite it. */
+  /**
+   * Returns a write that the caller stores at once. Waiting saves then store this record instead of their own.
+   * Requires: none of them changes the name or the generation of the member.
+   */
   memberWrite(member: MemberRecord): StoreWrite {
-    if (this.#waiting !== undefined) this.saveMember(member, () => {});
+    this.#overtaking = member;
     return this.#memberWrite(member);
   }
 

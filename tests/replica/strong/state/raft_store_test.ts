@@ -368,6 +368,35 @@ Deno.test("A save that waits for a truncation does not overwrite a later record 
   }
 });
 
+Deno.test("H32: a stored exclusion survives a crash after any of the saves that it has overtaken", () => {
+  const overtaken: ((stage: Stage) => void)[] = [
+    ({ store, log }) => store.saveLog({ member: MEMBER, log, first: 3, entries: [] }, () => {}),
+    ({ store }) => store.saveMember(MEMBER, () => {}),
+    ({ store }) => store.markIncomplete({ member: MEMBER, applied: NOTHING_APPLIED }, () => {}),
+  ];
+  for (const save of overtaken) {
+    for (let steps = 2; steps < 6; steps++) {
+      const stage = new Stage();
+      stage.add(3);
+      stage.disk.isHeld = true;
+      stage.replace(2);
+      stage.save();
+      save(stage);
+      stage.disk.apply([stage.store.memberWrite({ ...MEMBER, isDamaged: true })], () => {});
+      for (let i = 0; i < steps; i++) stage.step();
+      assert(stage.restart()!.member.isDamaged, `${save}, after ${steps} batches`);
+    }
+  }
+});
+
+Deno.test("A save that begins after an exclusion can end it", () => {
+  const stage = new Stage();
+  stage.disk.apply([stage.store.memberWrite({ ...MEMBER, isDamaged: true })], () => {});
+  stage.store.saveMember(MEMBER, () => {});
+  stage.run();
+  assertEquals(stage.restart()!.member.isDamaged, undefined);
+});
+
 Deno.test("A log that ends before the applied entry, or has another entry there, is dropped", () => {
   for (const [index, term, range] of [[2, 1, [0, 3]], [2, 2, [2, 2]], [4, 1, [4, 4]]] as const) {
     const stage = new Stage();
