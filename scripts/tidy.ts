@@ -158,6 +158,7 @@ const IMPORTS: ImportTable = {
     "checker",
     "view",
   ],
+  "sim/simulation.ts": ["view/remedies.ts"],
   "view/ask_statuses.ts": ["client"],
   start: [
     "base",

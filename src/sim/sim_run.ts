@@ -16,6 +16,7 @@ import { Workload } from "./clients/workload.ts";
 import { ConfigurationWatch } from "./configuration_watch.ts";
 import { Disturbances } from "./faults/disturbances.ts";
 import { Moves } from "./faults/moves.ts";
+import { type Advise, Revivals } from "./faults/revivals.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { GroupWatch } from "./group_watch.ts";
 import { holdersIn } from "./holders.ts";
@@ -75,6 +76,7 @@ export class SimRun {
   readonly #library: { readonly programs: Programs; readonly stored: StoredWrites } | undefined;
   readonly #marks: MarkCounts | undefined;
   readonly #moves: Moves;
+  readonly #revivals: Revivals | undefined;
   readonly #meter: RunMeter | undefined;
   readonly #configurations: ConfigurationWatch;
   #changedMs = -Infinity;
@@ -88,8 +90,11 @@ export class SimRun {
   readonly #copies = new Map<string, number>();
   readonly #watches = new Map<string, GroupWatch<Command>>();
 
-  /** Throws `TypeError` if the initial configuration of the scenario is invalid. */
-  constructor(scenario: Scenario, options: RunOptions = {}) {
+  /**
+   * With `advise`, an operator recovers the keyspaces that return from a drop without a majority. Throws `TypeError` if
+   * the initial configuration of the scenario is invalid.
+   */
+  constructor(scenario: Scenario, options: RunOptions = {}, advise?: Advise) {
     const { onTrace, marks, meter } = options;
     this.#marks = marks;
     this.#meter = meter;
@@ -133,6 +138,8 @@ export class SimRun {
     );
     this.#onConfig(config);
     this.#moves = new Moves(world, replicas, this.#configurations);
+    const lostDisks = (): string[] => this.nemesis.diskLosses.map(({ replica }) => replica);
+    this.#revivals = advise && new Revivals({ world, replicas, advise, lostDisks });
     this.disturbances = new Disturbances({ world, network, replicas });
     this.disturbances.start();
     this.nemesis = new Nemesis({
@@ -154,7 +161,7 @@ export class SimRun {
         });
       },
       isMoving: () => this.#moves.problem !== undefined,
-      isFragile: () => this.#moves.isFragile,
+      hasGone: () => this.#moves.hasGone,
       isJoining: (id) => this.#moves.isJoining(id),
       mayStrike: () => this.workload.okPerMille >= scenario.phases.okPerMilleMin,
       onForked: () => {
@@ -201,6 +208,7 @@ export class SimRun {
     }
     this.#onConfig(this.#config);
     this.#moves.onChosen();
+    this.#revivals?.onChosen(this.#configurations.newest.value);
   }
 
   #onConfig(config: ClusterConfig): void {
@@ -218,7 +226,11 @@ export class SimRun {
     let watch = this.#watches.get(keyspace);
     if (watch === undefined) {
       watch = new GroupWatch(
-        (sentence) => this.world.violate("agreement", `${keyspace}: ${sentence}`),
+        (sentence) => {
+          if (!this.#revivals?.recovered.has(keyspace)) {
+            this.world.violate("agreement", `${keyspace}: ${sentence}`);
+          }
+        },
         ({ command }) => {
           if (command === undefined) return;
           this.#meter?.onCommitted(keyspace, command);
@@ -262,6 +274,7 @@ export class SimRun {
     const undisturbed = this.#library?.programs.undisturbed();
     for (const keyspace of new Set([...this.workload.operations.keys(), ...calls.keys()])) {
       if (!this.#config.keyspaces.has(keyspace) || this.#purged.has(keyspace)) continue;
+      if (this.#revivals?.recovered.has(keyspace)) continue;
       const placed = this.placedIn(keyspace);
       // Clients send keys of another kind if a change that would have created the keyspace anew was refused.
       const operations = (this.workload.operations.get(keyspace) ?? [])

@@ -1,4 +1,5 @@
 /** Runs a given scenario, or a scenario generated from a seed. Runs are deterministic. @module */
+import { remediesOf } from "../view/remedies.ts";
 import type { RunResult } from "./run_judges.ts";
 import { type DrawOptions, drawScenario } from "./scenario/draw.ts";
 import type { Scenario } from "./scenario/scenario.ts";
@@ -6,7 +7,7 @@ import { type RunOptions, SimRun } from "./sim_run.ts";
 
 /** Runs a scenario. */
 export function runScenario(scenario: Scenario, options: RunOptions = {}): Promise<RunResult> {
-  return new SimRun(scenario, options).run();
+  return new SimRun(scenario, options, remediesOf).run();
 }
 
 /** Generates the scenario for a seed, and runs it. */

@@ -60,14 +60,8 @@ export class Moves {
     return value.step === "copy" && !value.joint && !votersOf(value).includes(id);
   }
 
-  /**
-   * Whether the loss of a disk could cost a Raft group its majority: a lost machine has not been replaced yet, or a
-   * strong keyspace is dropped, and so replaces no members.
-   */
-  get isFragile(): boolean {
-    const dropped = Object.values(this.#watch.newest.value.dropped ?? {});
-    return this.#hasLost && this.problem !== undefined ||
-      dropped.some(({ kind, purge }) => kind.includes("strong") && !purge);
+  get hasGone(): boolean {
+    return this.#hasLost && this.problem !== undefined;
   }
 
   isGone(id: ReplicaId): boolean {

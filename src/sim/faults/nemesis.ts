@@ -26,8 +26,8 @@ export interface NemesisOptions extends AccidentOptions {
   readonly isJoining: (id: string) => boolean;
   /** Whether members or keys are moving. */
   readonly isMoving: () => boolean;
-  /** Whether the loss of a disk could cost a Raft group its majority, although all members are well. */
-  readonly isFragile: () => boolean;
+  /** Whether a lost machine has not been replaced yet. */
+  readonly hasGone: () => boolean;
   /** Called when several members go back in time, so that strong keyspaces may begin another history. */
   readonly onForked: () => void;
 }
@@ -183,7 +183,7 @@ export class Nemesis extends Accidents {
     const members = this.#options.replicas.filter(({ id, isMember }) =>
       isMember && !this.#options.isJoining(id)
     );
-    return victims.every(({ isMember }) => isMember) && !this.#options.isFragile() &&
+    return victims.every(({ isMember }) => isMember) && !this.#options.hasGone() &&
       members.every((each) =>
         each.isUp && !each.isRecovering && (victims.includes(each) || !each.hasHiddenDamage)
       );

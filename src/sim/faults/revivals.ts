@@ -1,0 +1,75 @@
+/**
+ * An operator who recovers strong keyspaces that return from a drop without a majority. A dropped group replaces no
+ * members, so removals and lost disks add up, even if each of them meets a healthy cluster.
+ * @module
+ */
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { lossOf } from "../../placement/dropped.ts";
+import type { Agreed, Dropped } from "../../protocol/agreed.ts";
+import { type Remedy, startFlagsOf } from "../../protocol/remedy.ts";
+import type { Status } from "../../protocol/status.ts";
+import type { SimReplica } from "../world/sim_replica.ts";
+import type { SimWorld } from "../world/sim_world.ts";
+
+const POLL_MS = 1500;
+
+/** What `status` advises for the members with these ids. */
+export type Advise = (ids: readonly ReplicaId[], statuses: readonly Status[]) => readonly Remedy[];
+
+interface RevivalsOptions {
+  readonly world: SimWorld;
+  readonly replicas: readonly SimReplica[];
+  readonly advise: Advise;
+  /** The replicas that have lost data so far. */
+  readonly lostDisks: () => readonly ReplicaId[];
+}
+
+export class Revivals {
+  /** The keyspaces that were recovered with `--accept-loss`. */
+  readonly recovered = new Set<string>();
+  readonly #options: RevivalsOptions;
+  /** Where each strong keyspace was when it was last dropped. */
+  readonly #places = new Map<string, Dropped>();
+
+  constructor(options: RevivalsOptions) {
+    this.#options = options;
+  }
+
+  onChosen({ dropped = {} }: Agreed): void {
+    for (const [name, place] of Object.entries(dropped).filter(([, { kind }]) => kind.includes("strong"))) {
+      if (!this.#places.has(name)) this.#pollLater(name);
+      this.#places.set(name, place);
+    }
+  }
+
+  /** Follows advice that two polls agree on. */
+  #pollLater(name: string, advisedBefore?: SimReplica): void {
+    const { world } = this.#options;
+    world.queue.after(POLL_MS, () => {
+      const advised = this.#advisedFor(name);
+      this.#pollLater(name, advised);
+      if (advised === undefined || advised !== advisedBefore || !this.#hasLostMajority(name, advised)) return;
+      world.trace(`${advised.id} starts with --accept-loss ${name}`);
+      this.recovered.add(name);
+      advised.restart({ acceptLoss: [name] });
+    });
+  }
+
+  /** The replica that `status` advises to start with `--accept-loss`. */
+  #advisedFor(name: string): SimReplica | undefined {
+    const { replicas, advise } = this.#options;
+    const members = replicas.filter(({ isMember }) => isMember);
+    if (members.some(({ isUp, hasPendingFlags }) => !isUp || hasPendingFlags)) return undefined;
+    const remedy = advise(members.map(({ id }) => id), members.map(({ status }) => status!))
+      .find((each) => startFlagsOf(each) === ` --accept-loss ${name}`);
+    return members.find(({ id }) => remedy?.on?.includes(id));
+  }
+
+  /** Whether the faults explain the advice. If they do not, the keyspace stays without a leader, and the run fails. */
+  #hasLostMajority(name: string, { config }: SimReplica): boolean {
+    const [place, keyspace] = [this.#places.get(name)!, config.keyspaces.get(name)];
+    if (place.purge || keyspace === undefined) return false;
+    const dropped = { [name]: { ...place, left: [...place.left ?? [], ...this.#options.lostDisks()] } };
+    return lossOf({ content: config.content, dropped }, keyspace) !== undefined;
+  }
+}
