@@ -118,7 +118,7 @@ export class OwnWrites {
     }
     // A level that a strong keyspace lacks must still be refused. Why: callers tell the mode by that refusal.
     if (keyspace!.mode === "strong") {
-      return (level ?? "ONE") === "ONE" ? { ...request, level: "LINEARIZABLE" } : request;
+      return (request.level ?? "ONE") === "ONE" ? { ...request, level: "LINEARIZABLE" } : request;
     }
     // No other level is sure to be as high as an unknown default.
     if (level === undefined) return { ...request, level: "ALL" };
