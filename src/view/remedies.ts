@@ -207,7 +207,7 @@ function lostMajorities(statuses: readonly Status[]): Remedy[] {
 
 /** The remedy for a strong keyspace without a majority. Requires: `joined` is not empty. */
 export function goOnFromLatest(joined: readonly MemberView[], keyspace: string): Remedy {
-  // A member without a log, or with only a part of a snapshot, cannot go on. It also keeps a new group from forming.
+  // A member without a log, or with only a part of a snapshot, cannot go on. Until it leaves, no new group forms.
   const copies = joined.filter(({ group: { last, applied, commit } }) =>
     last > 0 && (applied > 0 || commit === 0)
   );

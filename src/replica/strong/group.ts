@@ -49,6 +49,8 @@ export class Group {
   readonly #duties: LeaderDuties;
   /** By this time a group that works has reached this replica. */
   #listenedMs = 0;
+  /** The time of the last message from this member's group. */
+  #heardMs = -Infinity;
 
   constructor(options: GroupOptions) {
     this.#options = options;
@@ -181,6 +183,8 @@ export class Group {
     if (acceptsLoss && !hasCopy(found)) member.logger.onRecoveryRefused();
     if (found === undefined) return;
     this.#joining.resume(found);
+    // It may have left before, and its record then lacks a later exclusion.
+    if (member.isBlank) return this.#joining.leave();
     // The flags apply to the stored copy only: one that comes later from other members must not replace their state.
     if (acceptsLoss && hasCopy(found)) member.enter("listening");
     if (isRestored && !acceptsLoss) this.#restore.begin();
@@ -208,6 +212,8 @@ export class Group {
     const hasListened = member.nowMs >= this.#listenedMs;
     if (raft === undefined) return this.#joining.tick({ hasListened });
     if (member.isReplacing) return;
+    const silenceMsMax = LISTENED_ELECTIONS * this.#core.config.settings.electionTimeoutMs;
+    if (member.isBlank && member.nowMs - this.#heardMs > silenceMsMax) return this.#joining.leave();
     if (member.state === "comparing" && this.#restore.compare(raft)) this.#recovery.choose();
     if (member.state === "listening") this.#recovery.listen({ hasListened });
     if (member.state === "chosen") return this.#recovery.force(raft);
@@ -246,6 +252,7 @@ export class Group {
       if (body.kind !== "append" && body.kind !== "request_vote") return;
       this.#joining.join(message);
     }
+    if (member.identity.fits(message)) this.#heardMs = member.nowMs;
     member.receive(message, body);
   }
 

@@ -71,6 +71,11 @@ export class MemberIdentity {
     return this.#copy !== "sound";
   }
 
+  /** Whether neither an exclusion nor a forced recovery has ever concerned this member. */
+  get isOriginal(): boolean {
+    return this.#generation === 0 && this.#life === 0 && !this.isExcluded;
+  }
+
   exclude(copy: Exclude<CopyState, "sound">): void {
     assert(this.#copy !== "damaged" || copy === "damaged", "a damaged copy passes for an old one");
     this.#copy = copy;

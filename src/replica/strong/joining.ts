@@ -17,7 +17,7 @@ import type { Problem } from "./states.ts";
 export class Joining {
   readonly #member: Member;
   readonly #options: GroupOptions;
-  readonly #founding = new Founding();
+  #founding = new Founding();
 
   constructor(member: Member, options: GroupOptions) {
     this.#member = member;
@@ -101,7 +101,19 @@ export class Joining {
     mark("group: a replica became a member");
     // The directory may have forgotten that it was a member under this name.
     const isDamaged = this.#doubt === "went back" || undefined;
-    this.#member.begin({ ...message, ...NEW_STATE, isDamaged });
+    // A member that has left this group must not vote twice in a term. An excluded one does not vote, and needs a new
+    // term, with which its exclusion is stored.
+    const stored = this.#member.store.readMember();
+    const isBack = stored?.group === message.group && !message.generation && !isDamaged;
+    const { term, vote } = isBack ? stored : NEW_STATE;
+    this.#member.begin({ ...message, term, vote, isDamaged });
+  }
+
+  /** Leaves a group that has fallen silent before it sent an entry. If its founder is lost, a new group must form. */
+  leave(): void {
+    mark("group: a member without entries left a silent group");
+    this.#founding = new Founding();
+    this.#member.leave();
   }
 
   /**

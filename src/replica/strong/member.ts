@@ -189,6 +189,19 @@ export class Member {
     });
   }
 
+  /** Whether the member holds nothing of its group but a term and a vote. */
+  get isBlank(): boolean {
+    return this.#state === "joined" && this.#raft!.log.lastIndex === 0 && !this.applied.isIncomplete &&
+      this.identity.isOriginal;
+  }
+
+  leave(): void {
+    assert(this.isBlank, "a member left a group that may need it");
+    this.enter("outside");
+    this.#receiver.drop();
+    this.#raft = undefined;
+  }
+
   /** Ends this member, because the keyspace was dropped or has moved away. */
   close(): void {
     this.enter("closed");

@@ -24,7 +24,7 @@ export type MemberState =
 const NEXT: Readonly<Record<MemberState, readonly MemberState[]>> = {
   outside: ["founding", "joined", "closed"],
   founding: ["outside", "joined", "closed"],
-  joined: ["listening", "comparing", "rejoining", "closed"],
+  joined: ["outside", "listening", "comparing", "rejoining", "closed"],
   listening: ["joined", "chosen", "rejoining", "closed"],
   comparing: ["joined", "chosen", "rejoining", "closed"],
   chosen: ["joined", "recovering", "closed"],

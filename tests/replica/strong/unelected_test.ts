@@ -1,9 +1,11 @@
-/** The advice for a strong keyspace that loses its majority before its first election. @module */
+/** Strong keyspaces that lose replicas before a leader has spread the first entries. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type ClusterTable, membersOf } from "../../../src/config/agreed.ts";
+import type { GroupBody, GroupMessage } from "../../../src/messages/group.ts";
 import { acceptLoss } from "../../../src/protocol/remedy.ts";
 import { operatorStep, remediesOf } from "../../../src/view/remedies.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
+import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
 const LOCKS = { locks: { keys: "text", mode: "strong", replication: 3 } };
 
@@ -74,4 +76,129 @@ Deno.test("A keyspace that was dropped before its first election gets advice if 
   changing.change(table("r1 r2 r4"));
   assertEquals(changing.begin(table("r1 r2 r4", LOCKS)), undefined);
   expectWayOut(changing);
+});
+
+for (const lost of ["vote", "append"]) {
+  for (const ids of ["r1 r2 r3", "r2 r3 r4"]) {
+    Deno.test(`A keyspace whose founder is lost before the first ${lost} arrives begins by itself on ${ids}`, () => {
+      const changing = new ChangingCluster(table("r1 r2 r3"));
+      changing.isCarried = ({ message }) => message.type !== "group" || message.body.kind !== lost;
+      changing.change(table("r1 r2 r3", LOCKS));
+      const { role, last } = changing.cluster.stage("r2").status().groups![0]!;
+      assertEquals([role, last], ["follower", 0]);
+      changing.cluster.crash("r1");
+      changing.isCarried = () => true;
+      if (ids.includes("r1")) wipe(changing, "r1");
+      else assertEquals(changing.begin(table(ids, LOCKS), ["r1"], ["r1"]), undefined);
+      changing.end();
+      changing.cluster.tick(5000);
+      assertEquals(adviceIn(changing).remedies, []);
+      assert(
+        changing.ask("r2", { op: "put", keyspace: "locks", key: "a", value: "b" }).startsWith("written"),
+      );
+    });
+  }
+}
+
+const MEMBERSHIP = { voters: ["r1.e1", "r2.e2", "r3.e3"], learners: [] };
+const APPEND = {
+  kind: "append",
+  term: 1,
+  previous_index: 0,
+  previous_term: 0,
+  commit: 0,
+  round: 1,
+} as const;
+
+/** r3, whose peers the test plays. */
+class Called {
+  readonly stage = ReplicaStage.whole({ id: "r3", epoch: "e3", memberCount: 3, main: LOCKS.locks });
+
+  answersTo(id: string, body: GroupBody, about: Partial<GroupMessage> = {}): GroupBody[] {
+    const { stage } = this;
+    const from = `${id}.e${id.slice(1)}`;
+    stage.takeSent("group");
+    stage.deliver(id, {
+      type: "group",
+      keyspace: "main",
+      group: "r1.e1",
+      from,
+      to: ["r3.e3"],
+      body,
+      ...about,
+    });
+    stage.endTurn();
+    return stage.takeSent("group").map(({ message }) => message.body);
+  }
+
+  /** Whether r3 votes for a candidate that keeps asking. */
+  votesFor(id: string, term: number, about?: Partial<GroupMessage>): boolean {
+    return Array.from({ length: 40 }, () => {
+      this.wait(250);
+      return this.answersTo(id, { kind: "request_vote", term, last_index: 1, last_term: 0 }, about);
+    }).flat().some((body) => body.kind === "vote" && body.granted);
+  }
+
+  isFreeAfterSilence(): boolean {
+    this.wait(10_000);
+    return this.answersTo("r1", { kind: "found" }, { group: "" }).some(({ kind }) => kind === "free");
+  }
+
+  wait(ms: number): void {
+    for (let waitedMs = 0; waitedMs < ms; waitedMs += 250) {
+      this.stage.tick(250);
+      for (const peer of ["r1", "r2"]) this.stage.meet(peer);
+    }
+  }
+}
+
+Deno.test("H17: a member without entries leaves a silent group, but keeps its vote for a return", () => {
+  const r3 = new Called();
+  assert(r3.votesFor("r1", 1));
+  assert(r3.isFreeAfterSilence());
+  assertEquals([r3.votesFor("r2", 1), r3.votesFor("r2", 2)], [false, true]);
+  assert(r3.votesFor("r2", 1, { group: "r2.e2" }));
+});
+
+Deno.test("H17: a member that has an entry, or knows of a recovery, prevents a second group for good", () => {
+  for (
+    const [entries, about] of [[[{ term: 0, membership: MEMBERSHIP }], {}], [[], { generation: 7 }]] as const
+  ) {
+    const r3 = new Called();
+    r3.answersTo("r1", { ...APPEND, entries }, about);
+    assert(!r3.isFreeAfterSilence());
+  }
+});
+
+Deno.test("H32: a directory that goes back after its member has left gets no vote, also after restarts", () => {
+  const r3 = new Called();
+  const { stage } = r3;
+  const restart = (): void => {
+    stage.restart();
+    stage.tick();
+    for (const peer of ["r1", "r2"]) stage.meet(peer);
+  };
+  assert(r3.votesFor("r1", 1));
+  assert(r3.isFreeAfterSilence());
+  stage.deliver("r1", {
+    type: "heartbeat_ack",
+    epoch: "e1",
+    known_epochs: ["e3"],
+    wall_ms: STAGE_WALL_MS + stage.nowMs,
+    recovering: false,
+    known_start: { number: 9, token: 9, ceiling: 0, epoch: "e3" },
+  });
+  for (let count = 0; count < 2; count++) {
+    restart();
+    r3.answersTo("r1", { ...APPEND, entries: [{ term: 0, membership: MEMBERSHIP }] });
+    const { last, voter } = stage.status().groups![0]!;
+    assertEquals({ last, voter }, { last: 1, voter: false });
+  }
+});
+
+Deno.test("A restored directory whose member has only a vote counts as one without a member", () => {
+  const r3 = new Called();
+  assert(r3.votesFor("r1", 1));
+  r3.stage.restart({ isRestored: true });
+  assert(r3.isFreeAfterSilence());
 });

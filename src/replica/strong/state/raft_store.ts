@@ -139,9 +139,15 @@ export class GroupStore {
     if (!this.#isClosed) this.#queue.apply(writes, (result) => this.#isClosed || then(result));
   }
 
+  /** The stored record of the member, if there is one. */
+  readMember(): MemberRecord | undefined {
+    const bytes = this.#stored.get(groupKey(this.#name, "m"));
+    return bytes && parseJson<MemberRecord>(bytes);
+  }
+
   /** Reads the stored state, and loads it into `state`. Undefined if the directory has no member. */
   recover(state: StateMachine): FoundGroup | undefined {
-    const member = this.#stored.get(groupKey(this.#name, "m"));
+    const member = this.readMember();
     if (member === undefined) return undefined;
     const record = this.#stored.get(groupKey(this.#name, "a"));
     const applied = record === undefined ? NOTHING_APPLIED : parseJson<AppliedRecord>(record);
@@ -149,7 +155,7 @@ export class GroupStore {
     const clients = this.#recordsOf<ClientRecord>("c");
     for (const client of clients.sort((a, b) => a.heardAt - b.heardAt)) state.loadClient(client);
     for (const outcome of this.#recordsOf<OutcomeRecord>("o")) state.loadClient(outcome);
-    return { member: parseJson<MemberRecord>(member), applied, ...this.#recoverLog(applied) };
+    return { member, applied, ...this.#recoverLog(applied) };
   }
 
   #recordsOf<T>(kind: string): T[] {
