@@ -139,7 +139,8 @@ export class SimRun {
     this.#onConfig(config);
     this.#moves = new Moves(world, replicas, this.#configurations);
     const lostDisks = (): string[] => this.nemesis.diskLosses.map(({ replica }) => replica);
-    this.#revivals = advise && new Revivals({ world, replicas, advise, lostDisks });
+    this.#revivals = advise &&
+      new Revivals({ world, replicas, advise, lostDisks, config: () => this.#config });
     this.disturbances = new Disturbances({ world, network, replicas });
     this.disturbances.start();
     this.nemesis = new Nemesis({
@@ -227,7 +228,7 @@ export class SimRun {
     if (watch === undefined) {
       watch = new GroupWatch(
         (sentence) => {
-          if (!this.#revivals?.recovered.has(keyspace)) {
+          if (!this.#revivals?.mayHaveLostWrites(keyspace)) {
             this.world.violate("agreement", `${keyspace}: ${sentence}`);
           }
         },
@@ -274,7 +275,7 @@ export class SimRun {
     const undisturbed = this.#library?.programs.undisturbed();
     for (const keyspace of new Set([...this.workload.operations.keys(), ...calls.keys()])) {
       if (!this.#config.keyspaces.has(keyspace) || this.#purged.has(keyspace)) continue;
-      if (this.#revivals?.recovered.has(keyspace)) continue;
+      if (this.#revivals?.mayHaveLostWrites(keyspace)) continue;
       const placed = this.placedIn(keyspace);
       // Clients send keys of another kind if a change that would have created the keyspace anew was refused.
       const operations = (this.workload.operations.get(keyspace) ?? [])

@@ -3,6 +3,7 @@
  * members, so removals and lost disks add up, even if each of them meets a healthy cluster.
  * @module
  */
+import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { lossOf } from "../../placement/dropped.ts";
 import type { Agreed, Dropped } from "../../protocol/agreed.ts";
@@ -20,13 +21,12 @@ interface RevivalsOptions {
   readonly world: SimWorld;
   readonly replicas: readonly SimReplica[];
   readonly advise: Advise;
+  readonly config: () => ClusterConfig;
   /** The replicas that have lost data so far. */
   readonly lostDisks: () => readonly ReplicaId[];
 }
 
 export class Revivals {
-  /** The keyspaces that were recovered with `--accept-loss`. */
-  readonly recovered = new Set<string>();
   readonly #options: RevivalsOptions;
   /** Where each strong keyspace was when it was last dropped. */
   readonly #places = new Map<string, Dropped>();
@@ -42,15 +42,23 @@ export class Revivals {
     }
   }
 
-  /** Follows advice that two polls agree on. */
+  /** Whether a keyspace was dropped, and no majority of its replicas has both stayed and kept its disk. */
+  mayHaveLostWrites(name: string): boolean {
+    const { config, lostDisks } = this.#options;
+    const [place, keyspace] = [this.#places.get(name), config().keyspaces.get(name)];
+    if (place === undefined || place.purge || keyspace === undefined) return false;
+    const dropped = { [name]: { ...place, left: [...place.left ?? [], ...lostDisks()] } };
+    return lossOf({ content: config().content, dropped }, keyspace) !== undefined;
+  }
+
+  /** Follows advice that two polls agree on. If the faults do not explain it, the run fails for lack of a leader. */
   #pollLater(name: string, advisedBefore?: SimReplica): void {
     const { world } = this.#options;
     world.queue.after(POLL_MS, () => {
       const advised = this.#advisedFor(name);
       this.#pollLater(name, advised);
-      if (advised === undefined || advised !== advisedBefore || !this.#hasLostMajority(name, advised)) return;
+      if (advised === undefined || advised !== advisedBefore || !this.mayHaveLostWrites(name)) return;
       world.trace(`${advised.id} starts with --accept-loss ${name}`);
-      this.recovered.add(name);
       advised.restart({ acceptLoss: [name] });
     });
   }
@@ -63,13 +71,5 @@ export class Revivals {
     const remedy = advise(members.map(({ id }) => id), members.map(({ status }) => status!))
       .find((each) => startFlagsOf(each) === ` --accept-loss ${name}`);
     return members.find(({ id }) => remedy?.on?.includes(id));
-  }
-
-  /** Whether the faults explain the advice. If they do not, the keyspace stays without a leader, and the run fails. */
-  #hasLostMajority(name: string, { config }: SimReplica): boolean {
-    const [place, keyspace] = [this.#places.get(name)!, config.keyspaces.get(name)];
-    if (place.purge || keyspace === undefined) return false;
-    const dropped = { [name]: { ...place, left: [...place.left ?? [], ...this.#options.lostDisks()] } };
-    return lossOf({ content: config.content, dropped }, keyspace) !== undefined;
   }
 }
