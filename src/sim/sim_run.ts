@@ -94,8 +94,8 @@ export class SimRun {
    * With `advise`, an operator recovers the keyspaces that return from a drop without a majority. Throws `TypeError` if
    * the initial configuration of the scenario is invalid.
    */
-  constructor(scenario: Scenario, options: RunOptions = {}, advise?: Advise) {
-    const { onTrace, marks, meter } = options;
+  constructor(scenario: Scenario, options: RunOptions & { readonly advise?: Advise } = {}) {
+    const { onTrace, marks, meter, advise } = options;
     this.#marks = marks;
     this.#meter = meter;
     const world = new SimWorld({ seed: scenario.seed, onTrace });

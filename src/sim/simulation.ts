@@ -7,7 +7,7 @@ import { type RunOptions, SimRun } from "./sim_run.ts";
 
 /** Runs a scenario. */
 export function runScenario(scenario: Scenario, options: RunOptions = {}): Promise<RunResult> {
-  return new SimRun(scenario, options, remediesOf).run();
+  return new SimRun(scenario, { ...options, advise: remediesOf }).run();
 }
 
 /** Generates the scenario for a seed, and runs it. */

@@ -24,7 +24,7 @@ function runWiping(ids: readonly string[], advise?: Advise): Promise<RunResult> 
     step: [{ ...STEP, at_ms: 2000, op: "put", value: "kept" }],
   });
   assert(scenario.ok, scenario.ok ? "" : scenario.failure);
-  return advise ? new SimRun(scenario.value, {}, advise).run() : runScenario(scenario.value);
+  return advise ? new SimRun(scenario.value, { advise }).run() : runScenario(scenario.value);
 }
 
 Deno.test("A keyspace that returns without a majority serves again only through the advice of status", async () => {
