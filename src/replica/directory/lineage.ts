@@ -62,7 +62,7 @@ export interface LineageRecord {
     readonly cause: Doubt;
     /** The number of a configuration that may have further such keyspaces, until the replica runs it. */
     readonly until?: number | undefined;
-    /** By keyspace: the end of a log that was deleted before another directory took this one's place. */
+    /** By keyspace: the end of a log that was deleted before the directory went back, or another one took its place. */
     readonly deleted?: Readonly<Record<string, string | undefined>> | undefined;
   };
   /** The number of the start at which the directory last went back. */
@@ -185,7 +185,7 @@ export class Lineage {
 
   /**
    * Why this replica may have had a copy of a strong keyspace that it lacks now; undefined if it had none. The deletion
-   * of a log explains the lack, unless another directory may have got a new copy afterwards.
+   * of a log explains the lack, unless the replica may have got a new copy afterwards, in a time that it has forgotten.
    */
   doubtOf(keyspace: string): Doubt | undefined {
     if (!this.#doubted?.keyspaces.includes(keyspace)) return undefined;
@@ -319,7 +319,7 @@ export class Lineage {
     const strong = [...keyspaces.values()].filter(({ mode }) => mode === "strong");
     const until = Math.max(this.#newest, this.#doubted?.until ?? 0);
     const isBehind = until > (agreement?.number ?? Infinity);
-    const deleted = this.#superseded === undefined
+    const deleted = this.#superseded === undefined && cause === "replaced"
       ? undefined
       : Object.fromEntries(strong.map(({ name }) => [name, this.#deletedLogOf(name)]));
     this.#doubted = {

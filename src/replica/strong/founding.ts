@@ -38,9 +38,13 @@ export class Founding {
     if (doubted) this.#doubted.add(id);
   }
 
-  /** The replicas that may have lost a group, if they are enough to have committed writes; otherwise none. */
-  losers(replicas: readonly ReplicaId[]): readonly ReplicaId[] {
-    const losers = replicas.filter((id) => this.#doubted.has(id));
+  /**
+   * The replicas that may have lost a group, if they are enough to have committed writes; otherwise none. Those that are
+   * `gone` count only beside another one, because the keyspace may be younger than their loss.
+   */
+  losers(replicas: readonly ReplicaId[], gone: readonly ReplicaId[]): readonly ReplicaId[] {
+    if (!replicas.some((id) => this.#doubted.has(id))) return [];
+    const losers = replicas.filter((id) => this.#doubted.has(id) || gone.includes(id));
     return 2 * losers.length > replicas.length ? losers : [];
   }
 

@@ -105,8 +105,7 @@ export class Joining {
     // term, with which its exclusion is stored.
     const stored = this.#member.store.readMember();
     const isBack = stored?.group === message.group && !message.generation && !isDamaged;
-    const { term, vote } = isBack ? stored : NEW_STATE;
-    this.#member.begin({ ...message, term, vote, isDamaged });
+    this.#member.begin(isBack ? stored : { ...message, ...NEW_STATE, isDamaged });
   }
 
   /** Leaves a group that has fallen silent before it sent an entry. If its founder is lost, a new group must form. */
@@ -161,7 +160,9 @@ export class Joining {
   /** During a move, the group may still have consisted of the former replicas. */
   get #losers(): readonly ReplicaId[] {
     const { replicas, keyspace: { formerReplicas } } = this.#member;
-    return [...new Set([replicas, formerReplicas].flatMap((ids) => this.#founding.losers(ids)))];
+    const { selfId, peers } = this.#options.core;
+    const gone = [...replicas, ...formerReplicas].filter((id) => id !== selfId && !peers.has(id));
+    return [...new Set([replicas, formerReplicas].flatMap((ids) => this.#founding.losers(ids, gone)))];
   }
 
   /** Why this replica may have had a copy that it lacks now. */

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type ClusterTable, membersOf } from "../../../src/config/agreed.ts";
 import type { GroupBody, GroupMessage } from "../../../src/messages/group.ts";
-import { acceptLoss } from "../../../src/protocol/remedy.ts";
+import { acceptLoss, beginEmpty, type Remedy } from "../../../src/protocol/remedy.ts";
 import { operatorStep, remediesOf } from "../../../src/view/remedies.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
@@ -26,7 +26,9 @@ function withoutVotes(ids: string): ChangingCluster {
   return changing;
 }
 
-function adviceIn({ cluster, agreed }: ChangingCluster) {
+function adviceIn(
+  { cluster, agreed }: ChangingCluster,
+): { remedies: Remedy[]; whileWaiting: string | undefined } {
   cluster.tick(3000);
   const ids = membersOf(agreed);
   const statuses = ids.filter((id) => cluster.isUp(id)).map((id) => cluster.stage(id).status());
@@ -38,10 +40,10 @@ function wipe(changing: ChangingCluster, id: string): void {
   changing.cluster.start(id);
 }
 
-function expectWayOut(changing: ChangingCluster): void {
+function expectWayOut(changing: ChangingCluster, remedy = acceptLoss("r1", "locks")): void {
   changing.isCarried = () => true;
   assertEquals(adviceIn(changing), {
-    remedies: [acceptLoss("r1", "locks")],
+    remedies: [remedy],
     whileWaiting: "waiting does not help: restart r1 with --accept-loss locks",
   });
   changing.cluster.crash("r1");
@@ -50,7 +52,7 @@ function expectWayOut(changing: ChangingCluster): void {
   changing.end();
   changing.cluster.tick(5000);
   assertEquals(adviceIn(changing).remedies, []);
-  assert(changing.ask("r2", { op: "put", keyspace: "locks", key: "a", value: "b" }).startsWith("written"));
+  putIn(changing, "b");
 }
 
 Deno.test("Before the first election, status advises --accept-loss once most directories are lost", () => {
@@ -201,4 +203,67 @@ Deno.test("A restored directory whose member has only a vote counts as one witho
   assert(r3.votesFor("r1", 1));
   r3.stage.restart({ isRestored: true });
   assert(r3.isFreeAfterSilence());
+});
+
+function putIn(changing: ChangingCluster, value: string): void {
+  assertMatch(changing.ask("r1", { op: "put", keyspace: "locks", key: "a", value }), /^written/);
+}
+
+/** Loses the messages of these kinds from the group to a replica. */
+function withhold(changing: ChangingCluster, id: string, kinds: readonly string[]): void {
+  changing.isCarried = ({ to, message }) =>
+    to !== id || message.type !== "group" || !kinds.includes(message.body.kind);
+}
+
+for (
+  const [has, kinds] of [["only a vote", ["append", "snapshot"]], ["no member", [
+    "append",
+    "snapshot",
+    "request_vote",
+  ]]] as const
+) {
+  Deno.test(`H32: an old copy with ${has} gets no vote, though it has deleted an earlier log of the keyspace`, () => {
+    const changing = new ChangingCluster(table("r1 r2 r3", LOCKS));
+    const { cluster } = changing;
+    assertEquals(changing.propose({ content: table("r1 r2 r3"), purge: ["locks"] }), undefined);
+    changing.end();
+    withhold(changing, "r3", kinds);
+    changing.change(table("r1 r2 r3", LOCKS));
+    putIn(changing, "old");
+    const { entries } = cluster.stage("r3").disk;
+    const copy = new Map(entries);
+    changing.isCarried = () => true;
+    cluster.restart("r3");
+    cluster.tick(3000);
+    withhold(changing, "r2", ["append", "snapshot"]);
+    putIn(changing, "new");
+    for (const id of ["r1", "r3"]) cluster.crash(id);
+    entries.clear();
+    for (const [key, value] of copy) entries.set(key, value);
+    changing.isCarried = () => true;
+    for (const id of ["r3", "r1"]) {
+      cluster.start(id);
+      cluster.tick(5000);
+    }
+    assertMatch(changing.ask("r1", { op: "get", keyspace: "locks", key: "a" }), /^value new/);
+  });
+
+  Deno.test(`H17: if one replica is wiped, one is gone and one has ${has}, only an operator begins again`, () => {
+    const changing = new ChangingCluster(table("r1 r2 r3"));
+    withhold(changing, "r3", kinds);
+    changing.change(table("r1 r2 r3", LOCKS));
+    putIn(changing, "lost");
+    wipe(changing, "r1");
+    changing.cluster.tick(3000);
+    assertEquals(changing.begin(table("r1 r3 r4", LOCKS), ["r2"], ["r2"]), undefined);
+    changing.cluster.tick(5000);
+    expectWayOut(changing, beginEmpty("r1", "locks"));
+  });
+}
+
+Deno.test("A keyspace that is created while most of its first replicas are gone begins by itself", () => {
+  const changing = new ChangingCluster(table("r1 r2 r3 r4 r5"));
+  assertEquals(changing.begin(table("r1 r4 r5", LOCKS), ["r2", "r3"], ["r2", "r3"]), undefined);
+  changing.end();
+  putIn(changing, "b");
 });
