@@ -129,7 +129,8 @@ async function findCluster(
       if (newest === undefined) {
         const problem = advised(
           `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers`,
-          `if ${id} is being added, start it again when the cluster runs`,
+          `if ${id} is being added, start it again when the cluster runs; ` +
+            `if all members have lost their data, use a file that lists ${id}`,
         );
         return fail({ ...problem, isRetryable: true });
       }

@@ -882,3 +882,20 @@ story("a wiped founder that finds its cluster again reports the keys that are lo
   await lab.pause(4000);
   assert(r1.replica.status.warnings?.some(({ name }) => name === "keys_lost"));
 });
+
+story("the only member is wiped, and has a file that does not list it", {
+  ids: [1, 2],
+  founderCount: 1,
+  keyspaces: { main: 1 },
+}, async (lab, [r1, r2]) => {
+  const first = r1.file;
+  startListed(lab, r2);
+  await lab.pause(1000);
+  await must(lab, `member replace r1 r2 ${r2.host}:7411 --yes`);
+  await lab.pause(3000);
+  replaceDirectory(lab, r2, "is wiped");
+  r2.file = first;
+  r2.start();
+  while (r2.refusal === undefined) await lab.pause(100);
+  assert(r2.refusal.message.includes("if all members have lost their data, use a file that lists r2"));
+});

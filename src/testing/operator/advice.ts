@@ -4,7 +4,7 @@
  * @module
  */
 import { type ClusterTable, configOf, isWithout } from "../../config/agreed.ts";
-import { type Remedy, startedBy, startFlagsOf } from "../../protocol/remedy.ts";
+import { rebuild, type Remedy, startedBy, startFlagsOf } from "../../protocol/remedy.ts";
 import type { Health } from "../../view/health.ts";
 import type { Lab } from "./lab.ts";
 import { nameOf } from "./loss_judge.ts";
@@ -55,7 +55,12 @@ async function reachHealth(lab: Lab): Promise<boolean> {
       if (status?.warnings?.some(({ name }) => name === "keys_lost")) unreported.delete(lab.machine(id)!);
     }
     freeDisks(lab, { isLastResort: idle > IDLE_POLLS_MAX / 2 && !move?.waits_for?.includes("not equal") });
-    const possible = possibleAmong(health.remedies ?? [], lab, hasNewAddress);
+    const remedies = health.remedies?.length
+      ? health.remedies
+      : idle > IDLE_POLLS_MAX / 2
+      ? forContradictions(replicas)
+      : [];
+    const possible = possibleAmong(remedies, lab, hasNewAddress);
     // One that has not helped gives way to the next.
     const remedy = possible.find((each) => !tried.has(JSON.stringify(each))) ??
       possible[followed % possible.length];
@@ -80,6 +85,12 @@ async function reachHealth(lab: Lab): Promise<boolean> {
     tried.add(text);
     await follow(lab, remedy);
   }
+}
+
+/** The warning about contradicting logs offers two ways, and so is not among the remedies. This is the first way. */
+function forContradictions(replicas: Report["replicas"]): Remedy[] {
+  return replicas.filter(({ status }) => status?.warnings?.some(({ kind }) => kind === "log_contradicted"))
+    .map(({ id }) => rebuild(id));
 }
 
 /** A forced first change may have founded another cluster. The operator has then given up the rest of the earlier one. */
@@ -227,8 +238,14 @@ async function start(lab: Lab, machine: Machine, command: string): Promise<void>
   const { file, line } = parsed;
   if (command.includes("--data DIR")) await giveOwnDirectory(lab, machine);
   if (!line.isRebuilt) line.acceptLoss?.forEach((keyspace) => expectBestCopy(lab, machine, keyspace));
-  Object.assign(machine, { file, isLost: false });
+  Object.assign(machine, { file: needsOtherFile(lab, machine) ? lab.file : file, isLost: false });
   startWith(lab, machine, line);
+}
+
+/** A refused start advises a file that lists the replica, if all members have lost their data. */
+function needsOtherFile({ members }: Lab, { id, file, refusal }: Machine): boolean {
+  return refusal !== undefined && !file.members.some((member) => member.id === id) &&
+    members.every(({ directory }) => directory.chosen === undefined);
 }
 
 /** The advice must not give up a copy that has all acknowledged writes of the chosen one, and more. */
