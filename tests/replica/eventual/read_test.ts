@@ -499,6 +499,20 @@ Deno.test("H14: the local copy is not repaired with a version below the floor, a
   assertEquals([stage.outcome(get), stage.values(7)], ["timeout definite acked=r1,r2,r3", []]);
 });
 
+Deno.test("H7: a recovering copy that skips a repair below the floor neither counts nor keeps the get waiting", () => {
+  // Anti-entropy was turned off after a collection, so all versions up to the peers' floor are skipped.
+  const stage = new MemberStage(table("r1 r2 r3", { read_repair: "blocking", anti_entropy: false }));
+  const collection = { layout: "0".repeat(16), promise: 50, floors: { main: 50 } };
+  stage.hear("r2 r3", { ...LOST, collection }).tick();
+  const get = stage.get(7, "QUORUM");
+  const { round } = asked(stage);
+  answer(stage, "r2", round, [NEW]);
+  answer(stage, "r3", round, [OLD]);
+  assertEquals([stage.outcome(get), stage.values(7)], ["waiting", []]);
+  refuseRepair(stage, "r3");
+  assertEquals(stage.outcome(get), "timeout definite acked=r2,r3");
+});
+
 Deno.test("read_repair blocking: the get fails if the local disk refuses the repair, or is too slow", () => {
   for (const fault of [{ roomBytes: 0 }, { isHeld: true }]) {
     const stage = ReplicaStage.whole({ memberCount: 2, main: { read_repair: "blocking" } });
