@@ -64,6 +64,8 @@ export interface LineageRecord {
     readonly until?: number | undefined;
     /** By keyspace: the end of a log that was deleted before the directory went back, or another one took its place. */
     readonly deleted?: Readonly<Record<string, string | undefined>> | undefined;
+    /** By dropped keyspace: the member that may have run in the forgotten time. */
+    readonly members?: Readonly<Record<string, string | undefined>> | undefined;
   };
   /** The number of the start at which the directory last went back. */
   readonly wentBack?: number | undefined;
@@ -141,6 +143,11 @@ export class Lineage {
   configure(): void {
     for (const peer of this.#met.keys()) if (!this.#options.core.peers.has(peer)) this.#met.delete(peer);
     if (this.#doubted?.until !== undefined) this.#doubt(this.#doubted.cause);
+    const { purging = [] } = this.#options.core.config;
+    if (!this.#doubted?.keyspaces.some((name) => purging.includes(name))) return;
+    const keyspaces = this.#doubted.keyspaces.filter((name) => !purging.includes(name));
+    this.#doubted = { ...this.#doubted, keyspaces };
+    this.#isChanged = true;
   }
 
   /** Changes when the directory is replaced or goes back, and so has forgotten its votes. */
@@ -195,6 +202,20 @@ export class Lineage {
       : undefined;
   }
 
+  /** Whether the stored member went back while its keyspace was dropped, and so could not be excluded at once. */
+  isMemberOld(keyspace: string): boolean {
+    const old = this.#doubted?.members?.[keyspace];
+    return old !== undefined && old === this.#memberOf(keyspace);
+  }
+
+  /** Identifies the stored member. Whatever ends an exclusion also changes this. */
+  #memberOf(keyspace: string): string | undefined {
+    const bytes = this.#options.core.store.get(groupKey(keyspace, "m"));
+    if (bytes === undefined) return undefined;
+    const { group, generation = 0, life = 0 } = JSON.parse(decodeText(bytes));
+    return `${group} ${generation} ${life}`;
+  }
+
   #deletedLogOf(keyspace: string): string | undefined {
     const end = this.#options.core.store.get(groupKey(keyspace, "x"));
     return end && decodeText(end);
@@ -246,7 +267,7 @@ export class Lineage {
 
   /** Compares what a peer knows of this replica with the past of the directory. */
   #checkOwn(peer: ReplicaId, { known_start: known, known_epochs, wall_ms }: Heartbeat): void {
-    const { epoch, queue } = this.#options.core;
+    const { epoch, queue, config } = this.#options.core;
     if (this.#doubted === undefined && known_epochs.some((each) => each !== epoch)) this.#doubt("replaced");
     if (known === undefined) return;
     const isNews = this.#checked.get(peer) !== known.token;
@@ -256,6 +277,13 @@ export class Lineage {
       // The peer's clock limits the harm of a local clock that is far ahead.
       if (!hasBeenAt(this.#starts, this.#ceiling, known)) {
         this.#goBack(known, Math.min(queue.now.wallMs, wall_ms));
+      } else if (
+        isNews && known.number < (this.#wentBack ?? 0) &&
+        this.#newest > (config.agreement?.number ?? Infinity)
+      ) {
+        // At a start with --restore, no peer had yet reported the configurations of the forgotten time.
+        this.#doubt("went back");
+        this.#storeWith(this.#unstored ?? (() => []));
       }
     } else if (
       isNews && known_epochs.includes(epoch) &&
@@ -315,17 +343,25 @@ export class Lineage {
   }
 
   #doubt(cause: Doubt): void {
-    const { keyspaces, agreement } = this.#options.core.config;
-    const strong = [...keyspaces.values()].filter(({ mode }) => mode === "strong");
+    const { keyspaces, agreement, dropped = {} } = this.#options.core.config;
     const until = Math.max(this.#newest, this.#doubted?.until ?? 0);
     const isBehind = until > (agreement?.number ?? Infinity);
+    // A dropped keyspace can have run in the forgotten time only if the directory has forgotten a configuration.
+    const hasMissedChanges = cause === "went back" && (isBehind || this.#doubted?.until !== undefined);
+    const resting = Object.keys(dropped).filter((name) =>
+      hasMissedChanges && dropped[name]!.includes("strong")
+    );
+    const running = [...keyspaces.values()].filter(({ mode }) => mode === "strong").map(({ name }) => name);
+    const strong = [...running, ...resting];
+    const members = Object.fromEntries(resting.map((name) => [name, this.#memberOf(name)]));
     const deleted = this.#superseded === undefined && cause === "replaced"
       ? undefined
-      : Object.fromEntries(strong.map(({ name }) => [name, this.#deletedLogOf(name)]));
+      : Object.fromEntries(strong.map((name) => [name, this.#deletedLogOf(name)]));
     this.#doubted = {
-      keyspaces: strong.map(({ name }) => name),
+      keyspaces: strong,
       cause,
       deleted,
+      members: { ...this.#doubted?.members, ...members },
       until: isBehind ? until : undefined,
     };
     this.#isChanged = true;
