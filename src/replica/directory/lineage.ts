@@ -212,7 +212,7 @@ export class Lineage {
   #memberOf(keyspace: string): string | undefined {
     const bytes = this.#options.core.store.get(groupKey(keyspace, "m"));
     if (bytes === undefined) return undefined;
-    const { group, generation = 0, life = 0 } = JSON.parse(decodeText(bytes));
+    const { group, generation = 0, life = 0 } = JSON.parse(decodeText(bytes)) as Record<string, unknown>;
     return `${group} ${generation} ${life}`;
   }
 
@@ -348,12 +348,12 @@ export class Lineage {
     const isBehind = until > (agreement?.number ?? Infinity);
     // A dropped keyspace can have run in the forgotten time only if the directory has forgotten a configuration.
     const hasMissedChanges = cause === "went back" && (isBehind || this.#doubted?.until !== undefined);
-    const resting = Object.keys(dropped).filter((name) =>
+    const mayHaveRun = Object.keys(dropped).filter((name) =>
       hasMissedChanges && dropped[name]!.includes("strong")
     );
     const running = [...keyspaces.values()].filter(({ mode }) => mode === "strong").map(({ name }) => name);
-    const strong = [...running, ...resting];
-    const members = Object.fromEntries(resting.map((name) => [name, this.#memberOf(name)]));
+    const strong = [...running, ...mayHaveRun];
+    const members = Object.fromEntries(mayHaveRun.map((name) => [name, this.#memberOf(name)]));
     const deleted = this.#superseded === undefined && cause === "replaced"
       ? undefined
       : Object.fromEntries(strong.map((name) => [name, this.#deletedLogOf(name)]));

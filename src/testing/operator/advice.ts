@@ -55,12 +55,9 @@ async function reachHealth(lab: Lab): Promise<boolean> {
       if (status?.warnings?.some(({ name }) => name === "keys_lost")) unreported.delete(lab.machine(id)!);
     }
     freeDisks(lab, { isLastResort: idle > IDLE_POLLS_MAX / 2 && !move?.waits_for?.includes("not equal") });
-    const remedies = health.remedies?.length
-      ? health.remedies
-      : idle > IDLE_POLLS_MAX / 2
-      ? forContradictions(replicas)
-      : [];
-    const possible = possibleAmong(remedies, lab, hasNewAddress);
+    const { remedies = [] } = health;
+    const isStuck = remedies.length === 0 && idle > IDLE_POLLS_MAX / 2;
+    const possible = possibleAmong(isStuck ? forContradictions(replicas) : remedies, lab, hasNewAddress);
     // One that has not helped gives way to the next.
     const remedy = possible.find((each) => !tried.has(JSON.stringify(each))) ??
       possible[followed % possible.length];
