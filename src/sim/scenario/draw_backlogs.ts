@@ -1,5 +1,6 @@
 /** Turns a scenario with programs into one with a healthy cluster, in which programs begin thousands of calls at once. @module */
 import { Random } from "../../base/random.ts";
+import type { Values } from "./draw_config.ts";
 import { type Backlog, type Fault, LEASES, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /** Backlogs have their own keyspaces, so that the judges of single calls see every call of a queue. */
@@ -21,6 +22,9 @@ const STEPS_MAX = 250;
 const SYNC_PARTS = [0, 0.02, 0.06, 0.1];
 const SYNC_MS_MAX = 350;
 
+/** A delete of siblings may wait for ten syncs in a row: four for each of its two writes, and two for a read repair. */
+const SIBLINGS_SYNC_PART_MAX = 0.08;
+
 /** A single call of a busy program may meet several standstills. */
 const BUSY_LIMIT_MS_MIN = 3000;
 
@@ -39,7 +43,9 @@ export function withBacklogs(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "backlogs");
   const { cluster, clients, phases } = scenario;
   const timeoutMs = random.pick([1000, 1000, 3000, 5000]);
-  const syncMs = Math.min(SYNC_MS_MAX, timeoutMs * random.pick(SYNC_PARTS));
+  const hasSiblings = Object.values(cluster.keyspace).some((table) => (table as Values).siblings === true);
+  const syncPart = Math.min(random.pick(SYNC_PARTS), hasSiblings ? SIBLINGS_SYNC_PART_MAX : 1);
+  const syncMs = Math.min(SYNC_MS_MAX, timeoutMs * syncPart);
   const isBusy = timeoutMs >= BUSY_LIMIT_MS_MIN && random.chance(600);
   const keptPerMille = Math.min(1000, Math.floor(1000 * STEPS_MAX / scenario.steps.length));
   // Leaves out the steps with a pause, which may outlast a limit or a lease.
