@@ -352,7 +352,9 @@ export class Lineage {
       hasMissedChanges && dropped[name]!.includes("strong")
     );
     const running = [...keyspaces.values()].filter(({ mode }) => mode === "strong").map(({ name }) => name);
-    const strong = [...running, ...mayHaveRun];
+    const earlier = this.#doubted?.cause === "went back" ? this.#doubted.keyspaces : [];
+    const stillDropped = earlier.filter((name) => Object.hasOwn(dropped, name));
+    const strong = [...new Set([...running, ...mayHaveRun, ...stillDropped])];
     const members = Object.fromEntries(mayHaveRun.map((name) => [name, this.#memberOf(name)]));
     const deleted = this.#superseded === undefined && cause === "replaced"
       ? undefined

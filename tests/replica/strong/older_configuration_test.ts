@@ -78,6 +78,8 @@ for (const was of ["not yet created", "dropped", "purged"]) {
         story.isolate("r1");
         putBack();
         story.restart(["r3"], { isRestored });
+        // The flag may still be there at the next start, when the directory has the newest configuration.
+        if (isDroppedAgain) story.restart(["r3"], { isRestored });
         if (isDroppedAgain) story.change(table(3));
         story.restart(["r3"], { isRestored: false });
         story.isolate(undefined);
