@@ -69,7 +69,7 @@ Deno.test(
 Deno.test(
   unless(
     await whyNoProgram("python3", "sh"),
-    "manual: the Python client works with interrupts, threads, forks, idle connections and many open files",
+    "manual: the Python client works with interrupts, threads, processes, copies, idle connections and many files",
   ),
   async () => {
     await using cluster = await RealCluster.start({ replicas: 1, keyspace: { items: { keys: "text" } } });

@@ -39,7 +39,7 @@ def lose_answer(listener):
 
 idle = Client(REPLICAS)
 idle.call("put", key="mine", value="before the kill", level="QUORUM")
-session = idle.thread.session
+session = idle.session
 assert session != ""
 
 writers = [threading.Thread(target=count, args=(f"load/{n}",), daemon=True) for n in range(4)]
@@ -56,7 +56,7 @@ for writer in writers:
 
 # The session continues on another replica.
 assert idle.call("get", key="mine", level="ONE")["value"] == "before the kill"
-assert idle.thread.session >= session and idle.addresses[0] != REPLICAS[0]
+assert idle.session >= session and idle.addresses[0] != REPLICAS[0]
 assert unlucky.call("get", keyspace="ledger", key="lost")["value"] == "1"
 assert len(counts) == len(writers)
 for key, outcomes in counts.items():

@@ -1,16 +1,43 @@
 """Does to the manual's kv.py what ordinary programs do. The argument is the address of a replica."""
+import copy
+import multiprocessing
 import os
+import pickle
 import resource
 import signal
 import socket
 import sys
 import unittest
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
-from kv import Client
+from kv import Client, Failed
 
-host, port = sys.argv.pop().split(":")
+host, port = sys.argv[1].split(":")
 REPLICA = (host, int(port))
+COPIERS = {
+    "copy": copy.copy,
+    "deepcopy": copy.deepcopy,
+    "pickle": lambda kv: pickle.loads(pickle.dumps(kv)),
+}
+
+
+class NamedClient(Client):
+    """A subclass with its own arguments and attributes."""
+
+    def __init__(self, name):
+        super().__init__([REPLICA])
+        self.name = name
+
+
+def work(kv, key):
+    """Runs in a pool. Returns the session that has arrived, and the value that the worker has stored."""
+    session = kv.session
+    kv.call("put", key=key, value=key)
+    return session, kv.call("get", key=key)["value"]
+
+
+def idle_connections(kv):
+    return {link for idle in kv.idle.values() for link, _ in idle}
 
 
 class OrdinaryUse(unittest.TestCase):
@@ -63,6 +90,50 @@ class OrdinaryUse(unittest.TestCase):
         self.assertEqual(os.waitpid(child, 0)[1], 0)
         self.write_and_read("parent")
 
+    def test_copies(self):
+        for how, copy_of in COPIERS.items():
+            for state, original in {"unused": Client([REPLICA]), "used": self.kv}.items():
+                with self.subTest(how=how, state=state):
+                    twin = copy_of(original)
+                    twin.call("status")
+                    self.assertFalse(idle_connections(twin) & idle_connections(original))
+                    session = original.session
+                    self.assertEqual(work(twin, how), (session, how))
+                    self.assertEqual(original.session, session)
+
+    def test_copies_of_a_subclass(self):
+        for how, copy_of in COPIERS.items():
+            with self.subTest(how=how):
+                twin = copy_of(NamedClient("till"))
+                self.assertEqual((type(twin), twin.name), (NamedClient, "till"))
+
+    def test_process_pools(self):
+        clients = [Client([REPLICA]), self.kv]
+        keys = ["unused", "used"]
+        for method in ("fork", "spawn"):
+            context = multiprocessing.get_context(method)
+            with self.subTest(method=method, pool="Pool"), context.Pool(1) as pool:
+                results = pool.starmap(work, zip(clients, keys))
+                self.assertEqual(results, [("", "unused"), (self.kv.session, "used")])
+            with self.subTest(method=method, pool="Executor"), ProcessPoolExecutor(1, context) as pool:
+                results = list(pool.map(work, clients, keys))
+                self.assertEqual(results, [("", "unused"), (self.kv.session, "used")])
+        self.write_and_read("after the pools")
+
+    def test_session_is_handed_to_another_client(self):
+        other = Client([REPLICA])
+        other.session = "no token"
+        self.assertRaisesRegex(Failed, "malformed_request", other.call, "get", key="first")
+        other.session = self.kv.session
+        self.assertNotEqual(other.session, "")
+        self.assertEqual(other.call("get", key="first")["value"], "first 9")
+
+    def test_new_thread_continues_the_session_and_keeps_its_own(self):
+        session = self.kv.session
+        with ThreadPoolExecutor(1) as pool:
+            self.assertEqual(pool.submit(work, self.kv, "thread").result(), (session, "thread"))
+        self.assertEqual(self.kv.session, session)
+
     def test_many_open_files(self):
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (2048, hard))
@@ -93,4 +164,5 @@ class OrdinaryUse(unittest.TestCase):
                 self.assertEqual(self.kv.call("get", key="k").get("value"), "stand-in")
 
 
-unittest.main(warnings="ignore")
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1], warnings="ignore")
