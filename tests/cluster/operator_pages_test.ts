@@ -19,9 +19,10 @@ const NOT_RUN = {
 
 const IDS = ["r1", "r2", "r3"];
 
-/** Each line of the shell blocks, and each other block as a whole. */
+/** Each line of the shell blocks, and each other block as a whole. `client_pages_test.ts` runs console blocks. */
 const EXAMPLES = ["operation", "troubleshooting", "security", "backup", "configuration"]
   .flatMap((name) => [...manualPage(name)!.matchAll(/^```(\w*)\n([^]*?)\n```$/gm)])
+  .filter(([, kind]) => kind !== "console")
   .flatMap(([, kind, code]) => kind === "sh" ? code!.replaceAll(/ +# .*/g, "").split("\n") : [code!]);
 
 const unused = new Set(EXAMPLES);
