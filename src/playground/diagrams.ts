@@ -1,92 +1,226 @@
 /** Operations over time: the messages of one request, and the proof of a violation. @module */
+import { listed } from "../base/counted.ts";
 import { deedOf } from "../checker/headline.ts";
 import type { Operation } from "../checker/history/history.ts";
-import { h, type Markup, picture, tint } from "../view/pictures/markup.ts";
-import type { Asked, Run } from "./run.ts";
-import { MESSAGE_KINDS } from "./traffic.ts";
+import { h, type Markup, picture, shortened, tint } from "../view/pictures/markup.ts";
+import type { Asked, Run, StoredValues } from "./run.ts";
+import { type Flight, MESSAGE_KINDS } from "./traffic.ts";
 
-const [LEFT, RIGHT, LANE] = [40, 388, 28];
+const WIDTH = 400;
+
+/** Time runs between these two. The copies before and after the request are outside them. */
+const LEFT = 86;
+const RIGHT = 336;
+const COPY_WIDTH = 54;
+const BEFORE_X = LEFT - 6 - COPY_WIDTH / 2;
+const AFTER_X = WIDTH - COPY_WIDTH / 2;
+
+const TOP = 24;
+const LANE = 42;
 
 /** A lost message is crossed out this far before the line of its recipient, whatever lines it has passed. */
 const CROSS_GAP = 7;
 
-export function requestDiagram({ operation, flights, endedMs }: Asked, run: Run): Markup {
+interface Point {
+  readonly x: number;
+  readonly y: number;
+}
+
+/** The point of a time on the line of a replica, or of the client `you`. */
+type Locate = (ms: number, lane: string) => Point;
+
+export function requestDiagram(asked: Asked, run: Run): Markup {
+  const { operation: { invokedMs }, flights, endedMs } = asked;
   const { nowMs } = run.sim.world.queue;
-  const { invokedMs, coordinator, outcome } = operation;
   const lanes = ["you", ...run.members.map(({ id }) => id)];
-  const spanMs = Math.max(invokedMs + 100, endedMs ?? nowMs, ...flights.map(({ dueMs }) => dueMs)) -
-    invokedMs;
-  const x = (ms: number): number => LEFT + (RIGHT - LEFT) * (ms - invokedMs) / spanMs;
-  const y = (id: string): number => 12 + LANE * lanes.indexOf(id);
-  const arrows = flights.map(({ from, to, sentMs, dueMs, kind, isAnswer, hasArrived }) => {
-    const isLost = !hasArrived && dueMs <= nowMs;
-    const part = isLost
-      ? 1 - CROSS_GAP / Math.abs(y(to) - y(from))
-      : Math.min(1, (nowMs - sentMs) / (dueMs - sentMs));
-    const [x2, y2] = [x(sentMs + part * (dueMs - sentMs)), y(from) + part * (y(to) - y(from))];
-    return h(
-      `g.${kind}`,
-      {},
-      h("title", {}, `${MESSAGE_KINDS[kind]} from ${from} to ${to}`),
-      h(isAnswer ? "line.message.answer" : "line.message", { x1: x(sentMs), y1: y(from), x2, y2 }),
-      isLost ? h("text.trouble", { x: x2, y: y2 }, "×") : h("circle.dot", { cx: x2, cy: y2, r: 3.5 }),
-    );
+  const lastMs = Math.max(invokedMs + 100, endedMs ?? nowMs, ...flights.map(({ dueMs }) => dueMs));
+  const spanMs = lastMs - invokedMs;
+  const locate: Locate = (ms, lane) => ({
+    x: LEFT + (RIGHT - LEFT) * (ms - invokedMs) / spanMs,
+    y: TOP + LANE * lanes.indexOf(lane),
   });
-  const call = (ms: number, look: string, to: string): Markup =>
-    h(
-      `g.${look}`,
-      {},
-      h("line.message", { x1: x(ms), x2: x(ms), y1: y("you"), y2: y(coordinator) }),
-      h("circle.dot", { cx: x(ms), cy: y(to), r: 3.5 }),
-    );
+  const bottom = TOP + LANE * (lanes.length - 1) + 20;
+  const repeats = flights.filter((flight, at) => flights.slice(0, at).some((each) => isAlike(each, flight)));
+  const firsts = flights.filter((flight) => !repeats.includes(flight));
   return picture(
     "request",
-    [400, LANE * lanes.length + 10],
+    [WIDTH, bottom + 8],
     "The messages of the request over time",
-    lanes.map((id) =>
-      h(
-        "g",
-        {},
-        h("text.start.faint", { y: y(id) }, id),
-        h("line", { x1: LEFT, x2: RIGHT, y1: y(id), y2: y(id) }),
-      )
-    ),
-    h("text.end.faint.small", { x: RIGHT, y: LANE * lanes.length + 2 }, `${Math.round(spanMs)} ms`),
-    call(invokedMs, "forward", coordinator),
-    endedMs !== undefined && call(endedMs, outcome === "ok" ? "tint2" : "tint7", "you"),
-    arrows,
+    lanes.map((id) => lane(id, locate(invokedMs, id).y, asked)),
+    h("text.faint.small", { x: BEFORE_X, y: bottom }, "before"),
+    h("text.faint.small", { x: (LEFT + RIGHT) / 2, y: bottom }, `time → (${Math.round(spanMs)} ms)`),
+    h("text.faint.small", { x: AFTER_X, y: bottom }, "after"),
+    clientArrows(asked, locate),
+    h("g.pale", {}, repeats.map((flight) => messageArrow(flight, nowMs, locate))),
+    h("g", {}, firsts.map((flight) => messageArrow(flight, nowMs, locate))),
+    h("g", {}, firsts.map((flight) => messageLabel(flight, nowMs, locate))),
   );
 }
 
+function isAlike(a: Flight, b: Flight): boolean {
+  return a.from === b.from && a.to === b.to && a.kind === b.kind && a.isAnswer === b.isAnswer;
+}
+
+function lane(id: string, y: number, { before, after }: Asked): Markup {
+  return h(
+    "g",
+    {},
+    h("text.start.faint", { y }, id),
+    h("line", { x1: LEFT, x2: RIGHT, y1: y, y2: y }),
+    id !== "you" && [copy(before, id, { x: BEFORE_X, y }), copy(after, id, { x: AFTER_X, y })],
+  );
+}
+
+function copy(stored: StoredValues, id: string, { x, y }: Point): Markup {
+  const values = stored.get(id);
+  const live = values?.filter((value) => value !== undefined) ?? [];
+  if (live.length !== 1) return h("text.faint.small", { x, y }, values ? valuesText(values) : "down");
+  return h(
+    `g.pill.${tint(live[0]!)}`,
+    {},
+    h("rect", { x: x - COPY_WIDTH / 2, y: y - 10, width: COPY_WIDTH, height: 20, rx: 7 }),
+    h("text", { x, y }, valuesText(live)),
+  );
+}
+
+function valuesText(values: readonly (string | undefined)[]): string {
+  const live = values.filter((value) => value !== undefined);
+  if (live.length > 1) return `${live.length} values`;
+  if (live.length === 1) return shortened(live[0]!, 7);
+  return values.length > 0 ? "deleted" : "no copy";
+}
+
+/** The request of the client, and the answer once it has come. */
+function clientArrows({ operation, level, endedMs }: Asked, locate: Locate): Markup[] {
+  const { op, key, value, invokedMs, coordinator, outcome } = operation;
+  const start = locate(invokedMs, "you");
+  const request = h(
+    "g.forward",
+    {},
+    arrow(start, locate(invokedMs, coordinator), { isAnswer: false }),
+    h(
+      "text.start",
+      { x: LEFT - 6, y: TOP - 14 },
+      `${op} ${key}${op === "put" ? ` = ${value}` : ""}${level === "LINEARIZABLE" ? "" : ` at ${level}`}`,
+    ),
+  );
+  if (endedMs === undefined) return [request];
+  const end = locate(endedMs, "you");
+  const answer = h(
+    outcome === "ok" ? "g.tint2" : "g.tint7",
+    {},
+    arrow(locate(endedMs, coordinator), end, { isAnswer: true }),
+    h("text.label.start.strong", { x: end.x + 7, y: end.y + 12 }, answerText(operation)),
+  );
+  return [request, answer];
+}
+
+function answerText({ op, outcome, value, siblings }: Operation): string {
+  if (outcome !== "ok") return outcome === "fail" ? "failed" : "unknown";
+  if (op !== "get") return "ok";
+  const values = siblings?.map((each) => each.value ?? undefined) ?? [value];
+  return values.some((each) => each !== undefined) ? valuesText(values) : "nothing";
+}
+
+function arrow(from: Point, to: Point, { isAnswer }: { readonly isAnswer: boolean }): Markup[] {
+  const degrees = Math.atan2(to.y - from.y, to.x - from.x) * 180 / Math.PI;
+  return [
+    line(from, to, { isAnswer }),
+    h("path.dot", { d: "M1 0L-9 4.5V-4.5Z", transform: `translate(${to.x} ${to.y}) rotate(${degrees})` }),
+  ];
+}
+
+function line(from: Point, to: Point, { isAnswer }: { readonly isAnswer: boolean }): Markup {
+  return h(isAnswer ? "line.message.answer" : "line.message", { x1: from.x, y1: from.y, x2: to.x, y2: to.y });
+}
+
+/** Where a message is after this part of its way. */
+function pointOf({ from, to, sentMs, dueMs }: Flight, part: number, locate: Locate): Point {
+  const start = locate(sentMs, from);
+  const end = locate(dueMs, to);
+  return { x: start.x + part * (end.x - start.x), y: start.y + part * (end.y - start.y) };
+}
+
+function heightOf({ from, to, sentMs }: Flight, locate: Locate): number {
+  return Math.abs(locate(sentMs, to).y - locate(sentMs, from).y);
+}
+
+function messageArrow(flight: Flight, nowMs: number, locate: Locate): Markup {
+  const { from, to, sentMs, dueMs, kind, hasArrived } = flight;
+  const isLost = !hasArrived && dueMs <= nowMs;
+  const part = isLost
+    ? 1 - CROSS_GAP / heightOf(flight, locate)
+    : Math.min(1, (nowMs - sentMs) / (dueMs - sentMs));
+  const start = locate(sentMs, from);
+  const end = pointOf(flight, part, locate);
+  return h(
+    `g.${kind}`,
+    {},
+    h("title", {}, `${MESSAGE_KINDS[kind]} from ${from} to ${to}`),
+    isLost ? [line(start, end, flight), h("text.trouble.name", { ...end }, "×")] : arrow(start, end, flight),
+  );
+}
+
+/** Questions fan out from one replica and answers return to it, so there is room at the other end. */
+function messageLabel(flight: Flight, nowMs: number, locate: Locate): Markup | undefined {
+  const { sentMs, dueMs, kind, isAnswer } = flight;
+  const halfLane = LANE / 2 / heightOf(flight, locate);
+  const part = isAnswer ? halfLane : 1 - halfLane;
+  if (nowMs < sentMs + part * (dueMs - sentMs)) return undefined;
+  const { x, y } = pointOf(flight, part, locate);
+  // The labels of a question and its answer move apart.
+  return h(`text.label.small.${kind}`, { x: x + (isAnswer ? 4 : -4), y }, messageText(flight));
+}
+
+function messageText({ message, kind, isAnswer }: Flight): string {
+  if (!isAnswer) return MESSAGE_KINDS[kind];
+  if (message.type === "answer") return valuesText(message.versions.map(({ value }) => value));
+  if (message.type === "refused") return "refused";
+  return kind === "forward" ? "result" : "ack";
+}
+
+const BAR_ROW = 42;
+
 /** One bar for each operation. Only the order of the times is kept, because that is all that the proof needs. */
 export function violationDiagram(operations: readonly Operation[]): Markup {
-  const times = [...new Set(operations.flatMap(({ invokedMs, endedMs }) => [invokedMs, endedMs]))].sort((
-    a,
-    b,
-  ) => a - b);
-  const width = 370 / times.length;
+  const times = [...new Set(operations.flatMap(({ invokedMs, endedMs }) => [invokedMs, endedMs]))]
+    .sort((a, b) => a - b);
+  const width = (WIDTH - 30) / times.length;
+  const rows = operations.map((operation, row) => {
+    const begin = 30 + width * times.indexOf(operation.invokedMs);
+    const end = 26 + width * (times.indexOf(operation.endedMs) + 1);
+    const isLeft = begin < WIDTH / 2;
+    return h(
+      "g",
+      { transform: `translate(0 ${BAR_ROW * row + 12})` },
+      h("text.start.faint", {}, operation.coordinator),
+      h("line", { x1: 30, x2: WIDTH }),
+      h(
+        `g.pill.${operation.value === undefined ? "forward" : tint(operation.value)}`,
+        {},
+        h("rect", { x: begin, width: end - begin, y: -11, height: 22, rx: 8 }),
+        h("text", { x: (begin + end) / 2 }, deedOf(operation)),
+      ),
+      h(
+        `text.faint.small.${isLeft ? "start" : "end"}`,
+        { x: isLeft ? begin : end, y: 20 },
+        barNote(operation),
+      ),
+    );
+  });
   return picture(
     "proof",
-    [400, 30 * operations.length + 16],
+    [WIDTH, BAR_ROW * operations.length],
     "The operations that prove it",
-    operations.map((operation, row) => {
-      const [begin, end] = [
-        30 + width * times.indexOf(operation.invokedMs),
-        26 + width * (times.indexOf(operation.endedMs) + 1),
-      ];
-      return h(
-        "g",
-        { transform: `translate(0 ${30 * row + 14})` },
-        h("text.start.faint", {}, operation.coordinator),
-        h("line", { x1: 30, x2: 400 }),
-        h(
-          `g.pill.${operation.value === undefined ? "forward" : tint(operation.value)}`,
-          {},
-          h("rect", { x: begin, width: end - begin, y: -12, height: 24, rx: 8 }),
-          h("text", { x: (begin + end) / 2 }, deedOf(operation)),
-        ),
-      );
-    }),
-    h("text.end.faint.small", { x: 400, y: 30 * operations.length + 8 }, "time →"),
+    rows,
+    h("text.start.faint.small", { y: BAR_ROW * operations.length - 10 }, "time →"),
   );
+}
+
+function barNote({ op, outcome, acked }: Operation): string {
+  if (outcome !== "ok") {
+    return outcome === "fail" ? "failed" : "not acknowledged: it may take effect at any time";
+  }
+  if (acked.length === 0) return "";
+  return `${op === "get" ? "answered" : "acknowledged"} by ${listed(acked)}`;
 }

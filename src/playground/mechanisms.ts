@@ -1,15 +1,11 @@
 /** The mechanisms of a run, drawn from the stores and statuses of its replicas. @module */
-import { utf8ByteString } from "../base/bytes.ts";
-import { groupRange } from "../placement/store_keys.ts";
-import { entriesOf } from "../placement/store_pages.ts";
-import { decodeLogRecord } from "../replica/strong/state/log_record.ts";
-import { indexOf, logKey } from "../replica/strong/state/raft_store.ts";
+import { type ByteString, utf8ByteString } from "../base/bytes.ts";
 import { SIM_EPOCH_MS } from "../sim/world/sim_clock.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import { wallMsOf } from "../versions/stamp.ts";
 import { bytesText } from "../view/machines.ts";
 import { type Child, h, type Markup, picture, tint } from "../view/pictures/markup.ts";
-import { type DrawnEntry, type DrawnLog, RAFT_NOTE, raftPicture } from "../view/pictures/raft.ts";
+import { RAFT_NOTE, raftPicture } from "../view/pictures/raft.ts";
 import { meter, movePicture, ringPicture } from "../view/pictures/ring.ts";
 import { KEYSPACE, type Run } from "./run.ts";
 
@@ -23,56 +19,50 @@ function panel(title: string, note: string, ...content: Child[]): Markup {
   return h("section", {}, h("h2", {}, title), ...content, h("p.note", {}, note));
 }
 
-/** The entries that write no key. */
+/** The labels that are no values. */
 const ENTRY_NOTES = new Map([
   ["client", "registers a client, so that a repeated write counts once"],
   ["leader", "begins the term of a leader"],
   ["group", "sets the members"],
+  ["gone", "was applied, and then dropped from the log"],
+  ["saving", "is not on the disk yet"],
 ]);
 
 export function logs(run: Run): Markup {
-  const drawn = raftPicture(KEYSPACE, run.members.map(logOf));
-  return h("div.part", {}, h("h2", {}, "Raft's logs"), drawn, h("p.note", {}, RAFT_NOTE));
+  return h("div.part", {}, h("h2", {}, "Raft's logs"), logsDiagram(run), h("p.note", {}, RAFT_NOTE));
+}
+
+export function logsDiagram(run: Run): Markup {
+  return raftPicture(
+    KEYSPACE,
+    run.members.map(({ id, groups: [group] }) => ({ id, group, entries: run.entriesOn(id) })),
+  );
 }
 
 function logLegend(): Markup {
   const notes = Array.from(ENTRY_NOTES, ([text, note]) => `“${text}” ${note}`).join("; ");
   return panel(
     "The entries of the logs",
-    `Each entry has its term, such as t1; empty ones were applied and dropped. ${notes}.`,
+    `Each entry has its term, such as t1. ${notes}.`,
   );
 }
 
-function logOf({ id, groups: [group], engine }: SimReplica): DrawnLog {
-  const entries = new Map<number, DrawnEntry>();
-  const range = {
-    ...groupRange(KEYSPACE, "l"),
-    begin: logKey(KEYSPACE, Math.max(0, (group?.last ?? 0) - 100)),
-  };
-  for (const { key, value } of engine ? entriesOf(engine.reader, range) : []) {
-    decodeLogRecord(value).entries.forEach(({ term, command, leader }, at) => {
-      const text = command?.op === "write"
-        ? command.value ?? "delete"
-        : command?.op === "register"
-        ? "client"
-        : command?.op ?? (leader ? "leader" : "group");
-      entries.set(indexOf(key) + at, {
-        term,
-        text,
-        isValue: command?.op === "write" && command.value === text,
-      });
-    });
-  }
-  return { id, group, entries };
+function keysOn(replica: SimReplica): ByteString[] {
+  return [...replica.held(KEYSPACE).keys()].map(utf8ByteString);
+}
+
+export function ringDiagram(run: Run, key: string): Markup {
+  const keyspace = run.sim.placedIn(KEYSPACE);
+  const members = run.members.map((replica) => ({
+    id: replica.id,
+    stored: replica.isUp ? keysOn(replica).map((each) => keyspace.cellOf(each)) : undefined,
+  }));
+  return ringPicture(keyspace, members, { name: key, cell: keyspace.cellOf(utf8ByteString(key)) });
 }
 
 function ring(run: Run, key: string): Markup {
   const keyspace = run.sim.placedIn(KEYSPACE);
-  const stored = run.members.map((replica) => [...replica.held(KEYSPACE).keys()].map(utf8ByteString));
-  const members = run.members.map(({ id, isUp }, at) => ({
-    id,
-    stored: isUp ? stored[at]!.map((each) => keyspace.cellOf(each)) : undefined,
-  }));
+  const stored = run.members.map(keysOn);
   const copies = run.members.map(({ id }, at) => {
     const gained = [...new Set(stored.flat())].filter((each) => keyspace.isGainedBy(id, each));
     return {
@@ -84,15 +74,14 @@ function ring(run: Run, key: string): Markup {
   return panel(
     "The ring",
     "Each track shows the ranges of one replica, and each dot a key on its disk. Add a replica to see keys move.",
-    ringPicture(keyspace, members, { name: key, cell: keyspace.cellOf(utf8ByteString(key)) }),
+    ringDiagram(run, key),
     copies.length > 0 && movePicture(copies),
   );
 }
 
 function versions(run: Run, key: string): Markup {
   const hasSiblings = run.plan.kind === "siblings";
-  const dot = (origin: string, stamp: number): string =>
-    `${origin.split(".")[0]} at ${((wallMsOf(stamp) - SIM_EPOCH_MS - run.originMs) / 1000).toFixed(2)} s`;
+  const dot = (origin: string, stamp: number): string => `${origin.split(".")[0]} ${timeOf(stamp, run)}`;
   const rows = run.members.map(({ id, isUp }) =>
     h(
       "li",
@@ -123,6 +112,13 @@ function versions(run: Run, key: string): Markup {
     ? "A write replaces the versions that its vector clock includes. The others stay as siblings."
     : "Where copies meet, the later time wins.";
   return panel(`The versions of ${key}`, note, h("ul.versions", {}, rows));
+}
+
+/** The first key is written before the time of the page begins, and a clock may be behind. */
+function timeOf(stamp: number, { originMs }: Run): string {
+  const ms = wallMsOf(stamp) - SIM_EPOCH_MS - originMs;
+  const seconds = `${(Math.abs(ms) / 1000).toFixed(2)} s`;
+  return ms < 0 ? `${seconds} before the start` : `at ${seconds}`;
 }
 
 /** A value, or null for a tombstone. */

@@ -64,8 +64,12 @@ export class Player {
     this.solved = new Solutions(claims);
     const parsed = parseLink(link, Object.keys(CHALLENGES));
     this.#begin(parsed.ok ? parsed.value.plan : { ...FIRST, actions: [] });
-    if (parsed.ok) [this.shownMs, this.isPlaying] = [parsed.value.atMs, parsed.value.atMs === 0];
-    else if (link !== "") {
+    if (parsed.ok) {
+      const { plan, atMs } = parsed.value;
+      this.shownMs = atMs;
+      this.isPlaying = atMs === 0;
+      this.key = lastKey(plan, atMs) ?? FIRST_KEY;
+    } else if (link !== "") {
       this.notice = `This link cannot be read at “${parsed.failure.slice(0, 60)}”, so here is a new cluster.`;
     }
   }
@@ -178,6 +182,11 @@ export class Player {
     };
     if (this.#awaitsMessage && run.traffic.flights.some(isNews)) this.shownMs = run.nowMs;
   }
+}
+
+/** The key of the last request before a time. */
+function lastKey({ actions }: Plan, beforeMs: number): string | undefined {
+  return actions.filter(({ atMs }) => atMs < beforeMs).flatMap(({ action }) => action.slice(3, 4)).at(-1);
 }
 
 const FULL = "This run has reached its greatest length. Go back, or start over.";

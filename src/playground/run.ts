@@ -21,6 +21,8 @@ import { settle } from "../sim/world/settle.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import { decodeRecord } from "../versions/record.ts";
 import type { Version } from "../versions/version.ts";
+import type { DrawnEntry } from "../view/pictures/raft.ts";
+import { storedEntries } from "./log_entries.ts";
 import { lostMajority } from "./outage.ts";
 import { type Action, KINDS, type Plan, REPLICAS_MAX } from "./plan.ts";
 import { carries, type Flight, type MessageKind, offeredBy, serves, Traffic } from "./traffic.ts";
@@ -38,6 +40,9 @@ const LOAD_KEYS = 40;
 /** Read repair follows the answer within this time. */
 const AFTERMATH_MS = 400;
 
+/** By replica that is up: the values of one key. Undefined stands for a tombstone. */
+export type StoredValues = ReadonlyMap<string, readonly (string | undefined)[]>;
+
 /** A request that a person has made. */
 export interface Asked {
   readonly level: Level;
@@ -46,6 +51,10 @@ export interface Asked {
   readonly isDeposed: boolean;
   /** The coordinator's copy when the request was made. */
   readonly copy: readonly Version[];
+  /** What the replicas stored for the key when the request was made. */
+  readonly before: StoredValues;
+  /** The same when its effects had settled, or so far. */
+  after: StoredValues;
   operation: Operation;
   /** Set with the answer. */
   endedMs?: number;
@@ -76,6 +85,8 @@ export class Run {
   readonly #led = new Map<string, number>();
   #offers: { readonly flight: Flight; readonly key: string; readonly version: Version }[] = [];
   #firstGroup: string | undefined;
+  /** By index. Raft applies and drops its first entries before the page shows anything. */
+  readonly #firstEntries = new Map<number, DrawnEntry>();
   readonly #busy = new Set<number>();
 
   private constructor(plan: Plan) {
@@ -94,6 +105,7 @@ export class Run {
       while (!isOver()) {
         assert(run.nowMs < 30_000, "the cluster does not start");
         await run.#pass(100);
+        for (const [index, entry] of storedEntries(run.replica("r1"))) run.#firstEntries.set(index, entry);
       }
     };
     for (const replica of run.members) replica.start();
@@ -133,6 +145,12 @@ export class Run {
     return record === undefined ? [] : decodeRecord(record);
   }
 
+  entriesOn(id: string): Map<number, DrawnEntry> {
+    const replica = this.replica(id);
+    const isInFirstGroup = replica.groups[0]?.group === this.#firstGroup;
+    return new Map([...isInFirstGroup ? this.#firstEntries : [], ...storedEntries(replica)]);
+  }
+
   has(id: string, key: string, version: HistoryVersion): boolean {
     return this.versionsOn(id, key).some((each) => compareVersions(each, version) === 0);
   }
@@ -158,6 +176,22 @@ export class Run {
     for (const { flight, key, version } of this.#offers) {
       if (this.has(flight.to, key, version)) this.repairedBy.add(flight.kind);
     }
+    this.#followEffects(nowMs);
+  }
+
+  /** An answered request is followed through its aftermath, unless a later one asks for the same key. */
+  #followEffects(nowMs: number): void {
+    for (const asked of this.asked) {
+      const { operation: { key }, endedMs = nowMs } = asked;
+      if (nowMs > endedMs + AFTERMATH_MS) continue;
+      const isLatest = this.asked.findLast(({ operation }) => operation.key === key) === asked;
+      if (isLatest || nowMs <= endedMs + STEP_MS) asked.after = this.#storedValues(key);
+    }
+  }
+
+  #storedValues(key: string): StoredValues {
+    const running = this.members.filter(({ isUp }) => isUp);
+    return new Map(running.map(({ id }) => [id, this.versionsOn(id, key).map(({ value }) => value)]));
   }
 
   async #pass(ms: number): Promise<void> {
@@ -243,11 +277,14 @@ export class Run {
 
   #ask(id: string, request: KeyRequest): void {
     const term = Math.max(0, ...this.#led.values());
+    const before = this.#storedValues(String(request.key));
     const asked: Asked = {
       level: request.level!,
       flights: [],
       isDeposed: this.replica(id).isUp && (this.#led.get(id) ?? term) < term,
       copy: this.versionsOn(id, String(request.key)),
+      before,
+      after: before,
       operation: this.#send(
         id,
         request,

@@ -1,8 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { CHALLENGES } from "../../src/playground/challenges.ts";
 import { requestDiagram } from "../../src/playground/diagrams.ts";
+import { logsDiagram } from "../../src/playground/mechanisms.ts";
 import { Player } from "../../src/playground/player.ts";
 import { screen } from "../../src/playground/screen.ts";
+import type { Markup } from "../../src/view/pictures/markup.ts";
 
 async function open(link: string): Promise<Player> {
   const player = new Player(
@@ -94,4 +96,59 @@ Deno.test("The timer of an isolated follower runs out, and then it has only its 
   while (run.nowMs < 2500) await run.step();
   assertEquals(run.replica("r3").election("main")!.answers, [undefined, undefined, true]);
   assertEquals(run.replica("r1").election("main"), { timerPart: undefined, vote: "r1", answers: [] });
+});
+
+/** The texts of a page or a picture, in order. */
+function textsOf(markup: Markup | string): string[] {
+  return typeof markup === "string" ? [markup].filter(Boolean) : markup.children.flatMap(textsOf);
+}
+
+function partsOf(markup: Markup | string, className: string): Markup[] {
+  if (typeof markup === "string") return [];
+  const isMatch = String(markup.attributes.class).split(" ").includes(className);
+  return isMatch ? [markup] : markup.children.flatMap((child) => partsOf(child, className));
+}
+
+Deno.test("A version from before the start of the run has no negative time", async () => {
+  const slowClock = "0,clock,r1,-60 100,put,r1,ALL,k,red";
+  for (const link of [linkOf("stale", 10, "0,heal"), linkOf("siblings", 500, slowClock)]) {
+    const text = screen(await open(link)).flatMap(textsOf).join("");
+    assertEquals(/-\d+\.\d+ s/.exec(text)?.[0], undefined);
+    assertMatch(text, /r1 \d+\.\d\d s before the start/);
+  }
+});
+
+Deno.test("The first entries of Raft's logs say what they are", async () => {
+  const { run } = await open(linkOf("deposed", 10, "0,heal"));
+  const log = ["t0 group", "t1 leader", "t1 blue"];
+  const labels = partsOf(logsDiagram(run), "entry").map((entry) => textsOf(entry).join(" "));
+  assertEquals(labels, [...log, ...log, ...log]);
+});
+
+Deno.test("Every entry of a log has a label, also after a wipe and under load", async () => {
+  for (
+    const actions of ["0,put,r1,LINEARIZABLE,k,red 300,wipe,r3", "0,wipe,r1 0,wipe,r2 0,wipe,r3", "0,load"]
+  ) {
+    const { run } = await open(linkOf("deposed", 10, actions));
+    while (run.nowMs < 2500) {
+      await run.step();
+      const blank = partsOf(logsDiagram(run), "entry").filter((entry) => textsOf(entry).length === 0);
+      assertEquals(blank.length, 0, `${actions}, at ${run.nowMs} ms`);
+    }
+  }
+});
+
+Deno.test("A link opens with the key of its last request", async () => {
+  assertEquals(
+    (await open(linkOf("stale", 400, "0,put,r1,ALL,a,red 200,get,r1,ONE,b 900,get,r1,ONE,c"))).key,
+    "b",
+  );
+});
+
+Deno.test("The diagram of a request keeps the copies that it left, although a later put replaces them", async () => {
+  const { run } = await open(
+    linkOf("back", 900, "0,isolate,r3 0,put,r1,TWO,color,red 200,put,r1,TWO,color,teal"),
+  );
+  const lanes = textsOf(requestDiagram(run.asked.at(-2)!, run)).join(" ");
+  assertMatch(lanes, /r1 blue red r2 blue red r3 blue blue/);
 });

@@ -24,7 +24,7 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
   const indexes = Array.from({ length: COUNT }, (_, at) => first + at);
   const xOf = (index: number): number => LEFT + (index - first) * WIDTH;
   const rows = logs.map(({ id, group, entries }, row) => {
-    const { last = 0, commit = 0, role = "down", term } = group ?? {};
+    const { last = 0, commit = 0, applied = 0, role = "down", term } = group ?? {};
     const [name, word] = [readableId(id), role.replace("pre_candidate", "pre-vote")];
     // A long name takes the whole first line.
     const isLong = name.length > 5;
@@ -38,6 +38,7 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
         h("rect", { x: 3 - WIDTH / 2, y: -16, width: WIDTH - 6, height: 32, rx: 6 }),
         entry &&
           [h("text.small", { y: -7 }, `t${entry.term}`), h("text.small", { y: 7 }, shortened(entry.text, 6))],
+        entries && !entry && h("text.small.faint", {}, index <= applied ? "gone" : "saving"),
       );
     });
     return h(
