@@ -31,7 +31,7 @@ export async function packPlayground(): Promise<string> {
 async function makePage(): Promise<Page> {
   const styles = ["view/pictures/pictures.css", "view/pictures/page.css", "playground/browser/page.css"];
   const pages = [...new Set(Object.values(CHALLENGES).map(({ manual: [page] }) => page))].map((page) =>
-    `<template id="manual_${page}">${markdownToHtml(manualPage(page)!, () => undefined)}</template>`
+    `<template id="manual_${page}">${markdownToHtml(manualPage(page)!)}</template>`
   );
   return {
     title: "quartet playground",

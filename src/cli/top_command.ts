@@ -8,7 +8,7 @@ import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
-import { manualPage, manualTopics } from "../manual/manual.ts";
+import { manualText, manualTopics } from "../manual/manual.ts";
 import { BUNDLED_NOTICES } from "../manual/notices.ts";
 import { clientReference, ENVIRONMENT_ROW, environmentPage, verbOverview } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
@@ -35,7 +35,8 @@ const REFERENCES: ReadonlyMap<string, () => string> = new Map([
   ["environment", environmentPage],
 ]);
 
-function topPage(): string {
+/** The page of `quartet help`. */
+export function topPage(): string {
   const examples = rowLines([
     ["quartet replica --local 4", "start four replicas on this machine"],
     ["quartet client put 7 hi TWO", "store a value, and wait for two replicas"],
@@ -108,7 +109,7 @@ export function topCommand(args: readonly string[]): number {
  */
 function help(about: string | undefined, output: Output): number {
   const reference = about === undefined ? topPage : REFERENCES.get(about);
-  const page = about === undefined ? undefined : FILES.get(about) ?? manualPage(about);
+  const page = about === undefined ? undefined : FILES.get(about) ?? manualText(about);
   if (reference === undefined && page === undefined) {
     output.note(`error: no help page for "${printable(about!)}"; ${pageHintFor(about!)}`);
     return EXIT_MISUSE;

@@ -364,11 +364,12 @@ export class Host {
   }
 
   #backend(): Backend {
-    const { config, id, view } = this.#options;
+    const { config, id, view, loadHelp } = this.#options;
     return {
       config,
       selfId: id,
       view,
+      loadHelp,
       ask: (request) => this.#local.ask(request),
       askMember: async (member, request, timeoutMs) => {
         if (member !== id) return await this.#members.ask(member, request, timeoutMs);

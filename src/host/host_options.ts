@@ -1,6 +1,6 @@
 /** The options of a host, and its error for an unusable HTTP address. @module */
 import type { ClusterConfig, Listen } from "../config/cluster.ts";
-import type { LiveView } from "../http/routes/route.ts";
+import type { Backend, LiveView } from "../http/routes/route.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Log } from "../ports.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
@@ -31,6 +31,8 @@ export interface HostOptions {
   readonly onNews?: (news: Exclude<HostNews, "configured">) => void;
   /** Adds and removes members while the cluster runs; absent if a cluster file lists the members. */
   readonly view?: LiveView;
+  /** See `Backend`. */
+  readonly loadHelp?: Backend["loadHelp"];
   /** Called once when the data directory is lost. All later requests are refused with this message. */
   readonly onLost?: (text: string) => void;
 }

@@ -16,9 +16,11 @@ import { TooFewFilesError } from "./open_files.ts";
 export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
 
 /** Options of `runProcess`. */
-export interface ProcessOptions
-  extends
-    Pick<HostOptions, "id" | "dataDirectory" | "acceptLoss" | "isRestored" | "view" | "listen" | "command"> {
+export interface ProcessOptions extends
+  Pick<
+    HostOptions,
+    "id" | "dataDirectory" | "acceptLoss" | "isRestored" | "view" | "listen" | "command" | "loadHelp"
+  > {
   readonly start: ConfigurationStart;
   /** Reads the stored configuration again, for a restart within the process. */
   readonly reread: () => Promise<ConfigurationStart>;
@@ -129,11 +131,11 @@ class ReplicaProcess {
   }
 
   async #start(start: ConfigurationStart, config: ClusterConfig = runningConfig(start)): Promise<Host> {
-    const { id, dataDirectory, log, view, listen, command } = this.#options;
+    const { id, dataDirectory, log, view, listen, command, loadHelp } = this.#options;
     for (;;) {
       try {
         const host = this.#host = await Host.start({
-          ...{ id, dataDirectory, log, view, listen, command, start, config, ...this.#carried },
+          ...{ id, dataDirectory, log, view, listen, command, loadHelp, start, config, ...this.#carried },
           damaged: this.#damaged,
           halt: this.halt,
           onLost: (text) => this.#onLost(text),

@@ -67,16 +67,15 @@ export function manualTopics(): Topic[] {
   );
 }
 
-export function manualSections(): [section: string, topics: Topic[]][] {
-  return Object.keys(SECTIONS).map((
-    name,
-  ) => [name, manualTopics().filter(({ section }) => section === name)]);
-}
-
 /**
  * Returns the page of a topic as Markdown. Also accepts the target of a link between pages, such as `tour.md` or
  * `http.md#access`.
  */
 export function manualPage(topic: string): string | undefined {
   return PAGES.get(topic.toLowerCase().replace(/(\.md)?(#.*)?$/, ""));
+}
+
+/** The page of a topic for a terminal: its Markdown, with the caption of each picture in the picture's place. */
+export function manualText(topic: string): string | undefined {
+  return manualPage(topic)?.replaceAll(/^!\[((?:.|\n(?!\n))*?)\]\(pictures\/[\w-]+\.svg\)$/gm, "$1");
 }

@@ -1,10 +1,29 @@
-/** Tests of `/manual`, and of the HTML that it makes of Markdown. Without sockets. @module */
+/** Tests of `/manual`, its search, and the HTML that it makes of Markdown. Without sockets. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { manualPage, manualTopics } from "../../src/manual/manual.ts";
-import { markdownToHtml } from "../../src/http/pages/markdown.ts";
+import { commandHelp } from "../../src/cli/command_help.ts";
+import { VERBS } from "../../src/cli/verb_table.ts";
+import { type Figure, markdownToHtml, sectionsOf } from "../../src/http/pages/markdown.ts";
+import type { LoadHelp } from "../../src/manual/command_help.ts";
+import { manualText, manualTopics } from "../../src/manual/manual.ts";
+import { runQuartet } from "../harness/processes.ts";
 import { StagedApi } from "./staged_api.ts";
 
 const BROWSER = { headers: { Accept: "text/html,application/xhtml+xml,*/*;q=0.8" } };
+
+const loadHelp: LoadHelp = () => Promise.resolve(commandHelp());
+
+/** The part of a web page between the lists at its sides. */
+async function mainOf(target: string): Promise<string> {
+  const { status, body } = await new StagedApi({ loadHelp }).answer("GET", target, BROWSER);
+  assertEquals(status, 200, target);
+  return /<main>[^]*<\/main>/.exec(body)![0];
+}
+
+/** The addresses of the results, without `/manual/`. */
+async function search(query: string): Promise<string[]> {
+  const html = await mainOf(`/manual?${new URLSearchParams({ q: query })}`);
+  return [...html.matchAll(/<li><a href="\/manual\/([^"]*)"/g)].map(([, href]) => href!);
+}
 
 Deno.test("/manual lists every topic, and each is served as its Markdown", async () => {
   const http = new StagedApi();
@@ -14,60 +33,113 @@ Deno.test("/manual lists every topic, and each is served as its Markdown", async
   assertEquals(lines, manualTopics().map(({ name, title }) => `/manual/${name}  ${title}`));
   for (const { name } of manualTopics()) {
     const { status, type, body } = await http.answer("GET", `/manual/${name}`);
-    assertEquals([status, type, body], [200, "text/plain; charset=utf-8", manualPage(name)]);
+    assertEquals([status, type, body], [200, "text/plain; charset=utf-8", manualText(name)]);
   }
   const missing = await http.ask("GET", "/manual/none");
   assertEquals(missing.status, 404);
   assertMatch(missing.json.error.message, /no topic "none"; \/manual lists all topics/);
 });
 
-Deno.test("A browser gets the manual as web pages whose links lead to topics", async () => {
-  const http = new StagedApi();
-  const pages = ["/manual", ...manualTopics().map(({ name }) => `/manual/${name}`)];
-  for (const page of pages) {
-    const { status, type, body, headers } = await http.answer("GET", page, BROWSER);
-    assertEquals([status, type, headers?.Vary], [200, "text/html; charset=utf-8", "Accept"]);
-    assertMatch(headers!["Content-Security-Policy"]!, /^default-src 'none'/);
-    assertMatch(body, /<h1[ >]/);
-    const links = [...body.matchAll(/href="(\/[^"]*)"/g)].map(([, href]) => href!);
-    assert(links.length > 0);
-    for (const link of links) {
-      const [path = "", section] = link.split("#");
-      const linked = await http.answer("GET", path, BROWSER);
-      assertEquals(linked.status, 200, link);
-      if (section !== undefined) assertStringIncludes(linked.body, `id="${section}"`);
+Deno.test("A browser gets the manual as web pages whose links lead to pages and headings", async () => {
+  const http = new StagedApi({ loadHelp });
+  const bodies = new Map<string, string>();
+  const links = new Set(["/manual"]);
+  for (const link of links) {
+    const [path = "", section] = link.split("#");
+    if (!bodies.has(path)) {
+      const { status, type, body, headers } = await http.answer("GET", path, BROWSER);
+      assertEquals([status, type, headers?.Vary], [200, "text/html; charset=utf-8", "Accept"], link);
+      assertMatch(headers!["Content-Security-Policy"]!, /^default-src 'none'/);
+      assertMatch(body, /<h1[ >]/);
+      bodies.set(path, body);
+      for (const [, href] of body.matchAll(/href="((?:\/manual|#)[^"]*)"/g)) {
+        links.add(href!.startsWith("#") ? path + href : href!);
+      }
     }
+    assert(section === undefined || bodies.get(path)!.includes(` id="${section}"`), link);
+  }
+  assertEquals(bodies.size, 1 + manualTopics().length + commandHelp().length);
+});
+
+Deno.test("The manual serves the help that the commands print", async () => {
+  const http = new StagedApi({ loadHelp });
+  for (const words of [["client", "keyspace"], ["replica", "verify"]]) {
+    const { body } = await http.answer("GET", `/manual/quartet-${words.join("-")}`);
+    assertEquals(body, (await runQuartet([...words, "--help"])).stdout);
+  }
+  for (const { name } of VERBS) assertStringIncludes(await mainOf(`/manual/quartet-client-${name}`), "Usage");
+  const fault = await mainOf("/manual/quartet-client-fault");
+  assertStringIncludes(fault, "<tr><td><code>heal</code></td><td>ends all faults");
+  assertStringIncludes(fault, '<a href="/manual/quartet-help-environment"><code>quartet help environment<');
+});
+
+Deno.test("The web page of a command has every character of its help", () => {
+  const bare = (text: string): string => text.toLowerCase().replaceAll(/[\s–]/g, "");
+  for (const { command, text, markdown } of commandHelp()) {
+    const [, ...sections] = sectionsOf(markdown);
+    const shown = sections.map(({ heading, passages }) => heading + passages.join("")).join("");
+    assertEquals(bare(shown), bare(text.slice(text.search(/^[A-Z ]+$/m))), command);
   }
 });
 
+Deno.test("The search answers whole questions among its first results", async () => {
+  const questions: readonly (readonly [string, RegExp])[] = [
+    ["Why can a get at ONE miss a put at QUORUM?", /^(concepts|guarantees)#.*(level|quorum)/],
+    ["Why is QUORUM not linearizable?", /^(concepts|guarantees)#.*lineariz/],
+    ["My increment timed out; what now?", /^applications#/],
+    ["How do I delete a keyspace, and can I undo that?", /keyspace/],
+    ["What does exit code 6 mean?", /#.*exit-code/],
+    ["How do I back up my data?", /^backup/],
+    ["linearisable", /lineariz/],
+  ];
+  for (const [question, answer] of questions) {
+    const first = (await search(question)).slice(0, 3);
+    assert(first.some((href) => answer.test(href)), `${question} ${first}`);
+  }
+  assertMatch(await mainOf("/manual?q=exit+code+6"), /<p><mark>6<\/mark> – /);
+  assertEquals(await search("xylophone"), []);
+});
+
+Deno.test("A query stays text, and none is an error", async () => {
+  const http = new StagedApi({ loadHelp });
+  const query = encodeURIComponent('"></title><img src=x> Promise<number>');
+  const { body } = await http.answer("GET", `/manual?q=${query}`, BROWSER);
+  assertStringIncludes(body, 'value="&quot;&gt;&lt;/title&gt;&lt;img src=x&gt; Promise&lt;number&gt;"');
+  assertStringIncludes(body, "<mark>Promise</mark>&lt;<mark>number</mark>&gt;");
+  assertEquals(body.match(/<img|<number|<\/title>/g), ["</title>"]);
+  for (const odd of ["q=%ff%", "q=", "q=the", "q=a&q=b", "other=1", "q=constructor+__proto__", "q=(*["]) {
+    await mainOf(`/manual?${odd}`);
+    assertEquals(await http.answer("GET", `/manual?${odd}`), await http.answer("GET", "/manual"));
+  }
+});
+
+Deno.test("The search reads only the start of a long query", async () => {
+  assertEquals(await search(`${"xylophone ".repeat(5000)} quorum`), []);
+  const unknown = Array.from({ length: 12 }, (_, index) => `x${index}y`);
+  assertEquals(await search(`${unknown.join(" ")} quorum`), []);
+});
+
 Deno.test("Markdown becomes HTML, and its text is never markup", () => {
-  const markdown = [
-    "# Head <i>",
-    "Text with `a < b`, a [link](tour.md#x) and an [unknown one](javascript:x).\nSecond line.",
-    "- one\n- two\n  more",
-    "| a | b |\n| --- | --- |\n| `x\\|y` | **<i>** |",
-    "2. second",
-    "```console\n$ echo '<b>'\n\n# no heading\n```",
-    "<script>",
-  ].join("\n\n");
-  const html = markdownToHtml(
-    markdown,
-    (target) => target.startsWith("tour.md") ? "/manual/tour" : undefined,
+  const targets = { link: (target: string) => target === "tour.md" ? "/manual/tour" : undefined };
+  const cases: readonly (readonly [markdown: string, html: string])[] = [
+    ["# Head <i>", '<h1 id="head-i">Head &lt;i&gt;</h1>'],
+    ["## `a_b`, c\n## `a_b`, c", '<h2 id="a_b-c-1">'],
+    ["[one](tour.md), [two](javascript:x)", '<p><a href="/manual/tour">one</a>, two</p>'],
+    ["`a < b`", "<code>a &lt; b</code>"],
+    ["| a |\n| --- |\n| `x\\|y` **<i>** |", "<td><code>x|y</code> <strong>&lt;i&gt;</strong></td>"],
+    ["```console\n<b>\n\n# no heading\n```", "&lt;b&gt;\n\n# no heading</pre>"],
+    ["<script>\nx</script>", "<p>&lt;script&gt;\nx&lt;/script&gt;</p>"],
+    ["![A <b>](http://elsewhere/a.png)", "<p>A &lt;b&gt;</p>"],
+  ];
+  for (const [markdown, html] of cases) assertStringIncludes(markdownToHtml(markdown, targets), html);
+});
+
+Deno.test("A picture becomes a figure with its caption, and a link to its run", () => {
+  const picture = (): Figure => ({ svg: "<svg/>", href: "/playground#a&b" });
+  assertEquals(
+    markdownToHtml('![A "get"\nat `ONE`.](pictures/a.svg)', { picture }),
+    `<figure><img src="data:image/svg+xml;base64,${btoa("<svg/>")}" alt="A &quot;get&quot; at ONE.">` +
+      "<figcaption>A &quot;get&quot;\nat <code>ONE</code>. " +
+      '<a href="/playground#a&amp;b">Open this run in the playground</a></figcaption></figure>\n',
   );
-  assertEquals(html.split("\n"), [
-    '<h1 id="head-i">Head &lt;i&gt;</h1>',
-    '<p>Text with <code>a &lt; b</code>, a <a href="/manual/tour">link</a> and an unknown one.',
-    "Second line.</p>",
-    "<ul><li>one</li>",
-    "<li>two",
-    "  more</li></ul>",
-    "<table><tr><th>a</th><th>b</th></tr>",
-    "<tr><td><code>x|y</code></td><td><b>&lt;i&gt;</b></td></tr></table>",
-    '<ol start="2"><li>second</li></ol>',
-    "<pre>$ echo &#39;&lt;b&gt;&#39;".replaceAll("&#39;", "'"),
-    "",
-    "# no heading",
-    "</pre>",
-    "<p>&lt;script&gt;</p>",
-  ]);
 });

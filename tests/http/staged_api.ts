@@ -3,6 +3,7 @@ import { assert } from "@std/assert";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { HttpApi } from "../../src/http/api.ts";
 import type { HttpResponse } from "../../src/http/server/exchange.ts";
+import type { LoadHelp } from "../../src/manual/command_help.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
@@ -45,6 +46,7 @@ export class StagedApi {
       readonly httpHosts?: readonly string[];
       readonly isWhole?: boolean;
       readonly faults?: boolean;
+      readonly loadHelp?: LoadHelp;
       /** What the other members answer; by default nobody answers. */
       readonly answerOf?: (member: string, request: Request) => Result<Reply, Failure>;
     } = {},
@@ -83,6 +85,7 @@ export class StagedApi {
     this.api = new HttpApi({
       config: given,
       selfId: this.stage.id,
+      loadHelp: options.loadHelp,
       ask,
       askMember: (member, request) =>
         member === this.stage.id

@@ -2,8 +2,9 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
-import { markdownToHtml } from "../../src/http/pages/markdown.ts";
-import { manualPage, manualTopics } from "../../src/manual/manual.ts";
+import { sectionsOf } from "../../src/http/pages/markdown.ts";
+import { manualPage, manualText, manualTopics } from "../../src/manual/manual.ts";
+import { PICTURES } from "../../src/manual/pictures/pictures.ts";
 import { runQuartet } from "../harness/processes.ts";
 
 const COLUMNS_MAX = 100;
@@ -40,13 +41,15 @@ Deno.test("the manual uses only the Markdown that reads well as text, and that /
 
 Deno.test("every link of the manual leads to a page and a heading that the program contains", () => {
   const broken: string[] = [];
+  const pages = names.map((name) => manualPage(name)!);
+  const ids = new Map(pages.map((page) => [page, sectionsOf(page).map(({ id }) => id)]));
   for (const name of names) {
     const text = manualPage(name)!.replaceAll(/^```[^]*?^```$/gm, "");
     for (const [, link] of text.matchAll(/\]\(((?!https?:)[^)\s]+)\)/g)) {
+      if (Object.keys(PICTURES).some((picture) => link === `pictures/${picture}.svg`)) continue;
       const page = manualPage(link!.startsWith("#") ? name : link!);
       const [, heading] = link!.split("#");
-      const html = markdownToHtml(page ?? "", () => undefined);
-      const hasHeading = heading === undefined || html.includes(` id="${heading}"`);
+      const hasHeading = heading === undefined || ids.get(page!)?.includes(heading);
       if (page === undefined || !hasHeading) broken.push(`${name}: ${link}`);
     }
   }
@@ -54,7 +57,15 @@ Deno.test("every link of the manual leads to a page and a heading that the progr
 });
 
 Deno.test("quartet help takes the target of a link as it is printed", async () => {
-  assertEquals((await runQuartet(["help", "protocol.md#errors"])).stdout, manualPage("protocol"));
+  assertEquals((await runQuartet(["help", "protocol.md#errors"])).stdout, manualText("protocol"));
+});
+
+Deno.test("quartet help prints the caption of a picture in its place", async () => {
+  const captions = [...manualPage("concepts")!.matchAll(/^!\[([^]*?)\]\(pictures/gm)];
+  assert(captions.length > 0);
+  const { stdout } = await runQuartet(["help", "concepts"]);
+  for (const [, caption] of captions) assertStringIncludes(stdout, `\n\n${caption}\n`);
+  assertEquals(names.filter((name) => /!\[|\.svg\)/.test(manualText(name)!)), []);
 });
 
 Deno.test("the manual starts a replica on the directory of the service only as the service's user", () => {
@@ -71,12 +82,12 @@ Deno.test("quartet help lists the topics, and prints the page of one", async () 
   }
   assertEquals(await runQuartet(["help", "guarantees"]), {
     code: 0,
-    stdout: manualPage("guarantees")!,
+    stdout: manualText("guarantees")!,
     stderr: "",
   });
   const client = (await runQuartet(["help", "client"])).stdout;
   assertStringIncludes(client, "--coordinator ID");
-  assertStringIncludes(client, manualPage("client")!);
+  assertStringIncludes(client, manualText("client")!);
   const { code, stderr } = await runQuartet(["help", "guarantee"]);
   assertEquals(code, 64);
   assertStringIncludes(stderr, "did you mean guarantees?");

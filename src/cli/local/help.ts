@@ -1,10 +1,16 @@
 /** The flags and the help page of `quartet replica --local`. @module */
+import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Flags } from "../text/arguments.ts";
+import { EXIT_MISUSE } from "../text/exit_codes.ts";
 import { flagLines, rowLines } from "../text/help_text.ts";
 import { CLUSTER_VERBS } from "./cluster_command.ts";
 
 /** The size of a new cluster if the command names none. */
 export const REPLICAS_DEFAULT = 4;
+
+/** The exit codes of failures, for the help page. */
+export const LOCAL_EXITS =
+  `${ERRORS.unavailable.exit} if the command fails, and ${EXIT_MISUSE} if the command line or the cluster file is wrong`;
 
 export const LOCAL_FLAGS: Flags = {
   config: { value: "FILE", help: "cluster file (default: cluster.toml, else quartet-local/cluster.toml)" },

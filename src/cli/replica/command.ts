@@ -29,7 +29,7 @@ import { loadConfigFile } from "../../config/file/config_file.ts";
 import { defaultFile } from "../cluster/default_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { findSecret, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
-import { LOCAL_FLAGS } from "../local/help.ts";
+import { LOCAL_EXITS, LOCAL_FLAGS } from "../local/help.ts";
 import { runningProgram, typedProgram } from "../local/program.ts";
 import { localCommand } from "../local/local_command.ts";
 import { type Arguments, parseArguments, parseCommand, UsageError } from "../text/arguments.ts";
@@ -107,8 +107,7 @@ async function local(given: Arguments): Promise<number> {
       typedClient: `${typedProgram()} client`,
       self: [...runningProgram(), "replica", "--local"],
       program: runningProgram(),
-      exits:
-        `${EXIT_UNAVAILABLE} if the command fails, and ${EXIT_MISUSE} if the command line or the cluster file is wrong`,
+      exits: LOCAL_EXITS,
     });
     return 0;
   } catch (cause) {
@@ -301,6 +300,7 @@ async function runReplica(
         print: (line) => stdout.write(line),
         printError: writeNote,
       },
+      loadHelp: async () => (await import("../command_help.ts")).commandHelp(),
       reread: async () => {
         const stored = await readStored(siteAt(dataDirectory));
         const again = startOf({ id, file: start.file, stored: stored ?? start.stored, isNew: false });

@@ -20,6 +20,9 @@ const INDENT = "  ";
 /** A longer term has its meaning on the next line, so that it does not widen the column of all terms. */
 const TERM_WIDTH_MAX = 29;
 
+/** The part of a line before the meaning of a term. */
+export const TERM = /^(?: {10,}| +.*?\S {2,})(?=\S)/;
+
 /** Options for the format of a page. */
 export interface HelpStyle {
   readonly paint: Paint;
@@ -40,7 +43,7 @@ export function showHelp(source: string, output: Output, { isAsked }: { isAsked:
 }
 
 /** Moves the section EXAMPLES directly below the title, because most readers look for what to type. */
-function withExamplesFirst(page: string): string {
+export function withExamplesFirst(page: string): string {
   const [title = "", ...sections] = page.trim().split(/\n\n+(?=[A-Z][A-Z ]+\n)/);
   const isExamples = (section: string): boolean => section.startsWith("EXAMPLES\n");
   return [title, ...sections.filter(isExamples), ...sections.filter((each) => !isExamples(each))].join(
@@ -72,13 +75,13 @@ export function helpText(page: string, { paint, widthMax = WIDTH_DEFAULT }: Help
   return [...wrapLine(title, width).split("\n").map(paint.bold), ...lines].join("\n");
 }
 
-function isHeading(line: string): boolean {
+export function isHeading(line: string): boolean {
   return /^[A-Z][A-Z ]+$/.test(line);
 }
 
 /** Wraps a line such as `  --json  one JSON object on stdout`, with a hanging indent below the meaning. */
 function hang(line: string, width: number): string[] {
-  const term = /^(?: {10,}| +.*?\S {2,})(?=\S)/.exec(line)?.[0];
+  const term = TERM.exec(line)?.[0];
   if (term === undefined || widthOf(line) <= width) return [line];
   const [first = "", ...rest] = wrap(line.slice(term.length), " ".repeat(widthOf(term)), width);
   return [term + first.trimStart(), ...rest];

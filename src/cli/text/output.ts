@@ -12,7 +12,7 @@ import type { Invocation } from "./remedy_text.ts";
 /** Functions that colour text, or return it unchanged if colours are off. */
 export type Paint = Omit<ReturnType<typeof pc.createColors>, "isColorSupported">;
 
-const NO_COLOURS = new Proxy({} as Paint, { get: () => String });
+export const NO_COLOURS = new Proxy({} as Paint, { get: () => String });
 
 /** Options of `Output`. */
 export interface OutputOptions {

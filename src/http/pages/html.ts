@@ -24,14 +24,17 @@ export interface Page {
   readonly script?: string;
   /** Keeps the page away from the API, and from the storage in which the dashboard has the secret. */
   readonly isSandboxed?: true;
+  /** Lets the page send a form to this replica. */
+  readonly hasForm?: true;
 }
 
 /** A response with a web page. */
-export function htmlResponse({ title, body, style = "", script = "", isSandboxed }: Page): HttpResponse {
+export function htmlResponse(page: Page): HttpResponse {
+  const { title, body, style = "", script = "", isSandboxed, hasForm } = page;
   const allStyle = STYLE + style;
   const policy = `default-src 'none'; script-src ${hashOf(script)}; style-src ${hashOf(allStyle)}; ` +
     (isSandboxed ? "sandbox allow-scripts allow-forms; " : "connect-src 'self'; ") +
-    "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    `img-src data:; base-uri 'none'; form-action '${hasForm ? "self" : "none"}'; frame-ancestors 'none'`;
   return {
     status: 200,
     type: "text/html; charset=utf-8",

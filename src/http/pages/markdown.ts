@@ -1,58 +1,136 @@
 /**
- * Converts a page of the manual to HTML. Supports only the Markdown that the manual uses; other markup stays
- * visible as text.
+ * Converts a page of the manual to HTML, with the library marked. HTML in a page stays visible as text.
+ * Import this module only on demand, so that a replica starts without the library.
  * @module
  */
+import { Marked, type RendererObject, type Token, type Tokens } from "marked";
+import { base64Of } from "../../base/bytes.ts";
 import { escapeHtml } from "./html.ts";
 
-/** Code, a link, bold text, or a character that HTML escapes. */
-const INLINE = /`([^`]+)`|\[([^\]]+)\]\(([^)]+)\)|\*\*([^*]+)\*\*|[&<>"]/g;
-
-/** The style of converted pages. Diagrams must not wrap. */
+/** The style that converted pages need. Diagrams must not wrap. */
 export const MARKDOWN_STYLE = `
-pre { white-space: pre; line-height: 1.2; }
-table { display: block; overflow-x: auto; border-collapse: collapse; }
+pre { white-space: pre; line-height: 1.25; }
+.table { overflow-x: auto; }
+table { border-collapse: collapse; }
 th, td { padding: .3rem .8rem .3rem 0; border-bottom: 1px solid #8885; text-align: left; vertical-align: top; }
 `;
 
-/**
- * Converts a page to HTML. `hrefOf` returns the address for the target of a link, or undefined if the link
- * should become plain text.
- */
-export function markdownToHtml(markdown: string, hrefOf: (target: string) => string | undefined): string {
-  const inline = (text: string): string =>
-    text.replaceAll(INLINE, (all, code, label, target, bold) => {
-      if (code !== undefined) return `<code>${escapeHtml(code)}</code>`;
-      if (bold !== undefined) return `<b>${inline(bold)}</b>`;
-      if (label === undefined) return escapeHtml(all);
-      const href = hrefOf(target);
-      return href === undefined ? inline(label) : `<a href="${escapeHtml(href)}">${inline(label)}</a>`;
-    });
-  const row = (line: string, index: number): string => {
-    const tag = index === 0 ? "th" : "td";
-    const cells = line.split(/(?<!\\)\|/).slice(1, -1).map((cell) =>
-      inline(cell.trim().replaceAll("\\|", "|"))
-    );
-    return `<tr>${cells.map((cell) => `<${tag}>${cell}</${tag}>`).join("")}</tr>`;
+/** A picture, and the address of the playground that shows the same run. */
+export interface Figure {
+  readonly svg: string;
+  readonly href?: string | undefined;
+}
+
+/** What a page refers to. Without a function, or where it returns undefined, only the text is shown. */
+export interface Targets {
+  /** The address for the target of a link. */
+  readonly link?: (target: string) => string | undefined;
+  /** The address of the page that explains a piece of code. */
+  readonly code?: (code: string) => string | undefined;
+  readonly picture?: (target: string) => Figure | undefined;
+}
+
+/** A heading, and the text up to the next one. */
+export interface Section {
+  readonly id: string;
+  readonly heading: string;
+  /** 1 for the title of the page. */
+  readonly depth: number;
+  /** The plain text of each paragraph, list item, table row and block of code. */
+  readonly passages: string[];
+}
+
+/** Converts a page to HTML. */
+export function markdownToHtml(markdown: string, targets: Targets = {}): string {
+  return newMarked().use({ renderer: rendererFor(targets) }).parse(markdown, { async: false });
+}
+
+/** Splits a page at its headings. Text before the first heading is left out. */
+export function sectionsOf(markdown: string): Section[] {
+  const idOf = headingIds();
+  const sections: Section[] = [];
+  for (const token of newMarked().lexer(markdown)) {
+    if (token.type === "heading") {
+      const heading = plainText([token]);
+      sections.push({ id: idOf(heading), heading, depth: token.depth, passages: [] });
+    } else sections.at(-1)?.passages.push(...passagesOf(token).filter((text) => text !== ""));
+  }
+  return sections;
+}
+
+function newMarked(): Marked {
+  return new Marked({ tokenizer: { html: () => undefined, tag: () => undefined } });
+}
+
+/** Gives the headings of one page the same ids as GitHub does, so that a link to a section works in both places. */
+function headingIds(): (heading: string) => string {
+  const counts = new Map<string, number>();
+  return (heading) => {
+    const id = heading.toLowerCase().replaceAll(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-");
+    const count = counts.get(id) ?? 0;
+    counts.set(id, count + 1);
+    return count === 0 ? id : `${id}-${count}`;
   };
-  const block = (text: string): string => {
-    const [, marks, heading] = /^(#{1,6}) (.*)$/.exec(text) ?? [];
-    if (marks !== undefined) {
-      // Use the same heading ids as GitHub, so that section links work both here and on GitHub.
-      const id = heading!.toLowerCase().replaceAll(/[^\w -]/g, "").replaceAll(" ", "-");
-      return `<h${marks.length} id="${id}">${inline(heading!)}</h${marks.length}>`;
-    }
-    if (text.startsWith("|")) return `<table>${text.split("\n").toSpliced(1, 1).map(row).join("\n")}</table>`;
-    const [before, ...items] = text.split(/(?:^|\n)(?:-|\d+\.) /);
-    if (before !== "") return `<p>${inline(text)}</p>`;
-    const list = items.map((item) => `<li>${inline(item)}</li>`).join("\n");
-    return text.startsWith("-") ? `<ul>${list}</ul>` : `<ol start="${parseInt(text)}">${list}</ol>`;
+}
+
+function rendererFor({ link, code, picture }: Targets): RendererObject {
+  const idOf = headingIds();
+  let isInLink = false;
+  return {
+    heading({ tokens, depth }): string {
+      return `<h${depth} id="${idOf(plainText(tokens))}">${this.parser.parseInline(tokens)}</h${depth}>\n`;
+    },
+    link({ href, tokens }): string {
+      isInLink = true;
+      const label = this.parser.parseInline(tokens);
+      isInLink = false;
+      return linked(label, link?.(href));
+    },
+    codespan: ({ text }) => linked(`<code>${escapeHtml(text)}</code>`, isInLink ? undefined : code?.(text)),
+    // Whatever scrolls takes the focus, so that the keyboard can scroll it.
+    code: ({ text }) => `<pre tabindex="0">${escapeHtml(text)}</pre>\n`,
+    table({ header, rows }): string {
+      const row = (cells: readonly Tokens.TableCell[], tag: string): string =>
+        `<tr>${
+          cells.map(({ tokens }) => `<${tag}>${this.parser.parseInline(tokens)}</${tag}>`).join("")
+        }</tr>\n`;
+      const head = header.some(({ text }) => text !== "") ? row(header, "th") : "";
+      const body = rows.map((cells) => row(cells, "td")).join("");
+      return `<div class="table" tabindex="0"><table>\n${head}${body}</table></div>\n`;
+    },
+    image({ tokens }): string {
+      return this.parser.parseInline(tokens);
+    },
+    paragraph({ tokens }): string | false {
+      const [only] = tokens;
+      const figure = tokens.length === 1 && only?.type === "image" ? picture?.(only.href) : undefined;
+      return figure !== undefined && figureHtml(figure, this.parser.parseInline(tokens), plainText(tokens));
+    },
   };
-  // Every second part is a code block.
-  return markdown.split(/^```.*\n([^]*?)^```$/m).map((part, index) => {
-    if (index % 2 === 1) return `<pre>${escapeHtml(part)}</pre>`;
-    return part.split(/\n{2,}/).map((text) => text.trim()).filter((text) => text !== "").map(block).join(
-      "\n",
-    );
-  }).join("\n");
+}
+
+function linked(html: string, href: string | undefined): string {
+  return href === undefined ? html : `<a href="${escapeHtml(href)}">${html}</a>`;
+}
+
+function figureHtml({ svg, href }: Figure, caption: string, alt: string): string {
+  const source = `data:image/svg+xml;base64,${base64Of(new TextEncoder().encode(svg))}`;
+  const more = href === undefined ? "" : ` ${linked("Open this run in the playground", href)}`;
+  const image = `<img src="${source}" alt="${escapeHtml(alt)}">`;
+  return `<figure>${image}<figcaption>${caption}${more}</figcaption></figure>\n`;
+}
+
+function passagesOf(token: Token): string[] {
+  if (token.type === "list") {
+    return (token as Tokens.List).items.map(({ tokens }) => tokens.flatMap(passagesOf).join(" "));
+  }
+  if (token.type !== "table") return [plainText([token])];
+  return (token as Tokens.Table).rows.map((cells) =>
+    cells.map(({ tokens }) => plainText(tokens)).filter((text) => text !== "").join(" – ")
+  );
+}
+
+function plainText(tokens: readonly Token[]): string {
+  const textOf = (token: Tokens.Generic): string => token.tokens?.map(textOf).join("") ?? token.text ?? " ";
+  return tokens.map(textOf).join("").replaceAll(/\s+/g, " ").trim();
 }

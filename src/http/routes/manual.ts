@@ -1,13 +1,12 @@
 /** `/manual`: the manual for users, as web pages for browsers and as text for other clients. @module */
-import { manualPage, manualSections, manualTopics } from "../../manual/manual.ts";
-import { htmlResponse } from "../pages/html.ts";
-import { MARKDOWN_STYLE, markdownToHtml } from "../pages/markdown.ts";
+import { manualText, manualTopics } from "../../manual/manual.ts";
+import type { ManualSite } from "../manual/site.ts";
 import { responsesOf, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "../server/exchange.ts";
-import type { Route } from "./route.ts";
+import type { Backend, Route } from "./route.ts";
 
 /** The routes of the manual. No secret is needed: the manual is the same for every cluster. */
-export function manualRoutes(): Route[] {
+export function manualRoutes({ loadHelp }: Backend): Route[] {
   const responses = textResponse(
     "HTML if `Accept` includes `text/html`, else text",
     "text/plain",
@@ -18,19 +17,14 @@ export function manualRoutes(): Route[] {
       method: "GET",
       path: "/manual",
       isOpen: true,
-      described: { summary: "List the topics of the manual", responses },
-      answer: (request) => {
-        const topics = manualTopics();
-        const sections = manualSections().map(([section, own]) =>
-          `## ${section}\n\n${own.map(({ name, title }) => `- [${name}](${name}.md): ${title}\n`).join("")}`
-        );
-        return pageFor(request, {
-          title: "quartet: the manual",
-          text: topics.map(({ name, title }) => `/manual/${name}  ${title}\n`).join(""),
-          html: `<h1>The manual</h1>\n${
-            markdownToHtml(sections.join("\n"), hrefOf)
-          }\n<p><a href="/docs">The HTTP API</a></p>`,
-        });
+      described: {
+        summary: "List the topics of the manual",
+        description: "A browser can search the manual with `?q=WORDS`.",
+        responses,
+      },
+      answer: async (request) => {
+        if (isBrowser(request)) return varying(await (await siteWith(loadHelp)).front(request.query));
+        return plain(manualTopics().map(({ name, title }) => `/manual/${name}  ${title}\n`).join(""));
       },
     },
     {
@@ -39,45 +33,47 @@ export function manualRoutes(): Route[] {
       isOpen: true,
       described: {
         summary: "Read a topic of the manual, in Markdown or HTML",
+        description: "The help of a command is a topic too, such as `quartet-client-get`.",
         responses: {
           ...responses,
           ...responsesOf({ 404: "Error" }, { 404: "the manual has no such topic" }),
         },
       },
-      answer: (request, { topic = "" }) => {
-        const text = manualPage(topic);
-        if (text === undefined) {
-          return malformed(
-            `the manual has no topic ${JSON.stringify(topic.slice(0, 80))}; /manual lists all topics`,
-            404,
-          );
+      answer: async (request, { topic = "" }) => {
+        if (isBrowser(request)) {
+          const page = (await siteWith(loadHelp)).page(topic);
+          return page === undefined ? noTopic(topic) : varying(page);
         }
-        const html = markdownToHtml(text, hrefOf);
-        return pageFor(request, {
-          title: `quartet: ${topic}`,
-          text,
-          html: `<p><a href="/manual">The manual</a></p>\n${html}`,
-        });
+        const text = manualText(topic) ?? (await siteWith(loadHelp)).help(topic);
+        return text === undefined ? noTopic(topic) : plain(text);
       },
     },
   ];
 }
 
-/** The URL for a link to another topic, such as `tour.md`; undefined for any other link. */
-function hrefOf(target: string): string | undefined {
-  const [page = "", section] = target.split("#");
-  if (page === "") return target;
-  if (manualPage(page) === undefined) return undefined;
-  return `/manual/${page.replace(/\.md$/, "")}${section === undefined ? "" : `#${section}`}`;
+/** A site outlasts the routes, which are made anew for each configuration and each token. */
+const sites = new Map<Backend["loadHelp"], Promise<ManualSite>>();
+
+function siteWith(loadHelp: Backend["loadHelp"]): Promise<ManualSite> {
+  const load = async (): Promise<ManualSite> =>
+    new (await import("../manual/site.ts")).ManualSite(await loadHelp?.() ?? []);
+  if (!sites.has(loadHelp)) sites.set(loadHelp, load());
+  return sites.get(loadHelp)!;
 }
 
-function pageFor(
-  { headers }: HttpRequest,
-  { title, text, html }: { readonly title: string; readonly text: string; readonly html: string },
-): HttpResponse {
-  const isBrowser = headers.get("accept")?.includes("text/html") ?? false;
-  const response = isBrowser
-    ? htmlResponse({ title, body: html, style: MARKDOWN_STYLE })
-    : { status: 200, type: "text/plain; charset=utf-8", body: text };
+function isBrowser({ headers }: HttpRequest): boolean {
+  return headers.get("accept")?.includes("text/html") ?? false;
+}
+
+function plain(text: string): HttpResponse {
+  return varying({ status: 200, type: "text/plain; charset=utf-8", body: text });
+}
+
+function varying(response: HttpResponse): HttpResponse {
   return { ...response, headers: { ...response.headers, Vary: "Accept" } };
+}
+
+function noTopic(topic: string): HttpResponse {
+  const name = JSON.stringify(topic.slice(0, 80));
+  return malformed(`the manual has no topic ${name}; /manual lists all topics`, 404);
 }

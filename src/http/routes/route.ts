@@ -1,6 +1,7 @@
 /** One route of the API: a method and a path, the function that answers it, and its description. @module */
 import type { Result } from "../../base/failure.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import type { LoadHelp } from "../../manual/command_help.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -44,6 +45,8 @@ export interface Backend {
   readonly selfId: string;
   /** Absent if a cluster file lists the members. */
   readonly view?: LiveView | undefined;
+  /** Without it, the manual lacks the help of the commands. */
+  readonly loadHelp?: LoadHelp | undefined;
   /** Sends a request to the local replica. */
   ask(request: Request): Promise<Result<Reply, Failure>>;
   /**

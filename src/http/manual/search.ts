@@ -1,0 +1,134 @@
+/**
+ * The search of the manual. The library MiniSearch scores each passage (a paragraph, list item, table row or block
+ * of code) for each term of a query. A section ranks high if it has all the terms, and most if one passage has them.
+ * @module
+ */
+import MiniSearch, { type SearchResult } from "minisearch";
+import { type Section, sectionsOf } from "../pages/markdown.ts";
+import type { BookPage } from "./book.ts";
+import { synonymsOf, termsOf } from "./terms.ts";
+
+/** Further terms are ignored. Why: anybody may search, and the replica does nothing else meanwhile. */
+const TERMS_MAX = 12;
+const HITS_MAX = 20;
+const TURN_MS = 5;
+
+/** How much a term counts in the heading of the section and in the title of the page, compared with the text. */
+const BOOST = { heading: 2, title: 0.7 };
+
+/** How much a synonym counts, compared with the term itself. */
+const SYNONYM_WEIGHT = 0.6;
+
+/** The gain for each two terms that stand side by side, in the query and in the passage or its heading. */
+const PAIR_GAIN = 0.3;
+
+/** These pages are long and mention everything, but are seldom the place to begin. */
+const SPECIAL_PAGES = ["protocol", "reference", "http_reference", "upgrade"];
+const SPECIAL_WEIGHT = 0.7;
+
+/** A section that matches a query. */
+export interface Hit {
+  readonly page: BookPage;
+  readonly section: Section;
+  /** The passage that matches best. */
+  readonly passage: string;
+  /** The terms of the manual that have matched. */
+  readonly terms: ReadonlySet<string>;
+}
+
+interface Passage {
+  readonly page: BookPage;
+  readonly section: Section;
+  readonly text: string;
+  /** The terms of the heading and of the text, each between spaces. */
+  readonly sequence: string;
+}
+
+/** A passage with its score for each term of the query. */
+interface Scored {
+  readonly passage: Passage;
+  readonly scores: number[];
+}
+
+/** An index of all pages. */
+export class ManualSearch {
+  readonly #passages: Passage[] = [];
+  /** Its fields and queries are terms already, with spaces between them. */
+  readonly #index = new MiniSearch({
+    fields: ["heading", "title", "text"],
+    tokenize: (terms) => terms.split(" "),
+    searchOptions: { boost: BOOST },
+  });
+
+  /** Builds the index in short turns, between which the replica does its real work. */
+  static async of(pages: readonly BookPage[]): Promise<ManualSearch> {
+    const search = new ManualSearch();
+    let turnBeganMs = performance.now();
+    for (const page of pages) {
+      for (const section of sectionsOf(page.markdown)) {
+        search.#add(page, section);
+        if (performance.now() - turnBeganMs < TURN_MS) continue;
+        await new Promise((resolve) => setTimeout(resolve));
+        turnBeganMs = performance.now();
+      }
+    }
+    return search;
+  }
+
+  /** The best sections for a query, the best first. */
+  find(query: string): Hit[] {
+    const wanted = [...new Set(termsOf(query))].slice(0, TERMS_MAX);
+    const terms = new Set<string>();
+    const found = new Map<number, Scored>();
+    for (const [at, term] of wanted.entries()) {
+      for (const { id, score, terms: matched } of this.#matches(term)) {
+        const scored = found.get(id) ?? { passage: this.#passages[id]!, scores: wanted.map(() => 0) };
+        scored.scores[at] = Math.max(scored.scores[at]!, score);
+        found.set(id, scored);
+        for (const each of matched) terms.add(each);
+      }
+    }
+    const sections = Map.groupBy(found.values(), ({ passage }) => passage.section);
+    const ranked = [...sections.values()].map((own) => rank(own, wanted));
+    return ranked.sort((one, other) => other.score - one.score).slice(0, HITS_MAX)
+      .map(({ best: { page, section, text } }) => ({ page, section, passage: text, terms }));
+  }
+
+  #add(page: BookPage, section: Section): void {
+    const [heading, title] = [section.heading, page.title].map((text) => termsOf(text).join(" "));
+    for (const text of section.passages.length === 0 ? [""] : section.passages) {
+      const terms = termsOf(text).join(" ");
+      this.#index.add({ id: this.#passages.length, heading, title, text: terms });
+      this.#passages.push({ page, section, text, sequence: ` ${heading} ${terms} ` });
+    }
+  }
+
+  /** The passages with a term or its synonyms. An unknown term may be the start of a word, or have a typo. */
+  #matches(term: string): SearchResult[] {
+    const boostTerm = (): number => SYNONYM_WEIGHT;
+    const known = [
+      ...this.#index.search(term),
+      ...synonymsOf(term).flatMap((other) => this.#index.search(other, { boostTerm })),
+    ];
+    if (known.length > 0 || !/^[a-z]{3,20}$/.test(term)) return known;
+    return this.#index.search(term, { prefix: true, fuzzy: term.length > 4 && 0.2, maxFuzzy: 2 });
+  }
+}
+
+/** Scores a section, given its passages that match, and finds the best of them. */
+function rank(passages: readonly Scored[], wanted: readonly string[]): { best: Passage; score: number } {
+  const pairs = wanted.slice(1).map((term, at) => ` ${wanted[at]} ${term} `);
+  const own = passages.map(({ passage, scores }) =>
+    total(scores) * (1 + PAIR_GAIN * pairs.filter((pair) => passage.sequence.includes(pair)).length)
+  );
+  const top = Math.max(...own);
+  const best = passages[own.indexOf(top)]!.passage;
+  const together = total(wanted.map((_, at) => Math.max(...passages.map(({ scores }) => scores[at]!))));
+  return { best, score: (top + together) * (SPECIAL_PAGES.includes(best.page.name) ? SPECIAL_WEIGHT : 1) };
+}
+
+/** The sum of the scores, which falls steeply with each term that is missing. */
+function total(scores: readonly number[]): number {
+  const share = scores.filter((score) => score > 0).length / scores.length;
+  return share * share * scores.reduce((sum, score) => sum + score, 0);
+}

@@ -1,0 +1,52 @@
+/** Turns the text of pages and of questions into the terms that the search compares. @module */
+import { stemmer } from "stemmer";
+
+/** A word or a number. `disk_full` is two words, and "timed out" and "back up" are one each. */
+export const WORD =
+  /\btim(?:e|es|ed|ing)\s+out\b|\bback\s+up\b|[\p{L}\p{N}]+(?:(?<=\d)\.\d+)*(?:['’][a-z]+)?/giu;
+
+/** Words that say nothing about the subject. "get", "one", "all", "once" and "not" do say something here. */
+const STOP_WORDS: ReadonlySet<string> = new Set(
+  (`a about am an and any are as at be been but by can could data did do does for from happen happens has have how i if in
+  into is it its make me mean means my now of on or our please should so than that the their them then there these they
+  this to us want was we were what when where which who why will with would you your`).split(/\s+/),
+);
+
+/** Words that a reader may use for each other. */
+const SYNONYMS: readonly (readonly string[])[] = [
+  "delete drop remove",
+  "get read",
+  "put write",
+  "miss stale old",
+  "replica node server member",
+  "undo restore recover back",
+  "increment counter",
+  "retry repeat resend again",
+  "expire expiry ttl",
+  "secret password",
+  "crash die dead down",
+  "error fail failure",
+  "add join",
+  "stop shutdown",
+  "tls ssl encrypt",
+  "limit maximum size big large largest",
+  "transaction txn",
+  "partition cut isolate",
+].map((words) => words.split(" ").map(stemmer));
+
+/** The term for a match of `WORD`; undefined for a stop word. */
+export function termOf(word: string): string | undefined {
+  const lower = word.toLowerCase();
+  if (/\s/.test(lower)) return lower.endsWith("up") ? "backup" : "timeout";
+  if (/n['’]t$|^cannot$/.test(lower)) return "not";
+  const bare = lower.replace(/['’].*/, "");
+  return STOP_WORDS.has(bare) ? undefined : stemmer(bare);
+}
+
+export function termsOf(text: string): string[] {
+  return (text.match(WORD) ?? []).flatMap((word) => termOf(word) ?? []);
+}
+
+export function synonymsOf(term: string): string[] {
+  return SYNONYMS.find((group) => group.includes(term))?.filter((other) => other !== term) ?? [];
+}
