@@ -165,7 +165,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await sees(page, ".keys tr", /^sessionadain (59|60) minadaadamissing$/);
   const folder = Deno.env.get("SCREENSHOTS");
   if (folder !== undefined) {
-    const clip = { x: 40, y: 0, width: 1286, height: 590 };
+    const clip = { x: 40, y: 0, width: 1286, height: 604 };
     await page.screenshot({ path: `${folder}/dashboard.png`, fullPage: true, clip });
   }
   await inspectPage(page, "stale");
@@ -510,6 +510,29 @@ dashboardTest("Delete asks first, and names the key", {
   await press(page, "Delete");
   await showsValue(page, "");
   assertEquals((await beside(page, "GET", "items/k")).error.code, "not_found");
+});
+
+dashboardTest("A text key in a keyspace of numbers is refused once, with the way to a keyspace that takes it", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  await page.getByLabel("Keyspace").selectOption("main");
+  await page.getByLabel("From key").fill("col");
+  await sees(page, ".keys", "For text keys, use the keyspace items");
+  await page.getByLabel("From key").fill("");
+  await field(page, "Key").fill("color");
+  await field(page, "Value").fill("blue");
+  await sees(page, ".request .notable", "is not a byte key");
+  for (const [name, receipt] of [["Get", /^malformed_request/], ["Put", /^Nothing was written/]] as const) {
+    await press(page, name);
+    await sees(page, "#receipt", receipt);
+    assertEquals((await page.innerText(".request")).match(/not a byte key/g)?.length, 1, name);
+  }
+  await page.locator(".request").getByRole("button", { name: "use the keyspace items" }).click();
+  await press(page, "Put");
+  await sees(page, "#receipt", /^ok/);
+  assertEquals((await beside(page, "GET", "items/color")).value, "blue");
+  assertEquals(await page.getByText(/not stored yet|For text keys/).count(), 0);
 });
 
 browserTest("The dashboard names the members of a cluster without a file by their addresses", async () => {

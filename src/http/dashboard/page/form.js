@@ -4,7 +4,7 @@ import { button, form, readable, select, VERBATIM } from "./controls.js";
 import { copyList, expiryText, timeText, visible } from "./copies.js";
 import { isEdited, liveName, shownField } from "./draft.js";
 import { chooseKey, discardEdit, getKey, typeKey, writeKey } from "./key.js";
-import { chooseKeyspace } from "./keys.js";
+import { chooseKeyspace, textKeyAdvice } from "./keys.js";
 import { chosenKeyspace, hasSiblings, may, state, update } from "./state.js";
 import { traceDiagram } from "./trace.js";
 
@@ -28,9 +28,30 @@ export function requestForm({ asked }) {
     editNote(),
     unsavedNote(),
     h("p", { id: "receipt", role: "status", class: receipt?.look }, receipt?.text),
-    typeof copies === "string" ? copies && h("p.notable", {}, readable(copies)) : copyList(copies),
+    typeof copies === "string" ? copiesProblem(copies) : copyList(copies),
+    textKeyAdvice(state.key, moveKeyTo),
     receipt && receipt.trace.length > 0 && traceDiagram(receipt.trace),
   );
+}
+
+/**
+ * Why the copies cannot be shown, unless a request has failed for the same reason and its receipt says so.
+ * @param {string} problem
+ */
+function copiesProblem(problem) {
+  const text = visible(readable(problem));
+  return text !== "" && !state.receipt?.text.includes(text) && h("p.notable", {}, text);
+}
+
+/**
+ * Opens the same key in another keyspace, with what the user has typed.
+ * @param {string} keyspace
+ */
+function moveKeyTo(keyspace) {
+  const { key, draft: { edit, ttl } } = state;
+  discardEdit();
+  chooseKeyspace(keyspace, key);
+  if (!isEdited(state.draft)) update({ draft: { edit, ttl, isCarriedOver: true }, isLoading: false });
 }
 
 /** Enter stores an edit, unless the key was typed after it: then the user may only want to look that key up. */

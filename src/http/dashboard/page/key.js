@@ -3,7 +3,7 @@
 /** @import { Base, Draft } from "./draft.js" */
 /** @import { KeyAnswer } from "./receipt.js" */
 import { readable } from "./controls.js";
-import { copiesIntervalMs } from "./copies.js";
+import { copiesIntervalMs, visible } from "./copies.js";
 import { baseOf, baseOfCopies, isEdited, shownField, storedText, ttlFields } from "./draft.js";
 import { receiptOf } from "./receipt.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
@@ -145,7 +145,7 @@ export async function writeKey(method) {
   const base = isUnseen ? stored : draft.base ?? stored;
   if (base === undefined || isUnseen) {
     const reason = base ? changeText(base, method) : error?.message ?? "no replica of the key has answered.";
-    const receipt = { text: `Nothing was written: ${readable(reason)}`, look: "bad", trace: [] };
+    const receipt = { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad", trace: [] };
     // The form has the last copy of a value that is gone, and the next Put stores it again.
     const isGone = method === "PUT" && isUnseen && stored.live[0] === undefined;
     return endWrite(serial, receipt, { base, ...isGone && { edit: shownField(state.draft) } }, copies);

@@ -61,6 +61,27 @@ export function chooseKeyspace(keyspace, key = "") {
   searchFor("");
 }
 
+/**
+ * If the chosen keyspace takes only numbers, and `text` is none: the way to a keyspace with text keys.
+ * @type {(text: string, choose: (keyspace: string) => void) => ReturnType<typeof h> | undefined}
+ */
+export function textKeyAdvice(text, choose) {
+  if (chosenKeyspace()?.keys !== "byte" || /^\d*$/.test(text)) return undefined;
+  const others = state.view?.keyspaces.filter(({ keys }) => keys === "text") ?? [];
+  if (others.length === 0) return h("p.note", {}, 'For text keys, add a keyspace with keys = "text".');
+  const name = others.find(({ name }) => may("read", name))?.name;
+  if (name === undefined) return undefined;
+  const link = button(`use the keyspace ${name}`, () => choose(name), { class: "link" });
+  return h("p.note", {}, "For text keys, ", link);
+}
+
+/** @param {string} keyspace */
+function moveSearchTo(keyspace) {
+  const { search } = state;
+  chooseKeyspace(keyspace);
+  searchFor(search);
+}
+
 function toggleDeleted() {
   update({ showsDeleted: !state.showsDeleted });
   turnTo([]);
@@ -75,11 +96,8 @@ async function countKeys() {
   /** @type {import("./requests.js").Answer<{ count: number }>} */
   const { json, error } = await ask("GET", target, { signal, timeoutMs: 600_000 });
   if (signal.aborted) return;
-  update({
-    count: error
-      ? readable(error.message)
-      : `${json.count.toLocaleString("en")} key${json.count === 1 ? "" : "s"}`,
-  });
+  if (error) update({ count: error.message === state.pageProblem ? "" : readable(error.message) });
+  else update({ count: `${json.count.toLocaleString("en")} key${json.count === 1 ? "" : "s"}` });
 }
 
 /** @param {KeyCopies} row */
@@ -185,6 +203,7 @@ export function keyTable({ keyspaces, replicas }) {
       "div.row",
       {},
       h(state.pageProblem === "" ? "p.note" : "p.notable", {}, readable(pageNote())),
+      textKeyAdvice(state.search, moveSearchTo),
       h("output.note.apart", {}, state.count),
       may("read") && button("Count", countKeys, { class: "link" }),
       may("read") &&
