@@ -123,10 +123,15 @@ function answerText({ op, outcome, value, siblings }: Operation): string {
 }
 
 function arrow(from: Point, to: Point, { isAnswer }: { readonly isAnswer: boolean }): Markup[] {
-  const degrees = Math.atan2(to.y - from.y, to.x - from.x) * 180 / Math.PI;
+  const dx = to.x - from.x;
+  const dy = to.y - from.y;
+  const length = Math.sqrt(dx * dx + dy * dy);
+  if (length === 0) return [];
+  const corner = (back: number, aside: number): string =>
+    `${to.x - (back * dx + aside * dy) / length} ${to.y - (back * dy - aside * dx) / length}`;
   return [
     line(from, to, { isAnswer }),
-    h("path.dot", { d: "M1 0L-9 4.5V-4.5Z", transform: `translate(${to.x} ${to.y}) rotate(${degrees})` }),
+    h("path.dot", { d: `M${corner(-1, 0)}L${corner(9, 4.5)}L${corner(9, -4.5)}Z` }),
   ];
 }
 
@@ -219,7 +224,7 @@ export function violationDiagram(operations: readonly Operation[]): Markup {
 
 function barNote({ op, outcome, acked }: Operation): string {
   if (outcome !== "ok") {
-    return outcome === "fail" ? "failed" : "not acknowledged: it may take effect at any time";
+    return outcome === "fail" ? "failed" : "not acknowledged: outcome unknown";
   }
   if (acked.length === 0) return "";
   return `${op === "get" ? "answered" : "acknowledged"} by ${listed(acked)}`;

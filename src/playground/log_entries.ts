@@ -1,9 +1,7 @@
 /** Reads the end of a Raft log from the store of a replica, for the picture of the logs. @module */
-import type { Entry } from "../consensus/messages.ts";
-import type { Command } from "../messages/command.ts";
 import { groupRange } from "../placement/store_keys.ts";
 import { entriesOf } from "../placement/store_pages.ts";
-import { decodeLogRecord } from "../replica/strong/state/log_record.ts";
+import { decodeLogRecord, type LogRecord } from "../replica/strong/state/log_record.ts";
 import { indexOf, logKey } from "../replica/strong/state/raft_store.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import type { DrawnEntry } from "../view/pictures/raft.ts";
@@ -20,7 +18,7 @@ export function storedEntries({ groups: [group], engine }: SimReplica): Map<numb
   return entries;
 }
 
-function drawn({ term, command, leader }: Entry<Command>): DrawnEntry {
+function drawn({ term, command, leader }: LogRecord["entries"][number]): DrawnEntry {
   if (command === undefined) return { term, text: leader ? "leader" : "group", isValue: false };
   if (command.op === "write") {
     return { term, text: command.value ?? "delete", isValue: command.value !== undefined };
