@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import type { Page } from "playwright-core";
 import { packPlayground, writePlayground } from "../../scripts/playground.ts";
 import { unpackPlayground } from "../../src/http/routes/playground.ts";
+import { PICTURES } from "../../src/manual/pictures/pictures.ts";
 import { CHALLENGES } from "../../src/playground/challenges.ts";
 import { parseLink } from "../../src/playground/plan.ts";
 import { Run } from "../../src/playground/run.ts";
@@ -85,6 +86,40 @@ async function repeatLink(page: Page, url: string): Promise<void> {
   assertEquals(run.sim.world.traceHash, hash);
 }
 
+/** The link of a picture in the manual opens a page that has the same drawing. */
+async function openPictures(page: Page, url: string): Promise<void> {
+  for (const [name, { svg, playground }] of Object.entries(PICTURES)) {
+    await page.goto("about:blank");
+    await page.goto(`${url}#${playground}`);
+    await settled(page);
+    const drawn = Array.from(svg.matchAll(/<text[^>]*>([^<]*)/g), ([, text]) => text).join("|");
+    const shown: string[] = [];
+    for (const each of await page.locator("svg.picture").all()) {
+      shown.push((await each.locator("text").allTextContents()).join("|"));
+    }
+    // Durations may have changed since the file was drawn.
+    const wordsOf = (text: string): string => text.replaceAll(/\b\d+\b/g, "N");
+    assert(shown.some((each) => wordsOf(drawn).includes(wordsOf(each))), `${name}: ${shown.join("\n")}`);
+  }
+}
+
+/** With `SCREENSHOTS=FOLDER`, saves the picture of the README. */
+async function takeScreenshot(page: Page, url: string): Promise<void> {
+  const folder = Deno.env.get("SCREENSHOTS");
+  if (folder === undefined) return;
+  const actions = [
+    "100,isolate,r3",
+    "200,put,r1,QUORUM,color,orange",
+    "2000,get,r3,ONE,color",
+    "2430,get,r1,QUORUM,color",
+  ];
+  await page.goto("about:blank");
+  await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=stale&at=2470&do=${actions.join("&do=")}`);
+  await settled(page);
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.screenshot({ path: `${folder}/playground.png`, clip: { x: 0, y: 0, width: 1300, height: 808 } });
+}
+
 async function refuseMarkup(page: Page, url: string): Promise<void> {
   await page.goto(`${url}#<img src=x onerror=alert(1)>`);
   await page.getByRole("alert").filter({ hasText: "cannot be read" }).waitFor();
@@ -134,7 +169,8 @@ browserTest("The playground judges its challenges, repeats a link, keeps text as
     page.on("pageerror", (error) => void troubles.push(error.message));
     page.on("request", (request) => void (request.url().startsWith(url) || troubles.push(request.url())));
     await page.goto(url);
-    for (const part of [solveAll, seeRaft, repeatLink, refuseMarkup, useKeyboard]) await part(page, url);
+    const parts = [solveAll, seeRaft, repeatLink, openPictures, takeScreenshot, refuseMarkup, useKeyboard];
+    for (const part of parts) await part(page, url);
     assertEquals(troubles, []);
     await stayInSandbox(page);
   } finally {
