@@ -3,9 +3,10 @@
  * test fetches those.
  * @module
  */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { cpSync } from "node:fs";
+import { connect } from "../../src/client/library/exports.ts";
 import { manualPage } from "../../src/manual/manual.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { RealCluster } from "../../src/testing/real_cluster.ts";
@@ -217,14 +218,51 @@ export async function useInApplication(t: Deno.TestContext, folder: string): Pro
     save("shop.mjs", /^\/\/ shop\.mjs[^]*?(?=^```$)/m.exec(manualPage("applications")!)![0]);
     await visitDuringRestarts(folder, cluster);
   });
+  await t.step(
+    "the manual's service stops on SIGTERM with busy connections, and answers what it began",
+    () => {
+      return stopUnderLoad(folder, cluster);
+    },
+  );
 }
 
-async function visitDuringRestarts(folder: string, cluster: RealCluster): Promise<void> {
+function startService(folder: string, cluster: RealCluster): { url: string; process: Deno.ChildProcess } {
   const listener = Deno.listen({ port: 0 });
   const url = `http://127.0.0.1:${listener.addr.port}/`;
   const env = { REPLICAS: cluster.addresses.join(), PORT: String(listener.addr.port) };
   listener.close();
-  await using service = new Deno.Command("node", { args: ["shop.mjs"], cwd: folder, env }).spawn();
+  return { url, process: new Deno.Command("node", { args: ["shop.mjs"], cwd: folder, env }).spawn() };
+}
+
+/** Like a proxy, eight connections send one request after the other, and a spare one sends nothing. */
+async function stopUnderLoad(folder: string, cluster: RealCluster): Promise<void> {
+  const { url, process } = startService(folder, cluster);
+  await using service = process;
+  const first = await eventually(() => fetch(url), { withinMs: 60_000, what: "the service answers" });
+  const hitsBefore: number = (await first.json()).hits;
+  using _spare = await Deno.connect({ hostname: "127.0.0.1", port: Number(new URL(url).port) });
+  let answered = 0;
+  const keepBusy = async (): Promise<void> => {
+    while (answered < 1000) {
+      const response = await fetch(url).catch(() => undefined);
+      if (response === undefined) return;
+      assertEquals(response.status, 200, await response.text());
+      if (++answered === 100) service.kill("SIGTERM");
+    }
+  };
+  await Promise.all(Array.from({ length: 8 }, keepBusy));
+  assert(answered < 1000, "the service goes on after SIGTERM");
+  const timer = setTimeout(() => service.kill("SIGKILL"), 60_000);
+  assertEquals((await service.status.finally(() => clearTimeout(timer))).code, 0, "the service exits");
+  // The rate limiter has counted every request that the service began.
+  await using kv = await connect({ addresses: [...cluster.addresses], keyspace: "ledger" });
+  const counters = await Array.fromAsync(kv.scan("rate/"), ({ value }) => Number(value));
+  assertEquals(counters, [hitsBefore + answered]);
+}
+
+async function visitDuringRestarts(folder: string, cluster: RealCluster): Promise<void> {
+  const { url, process } = startService(folder, cluster);
+  await using service = process;
   const first = await eventually(() => fetch(url), { withinMs: 60_000, what: "the service answers" });
   const headers = { cookie: first.headers.getSetCookie()[0]!.split(";")[0]! };
   let count = (await first.json()).visits;

@@ -109,3 +109,21 @@ Deno.test("The pages install Deno before deno install, whose command needs it, a
     assert(!/npm install (-g )?quartet-kv/.test(await pageOf(path)), `${path}: the package is unpublished`);
   }
 });
+
+Deno.test("No page joins the steps of a numbered list into one paragraph", async () => {
+  const inSources = (await Array.fromAsync(filesIn(join(ROOT, "src")))).filter((path) =>
+    path.endsWith(".md")
+  );
+  const paths = [...PAGES, "scripts/package/readme.md", ...inSources.map((path) => relative(ROOT, path))];
+  const joined: string[] = [];
+  for (const path of new Set(paths)) {
+    const prose = (await pageOf(path)).replaceAll(/^ *```[^]*?^ *```/gm, "");
+    for (const step of prose.split(/\n\n|\n(?= *\d+\. )/)) {
+      const number = /^ *(\d+)\. /.exec(step)?.[1];
+      if (number === undefined) continue;
+      const nextStep = new RegExp(`[.:;)\`] ${Number(number) + 1}\\.\\s`);
+      if (nextStep.test(step)) joined.push(`${path}: ${step.slice(0, 60)}`);
+    }
+  }
+  assertEquals(joined, []);
+});
