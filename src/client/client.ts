@@ -16,7 +16,7 @@ import { advised } from "../base/problem.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
 import { PassingMap } from "../base/passing_map.ts";
-import type { Failure } from "../protocol/failure.ts";
+import { type Failure, unknownOutcomeAdvice } from "../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { isWrite, type Request } from "../protocol/request.ts";
@@ -450,7 +450,7 @@ function timedOut({ request, timeoutMs, replica }: Attempt): Failure {
   return {
     code: "timeout",
     message: `no answer from ${replica} within ${timeoutMs} ms (paused?)` +
-      (isWrite(request) ? `; the ${request.op} may have happened, or may still happen` : ""),
+      (isWrite(request) ? `; ${unknownOutcomeAdvice(request.op)}` : ""),
     definite: !isWrite(request),
   };
 }

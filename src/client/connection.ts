@@ -11,7 +11,7 @@ import { PassingMap } from "../base/passing_map.ts";
 import type { Credentials } from "../config/cluster.ts";
 import { markText } from "../config/local.ts";
 import type { ErrorCode } from "../protocol/error_codes.ts";
-import { type Failure, isDefinite } from "../protocol/failure.ts";
+import { type Failure, isDefinite, unknownOutcomeAdvice } from "../protocol/failure.ts";
 import {
   BATCH_TTL_VERSION,
   lineBytesMin,
@@ -451,9 +451,7 @@ function unanswered({ op, isWrite }: InFlight, code: ErrorCode, message: string)
   if (!isWrite) {
     return fail({ code, ...advised(message, "try again, or use another replica"), definite: true });
   }
-  const check = op === "configure" ? "check the configuration" : "read the key";
-  const advice = `the ${op} may have happened and may still happen: ${check} before trying again`;
-  return fail({ code, ...advised(message, advice) });
+  return fail({ code, ...advised(message, unknownOutcomeAdvice(op)) });
 }
 
 function channelOver(socket: Socket): LineChannel {

@@ -60,6 +60,16 @@ export function isDefinite(failure: Failure): boolean {
   return failure.definite ?? ERRORS[failure.code].definite;
 }
 
+/**
+ * The advice after a write whose outcome is unknown. It must not suggest a read: the write can arrive after the
+ * read, and after a second attempt. It must not suggest resending a request with `once` either, because the library
+ * passes the message on to its caller, whose next call is a new write.
+ */
+export function unknownOutcomeAdvice(write: string): string {
+  return `the ${write} may have happened and may still happen, even if a read misses it: ` +
+    "repeat it only if it can safely happen twice";
+}
+
 /** Adapts a failure for a request with a binary value: `too_large` gets a note on the base64 overhead. */
 export function binaryFailure(failure: Failure): Failure {
   if (failure.code !== "too_large") return failure;

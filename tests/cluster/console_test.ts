@@ -175,13 +175,13 @@ consoleTest(
     await terminal.shows("put 7 y\n");
     await terminal.type(KEYS.ctrlC);
     await terminal.shows(
-      "stopped waiting; the put may have been applied, or may still be applied: get the key to check",
+      "stopped waiting; the put may have happened and may still happen, even if a read misses it",
     );
     await terminal.shows("r1> ");
     await terminal.enter("put 7 z");
     await terminal.shows(/timeout: no answer from r1/);
     await terminal.shows(
-      "r1 does not answer: switched to r2; the put may have been applied, so it was not repeated: get the key to check",
+      "r1 does not answer: switched to r2; the put may have been applied, so it was not repeated",
     );
     await terminal.shows("main QUORUM r2> ");
     await terminal.enter("get 7");

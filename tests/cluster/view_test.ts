@@ -71,7 +71,7 @@ Deno.test("With four members and K = 3, three have copies, and a value written t
       assertEquals(status, 504);
       assertMatch(
         json.msg,
-        /the put was forwarded to .* may still happen: read the key/,
+        /the put was forwarded to .* may still happen, even if a read misses it/,
       );
     }
     await eventually(async () => (await ask(first, "GET", "/peers/healthcheck")).status === 503, {

@@ -2,6 +2,7 @@
 import { silenceMs } from "../../client/ask.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { unknownOutcomeAdvice } from "../../protocol/failure.ts";
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
 import { parseLevel } from "../../protocol/level.ts";
 import type { Request } from "../../protocol/request.ts";
@@ -176,7 +177,7 @@ export class Session {
     }
     this.#switchTo(next.id);
     const advice = lost?.code === EXIT_UNKNOWN && lost.verb.isWrite
-      ? `; the ${lost.verb.name} may have been applied, so it was not repeated: get the key to check`
+      ? `; the ${lost.verb.name} may have been applied, so it was not repeated`
       : "";
     return `${gone}: switched to ${next.id}${advice}`;
   }
@@ -280,9 +281,7 @@ function unlessAborted(
 }
 
 function interrupted(verb: Verb, output: Output): number {
-  const advice = verb.isWrite
-    ? `; the ${verb.name} may have been applied, or may still be applied: get the key to check`
-    : "";
+  const advice = verb.isWrite ? `; ${unknownOutcomeAdvice(verb.name)}` : "";
   output.note(`${output.paintErr.yellow("stopped waiting")}${advice}`);
   output.silence();
   return EXIT_STOPPED;

@@ -331,8 +331,9 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Adds `by` to the integer stored at a key, and resolves to the sum. The increment is applied at most once,
-   * even if the client retries. Needs a strong keyspace. Throws `RangeError` if the increment was applied, but
-   * its sum is not a safe integer; `batch` and `transaction` return any sum, as text.
+   * even if the client retries. Calling again after an error that is not `definite` may count twice. Needs a
+   * strong keyspace. Throws `RangeError` if the increment was applied, but its sum is not a safe integer;
+   * `batch` and `transaction` return any sum, as text.
    */
   async increment(key: WireKey, by = 1, options: IncrementOptions = NO_OPTIONS): Promise<number> {
     const sum = await this.#increment(key, by, this.#checked("increment", options));

@@ -10,7 +10,7 @@ export class QuartetError extends Error {
   readonly code: ErrorCode;
   /**
    * `true`: the call had no effect and never will. `false`: if the call was a write, the write may have
-   * happened, or may still happen.
+   * happened, or may still happen, even if a read misses it. Calling again is a new write.
    */
   readonly definite: boolean;
   /** Details, such as `live` and `required`, or the `version` that caused a conflict. */

@@ -25,7 +25,8 @@ const DESCRIPTIONS: Readonly<Record<number, string>> = {
   501: "the method or the `Transfer-Encoding` is unknown",
   503:
     "rejected; nothing happened, unless `definite` is false. `unavailable`: too few replicas are live for the level, or this replica is not ready or is stopping. `no_leader`: the strong keyspace has no leader; if `Retry-After` is set, a leader is expected soon. `overloaded`: the replica has reached a limit. `clock_skew`: its clock is too far ahead, or it has heard too few clocks to set a TTL",
-  504: "`timeout`: too few replicas answered in time. A write may have happened, or may still happen",
+  504:
+    "`timeout`: too few replicas answered in time. A write may have happened, or may still happen, even if a read misses it",
   507:
     "rejected; nothing was written, unless `definite` is false. `disk_full`, `memory_full`: the replica has no room for the value",
 };

@@ -4,7 +4,7 @@ import { counted } from "../../base/counted.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
-import type { Failure } from "../../protocol/failure.ts";
+import { type Failure, unknownOutcomeAdvice } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
 import { rebuild, SHOW_STATUS, startedBy } from "../../protocol/remedy.ts";
@@ -417,7 +417,7 @@ export function writeTimeout(selfId: ReplicaId, outcome: {
     code: "timeout",
     ...advised(
       `${shortfallText(selfId, outcome)}; ${why}`,
-      "the write may have happened and may still happen: read the key before trying again",
+      unknownOutcomeAdvice("write"),
     ),
     required,
     acked,
@@ -504,9 +504,7 @@ export function forwardTimeout(
     code: "timeout",
     ...advised(
       `the ${op} was forwarded to ${asked.join(", then to ")}, which ${why}`,
-      op === "get"
-        ? "try again"
-        : `the ${op} may have happened and may still happen: read the key before trying again`,
+      op === "get" ? "try again" : unknownOutcomeAdvice(op),
     ),
     coordinator,
     ...(op === "get" ? { definite: true } : {}),
@@ -638,9 +636,7 @@ export function strongTimeout(leader: ReplicaId, request: Request, why: string):
     code: "timeout",
     ...advised(
       `${leader}, which was handling the ${op}, ${why}`,
-      isWrite(request)
-        ? `the ${op} may have happened and may still happen: read the key before trying again`
-        : "try again",
+      isWrite(request) ? unknownOutcomeAdvice(op) : "try again",
     ),
     coordinator: leader,
     ...(isWrite(request) ? {} : { definite: true }),

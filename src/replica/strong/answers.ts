@@ -64,8 +64,7 @@ export function writeAnswer(
       const expect = "expect" in request ? request.expect : undefined;
       return fail({
         code: "conflict",
-        message: `key ${JSON.stringify(key)} ${conflictText(expect, outcome.stamp)}; nothing was written; ` +
-          "read the key and try again",
+        message: `key ${JSON.stringify(key)} ${conflictText(expect, outcome.stamp)}; nothing was written`,
         coordinator: selfId,
         version: nameOf(outcome),
         session: sessionAfter(asked, Math.max(greatestOf(asked.causal), outcome.stamp ?? 0) + 1, place.index),
@@ -74,8 +73,9 @@ export function writeAnswer(
     default:
       return fail({
         code: "session_expired",
-        message: "the client is not registered, or the outcome of this write is no longer stored: " +
-          "register with a new name, read the key, and repeat the write if needed",
+        message: "the client is not registered, or the outcome of this write is no longer stored; " +
+          "an earlier attempt may have happened: register with a new name, and repeat the write only if it can " +
+          "safely happen twice",
         coordinator: selfId,
       });
   }

@@ -171,7 +171,7 @@ Deno.test("H15: a sent write that cannot reach its level fails at once with an u
   assertEquals(stage.outcome(put), "timeout indefinite acked=r1", "it does not wait for the deadline");
   const { message, required, coordinator } = stage.failure(put);
   assertEquals([required, coordinator], [3, "r1"]);
-  assertStringIncludes(message, "read the key before trying again");
+  assertStringIncludes(message, "repeat it only if it can safely happen twice");
   assertEquals(stage.values(7), ["x"], "the local copy has it");
 });
 

@@ -29,8 +29,9 @@ expects that the key does not exist.
 
 A NEW of - is read from stdin, as with put. EXPECTED is never read from stdin.
 
-Needs a keyspace with mode = "strong". After a timeout the write may or may not have been applied: get the key to find
-out.
+Needs a keyspace with mode = "strong". After a timeout (exit code 6) the write may have happened, and may still happen,
+even if a get misses it. With --version you can run the same command again: at most one attempt writes. Exit code 3 then
+leaves the outcome unknown, because the first attempt may be what has changed the key.
 
 EXAMPLES
   quartet client cas account 100 90 --keyspace ledger

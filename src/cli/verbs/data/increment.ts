@@ -18,7 +18,10 @@ If the key holds anything else, or the result would not fit into 64 bits, nothin
 
 Needs a keyspace with mode = "strong". If the answer is lost, the command repeats the increment, which still counts only
 once. Nothing is repeated in a console, in a script or with --trace.
-After a timeout the counter may or may not have changed: get the key to find out.
+
+After a timeout (exit code 6) the increment may have happened, and may still happen, even if a get misses it. Running the
+command again is a new increment, so it may count twice. "Handle failures" in quartet help applications shows a
+transaction that is safe to repeat.
 
 EXAMPLES
   quartet client increment visits --keyspace ledger

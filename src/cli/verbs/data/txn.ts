@@ -46,7 +46,10 @@ writes each key at most once.
 
 Needs a keyspace with mode = "strong". If the answer is lost, the command repeats the transaction, which still happens only
 once. Nothing is repeated in a console, in a script or with --trace.
-After a timeout the transaction may have been applied, or may still be applied, but only as a whole.
+
+After a timeout (exit code 6) the transaction may have happened, and may still happen, but only as a whole. Running the
+command again is a new transaction. That is safe if its own writes make its condition false for good, as with
+"if KEY version STAMP" and a write of that key.
 
 EXAMPLES
   quartet client txn transfer.txt --keyspace ledger
