@@ -4,6 +4,8 @@
  * @module
  */
 import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { runArguments } from "../../src/cli/local/program.ts";
@@ -12,13 +14,20 @@ import { findDeno, missingDeno } from "./find_deno.ts";
 /** The exit code if the program cannot be started, as in shells. */
 const EXIT_MISSING = 127;
 
+/** What users type to run this command; undefined if it has no short name, so that the program prints its path. */
+function typedCommand(): string | undefined {
+  // npx and npm's scripts put the command into the PATH of this process, but not into that of the user's shell.
+  if (process.env.npm_command) return "npx quartet";
+  const folders = (process.env.PATH ?? "").split(delimiter);
+  if (folders.some((folder) => existsSync(join(folder, "quartet")))) return "quartet";
+  return existsSync("node_modules/.bin/quartet") ? "npx quartet" : undefined;
+}
+
 const main = fileURLToPath(new URL("../main.js", import.meta.url));
 const args = [...runArguments(main), ...process.argv.slice(2)];
 // The program uses `QUARTET_COMMAND` as its own name when suggesting commands to the user.
-const env = {
-  ...process.env,
-  QUARTET_COMMAND: process.env.npm_command === "exec" ? "npx quartet" : "quartet",
-};
+const typed = typedCommand();
+const env = typed === undefined ? process.env : { ...process.env, QUARTET_COMMAND: typed };
 const child = spawn(findDeno(), args, { stdio: "inherit", env });
 child.on("error", (error) => {
   process.stderr.write(`${missingDeno(error)}\n`);

@@ -11,7 +11,7 @@ import {
   placeText,
   withAuthority,
 } from "../../config/cluster.ts";
-import { runningExecutable, typedProgram } from "../local/program.ts";
+import { runningExecutable, typedDeno, typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
@@ -324,7 +324,7 @@ async function startAdvice(
   // `deno task` works only in the source repository. An installed command usually runs in another directory.
   const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
   const command = hasTasks && path !== LOCAL_FILE
-    ? "deno task cluster -d"
+    ? `${typedDeno()} task cluster -d`
     : `${typedProgram()} replica --local ${members.length}`;
   if (local !== undefined) return `${secrets}${command}${local.words} starts it`;
   const unless = "unless its replicas have run with --data: then start each as before";

@@ -19,7 +19,7 @@ import { CLUSTER_VERBS, clusterCommand } from "./cluster_command.ts";
 import { type ClusterSetup, createDirectory } from "./data_directory.ts";
 import { LOCAL_FLAGS, localPage, REPLICAS_DEFAULT } from "./help.ts";
 import { attempt } from "../../base/attempt.ts";
-import { type Program, typedPath } from "./program.ts";
+import { type Program, typedDeno, typedPath } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
 import { privateSecretFile } from "./next_steps.ts";
 import { smallDiskSetting } from "./room.ts";
@@ -128,7 +128,7 @@ function checkFlags(flags: Arguments["flags"]): void {
       throw new UsageError(`--data ${value}: this is a file, not a directory`);
     }
     if (flag === "binary" && !isFile(value)) {
-      throw new UsageError(`--binary ${value}: no such file; make it with deno task compile`);
+      throw new UsageError(`--binary ${value}: no such file; make it with ${typedDeno()} task compile`);
     }
   }
 }

@@ -56,8 +56,21 @@ export function runningExecutable(): string | undefined {
 
 /** The command that users type to run `deno`. */
 export function typedDeno(): string {
-  // Why: a user who started this program with npx may have no `deno` in PATH.
-  return Deno.env.get("npm_command") === "exec" ? `npx -y deno@${Deno.version.deno}` : "deno";
+  // npx puts `deno` into the PATH of this process, but not into that of the user's shell.
+  if (Deno.env.get("npm_command") === "exec") return `npx -y deno@${Deno.version.deno}`;
+  return Deno.build.standalone || isDenoInPath() ? "deno" : shellWord(Deno.execPath());
+}
+
+/**
+ * Whether `deno` in PATH is the running Deno, or a launcher such as npm and version managers install. Another
+ * binary may be a Deno that is too old.
+ */
+function isDenoInPath(): boolean {
+  const found = fileInPath("deno") ?? fileInPath("deno.exe");
+  if (found === undefined) return false;
+  return attempt(() =>
+    found === Deno.realPathSync(Deno.execPath()) || Deno.statSync(found).size <= SCRIPT_BYTES_MAX
+  ) === true;
 }
 
 /** The command that users type to run this program in the current directory. */
@@ -89,7 +102,7 @@ function fileInPath(name: string): string | undefined {
 }
 
 /**
- * Maximum size of the short shell script that `deno install` writes. A larger file is a different program.
+ * Maximum size of a script that only launches a program, such as the one that `deno install` writes.
  */
 const SCRIPT_BYTES_MAX = 10_000;
 

@@ -3,6 +3,7 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../../scripts/repository.ts";
 import { programOf } from "../../../src/cli/local/program.ts";
+import { shellWord } from "../../../src/cli/text/shell.ts";
 import { LocalCluster } from "../../harness/processes.ts";
 
 Deno.test("The bundle of the npm package ignores the configuration of the user's project", () => {
@@ -24,4 +25,33 @@ Deno.test("After deno install, messages name the installed command", async () =>
   assertMatch(await run(quartet, "client", "get", "7"), / quartet replica --local 2 starts it, unless /);
   await Deno.remove(cluster.config);
   assertStringIncludes(await run(quartet, "client", "init"), "\n  quartet client put 7 hello ");
+});
+
+Deno.test("Messages name Deno in a way that works in the user's shell", async () => {
+  await using cluster = await LocalCluster.create({ replicas: 2 });
+  const folderWith = (name: string, make: (deno: string) => void): string => {
+    const folder = join(cluster.directory, name);
+    Deno.mkdirSync(folder);
+    make(join(folder, "deno"));
+    return folder;
+  };
+  const empty = folderWith("empty", () => {});
+  const linked = folderWith("linked", (deno) => Deno.symlinkSync(Deno.execPath(), deno));
+  const launcher = folderWith("launcher", (deno) => Deno.writeTextFileSync(deno, "#!/bin/sh\n"));
+  const other = folderWith("other", (deno) => Deno.writeFileSync(deno, new Uint8Array(100_000)));
+  const fullPath = shellWord(Deno.execPath());
+  const cases = [
+    { PATH: empty, cwd: cluster.directory, command: `${fullPath} run -A ` },
+    { PATH: empty, command: `${fullPath} task cluster -d` },
+    { PATH: other, command: `${fullPath} task cluster -d` },
+    { PATH: linked, command: "deno task cluster -d" },
+    { PATH: launcher, command: "deno task cluster -d" },
+    { PATH: linked, npm_command: "exec", command: `npx -y deno@${Deno.version.deno} task cluster -d` },
+  ];
+  const args = ["run", "-A", join(ROOT, "main.ts"), "client", "--config", cluster.config, "get", "7"];
+  for (const { PATH, npm_command = "", cwd = ROOT, command } of cases) {
+    const env = { NO_COLOR: "1", PATH, npm_command };
+    const { stderr } = await new Deno.Command(Deno.execPath(), { args, cwd, env }).output();
+    assertStringIncludes(new TextDecoder().decode(stderr), `is the cluster running? ${command}`);
+  }
 });
