@@ -42,7 +42,7 @@ browserTest("The manual can be searched and read, on a phone too, and loads noth
 
     await page.setViewportSize(PHONE);
     const verb = page.locator(".pages").getByText("keyspace", { exact: true });
-    assert(!await verb.isVisible());
+    await verb.waitFor({ state: "hidden" });
     await page.getByText("All pages").click();
     await verb.click();
     await page.getByRole("heading", { name: "quartet client keyspace" }).waitFor();

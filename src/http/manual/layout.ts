@@ -10,9 +10,21 @@ import style from "./manual.css" with { type: "text" };
 /** A longer query is cut. */
 export const QUERY_CHARS_MAX = 200;
 
-/** Keeps the current page in sight in the list, and marks the heading that is being read. All else needs no script. */
+/**
+ * Unfolds the lists that stand at the side, keeps the current page in sight there, and marks the heading that is
+ * being read. All else works without a script.
+ */
 const SCRIPT = `
 "use strict";
+for (const list of document.querySelectorAll(".pages, .headings")) {
+  let wasAtSide = false;
+  const unfold = () => {
+    const isAtSide = getComputedStyle(list).position === "sticky";
+    if (isAtSide !== wasAtSide) list.firstElementChild.open = wasAtSide = isAtSide;
+  };
+  addEventListener("resize", unfold);
+  unfold();
+}
 const pages = document.querySelector(".pages");
 pages.scrollTop = (pages.querySelector("[aria-current]")?.offsetTop ?? 0) - pages.clientHeight * 0.8;
 const links = [...document.querySelectorAll(".headings a")];

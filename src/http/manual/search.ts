@@ -30,7 +30,7 @@ const SPECIAL_WEIGHT = 0.7;
 export interface Hit {
   readonly page: BookPage;
   readonly section: Section;
-  /** The passage that matches best. */
+  /** The passage that matches best, or the first one if the heading has all terms. */
   readonly passage: string;
   /** The terms of the manual that have matched. */
   readonly terms: ReadonlySet<string>;
@@ -91,7 +91,10 @@ export class ManualSearch {
     const sections = Map.groupBy(found.values(), ({ passage }) => passage.section);
     const ranked = [...sections.values()].map((own) => rank(own, wanted));
     return ranked.sort((one, other) => other.score - one.score).slice(0, HITS_MAX)
-      .map(({ best: { page, section, text } }) => ({ page, section, passage: text, terms }));
+      .map(({ best: { page, section, text } }) => {
+        const isAnswer = new Set(wanted).isSubsetOf(new Set(termsOf(section.heading)));
+        return { page, section, passage: isAnswer ? section.passages[0] ?? text : text, terms };
+      });
   }
 
   #add(page: BookPage, section: Section): void {
