@@ -90,6 +90,12 @@ Deno.test("The search answers whole questions among its first results", async ()
     ["How do I delete a keyspace, and can I undo that?", /keyspace/],
     ["What does exit code 6 mean?", /#.*exit-code/],
     ["How do I back up my data?", /^backup/],
+    ["What is a tombstone?", /^glossary#eventual/],
+    ["What is a term?", /^glossary#strong/],
+    ["What does no_leader mean?", /^troubleshooting#what-no_leader/],
+    ["How do I stop the cluster?", /^operation#stop/],
+    ["How do I change the number of copies?", /^operation#change-the-number/],
+    ["Can I lose data at ONE?", /^guarantees#can-i-lose/],
     ["linearisable", /lineariz/],
   ];
   for (const [question, answer] of questions) {

@@ -6,7 +6,7 @@
 import MiniSearch, { type SearchResult } from "minisearch";
 import { type Section, sectionsOf } from "../pages/markdown.ts";
 import type { BookPage } from "./book.ts";
-import { synonymsOf, termsOf } from "./terms.ts";
+import { namesOf, synonymsOf, termsOf } from "./terms.ts";
 
 /** Further terms are ignored. Why: anybody may search, and the replica does nothing else meanwhile. */
 const TERMS_MAX = 12;
@@ -21,6 +21,9 @@ const SYNONYM_WEIGHT = 0.6;
 
 /** The gain for each two terms that stand side by side, in the query and in the passage or its heading. */
 const PAIR_GAIN = 0.3;
+
+/** How much more a passage counts if it defines what the query asks for, or has its name, such as `no_leader`. */
+const EXACT_WEIGHT = 3;
 
 /** These pages are long and mention everything, but are seldom the place to begin. */
 const SPECIAL_PAGES = ["protocol", "reference", "http_reference", "upgrade"];
@@ -78,6 +81,7 @@ export class ManualSearch {
   /** The best sections for a query, the best first. */
   find(query: string): Hit[] {
     const wanted = [...new Set(termsOf(query))].slice(0, TERMS_MAX);
+    const names = namesOf(query).slice(0, TERMS_MAX);
     const terms = new Set<string>();
     const found = new Map<number, Scored>();
     for (const [at, term] of wanted.entries()) {
@@ -89,7 +93,7 @@ export class ManualSearch {
       }
     }
     const sections = Map.groupBy(found.values(), ({ passage }) => passage.section);
-    const ranked = [...sections.values()].map((own) => rank(own, wanted));
+    const ranked = [...sections.values()].map((own) => rank(own, wanted, names));
     return ranked.sort((one, other) => other.score - one.score).slice(0, HITS_MAX)
       .map(({ best: { page, section, text } }) => {
         const isAnswer = new Set(wanted).isSubsetOf(new Set(termsOf(section.heading)));
@@ -119,15 +123,29 @@ export class ManualSearch {
 }
 
 /** Scores a section, given its passages that match, and finds the best of them. */
-function rank(passages: readonly Scored[], wanted: readonly string[]): { best: Passage; score: number } {
+function rank(
+  passages: readonly Scored[],
+  wanted: readonly string[],
+  names: readonly string[],
+): { best: Passage; score: number } {
   const pairs = wanted.slice(1).map((term, at) => ` ${wanted[at]} ${term} `);
-  const own = passages.map(({ passage, scores }) =>
-    total(scores) * (1 + PAIR_GAIN * pairs.filter((pair) => passage.sequence.includes(pair)).length)
-  );
+  const weightOf = (passage: Passage): number =>
+    defines(passage, wanted) || names.some((name) => passage.text.includes(name)) ? EXACT_WEIGHT : 1;
+  const own = passages.map(({ passage, scores }) => {
+    const gain = PAIR_GAIN * pairs.filter((pair) => passage.sequence.includes(pair)).length;
+    return total(scores) * (1 + gain) * weightOf(passage);
+  });
   const top = Math.max(...own);
   const best = passages[own.indexOf(top)]!.passage;
   const together = total(wanted.map((_, at) => Math.max(...passages.map(({ scores }) => scores[at]!))));
-  return { best, score: (top + together) * (SPECIAL_PAGES.includes(best.page.name) ? SPECIAL_WEIGHT : 1) };
+  const score = top + together * weightOf(best);
+  return { best, score: score * (SPECIAL_PAGES.includes(best.page.name) ? SPECIAL_WEIGHT : 1) };
+}
+
+/** Whether a passage is the glossary's row for exactly these terms. A row reads "replica, member – one server …". */
+function defines({ page, text }: Passage, wanted: readonly string[]): boolean {
+  if (page.name !== "glossary") return false;
+  return text.split(" – ")[0]!.split(",").some((word) => termsOf(word).join(" ") === wanted.join(" "));
 }
 
 /** The sum of the scores, which falls steeply with each term that is missing. */

@@ -47,6 +47,11 @@ export function termsOf(text: string): string[] {
   return (text.match(WORD) ?? []).flatMap((word) => termOf(word) ?? []);
 }
 
+/** The names such as `no_leader` in a text. */
+export function namesOf(text: string): string[] {
+  return text.toLowerCase().split(/\W+/).filter((word) => /[a-z]_[a-z]/.test(word));
+}
+
 export function synonymsOf(term: string): string[] {
   return SYNONYMS.find((group) => group.includes(term))?.filter((other) => other !== term) ?? [];
 }
