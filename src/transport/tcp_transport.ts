@@ -406,6 +406,7 @@ export class TcpTransport {
       get lineBytesMax() {
         return options().config.settings.lineBytesMax;
       },
+      denoVersion: Deno.version.deno,
       turns: this.turns,
       get faults() {
         return options().faults;

@@ -33,6 +33,7 @@ import {
 import type { AnswerTurns, Expected } from "./answer_turns.ts";
 import { LineChannel, type Socket } from "./line_channel.ts";
 import { isSilent, type LineFaults } from "./obstruction.ts";
+import { closeCancelsWrite } from "./pending_write.ts";
 import { CHANGED, isTooMuch, NOW_ENCRYPTED, OVERLOADED, PLAIN, STOPPING } from "./refusals.ts";
 import { RequestQueue, type Share } from "./request_queue.ts";
 
@@ -42,6 +43,8 @@ export interface InboundContext {
   /** The identity of the cluster, once it has one. */
   readonly identity?: string | undefined;
   readonly lineBytesMax: number;
+  /** Decides how a stalled client is dropped: see `pending_write.ts`. */
+  readonly denoVersion: string;
   /** Whether the replica is stopping and accepts no more requests. */
   readonly isDraining: boolean;
   /** Injected faults, if the configuration allows them. */
@@ -136,7 +139,7 @@ export class InboundConnection {
       lineBytesMax: context.lineBytesMax,
       readBytesMax: READ_BYTES_MAX,
       outputTurns: context.turns.output,
-      unblocksSender: true,
+      unblocksSender: !closeCancelsWrite(context.denoVersion),
       onChange: () => {
         if (this.#channel.isClosed) this.#requests.clear();
         this.#account();

@@ -29,8 +29,8 @@ export interface ChannelOptions {
   /** Schedules large writes fairly among connections. If absent, writes never wait for other connections. */
   readonly outputTurns?: OutputTurns;
   /**
-   * Whether input is discarded after `close` for as long as a write is pending. Why: Deno cannot cancel a write,
-   * which keeps the socket open. A client that reads only after it has sent everything would wait forever.
+   * Whether input is discarded after `close` for as long as a write is pending. Set it only if the socket
+   * cannot cancel a write, because a silent client then keeps the socket open: see `pending_write.ts`.
    */
   readonly unblocksSender?: boolean;
   /** Called when output was written, when an injected fault held or dropped output, or on close. */

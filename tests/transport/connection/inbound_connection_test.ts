@@ -108,6 +108,7 @@ class Surroundings {
     return {
       self: secret === undefined ? self : { ...self, hmac: hmacOf(secret) },
       lineBytesMax: 70_000,
+      denoVersion: "2.8.3",
       isDraining: false,
       requiresTls: false,
       admitToken: () => ({ ok: false, failure: { code: "unauthorized", message: "no tokens" } }),
@@ -143,6 +144,62 @@ Deno.test("A client that reads nothing for thirty seconds is disconnected, and n
   assert(connection.isLingering);
   await running;
 });
+
+/** A socket whose client reads nothing, so that the first write stays pending. */
+class StalledSocket extends MemorySocket {
+  readonly #cancelsWrite: boolean;
+  readonly #cancelled = Promise.withResolvers<never>();
+
+  constructor({ cancelsWrite }: { readonly cancelsWrite: boolean }) {
+    super("", 0);
+    this.#cancelsWrite = cancelsWrite;
+  }
+
+  override read(buffer: Uint8Array): Promise<number | null> {
+    if (this.isClosed) return Promise.reject(new Deno.errors.BadResource());
+    return Promise.race([super.read(buffer), this.#cancelled.promise]);
+  }
+
+  override write(): Promise<number> {
+    return this.#cancelled.promise;
+  }
+
+  override close(): void {
+    super.close();
+    if (this.#cancelsWrite) this.#cancelled.reject(new Deno.errors.Interrupted());
+  }
+}
+
+/** Lets the client stall for thirty seconds. */
+async function dropStalled(socket: StalledSocket, denoVersion: string): Promise<InboundConnection> {
+  const connection = new InboundConnection(socket, { ...new Surroundings().context(), denoVersion });
+  const running = connection.run();
+  connection.sweep(0);
+  connection.sweep(30_000);
+  await running;
+  await settled();
+  return connection;
+}
+
+for (const version of ["2.9.6", "2.9.10", "2.10.0+1a2b3c4", "3.0.0-rc.1"]) {
+  Deno.test(`On Deno ${version}, the socket of a stalled client is freed when the client is dropped`, async () => {
+    const connection = await dropStalled(new StalledSocket({ cancelsWrite: true }), version);
+    assert(!connection.isLingering);
+  });
+}
+
+for (const version of ["2.8.3", "2.9.0"]) {
+  Deno.test(`On Deno ${version}, a dropped client can continue its pipeline after a long pause`, async () => {
+    const socket = new StalledSocket({ cancelsWrite: false });
+    const connection = await dropStalled(socket, version);
+    connection.sweep(3_600_000);
+    for (let id = 0; id < 3; id++) {
+      socket.feed(`{"id":${id},"op":"get","key":1}\n`);
+      await settled();
+    }
+    assertEquals(socket.unreadCount, 0);
+  });
+}
 
 Deno.test("A connection that is closed during a write still counts, because the write keeps its socket open", async () => {
   const socket = new MemorySocket("not JSON\n", 0);

@@ -1,0 +1,22 @@
+/**
+ * What `close` does to a socket whose write is pending, because the other side reads nothing.
+ *
+ * Deno 2.9.6 cancels the write and frees the socket (denoland/deno#36369). Deno 2.8.3 keeps the socket open, but no
+ * longer lets us read from it. A client that sends a long pipeline before it reads would then hang in its send. So
+ * on that Deno, a dropped client's input is discarded, and `close` waits until the write has ended.
+ *
+ * No rule fits both versions. `close` cannot be tried out, because it cannot be undone. Closing after some silence
+ * fails too: a client that only pauses in its pipeline looks like a frozen one, and would hang when it continues.
+ * @module
+ */
+
+/** The oldest Deno on which `close` was seen to cancel a write. */
+const CANCELS_SINCE = { major: 2, minor: 9, patch: 6 };
+
+/** Whether `close` frees a socket even while a write is pending. */
+export function closeCancelsWrite(denoVersion: string): boolean {
+  const [major = 0, minor = 0, patch = 0] = denoVersion.split(".").map((part) => parseInt(part));
+  if (major !== CANCELS_SINCE.major) return major > CANCELS_SINCE.major;
+  if (minor !== CANCELS_SINCE.minor) return minor > CANCELS_SINCE.minor;
+  return patch >= CANCELS_SINCE.patch;
+}
