@@ -25,8 +25,10 @@ export interface KeyvStoreOptions {
   readonly prefix?: string;
   /**
    * Under Keyv 6, a key such as `User::1` looks like a key of the namespace `User`. If true, `clear` and the iterator
-   * of an instance without a namespace cover all such keys, so give its store a `prefix` of its own. Otherwise they
-   * may skip them. If the option is not set, the first `clear` that leaves keys warns.
+   * of an instance without a namespace cover all such keys, so give its store a `prefix` of its own. If false,
+   * they skip every key with `::` after its first character, even one that this instance has set, and also under
+   * Keyv 4 and 5. If the option is not set, the store guesses from the keys that it has seen, and the first `clear`
+   * that leaves keys warns.
    */
   readonly noNamespaceAffectsAll?: boolean | undefined;
 }
@@ -46,19 +48,20 @@ export class KeyvStore {
   readonly #checkKeyspace: () => void;
   readonly #listeners: ((error: unknown) => void)[] = [];
   #namespace: string | undefined;
-  readonly #keyv6 = new KeyvOwnership();
+  readonly #keyv6: KeyvOwnership;
   /** Each instance of Keyv 5 adds a listener, and then sets its namespace. */
   #hasNewListener = false;
   #isShared = false;
-  readonly #affectsAll: boolean;
+  readonly #affectsAll: boolean | undefined;
   #shouldWarn: boolean;
 
   constructor(options: KeyvStoreOptions) {
     const { client, prefix = "keyv/", noNamespaceAffectsAll } = requireOptions("KeyvStore", options, [
       "noNamespaceAffectsAll",
     ]);
-    this.#affectsAll = noNamespaceAffectsAll === true;
-    this.#shouldWarn = typeof noNamespaceAffectsAll !== "boolean";
+    this.#affectsAll = typeof noNamespaceAffectsAll === "boolean" ? noNamespaceAffectsAll : undefined;
+    this.#shouldWarn = this.#affectsAll === undefined;
+    this.#keyv6 = new KeyvOwnership({ mayGuess: this.#affectsAll !== false });
     this.#client = client;
     this.#prefix = prefix;
     this.#checkKeyspace = keyspaceCheck("KeyvStore", { client, prefix });
@@ -125,7 +128,7 @@ export class KeyvStore {
   async clear(): Promise<void> {
     if (this.#isShared) throw new Error(`nothing was cleared, because ${SHARED}`);
     const folder = this.#folder;
-    if (!this.#keyv6.isInUse || this.#affectsAll) {
+    if (!this.#sparesNamespaces) {
       await this.#client.deletePrefix(folder);
       return;
     }
@@ -150,7 +153,7 @@ export class KeyvStore {
     const folder = this.#folder;
     // The separator is left out, because an application can choose another one. Keyv 6 drops the keys of longer names.
     const prefix = this.#keyv6.isInUse ? namespace ?? "" : "";
-    const isPlain = this.#keyv6.isInUse && prefix === "" && !this.#affectsAll;
+    const isPlain = prefix === "" && this.#sparesNamespaces;
     if (isPlain) this.#keyv6.onCall("");
     for await (const entry of this.#client.scan(folder + prefix)) {
       const key = entry.key.slice(folder.length);
@@ -185,6 +188,12 @@ export class KeyvStore {
 
   #emit(error: unknown): void {
     for (const listener of this.#listeners) listener(error);
+  }
+
+  /** Whether `clear` and the iterator must skip the namespaces of Keyv 6, which lie in the folder without a name. */
+  get #sparesNamespaces(): boolean {
+    if (this.#keyv6.isInUse) return this.#affectsAll !== true;
+    return this.#affectsAll === false && !this.#namespace;
   }
 
   /** The beginning of each key. The namespace of Keyv 4 and 5 is escaped, so that no folder contains another. */

@@ -4,12 +4,20 @@ import type { KvClient, QuartetError } from "../client/library/exports.ts";
 /** The clients whose keyspace has refused a transaction. */
 const eventual = new WeakSet<KvClient>();
 
+/** `KvClient` has a function of this name on its prototype. It returns undefined unless the client is plain. */
+const STEPS_HOOK = Symbol.for("quartet.stepsOfPlainClient");
+
 /** The number of deletes that `deleteMatching` sends at a time. */
 const DELETES_MAX = 256;
 
-/** Runs steps that a `drain` lets end once they have begun. Clients before 0.7.0 have no `drain`. */
+/**
+ * Runs steps that a `drain` lets end once they have begun, if the client is a plain one. Any other object, such as a
+ * wrapper or a mock, gets each call itself.
+ */
 export function asOneCall<T>(client: KvClient, steps: (client: KvClient) => Promise<T>): Promise<T> {
-  return Reflect.get(client, Symbol.for("quartet.asOneCall"))?.call(client, steps) ?? steps(client);
+  // Reading the hook from the client would show it to a proxy, which could bind it to the client inside.
+  const hook = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(client) ?? {}, STEPS_HOOK)?.value;
+  return hook?.(client, steps) ?? steps(client);
 }
 
 /** A put that also replaces siblings. Otherwise each put would add one, until the key refuses all writes. */

@@ -7,6 +7,7 @@ import { KeyvStore } from "../../src/adapters/keyv.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../harness/warnings.ts";
+import { testWithClients } from "./clients.ts";
 import { releasedEntries } from "./released_entries.ts";
 
 const KEYSPACE = {
@@ -30,10 +31,10 @@ function sessionsIn(client: KvClient): (method: string, ...args: unknown[]) => P
       : await promisify(Reflect.get(store, method))(...args);
 }
 
-Deno.test("A request that saves its session after a logout does not bring it back", async () => {
+testWithClients("A request that saves its session after a logout does not bring it back", async (wrap) => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   for (const keyspace of Object.keys(KEYSPACE)) {
-    const call = sessionsIn(await cluster.connect({ keyspace }));
+    const call = sessionsIn(wrap(await cluster.connect({ keyspace })));
     await call("set", "s", { user: "ann" });
     const session = await call("load", "s");
     await call("set", "s", Object.assign(session, { cart: 1 }));
@@ -45,18 +46,23 @@ Deno.test("A request that saves its session after a logout does not bring it bac
   }
 });
 
-Deno.test("A session that touches have kept alive has a cookie that is alive too, or a save would end it", async () => {
-  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const client = await cluster.connect({ keyspace: "ledger" });
-  const call = sessionsIn(client);
-  await client.putJson("session/s", { cookie: { expires: new Date(0) } }, { ttl: "1h" });
-  const { version } = (await client.entry("session/s"))!;
-  assertEquals(await call("get", "s"), { cookie: { expires: new Date(version.expires_ms!).toISOString() } });
-});
+testWithClients(
+  "A session that touches have kept alive has a cookie that is alive too, or a save would end it",
+  async (wrap) => {
+    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+    const client = wrap(await cluster.connect({ keyspace: "ledger" }));
+    const call = sessionsIn(client);
+    await client.putJson("session/s", { cookie: { expires: new Date(0) } }, { ttl: "1h" });
+    const { version } = (await client.entry("session/s"))!;
+    assertEquals(await call("get", "s"), {
+      cookie: { expires: new Date(version.expires_ms!).toISOString() },
+    });
+  },
+);
 
-Deno.test("The stores leave no siblings, which would fill a key and stop its renewal", async () => {
+testWithClients("The stores leave no siblings, which would fill a key and stop its renewal", async (wrap) => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const client = await cluster.connect({ keyspace: "carts" });
+  const client = wrap(await cluster.connect({ keyspace: "carts" }));
   const call = sessionsIn(client);
   for (const value of ["1", "2"]) {
     await new KeyvStore({ client }).set("k", value, 5000);
@@ -73,27 +79,30 @@ Deno.test("The stores leave no siblings, which would fill a key and stop its ren
   ]);
 });
 
-Deno.test("A store that two instances of Keyv 5 share does not clear the keys of both", async () => {
-  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const store = new KeyvStore({ client: await cluster.connect({ keyspace: "ledger" }) });
-  store.on().namespace = "keyv";
-  store.namespace = "renamed";
-  await store.clear();
-  store.on().namespace = "second";
-  await store.set("second:k", "v");
-  await assertRejects(() => store.clear(), Error, "its own KeyvStore");
-  assertEquals(await store.get("second:k"), "v");
-});
+testWithClients(
+  "A store that two instances of Keyv 5 share does not clear the keys of both",
+  async (wrap) => {
+    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+    const store = new KeyvStore({ client: wrap(await cluster.connect({ keyspace: "ledger" })) });
+    store.on().namespace = "keyv";
+    store.namespace = "renamed";
+    await store.clear();
+    store.on().namespace = "second";
+    await store.set("second:k", "v");
+    await assertRejects(() => store.clear(), Error, "its own KeyvStore");
+    assertEquals(await store.get("second:k"), "v");
+  },
+);
 
-Deno.test("The sessions and hits that 0.5.0 stored are read", async () => {
+testWithClients("The sessions and hits that 0.5.0 stored are read", async (wrap) => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const client = await cluster.connect({ keyspace: "ledger" });
+  const client = wrap(await cluster.connect({ keyspace: "ledger" }));
   await client.batch(releasedEntries().map((entry) => ({ op: "put", ...entry })));
   assertEquals(Reflect.get(await sessionsIn(client)("get", "s1"), "user"), "ann");
   assertEquals((await new RateLimitStore({ client }).increment("ann")).totalHits, 3);
 });
 
-Deno.test("Each store says once if its keyspace cannot serve it", async () => {
+testWithClients("Each store says once if its keyspace cannot serve it", async (wrap) => {
   await using cluster = await SimCluster.start({
     replicas: 1,
     keyspace: { ...KEYSPACE, main: { keys: "byte" } },
@@ -105,7 +114,7 @@ Deno.test("Each store says once if its keyspace cannot serve it", async () => {
     main: [`^KeyvStore ${never}`, `^RateLimitStore ${never}`, `^session store ${never}`],
   };
   for (const [keyspace, patterns] of Object.entries(wanted)) {
-    const client = await cluster.connect({ keyspace });
+    const client = wrap(await cluster.connect({ keyspace }));
     const [cache, limiter, call] = [
       new KeyvStore({ client }),
       new RateLimitStore({ client }),
@@ -122,30 +131,33 @@ Deno.test("Each store says once if its keyspace cannot serve it", async () => {
   }
 });
 
-Deno.test("In an outage, a decrement and a reset warn, a get tells Keyv 5, and the keyspace is checked afterwards", async () => {
-  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const client = await cluster.connect({ keyspace: "ledger" });
-  const call = sessionsIn(client.keyspace("items"));
-  const errors: unknown[] = [];
-  const cache = new KeyvStore({ client }).on("error", (error) => errors.push(error));
-  cache.namespace = "keyv";
-  cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 60_000 });
-  await cluster.advance(100);
-  const warnings = await warningsOf(async () => {
-    assertEquals([await assertRejects(() => cache.get("k"))], errors);
-    await new RateLimitStore({ client }).decrement("ann");
-    // express-rate-limit declares that this returns nothing, so few programs wait for it.
-    new RateLimitStore({ client }).resetKey("ann");
-    await assertRejects(() => call("get", "s"));
-    await cluster.advance(70_000);
-    await call("get", "s");
+testWithClients(
+  "In an outage, a decrement and a reset warn, a get tells Keyv 5, and the keyspace is checked afterwards",
+  async (wrap) => {
+    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+    const client = wrap(await cluster.connect({ keyspace: "ledger" }));
+    const call = sessionsIn(wrap(client.keyspace("items")));
+    const errors: unknown[] = [];
+    const cache = new KeyvStore({ client }).on("error", (error) => errors.push(error));
+    cache.namespace = "keyv";
+    cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 60_000 });
     await cluster.advance(100);
-  });
-  assertMatch(
-    warnings.join("\n"),
-    /^RateLimitStore: a hit may still count: .*\nRateLimitStore: .*reset.*\nsession store: .*$/,
-  );
-});
+    const warnings = await warningsOf(async () => {
+      assertEquals([await assertRejects(() => cache.get("k"))], errors);
+      await new RateLimitStore({ client }).decrement("ann");
+      // express-rate-limit declares that this returns nothing, so few programs wait for it.
+      new RateLimitStore({ client }).resetKey("ann");
+      await assertRejects(() => call("get", "s"));
+      await cluster.advance(70_000);
+      await call("get", "s");
+      await cluster.advance(100);
+    });
+    assertMatch(
+      warnings.join("\n"),
+      /^RateLimitStore: a hit may still count: .*\nRateLimitStore: .*reset.*\nsession store: .*$/,
+    );
+  },
+);
 
 Deno.test("A drain lets the calls of the stores end with all their steps", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
@@ -154,7 +166,7 @@ Deno.test("A drain lets the calls of the stores end with all their steps", async
   const cache = new KeyvStore({ client });
   const cache6 = new KeyvStore({ client, prefix: "six/" });
   void cache6.capabilities;
-  const limiter = new RateLimitStore({ client: client.keyspace("ledger") });
+  const limiter = new RateLimitStore({ client: client.keyspace("ledger").session() });
   await Promise.all([cache.set("a", "1"), cache.set("b", "1"), cache6.set("c", "1"), call("set", "s", {})]);
   for (const value of ["{}", "{ }"]) await client.put("session/t", value);
   await client.keyspace("ledger").put("rate/ann", "0");

@@ -1,28 +1,159 @@
 /** The library takes instances of classes where it takes plain objects. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { QuartetError } from "../../src/client/library/quartet_error.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 
-/** Like an instance with getters and `toJSON`, it has no fields of its own. */
-function instance<const T extends object>(fields: T): T {
-  return Object.create({ ...fields, toJSON: () => fields });
+type Make = (fields: Record<string, unknown>) => unknown;
+
+function start(): Promise<SimCluster> {
+  return SimCluster.start({ replicas: 1, keyspace: { ledger: { keys: "text", mode: "strong" } } });
 }
 
-Deno.test("Conditions, operations and expectations may be instances with getters and toJSON", async () => {
-  await using cluster = await SimCluster.start({
-    replicas: 1,
-    keyspace: { ledger: { keys: "text", mode: "strong" } },
-  });
+function instance(prototype: object | null, own: object = {}): object {
+  return Object.assign(Object.create(prototype), own);
+}
+
+function getters(fields: object, target: object = {}): object {
+  for (const [name, value] of Object.entries(fields)) {
+    Object.defineProperty(target, name, { get: () => value });
+  }
+  return target;
+}
+
+function redacting(fields: object): object {
+  return { toJSON: () => ({ ...fields, value: "[redacted]" }) };
+}
+
+function unavailable(): never {
+  throw new Error("not available");
+}
+
+class Private {
+  readonly #fields: object;
+  constructor(fields: object) {
+    this.#fields = fields;
+  }
+  toJSON(): object {
+    return this.#fields;
+  }
+}
+
+/** Each makes an object that stands for these fields. */
+const KINDS: Record<string, Make> = {
+  "plain": (fields) => ({ ...fields }),
+  "no prototype": (fields) => instance(null, fields),
+  "own fields": (fields) => instance({ describe: unavailable }, fields),
+  "undefined field": (fields) => ({ ...fields, note: undefined }),
+  "getters": (fields) => instance(getters(fields)),
+  "inherited fields": (fields) => instance(fields),
+  "non-enumerable fields": (fields) => getters(fields),
+  "proxy": (fields) => new Proxy({ ...fields }, {}),
+  "proxy without keys": (fields) => new Proxy({}, { get: (_, name) => Reflect.get(fields, name) }),
+  "private fields and toJSON": (fields) => new Private(fields),
+  "getters and toJSON": (fields) => instance(getters(fields, { toJSON: () => fields })),
+  "only an own toJSON": (fields) => ({ toJSON: () => fields }),
+  "other own fields and toJSON": (fields) => instance({ toJSON: () => fields }, { fields }),
+  "extra own field and toJSON": (fields) => instance({ toJSON: () => fields }, { ...fields, note: 1n }),
+  "own field that throws, and toJSON": (fields) =>
+    Object.defineProperty(new Private(fields), "note", { get: unavailable, enumerable: true }),
+  "redacting toJSON": (fields) => instance(redacting(fields), fields),
+  "redacting own toJSON": (fields) => ({ ...fields, ...redacting(fields) }),
+  "getters and redacting toJSON": (fields) => instance(getters(fields, redacting(fields))),
+  "toJSON that gives a text": (fields) => instance({ toJSON: () => "text" }, fields),
+  "toJSON that throws": (fields) => instance({ toJSON: unavailable }, fields),
+  "getters of other kinds": (fields) => instance(getters({ absent: false, exists: true }), fields),
+};
+
+/** `batch` has never taken these. */
+const NOT_FOR_BATCHES: Record<string, Make> = {
+  "own method": (fields) => ({ ...fields, describe: unavailable }),
+  "value with toJSON": (fields) => instance(redacting(fields), { ...fields, value: jsonOf(fields.value) }),
+};
+
+function jsonOf(value: unknown): object {
+  return { toJSON: () => value };
+}
+
+Deno.test("Operations, conditions and expectations may be any object that stands for their fields", async () => {
+  await using cluster = await start();
   const kv = await cluster.connect();
-  await kv.batch([instance({ op: "put", key: "a", value: "1" })]);
-  await kv.transaction({
-    if: [instance({ key: "a", value: "1" })],
-    then: [
-      instance({ op: "put", key: "a", value: "2" }),
-      instance({ op: "put", key: "b", value: "2", ttl: "1s" }),
-    ],
-  });
-  assert(await kv.cas("a", instance({ value: "2" }), "3"));
-  assertEquals([await kv.get("a"), await kv.get("b")], ["3", "2"]);
-  await cluster.advance(2000);
-  assertEquals(await kv.get("b"), undefined);
+  for (const [key, kind] of Object.entries({ ...KINDS, ...NOT_FOR_BATCHES })) {
+    const make = kind as (fields: object) => never;
+    await kv.put(key, "1");
+    const { succeeded } = await kv.transaction({
+      if: [make({ key, value: "1" })],
+      then: [make({ op: "put", key, value: "7", ttl: "1h" })],
+    });
+    const entry = await kv.entry(key);
+    assertEquals([succeeded, entry?.value, "expires_ms" in entry!.version], [true, "7", true], key);
+    assert(await kv.cas(key, make({ value: "7" }), "8"), key);
+    assertEquals(await kv.cas(key, make({ value: "7" }), "9"), undefined, key);
+  }
+});
+
+Deno.test("A batch stores what a transaction stores", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  for (const [key, make] of Object.entries(KINDS)) {
+    for (const how of ["batch", "transaction"]) {
+      const [text, counter] = [`${how}/${key}`, `${how}/${key}/n`];
+      const put = { op: "put", key: text, value: "v", ttl_ms: 60_000 };
+      const then = [put, { op: "increment", key: counter, by: 5 }].map(make) as never[];
+      await (how === "batch" ? kv.batch(then) : kv.transaction({ then }));
+      const entry = await kv.entry(text);
+      const stored = [entry?.value, entry && "expires_ms" in entry.version, await kv.get(counter)];
+      assertEquals(stored, ["v", true, "5"], text);
+    }
+  }
+});
+
+Deno.test("A batch refuses an unknown field rather than store the value that toJSON shows", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const put = { op: "put", key: "k", value: "v" };
+  const [result] = await kv.batch([instance(redacting(put), { ...put, note: 1 }) as never]);
+  assertEquals([result?.error?.code, await kv.get("k")], ["malformed_request", undefined]);
+});
+
+Deno.test("A getter may return null for a field that is not set", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const put = instance(getters({ ttl_ms: null }), { op: "put", key: "k", value: "v" });
+  await kv.transaction({ then: [put as never] });
+  assertEquals(await kv.get("k"), "v");
+});
+
+Deno.test("The transaction itself may be an instance, and its toJSON is ignored", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const kinds = ["no prototype", "getters", "inherited fields", "proxy", "toJSON that throws"];
+  for (const key of kinds) {
+    const lists = { if: [{ key, exists: true }], else: [{ op: "put", key, value: "v" }] };
+    await kv.transaction(KINDS[key]!(lists) as never);
+    assertEquals(await kv.get(key), "v");
+  }
+});
+
+Deno.test("A misspelt field is refused", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const put = { op: "put", key: "k", value: "v" } as const;
+  const kinds = [
+    "plain",
+    "own fields",
+    "private fields and toJSON",
+    "redacting toJSON",
+    "toJSON that gives a text",
+  ];
+  for (const kind of kinds) {
+    const make = KINDS[kind] as (fields: object) => never;
+    const calls = [
+      () => kv.transaction({ then: [make({ ...put, tll: "1s" })] }),
+      () => kv.transaction({ if: [make({ key: "k", absent: true, tll: 1 })], then: [put] }),
+      () => kv.cas("k", make({ tll: true }), "v"),
+      () => kv.batch([make({ ...put, tll: "1s" })]).then(([result]) => Promise.reject(result?.error)),
+    ];
+    for (const call of calls) await assertRejects(call, QuartetError, "tll");
+  }
+  assertEquals(await kv.get("k"), undefined);
 });

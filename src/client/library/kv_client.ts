@@ -29,6 +29,7 @@ import { pageLimit } from "../pages.ts";
 import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
 import { type Answer, type CallOptions, CLOSED, type Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
+import { copyCondition, copyExpectation, copyOperation, forBatch } from "./copies.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
 import type { CallSource } from "./observer.ts";
@@ -174,15 +175,16 @@ export class KvClient implements AsyncDisposable {
   /** Whether this client makes the steps of a call that has begun, which `drain` does not refuse. */
   #isAdmitted = false;
 
-  // For `asOneCall` of the adapters, which may come from another copy of the package.
+  // For `asOneCall` of the adapters, which may come from another copy of the package. The steps get another client, so
+  // the hook declines a proxy, and a client in which the program has replaced a method that makes calls.
   static {
-    Reflect.set(
-      this.prototype,
-      Symbol.for("quartet.asOneCall"),
-      function (this: KvClient, steps: never): unknown {
-        return this.#whole(steps);
-      },
-    );
+    const methods = Object.entries(Object.getOwnPropertyDescriptors(this.prototype))
+      .filter(([name, { value }]) => typeof value === "function" && name !== "drain" && name !== "close");
+    const isPlain = (client: object): client is KvClient =>
+      #calls in client && methods.every(([name, { value }]) => Reflect.get(client, name) === value);
+    Reflect.defineProperty(this.prototype, Symbol.for("quartet.stepsOfPlainClient"), {
+      value: (client: object, steps: never): unknown => isPlain(client) ? client.#whole(steps) : undefined,
+    });
   }
 
   /** Applications call `connect` instead of this constructor. */
@@ -346,7 +348,8 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Checks the conditions of `if`, and then carries out all operations of `then`, or else those of `else`, in
-   * one atomic step. Needs a strong keyspace.
+   * one atomic step. Needs a strong keyspace. Conditions and operations may be instances of classes, with fields or
+   * getters. Their `toJSON` is used only if those make no valid condition or operation.
    */
   async transaction(
     transaction: TransactionInput,
@@ -357,7 +360,7 @@ export class KvClient implements AsyncDisposable {
     if (unknown !== undefined) throw new QuartetError(unknown);
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
     const lists = {
-      if: mapped(conditions, copied),
+      if: mapped(conditions, copyCondition),
       then: mapped(then, toWire),
       else: mapped(otherwise, toWire),
     };
@@ -373,7 +376,8 @@ export class KvClient implements AsyncDisposable {
     this.#checked("batch", options);
     const latest = new Map<string, Promise<BatchResult>>();
     const kv = this.#forSteps();
-    return await Promise.all(operations.map((operation) => {
+    return await Promise.all(operations.map((given) => {
+      const operation = forBatch(given);
       const { key } = operation;
       const result = latest.get(String(key))?.then(({ error }) =>
         error !== undefined && isTemporary(error.failure)
@@ -561,6 +565,9 @@ export class KvClient implements AsyncDisposable {
    * calls and releases that have begun end,
    * and then calls `close`. Resolves to false if `timeout_ms` (by default that of a call) or the signal has cut this
    * short. It releases no lock: one that is still held is renewed until the end, and then left to expire.
+   * A `scan` or `keys` that the program has begun, and has neither read to its end nor left, can make it wait for its
+   * whole time limit. It waits for all steps of an adapter's call only if the adapter has a plain client. With a
+   * wrapper, a proxy or a replaced method, each step counts as a new call, and may be refused.
    */
   async drain(options: CallOptions = NO_OPTIONS): Promise<boolean> {
     return await this.#calls.drain(this.#calls.limitsOf(this.#checked("drain", options)));
@@ -876,7 +883,7 @@ function expectationOf(expected: string | undefined | Expectation | Reading): Ex
   // A reading of a missing key has only the key. A condition of a transaction has more.
   const isMissing = key !== undefined && value === undefined && version === undefined &&
     !("exists" in expected);
-  return isMissing ? { absent: true } : copied(expected as Expectation);
+  return isMissing ? { absent: true } : copyExpectation(expected as Expectation);
 }
 
 function bytesOf(value: ArrayBufferView | ArrayBuffer): Uint8Array {
@@ -934,18 +941,15 @@ function mapped<From, To>(list: readonly From[], convert: (item: From) => To): r
   return Array.isArray(list) ? list.map(convert) : list as never;
 }
 
-/** A request may be sent later, or again. By then the program may have changed the object that it passed. */
-function copied<T>(given: T): T {
-  if (!isFields(given)) return given;
-  // A spread alone would miss the getters of a class.
-  return { ...(typeof given.toJSON === "function" ? given.toJSON() : given) };
-}
-
-/** Replaces `ttl` with `ttl_ms`. */
+/** Copies an operation, and replaces `ttl` with `ttl_ms`. */
 function toWire(operation: Operation): WireOperation {
-  if (!isFields(operation) || !("ttl" in operation) || operation.ttl === undefined) return copied(operation);
-  const { ttl: _, ...put } = copied(operation);
-  return { ...put, ttl_ms: ttlMsOf(operation) };
+  const copy = copyOperation(operation);
+  if (!isFields(copy) || copy.op !== "put") return copy;
+  // The `ttl` of the operation also counts if its `toJSON` leaves it out.
+  const timed = (operation as PutOptions).ttl === undefined ? copy : operation as PutOptions;
+  const { ttl: _, ...put } = copy as typeof copy & PutOptions;
+  const ttl_ms = ttlMsOf(timed);
+  return ttl_ms === undefined ? put : { ...put, ttl_ms };
 }
 
 /** Calls a function once the caller's `await` is linked to the result, so that the stack of an error names the caller. */

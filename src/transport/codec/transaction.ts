@@ -29,10 +29,11 @@ const OPERATION_ALLOWED =
   '{"op": "put", "key": KEY, "value": TEXT, "ttl_ms": MS}, {"op": "get", "key": KEY}, ' +
   '{"op": "delete", "key": KEY} or {"op": "increment", "key": KEY, "by": INTEGER}';
 
-const CONDITION_FIELDS = ["key", "value", "version", "absent", "exists"];
+/** The fields that a condition may have. */
+export const CONDITION_FIELDS = ["key", "value", "version", "absent", "exists"];
 
 /** The fields of each operation. `by`, `ttl` and `ttl_ms` are optional. */
-const OPERATION_FIELDS = new Map<unknown, readonly string[]>([
+export const OPERATION_FIELDS = new Map<unknown, readonly string[]>([
   ["put", ["op", "key", "value", "ttl", "ttl_ms"]],
   ["get", ["op", "key"]],
   ["delete", ["op", "key"]],

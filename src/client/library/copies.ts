@@ -1,0 +1,85 @@
+/**
+ * Copies the operations, conditions and expectations of a program into plain objects. A request may be sent later, or
+ * again, and by then the program may have changed the object that it passed.
+ *
+ * A copy has the object's own fields, and the declared fields that it has as getters or by inheritance. Only if these
+ * are invalid does `toJSON` count, because it may be meant for logs and hide the value. What stays invalid is passed
+ * on, so that the replica names the wrong field.
+ * @module
+ */
+import { type Fields, isFields } from "../../protocol/fields.ts";
+import { isExpectation } from "../../transport/codec/group.ts";
+import { CONDITION_FIELDS, OPERATION_FIELDS, parseTransaction } from "../../transport/codec/transaction.ts";
+
+export function copyOperation<T>(given: T): T {
+  return copy(given, {
+    fieldsOf: (operation) => withDeclared(operation, OPERATION_FIELDS.get(operation.op) ?? ["op", "key"]),
+    isValid: (fields) => parseTransaction({ then: [fields] }).ok,
+  });
+}
+
+export function copyCondition<T>(given: T): T {
+  return copyComparison(given, CONDITION_FIELDS, (fields) => parseTransaction({ if: [fields] }).ok);
+}
+
+export function copyExpectation<T>(given: T): T {
+  return copyComparison(given, ["value", "version", "absent"], isExpectation);
+}
+
+/**
+ * A batch reads the fields of an operation itself, and needs a copy only to take the result of `toJSON`. If that shows
+ * another value than the operation has, the batch gets the operation, and refuses it for its unknown field.
+ */
+export function forBatch<T>(given: T): T {
+  if (!hasToJson(given)) return given;
+  const copied = copyOperation(given);
+  const hidesValue = typeof given.value === "string" && given.value !== copied.value;
+  return hidesValue ? given : copied;
+}
+
+interface Kind {
+  fieldsOf(given: Fields): Fields;
+  isValid(fields: Fields): boolean;
+}
+
+function copy<T>(given: T, { fieldsOf, isValid }: Kind): T {
+  if (!hasToJson(given)) return isFields(given) ? fieldsOf(given) as T : given;
+  let fields: Fields = {};
+  try {
+    fields = fieldsOf(given);
+  } catch {
+    // A getter has thrown, and `toJSON` may not need it.
+  }
+  if (isValid(fields)) return fields as T;
+  const json = given.toJSON();
+  return (isFields(json) ? withDeclared(json, []) : fields) as T;
+}
+
+/** A comparison has one test. If the own fields have it, a getter such as `exists` must not add a second one. */
+function copyComparison<T>(given: T, declared: readonly string[], isValid: Kind["isValid"]): T {
+  function fieldsOf(comparison: Fields): Fields {
+    const own = withDeclared(comparison, []);
+    return isValid(own) ? own : withDeclared(comparison, declared);
+  }
+  return copy(given, { fieldsOf, isValid });
+}
+
+/** The own and the declared fields, as JSON would have them: without methods, and with a `Date` as text. */
+function withDeclared(given: Fields, declared: readonly string[]): Fields {
+  const entries: [string, unknown][] = [];
+  const own = Object.keys(given);
+  for (const name of new Set([...own, ...declared])) {
+    const field = given[name];
+    // A class may have a getter for each optional field, and return null for those that are not set.
+    if (field === null && !own.includes(name)) continue;
+    const value = hasToJson(field) ? field.toJSON() : field;
+    if (!OMITTED_TYPES.includes(typeof value)) entries.push([name, value]);
+  }
+  return Object.fromEntries(entries);
+}
+
+const OMITTED_TYPES = ["undefined", "function", "symbol"];
+
+function hasToJson(value: unknown): value is Fields & { toJSON(): unknown } {
+  return isFields(value) && typeof value.toJSON === "function";
+}
