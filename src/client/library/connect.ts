@@ -40,7 +40,9 @@ export interface ConnectOptions {
   /**
    * With `true`, calls do not wait in a lasting outage. Once calls have failed for the default time limit (or a longer
    * `timeout_ms`) because no replica can be reached, or a strong keyspace has no majority, new calls that would fail for
-   * that reason fail at once, as `definite`. Locks, registrations and watches still wait.
+   * that reason fail at once, as `definite`. A lost majority is known only after the replicas' `request_timeout_ms`.
+   * After the program has not run for about a second, its calls are tried again. Locks, registrations and watches still
+   * wait, and so do calls that lack their level in an eventual keyspace.
    */
   readonly fail_fast?: boolean;
   /**

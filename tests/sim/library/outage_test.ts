@@ -163,3 +163,53 @@ Deno.test("A raised read with a short limit keeps time for its own level", async
     assertEquals(await kv.get("k", { ...ONE, timeout_ms }), "v");
   }
 });
+
+for (const replicas of [ALL, ALL.slice(1)]) {
+  Deno.test(`With fail_fast, calls are tried again after a freeze of the program: kill of ${replicas}`, async () => {
+    await using cluster = await start();
+    const kv = await cluster.connect({ keyspace: "ledger", fail_fast: true });
+    await kv.put("k", "old");
+    cluster.fault({ kind: "kill", replicas, forMs: 1e9 });
+    await failing(kv.increment("n"));
+    await cluster.advance(1000);
+    assert(await tookMs(cluster, failing(kv.get("k"))) < 10);
+    cluster.heal();
+    cluster.pauseClient(kv, 3000);
+    await cluster.advance(3000);
+    assertEquals(await kv.get("k"), "old");
+  });
+}
+
+Deno.test("With fail_fast, calls fail at once again if the outage has outlasted a freeze", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger", fail_fast: true });
+  await kv.put("k", "old");
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2"], forMs: 1e9 });
+  await failing(kv.increment("n"));
+  cluster.pauseClient(kv, 10_000);
+  await cluster.advance(10_000);
+  assert(await tookMs(cluster, failing(kv.get("k"))) > 2000);
+  assert(await tookMs(cluster, failing(kv.get("k"))) < 10);
+});
+
+for (const [kind, requestMs] of [["kill", 5000], ["pause", 20_000], ["kill", 65_000]] as const) {
+  Deno.test(`With fail_fast, a lost majority is noticed with a request_timeout_ms of ${requestMs}`, async () => {
+    await using cluster = await SimCluster.start({
+      replicas: 3,
+      keyspace: { ledger: KEYSPACE.ledger },
+      settings: { request_timeout_ms: requestMs },
+    });
+    const kv = await cluster.connect({ fail_fast: true });
+    await kv.put("k", "old");
+    cluster.fault({ kind, replicas: ["r1", "r2"], forMs: 1e9 });
+    await failing(kv.increment("n"));
+    // The first probe that waits for the refusal gives up after a minute.
+    await cluster.advance(requestMs < 60_000 ? requestMs + 1000 : 2 * requestMs + 5000);
+    const refusal = failing(kv.put("k", "new"));
+    assert(await tookMs(cluster, refusal) < 10);
+    assertEquals((await refusal).code, "no_leader");
+    cluster.heal();
+    await cluster.advance(3000);
+    assertEquals(await kv.get("k"), "old");
+  });
+}
