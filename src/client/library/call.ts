@@ -4,7 +4,7 @@
  *
  * Whoever has the call asks `leftMs`: the queue while it waits, and `Client` while it is in flight. The time limit starts
  * again when the call has only waited for others that were answered (`restart`). The default limit also starts again
- * after large answers (`extend`), and leaves out a few freezes of the process, or one once a replica has failed.
+ * after large answers (`extend`).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -18,9 +18,9 @@ import { isWrite, type Request } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import { onAbort } from "../abort.ts";
 import type { Clock } from "../clock.ts";
-import type { Freezes } from "../freezes.ts";
 import type { Route } from "./coordinator.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
+import { type Circumstances, TimeLimit } from "./time_limit.ts";
 import type { Deadline } from "./write_stamps.ts";
 
 /** Limits of one call. */
@@ -41,6 +41,8 @@ export interface Limits {
   readonly isElastic?: boolean;
   /** Set if a definite failure ends the call, although a later attempt may succeed. */
   readonly isRefusalFinal?: boolean;
+  /** Set if the call is a part of an update, and has only the time that the earlier parts have left. */
+  readonly shared?: TimeLimit;
 }
 
 /** What a batch returns for one key. */
@@ -129,10 +131,7 @@ export interface NumberedWrite {
 }
 
 /** The queue of a call. */
-export interface CallOwner {
-  readonly freezes: Freezes;
-  /** Whether a replica has failed since the last answer. */
-  readonly isOutage: boolean;
+export interface CallOwner extends Circumstances {
   /** Lets a call send its next request. */
   resume(call: Call): void;
   /** Takes a call out of the window until its next attempt. */
@@ -147,9 +146,6 @@ export interface CallOwner {
 
 /** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
 export const TIMEOUT_MS_MAX = 1_201_000;
-
-/** After a freeze, a write needs several round trips, and a busy program may freeze again during each. */
-const FREEZES_MAX = 5;
 
 /** The failure of calls after `close`. */
 export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
@@ -210,9 +206,9 @@ export class Call {
   hasAskedFormer = false;
 
   #state: CallState = "queued";
-  /** When the time limit last started, and its end without freezes. */
-  #startMs = -Infinity;
-  #endMs = -Infinity;
+  readonly #limit: TimeLimit;
+  /** When the call began to wait in its queue. What was answered before that restarts no limit. */
+  #beganMs = Infinity;
   #done: (answer: Answer) => void;
   #stopListening: (() => void) | undefined;
 
@@ -221,6 +217,8 @@ export class Call {
     this.request = request;
     this.isWrite = isWrite(request);
     this.owner = owner;
+    this.#limit = limits.shared ?? new TimeLimit(limits);
+    this.#limit.passTo(this);
     this.#done = done;
   }
 
@@ -228,8 +226,9 @@ export class Call {
     return this.#state;
   }
 
+  /** Since when the call has waited for the cluster. */
   get startMs(): number {
-    return this.#startMs;
+    return Math.max(this.#beganMs, this.#limit.startMs);
   }
 
   /** Whether the program waits for an answer. */
@@ -283,16 +282,23 @@ export class Call {
 
   /** The time until the deadline. */
   leftMs(nowMs: number): number {
-    if (!this.isElastic) return this.#endMs - nowMs;
-    const { freezes, isOutage } = this.owner;
-    return this.#endMs + freezes.longestSince(this.#startMs, nowMs, isOutage ? 1 : FREEZES_MAX) - nowMs;
+    return this.#limit.leftMs(nowMs, this.owner);
   }
 
-  /** Starts the time limit at this time, unless it has started later. */
-  restart(startMs: number, limitMs: number = this.limits.timeoutMs): void {
-    if (startMs <= this.#startMs) return;
-    this.#startMs = startMs;
-    this.#endMs = Math.max(this.#endMs, startMs + limitMs);
+  /** Starts the time limit, unless it is a shared one that already runs. */
+  begin(nowMs: number): void {
+    this.#beganMs = nowMs;
+    if (!this.#limit.hasStarted) this.#limit.restart(nowMs);
+  }
+
+  /** Starts the time limit again at this time, unless the call or its limit has started later. */
+  restart(startMs: number, limitMs?: number): void {
+    if (startMs > this.#beganMs) this.#limit.restart(startMs, limitMs);
+  }
+
+  /** Brings the time limit up to date, if the call is queued. */
+  refresh(): void {
+    this.owner.refresh(this);
   }
 
   /** Like `restart`, but only for the default limit. */
@@ -302,10 +308,7 @@ export class Call {
 
   /** Restarts the time limit of an untried write whenever that of an earlier write of its key has restarted. */
   waitFor(earlier: Call): void {
-    if (!this.isUntried) return;
-    earlier.owner.refresh(earlier);
-    const limitMs = this.isElastic && earlier.isElastic ? earlier.#endMs - earlier.#startMs : undefined;
-    this.restart(earlier.#startMs, limitMs);
+    if (this.isUntried) this.#limit.follow(earlier.#limit, this.#beganMs);
   }
 
   /** Notes the failure of an attempt. */

@@ -27,7 +27,7 @@ import { deletedCount, deletePrefix } from "../delete_prefix.ts";
 import { changeExpiry } from "../expire.ts";
 import { pageLimit } from "../pages.ts";
 import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
-import { type Answer, type CallOptions, CLOSED, type Need } from "./call.ts";
+import { type Answer, type CallOptions, CLOSED, type Limits, type Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { copyCondition, copyExpectation, copyOperation, forBatch } from "./copies.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
@@ -38,7 +38,7 @@ import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
 import { isTemporary } from "./retry_policy.ts";
 import { SessionToken } from "./session_token.ts";
-import { type Updater, Updates } from "./update.ts";
+import { type Updater, type UpdateRequest, Updates } from "./update.ts";
 import { watchChanges, type WatchOptions } from "./changes.ts";
 
 /** Options of a read. */
@@ -304,17 +304,20 @@ export class KvClient implements AsyncDisposable {
    * Replaces a value with the result of `change`, and resolves to the key's value after that. `change` gets undefined
    * for a missing key; it returns null to delete the key, or undefined to leave it alone. It runs again if the key was
    * written meanwhile, but never after an unknown outcome. The key keeps its expiry time, unless a time to live is
-   * given. Updates of one key in one client take turns. Needs a strong keyspace.
+   * given. Updates of one key in one client take turns. The time limit includes `change` and all retries, and restarts
+   * only while the update waits behind other calls. Needs a strong keyspace.
    */
   async update(
     key: WireKey,
     change: Updater<string>,
     options: Omit<PutOptions, "context" | "level"> = NO_OPTIONS,
   ): Promise<string | undefined> {
-    const { timeout_ms, signal } = this.#checked("update", options);
+    const limits = this.#calls.limitsOf(this.#checked("update", options));
     const target = { key, ...this.#where(NO_OPTIONS) };
-    const update = { target, change, timeout_ms, signal, ttl_ms: ttlMsOf(options) };
-    return await this.#whole((kv) => Updates.of(kv.#calls).run({ ...update, ask: kv.#ask.bind(kv) }));
+    const ask: UpdateRequest["ask"] = (request, limits) =>
+      new Promise((resolve) => this.#startWithin(limits, request, "answer", whole, resolve));
+    const update = { target, change, ttlMs: ttlMsOf(options), limits, ask };
+    return await this.#whole(() => Updates.of(this.#calls).run(update));
   }
 
   /** Like `update`, for a value in JSON. Here too null deletes the key; only `putJson` stores a bare null. */
@@ -774,8 +777,18 @@ export class KvClient implements AsyncDisposable {
     resolve: (value: T | Promise<T>) => void,
   ): void {
     if (this.#isRefused) return resolve(this.#refusal());
-    const settle = this.#settling(convert, resolve);
-    this.#calls.start(request, this.#calls.limitsOf(options), need, this.#source, settle);
+    this.#startWithin(this.#calls.limitsOf(options), request, need, convert, resolve);
+  }
+
+  /** Also starts a call during a drain. */
+  #startWithin<T>(
+    limits: Limits,
+    request: Request,
+    need: Need,
+    convert: (answer: Answer) => T,
+    resolve: (value: T | Promise<T>) => void,
+  ): void {
+    this.#calls.start(request, limits, need, this.#source, this.#settling(convert, resolve));
     this.#calls.openCount++;
   }
 

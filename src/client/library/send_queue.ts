@@ -77,7 +77,7 @@ export class SendQueue implements CallOwner {
     call.listen(this.#clock);
     if (!call.isOpen) return;
     if (call.isUrgent) {
-      call.restart(this.#clock.nowMs());
+      call.begin(this.#clock.nowMs());
       return this.resume(call);
     }
     const keyspace = this.#keyspace;
@@ -231,7 +231,7 @@ export class SendQueue implements CallOwner {
     const nowMs = this.#clock.nowMs();
     const queued = this.#queued;
     this.#isDue = false;
-    while (this.#timed < queued.length) queued[this.#timed++]!.restart(nowMs);
+    while (this.#timed < queued.length) queued[this.#timed++]!.begin(nowMs);
     this.#admitFrom(nowMs, this.#released);
     // While calls are refused, only the sweep admits retries, which limits their rate.
     if (this.#retryWindow.answeredMs > this.#refusedMs || this.#dispatcher.isClosed) {

@@ -1,124 +1,243 @@
-/** Read-modify-write of one key: a get and a compare-and-set, repeated while other writers come between them. @module */
+/**
+ * `update`: reads a key, calls the program's function, and writes its result if the key is unchanged. If another writer
+ * has come in between, it begins again.
+ *
+ * The gets and writes are ordinary calls that share one time limit. As for any call, the limit restarts while they wait
+ * behind other calls. The function and the retries only use it up. Between two calls an update takes no room in a queue,
+ * so its function can make calls of its own.
+ *
+ * The updates of one key take turns, because all but one would only meet a conflict.
+ * @module
+ */
 import { Random } from "../../base/random.ts";
-import { isDefinite } from "../../protocol/failure.ts";
-import { TTL_MS_MAX } from "../../protocol/limits.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import type { Level } from "../../protocol/level.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
-import { onAbort, unlessAborted } from "../abort.ts";
+import { onAbort } from "../abort.ts";
 import { pause } from "../clock.ts";
-import { aborted, type Answer, type CallOptions, CLOSED } from "./call.ts";
+import { Freezes } from "../freezes.ts";
+import { aborted, type Answer, CLOSED, type Limits } from "./call.ts";
 import type { Calls } from "./calls.ts";
-import { STATUS } from "./coordinator.ts";
+import { KeptExpiry } from "./kept_expiry.ts";
 import { QuartetError } from "./quartet_error.ts";
-import { BACKOFF_MS_MAX } from "./retry_policy.ts";
+import { BACKOFF_MS_MAX, isTemporary } from "./retry_policy.ts";
+import { TimeLimit } from "./time_limit.ts";
 
 /** Returns the new value, null to delete the key, or undefined to leave it alone. */
 export type Updater<T> = (value: T | undefined) => T | null | void | Promise<T | null | void>;
 
-interface Update extends CallOptions {
-  readonly target: Pick<KeyRequest, "keyspace" | "key">;
-  readonly ttl_ms: number | undefined;
+/** What the program has asked for. */
+export interface UpdateRequest {
+  readonly target: Pick<KeyRequest, "keyspace" | "key" | "session">;
   readonly change: Updater<string>;
-  readonly ask: (request: KeyRequest, options: CallOptions) => Promise<Answer>;
+  /** Undefined if the key keeps its expiry time. */
+  readonly ttlMs: number | undefined;
+  readonly limits: Limits;
+  /** Makes one call. */
+  readonly ask: (request: KeyRequest, limits: Limits) => Promise<Answer>;
 }
 
-const CLOCK_AGE_MS_MAX = 5000;
-const LATE =
-  "the update has written nothing in time: the key is busy, or the function or the cluster is slow";
+/** The open updates of one key. */
+interface Line {
+  /** Resolves when all of them have ended. */
+  ended: Promise<unknown>;
+  /** The one whose turn it is, or was last. */
+  first: Update;
+}
 
-const OF_CLIENT = new WeakMap<Calls, Updates>();
+/** The value of a key, and its version; both are undefined if the key is missing. */
+interface Current {
+  readonly value?: string | undefined;
+  readonly version?: VersionName | undefined;
+}
 
+/** A write needs about as long as the slowest call before it, but is never held back with more of its limit left. */
+const RESERVED_PART_MAX = 1 / 10;
+
+const LATE: Failure = {
+  code: "timeout",
+  message: "the update has written nothing in time: the key is busy, or the function or the cluster is slow",
+  definite: true,
+};
+
+const NOT_STRONG: Failure = {
+  code: "malformed_request",
+  message:
+    'update needs compare-and-set, which an eventual keyspace lacks; use a keyspace with mode = "strong"',
+};
+
+const UPDATES_OF_CLIENTS = new WeakMap<Calls, Updates>();
+
+/** The updates of one client. */
 export class Updates {
   readonly #calls: Calls;
-  /** For each key: the end of all its updates, and when one was last served, which restarts default time limits. */
-  readonly #lines = new Map<string, { end?: Promise<unknown>; movedMs: number }>();
-  /** A replica's wall clock, less the client's monotonic one (NaN if unknown), and when it was asked for. */
-  #time = { askedMs: -Infinity, offsetMs: Promise.resolve(0) };
+  readonly #expiry: KeptExpiry;
+  /** By keyspace and key. */
+  readonly #lines = new Map<string, Line>();
 
-  constructor(calls: Calls) {
+  private constructor(calls: Calls) {
     this.#calls = calls;
+    this.#expiry = new KeptExpiry(calls);
   }
 
   static of(calls: Calls): Updates {
-    return OF_CLIENT.get(calls) ?? OF_CLIENT.set(calls, new Updates(calls)).get(calls)!;
+    if (!UPDATES_OF_CLIENTS.has(calls)) UPDATES_OF_CLIENTS.set(calls, new Updates(calls));
+    return UPDATES_OF_CLIENTS.get(calls)!;
   }
 
   /** Waits for the earlier updates of the key, and resolves to its value after this one. */
-  async run(update: Update): Promise<string | undefined> {
-    const { clock } = this.#calls;
-    const { timeoutMs, isElastic } = this.#calls.limitsOf(update);
-    const [name, startMs] = [`${update.target.keyspace} ${update.target.key}`, clock.nowMs()];
-    const line = this.#lines.get(name) ?? { movedMs: startMs };
-    const leftMs = (): number => Math.max(startMs, isElastic ? line.movedMs : 0) + timeoutMs - clock.nowMs();
-    const result = this.#within(update, leftMs, line.end).then(() => this.#repeat(update, leftMs));
-    const onEnded = (outcome: unknown): void => {
-      if (!(outcome instanceof QuartetError)) line.movedMs = clock.nowMs();
-    };
-    const end = line.end = Promise.allSettled([line.end, result.then(onEnded, onEnded)])
-      .then((): unknown => line.end === end && this.#lines.delete(name));
+  run(request: UpdateRequest): Promise<string | undefined> {
+    const name = `${request.target.keyspace} ${request.target.key}`;
+    const update = new Update(request, this.#calls, this.#expiry);
+    const earlier = this.#lines.get(name);
+    const result = earlier === undefined ? update.run() : update.runAfter(earlier);
+    const line = earlier ?? { ended: Promise.resolve(), first: update };
+    const ended = Promise.allSettled([line.ended, result]).then(() => {
+      if (line.ended === ended) this.#lines.delete(name);
+    });
+    line.ended = ended;
     this.#lines.set(name, line);
-    return await result;
+    return result;
+  }
+}
+
+/** One call of `update`. */
+class Update {
+  readonly #request: UpdateRequest;
+  readonly #calls: Calls;
+  readonly #expiry: KeptExpiry;
+  readonly #limit: TimeLimit;
+  /** The longest time that one of its calls has taken, without the wait in a queue. */
+  #slowestMs = 0;
+
+  constructor(request: UpdateRequest, calls: Calls, expiry: KeptExpiry) {
+    this.#request = request;
+    this.#calls = calls;
+    this.#expiry = expiry;
+    this.#limit = new TimeLimit(request.limits);
   }
 
-  async #repeat(update: Update, leftMs: () => number): Promise<string | undefined> {
-    const { target, change, ask, signal, ttl_ms } = update;
-    const { clock, closed } = this.#calls;
-    const limits = (): CallOptions => ({ signal, timeout_ms: Math.max(1, Math.floor(leftMs())) });
-    for (let tries = 1;; tries++) {
-      const read = await ask({ op: "get", ...target, level: "LINEARIZABLE" }, limits());
-      if (!read.ok && read.failure.code !== "not_found") {
-        throw new QuartetError({ ...read.failure, definite: true });
-      }
-      const found = read.ok && read.value.kind === "value" ? read.value : undefined;
-      const value = await this.#within(update, leftMs, change(found?.value));
-      if (value === undefined) return found?.value;
-      const version = found?.receipt.version;
-      const expect = version ? { version: version.stamp } : { absent: true } as const;
-      const keeps = value !== null && ttl_ms === undefined && version?.expires_ms !== undefined;
-      const expiry = keeps ? await this.#within(update, leftMs, this.#expiryOf(version)) : { ttl_ms };
-      const write = value === null ? { op: "delete" } as const : { op: "put", value, ...expiry } as const;
-      const sentMs = clock.nowMs();
-      const answer = await ask({ ...write, ...target, expect }, limits());
-      if (answer.ok) return value ?? undefined;
-      if (answer.failure.code !== "conflict" || !isDefinite(answer.failure)) {
-        throw new QuartetError(answer.failure);
-      }
-      const spanMs = Math.min(BACKOFF_MS_MAX, Math.ceil(clock.nowMs() - sentMs + 1) * 2 ** tries);
-      await this.#within(
-        update,
-        leftMs,
-        pause(clock, Random.of(0, clock.uniqueName()).below(spanMs), closed),
-      );
+  /** Waits for its turn. Meanwhile its limit restarts with that of the first update, and when that one is answered. */
+  async runAfter(line: Line): Promise<string | undefined> {
+    const keepUp = (): void => this.#limit.follow(line.first.#limit);
+    this.#limit.restart(this.#calls.clock.nowMs());
+    await this.#waitFor(line.ended, keepUp);
+    keepUp();
+    line.first = this;
+    return await this.run();
+  }
+
+  async run(): Promise<string | undefined> {
+    let isAnswered = true;
+    try {
+      return await this.#repeat();
+    } catch (error) {
+      isAnswered = !(error instanceof QuartetError && isTemporary(error.failure));
+      throw error;
+    } finally {
+      // The updates behind this one follow its limit.
+      if (isAnswered) this.#limit.restart(this.#calls.clock.nowMs());
     }
+  }
+
+  async #repeat(): Promise<string | undefined> {
+    for (let conflictCount = 1;; conflictCount++) {
+      const current = await this.#read();
+      const value = await this.#waitFor(this.#request.change(current.value));
+      if (value === undefined) return current.value;
+      const write = await this.#writeOf(value, current);
+      const beganMs = this.#calls.clock.nowMs();
+      if (await this.#write(write)) return value ?? undefined;
+      await this.#backOff(conflictCount, this.#calls.clock.nowMs() - beganMs);
+    }
+  }
+
+  async #read(): Promise<Current> {
+    const answer = await this.#get("LINEARIZABLE");
+    if (answer.ok && answer.value.kind === "value") {
+      return { value: answer.value.value, version: answer.value.receipt.version };
+    }
+    if (answer.ok || answer.failure.code === "not_found") return {};
+    const failure = answer.failure.code === "malformed_request" ? await this.#whyMalformed() : answer.failure;
+    throw new QuartetError({ ...failure, definite: true });
+  }
+
+  /** Either the key is wrong, or the keyspace has refused the level. Every keyspace takes a get at `ONE`. */
+  async #whyMalformed(): Promise<Failure> {
+    const answer = await this.#get("ONE");
+    return answer.ok || answer.failure.code === "not_found" ? NOT_STRONG : answer.failure;
+  }
+
+  #get(level: Level): Promise<Answer> {
+    return this.#ask({ op: "get", ...this.#request.target, level });
+  }
+
+  /** The put or delete that takes effect only if the key is still as it was read. */
+  async #writeOf(value: string | null, { version }: Current): Promise<KeyRequest> {
+    const { target, ttlMs } = this.#request;
+    const expect = version === undefined ? { absent: true } as const : { version: version.stamp };
+    const conditional = { ...target, expect };
+    if (value === null) return { op: "delete", ...conditional };
+    if (ttlMs !== undefined || version?.expires_ms === undefined) {
+      return { op: "put", ...conditional, value, ttl_ms: ttlMs };
+    }
+    const expiry = await this.#waitFor(this.#expiry.of(version.expires_ms, version.wall_ms));
+    return { op: "put", ...conditional, value, ...expiry };
+  }
+
+  /** False if the key has changed. Any other failure ends the update, so that no write can happen twice. */
+  async #write(request: KeyRequest): Promise<boolean> {
+    // A write that is sent too late for its answer would only make the outcome unknown.
+    const reservedMs = Math.min(this.#slowestMs, RESERVED_PART_MAX * this.#request.limits.timeoutMs);
+    if (this.#leftMs <= reservedMs) throw new QuartetError(LATE);
+    const answer = await this.#ask(request);
+    if (answer.ok) return true;
+    if (answer.failure.code === "conflict" && isDefinite(answer.failure)) return false;
+    throw new QuartetError(answer.failure);
+  }
+
+  /** A random pause that doubles with each conflict, so that competing clients do not meet again. */
+  async #backOff(conflictCount: number, writeMs: number): Promise<void> {
+    const { clock, closed } = this.#calls;
+    const longestMs = Math.min(BACKOFF_MS_MAX, Math.ceil(writeMs + 1) * 2 ** conflictCount);
+    await this.#waitFor(pause(clock, Random.of(0, clock.uniqueName()).below(longestMs), closed));
+  }
+
+  async #ask(request: KeyRequest): Promise<Answer> {
+    const { ask, limits } = this.#request;
+    const { clock } = this.#calls;
+    const beganMs = clock.nowMs();
+    const answer = await ask(request, { ...limits, shared: this.#limit });
+    this.#slowestMs = Math.max(this.#slowestMs, clock.nowMs() - Math.max(beganMs, this.#limit.startMs));
+    return answer;
+  }
+
+  get #leftMs(): number {
+    const { clock } = this.#calls;
+    return this.#limit.leftMs(clock.nowMs(), { freezes: Freezes.of(clock), isOutage: false });
   }
 
   /** Waits for work that writes nothing. Throws at the time limit, the signal or `close`. */
-  async #within<T>({ signal }: Update, leftMs: () => number, work: T | Promise<T>): Promise<T> {
+  async #waitFor<T>(work: T | Promise<T>, updateLimit: () => void = () => {}): Promise<T> {
     const { clock, closed } = this.#calls;
-    const over = new AbortController();
-    const stops = [signal, closed].map((each) => onAbort(each, () => over.abort()));
-    const check = (): unknown =>
-      leftMs() > 0 ? stops.push(clock.after(Math.ceil(leftMs()), check)) : over.abort();
-    check();
-    const value = await unlessAborted(Promise.resolve(work), over.signal).finally(() =>
-      stops.forEach((stop) => stop())
-    );
-    if (!over.signal.aborted) return value as T;
-    if (signal?.aborted) throw new QuartetError(aborted(signal));
-    throw new QuartetError(closed.aborted ? CLOSED : { code: "timeout", message: LATE, definite: true });
-  }
-
-  /** Replicas of 0.6.0 ignore `expires_ms`, so `ttl_ms` has the time that is left by a replica's clock. */
-  async #expiryOf({ expires_ms, wall_ms }: VersionName): Promise<{ expires_ms?: number; ttl_ms: number }> {
-    const { clock } = this.#calls;
-    if (clock.nowMs() - this.#time.askedMs > CLOCK_AGE_MS_MAX) {
-      const offsetMs = this.#calls.send(STATUS).then(({ result }) =>
-        result.ok && "status" in result.value ? Number(result.value.status.wall_ms) - clock.nowMs() : NaN
-      );
-      this.#time = { askedMs: clock.nowMs(), offsetMs };
+    const { signal } = this.#request.limits;
+    const stops: (() => void)[] = [];
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        const giveUp = (failure: Failure): void => reject(new QuartetError(failure));
+        const checkTime = (): void => {
+          updateLimit();
+          const leftMs = this.#leftMs;
+          if (leftMs <= 0) giveUp(LATE);
+          else stops.push(clock.after(Math.ceil(leftMs), checkTime));
+        };
+        Promise.resolve(work).then(resolve, reject);
+        stops.push(onAbort(signal, () => giveUp(aborted(signal!))), onAbort(closed, () => giveUp(CLOSED)));
+        checkTime();
+      });
+    } finally {
+      for (const stop of stops) stop();
     }
-    const offsetMs = await this.#time.offsetMs;
-    const nowMs = Number.isNaN(offsetMs) ? wall_ms : clock.nowMs() + offsetMs;
-    return { expires_ms, ttl_ms: Math.min(TTL_MS_MAX, Math.max(1, Math.round(expires_ms! - nowMs))) };
   }
 }

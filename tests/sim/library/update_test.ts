@@ -77,3 +77,109 @@ Deno.test("Updates wait for as long as the functions of earlier ones throw", asy
     Array.from({ length: 8 }, () => assertRejects(() => kv.update("k", soldOut), RangeError)),
   );
 });
+
+/** Delays every message between replicas, so that a few hundred calls make a long backlog. */
+function slowLinks(cluster: SimCluster, delayMs: number): void {
+  cluster.fault({ kind: "slow_link", replicas: ["r2"], peers: ["r1"], delayMs });
+  cluster.fault({ kind: "slow_link", replicas: ["r3"], peers: ["r1", "r2"], delayMs });
+}
+
+for (const options of [{}, { timeout_ms: 4000 }]) {
+  Deno.test(`A backlog of updates outlasts the time limit, and none fails: ${JSON.stringify(options)}`, async () => {
+    await using cluster = await start();
+    const kv = await cluster.connect(options);
+    await kv.put("first", "1");
+    slowLinks(cluster, 350);
+    const beginMs = cluster.nowMs;
+    // The second update of a key waits for the first, which waits in the queue.
+    const sums = await Promise.all(
+      Array.from({ length: 800 }, (_, at) => kv.updateJson(`k${at % 700}`, add)),
+    );
+    assertEquals(sums, [...Array(700).fill(1), ...Array(100).fill(2)]);
+    assert(cluster.nowMs - beginMs > 5000, "the backlog was too short to show anything");
+  });
+}
+
+Deno.test("Updates of one key outlast a client's timeout_ms while the earlier ones end", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ timeout_ms: 500 });
+  await kv.put("first", "1");
+  slowLinks(cluster, 10);
+  const beginMs = cluster.nowMs;
+  const sums = await Promise.all(Array.from({ length: 50 }, () => kv.updateJson("n", add)));
+  assertEquals(sums.at(-1), 50);
+  assert(cluster.nowMs - beginMs > 1000, "the line was too short to show anything");
+});
+
+Deno.test("Neither its conflicts, nor its function, nor other calls restart the limit of an update", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const beginMs = cluster.nowMs;
+  const overwrite = async (): Promise<string> => {
+    await cluster.advance(300);
+    await kv.increment("k");
+    return "0";
+  };
+  const error = await assertRejects(() => kv.update("k", overwrite, { timeout_ms: 2000 }), QuartetError);
+  assertEquals([error.code, error.definite], ["timeout", true]);
+  assert(cluster.nowMs - beginMs < 2100, `it took ${cluster.nowMs - beginMs} ms`);
+});
+
+Deno.test("An update does not send a write for whose answer no time is left", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  await kv.put("k", "old");
+  slowLinks(cluster, 50);
+  const endMs = cluster.nowMs + 2000;
+  const late = (): Promise<string> => cluster.advance(endMs - 5 - cluster.nowMs).then(() => "new");
+  const error = await assertRejects(() => kv.update("k", late, { timeout_ms: 2000 }), QuartetError);
+  assertEquals([error.code, error.definite], ["timeout", true]);
+  await cluster.advance(1000);
+  assertEquals(await kv.get("k"), "old");
+});
+
+Deno.test("The default limit of an update leaves out a freeze of the program", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const block = async (n?: number): Promise<number> => {
+    cluster.pauseClient(kv, 8000);
+    await cluster.advance(8000);
+    return add(n);
+  };
+  assertEquals(await Promise.all([kv.updateJson("n", block), kv.updateJson("n", add)]), [1, 2]);
+});
+
+Deno.test("The functions of many updates can make calls of their own", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const draw = async (): Promise<string> => String(await kv.increment("tickets"));
+  const tickets = await Promise.all(Array.from({ length: 200 }, (_, at) => kv.update(`k${at}`, draw)));
+  assertEquals(new Set(tickets).size, 200);
+});
+
+Deno.test("After a write with an unknown outcome, an update does not call its function again", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  await kv.put("k", "old");
+  let callCount = 0;
+  const change = (): string => {
+    callCount++;
+    cluster.fault({ kind: "pause", replicas: ["r1", "r2", "r3"], forMs: 8000 });
+    return "new";
+  };
+  const error = await assertRejects(() => kv.update("k", change), QuartetError);
+  assertEquals([error.definite, callCount], [false, 1]);
+});
+
+Deno.test("In an eventual keyspace an update asks for a strong one, and a wrong key is named as such", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 1,
+    keyspace: { main: { keys: "text" }, slots: { keys: "byte", mode: "strong" } },
+  });
+  const kv = await cluster.connect({ keyspace: "main" });
+  const error = await assertRejects(() => kv.update("k", never), QuartetError, 'mode = "strong"');
+  assertEquals([error.code, error.definite], ["malformed_request", true]);
+  assert(!/level|LINEARIZABLE/.test(error.message), error.message);
+  const wrongKey = await assertRejects(() => kv.keyspace("slots").update("k", never), QuartetError);
+  assert(!wrongKey.message.includes("strong"), wrongKey.message);
+});
