@@ -6,6 +6,7 @@ const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
 const BACKLOG_TEST = "tests/client/library/backlog_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
+const OUTAGES = "client/library/outages.ts";
 const OWN_WRITES = "client/library/own_writes.ts";
 
 export const LIBRARY_BUGS = {
@@ -105,7 +106,11 @@ export const LIBRARY_BUGS = {
     draw: { load: "backlogs" },
     test: BACKLOG_TEST,
     testName: "writes of few keys",
-    changes: [{ file: "client/library/call.ts", find: "if (!this.isUntried) return;", put: "return;" }],
+    changes: [{
+      file: "client/library/call.ts",
+      find: "if (this.isUntried) this.#limit.follow",
+      put: "if (false) this.#limit.follow",
+    }],
   },
   read_raised_without_majority: {
     judge: "outage",
@@ -130,12 +135,41 @@ export const LIBRARY_BUGS = {
   update_without_condition: {
     test: "tests/sim/programs_test.ts",
     testName: "count with update",
-    changes: [{ file: "client/library/update.ts", find: "...target, expect }", put: "...target }" }],
+    changes: [{ file: "client/library/update.ts", find: "{ ...target, expect }", put: "{ ...target }" }],
   },
   update_refused_by_drain: {
     test: "tests/sim/programs_test.ts",
     testName: "count with update",
-    changes: [{ file: "client/library/kv_client.ts", find: "kv.#ask.bind(kv)", put: "this.#ask.bind(this)" }],
+    changes: [{
+      file: "client/library/kv_client.ts",
+      find: 'this.#startWithin(limits, request, "answer", whole, resolve)',
+      put: 'this.#start(request, {}, "answer", whole, resolve)',
+    }],
+  },
+  update_ignores_its_line: {
+    judge: "healthy",
+    draw: { load: "backlogs" },
+    test: "tests/sim/programs_test.ts",
+    testName: "updates of one key",
+    changes: [{
+      file: "client/library/update.ts",
+      find: "if (isAnswered) this.#limit.restart",
+      put: "if (false) this.#limit.restart",
+    }],
+  },
+  outage_outlasts_freeze: {
+    judge: "outage",
+    draw: { load: "fail_fast" },
+    test: "tests/sim/programs_test.ts",
+    testName: "A stream with fail_fast",
+    changes: [{ file: OUTAGES, find: ">= FROZEN_MS_MAX", put: ">= Infinity" }],
+  },
+  late_refusal_not_awaited: {
+    judge: "outage",
+    draw: { load: "fail_fast" },
+    test: "tests/sim/programs_test.ts",
+    testName: "A stream with fail_fast",
+    changes: [{ file: OUTAGES, find: "this.#awaitRefusal(scope, evidence, replica);", put: "{}" }],
   },
   unknown_write_sent_again: {
     test: "tests/client/library/kv_client_test.ts",

@@ -23,6 +23,7 @@ import { holdersIn } from "./holders.ts";
 import { callJudgesOf, judgeCalls } from "./programs/call_judges.ts";
 import { Programs } from "./programs/programs.ts";
 import { StoredWrites } from "./programs/stored_writes.ts";
+import { timeLimitsOf } from "./programs/time_limits.ts";
 import {
   counts,
   type Finding,
@@ -189,6 +190,7 @@ export class SimRun {
       stored,
       numbers: workload.numbers,
       profile: scenario.clients,
+      limits: timeLimitsOf(scenario),
       config: () => this.#config,
       record: (keyspace, operation) => workload.record(keyspace, operation),
     });

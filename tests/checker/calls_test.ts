@@ -1,6 +1,7 @@
 /** Tests of the judges in `src/checker/calls/`: each accepts a right run, and objects to a wrong one. @module */
 import { assertEquals } from "@std/assert";
 import type { BrokenPromise, Call, StoredWrite } from "../../src/checker/calls/call.ts";
+import { judgeRefusals, judgeRefusalsAfterFreezes } from "../../src/checker/calls/fail_fast.ts";
 import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../src/checker/calls/healthy.ts";
 import { judgeLimits } from "../../src/checker/calls/limits.ts";
 import { judgeStreams, type StreamCall } from "../../src/checker/calls/outage.ts";
@@ -92,7 +93,7 @@ Deno.test("In a healthy cluster a call fails only if its program has hurried it"
 });
 
 Deno.test("In an outage a call is answered promptly if it can be served, and otherwise ends within its limit", () => {
-  const outage = { beginMs: 1000, endMs: 20_000, sides: [["r1"], ["r2", "r3"]] };
+  const outage = { beginMs: 1000, endMs: 20_000, requestTimeoutMs: 2000, sides: [["r1"], ["r2", "r3"]] };
   const judge = (...given: Partial<StreamCall>[]): string => {
     const prompt = { holders: ["r2", "r3"], requiredCount: 2, invokedMs: 8000, endedMs: 8010 };
     const calls = given.map((fields) => ({ ...prompt, ...fields }));
@@ -112,6 +113,51 @@ Deno.test("In an outage a call is answered promptly if it can be served, and oth
   assertEquals(judge({ holders: ["r1"], requiredCount: 1 }, { endedMs: 9000 }), "");
 });
 
+const REFUSED = "not sent (fail_fast): no leader";
+
+/** A call that needs two of three replicas, and is refused at once. */
+function refusedAt(invokedMs: number): StreamCall {
+  return { holders: ["r1", "r2", "r3"], requiredCount: 2, invokedMs, endedMs: invokedMs + 1, error: REFUSED };
+}
+
+Deno.test("With fail_fast, calls are refused at once when a majority or all replicas have been lost for long enough", () => {
+  const judge = (
+    last: Partial<StreamCall>,
+    { sides = [["r1"]], needsLeader = true, requestTimeoutMs = 2000 } = {},
+  ): string => {
+    const earlier = Array.from(
+      { length: 12 },
+      (_, index) => ({ ...refusedAt(1000 * index), error: "timeout" }),
+    );
+    const calls = [...earlier, { ...refusedAt(12_000), ...last }];
+    const stream = { keyspace: "main", name: "puts", limitMs: 1000, needsLeader, freezes: [], calls };
+    const outage = { beginMs: 0, endMs: 20_000, requestTimeoutMs, sides };
+    return kinds(judgeRefusals(stream, outage, { requestTimeoutMs, attemptMs: 2500, callMs: 1000 }));
+  };
+  const slow = { error: "timeout" };
+  assertEquals(judge({}), "");
+  assertEquals(judge(slow), "not_refused");
+  assertEquals(judge({ endedMs: 12_500 }), "not_refused");
+  assertEquals(judge(slow, { requestTimeoutMs: 5000 }), "", "the probes take longer");
+  assertEquals(judge(slow, { sides: [["r1", "r2"]] }), "", "a majority is left");
+  assertEquals(judge(slow, { needsLeader: false }), "", "an eventual keyspace lacks its quorum");
+  assertEquals(judge(slow, { needsLeader: false, sides: [[]] }), "not_refused");
+});
+
+Deno.test("With fail_fast, no call is refused after a freeze at whose end the cluster had recovered", () => {
+  const judge = (beginMs: number, endMs: number, call: StreamCall): string => {
+    const stream = { keyspace: "main", name: "puts", limitMs: 5000, needsLeader: true };
+    return kinds(
+      judgeRefusalsAfterFreezes({ ...stream, freezes: [{ beginMs, endMs }], calls: [call] }, 10_000),
+    );
+  };
+  assertEquals(judge(9000, 14_000, refusedAt(14_000)), "stale_refusal");
+  assertEquals(judge(9000, 14_000, { ...refusedAt(14_000), error: "timeout" }), "");
+  assertEquals(judge(9000, 14_000, refusedAt(8999)), "", "the call came before the freeze");
+  assertEquals(judge(9000, 11_000, refusedAt(11_000)), "", "the cluster may have no leader yet");
+  assertEquals(judge(13_500, 14_000, refusedAt(14_000)), "", "the freeze was short");
+});
+
 Deno.test("A backlog ends without a failure, keeps its lease, and leaves the values of its writes", () => {
   const expected = new Map([["k", "2"]]);
   const right = { keyspace: "main", name: "2 puts", errors: [], rejectedCount: 0, expected, found: expected };
@@ -122,6 +168,7 @@ Deno.test("A backlog ends without a failure, keeps its lease, and leaves the val
     "unfinished",
   ]);
   assertEquals([judge({ lostLease: "expired" }), judge({ rejectedCount: 1 })], ["lease_lost", "rejected"]);
+  assertEquals(judge({ wrongResult: "update 2 of key k returned 1" }), "wrong_result");
   for (const found of [new Map(), new Map([["k", "1"]]), new Map([...expected, ["other", "1"]])]) {
     assertEquals(judge({ found }), "wrong_value");
   }

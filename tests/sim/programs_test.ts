@@ -204,10 +204,78 @@ Deno.test("Some seeds have a lasting outage with streams, which allow no fault t
   }
 });
 
-Deno.test("About two seeds in five use the library, some of them behind a balancer", () => {
+Deno.test("Some seeds have backlogs of updates, and some freeze in an outage with another request_timeout_ms", () => {
+  const aimed = (load: "backlogs" | "fail_fast"): Scenario[] =>
+    Array.from({ length: 12 }, (_, seed) => drawScenario(seed, { load }));
+  const updating = aimed("backlogs").filter(({ backlogs }) => backlogs![0]!.op === "update");
+  const freezing = aimed("fail_fast").filter(({ streams }) => streams![0]!.freezeMs);
+  assert(updating.length > 0);
+  assert(new Set(freezing.map(({ cluster }) => cluster.settings["request_timeout_ms"])).size >= 3);
+  for (const scenario of [...updating, ...freezing]) {
+    assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
+  }
+});
+
+Deno.test("A backlog of updates outlasts a freeze of its program with the default limit, but not with timeout_ms", async () => {
+  const kindsWith = async (clients: object): Promise<string[]> => {
+    const { findings } = await runScenario(scenarioOf({
+      cluster: { replicas: 3, keyspace: { main: { keys: "text", mode: "strong" } } },
+      phases: { faults_ms: 10_000, calm_ms: 0, reads_ms: 0, healthy: true },
+      clients: { library: true, ...clients },
+      backlog: [{
+        at_ms: 2000,
+        client: 1,
+        keyspace: "main",
+        op: "update",
+        count: 40,
+        keys: 10,
+        freeze_ms: 6000,
+      }],
+    }));
+    return findings.filter(({ judge }) => judge === "healthy").map(({ kind }) => kind);
+  };
+  assertEquals(await kindsWith({ default_limits: true }), []);
+  assertEquals(await kindsWith({ timeout_ms: 1000 }), ["failed"]);
+});
+
+Deno.test("A backlog of updates of one key may take longer than timeout_ms in all", async () => {
+  const { findings } = await runScenario(scenarioOf({
+    cluster: { replicas: 3, keyspace: { main: { keys: "text", mode: "strong" } } },
+    phases: { faults_ms: 8000, calm_ms: 0, reads_ms: 0, healthy: true },
+    clients: { library: true, timeout_ms: 1000 },
+    backlog: [{ at_ms: 2000, client: 1, keyspace: "main", op: "update", count: 20 }],
+    fault: [{ kind: "slow_disk", replicas: ["r1", "r2", "r3"], first_ms: 100, last_ms: 100, at_ms: 1900 }],
+  }));
+  assertEquals(findings.filter(({ judge }) => judge === "healthy"), []);
+});
+
+Deno.test("A stream with fail_fast is refused under a raised request_timeout_ms, and tried again after a freeze", async () => {
+  const stream = {
+    at_ms: 2500,
+    client: 1,
+    keyspace: "main",
+    op: "put",
+    level: "LINEARIZABLE",
+    every_ms: 400,
+  };
+  const { findings } = await runScenario(scenarioOf({
+    cluster: {
+      replicas: 3,
+      keyspace: { main: { keys: "text", mode: "strong" } },
+      settings: { request_timeout_ms: 5000 },
+    },
+    phases: { faults_ms: 23_000, calm_ms: 8000, reads_ms: 0 },
+    clients: { library: true, default_limits: true, fail_fast: true },
+    stream: [{ ...stream, freeze_from_ms: 22_000, freeze_ms: 7000 }],
+    fault: [{ kind: "kill", at_ms: 3500, replicas: ["r1", "r2"] }],
+  }));
+  assertEquals(findings.filter(({ judge }) => judge === "outage"), []);
+});
+
+Deno.test("Nearly half of the seeds use the library, some of them behind a balancer", () => {
   const drawn = Array.from({ length: 40 }, (_, seed) => drawScenario(seed).clients);
   const count = drawn.filter(({ library }) => library).length;
-  assert(count >= 12 && count <= 20, `${count} of 40`);
+  assert(count >= 14 && count <= 23, `${count} of 40`);
   assert(drawn.some(({ balancer }) => balancer));
 });
 

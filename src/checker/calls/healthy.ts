@@ -12,6 +12,8 @@ export interface BacklogOutcome {
   readonly rejectedCount: number;
   /** Why the lease ended before its release. */
   readonly lostLease?: string | undefined;
+  /** The first call that has returned something else than it should, in words. */
+  readonly wrongResult?: string | undefined;
   /** The value of each key that follows from the acknowledged writes. */
   readonly expected: ReadonlyMap<string, string>;
   /** What a scan found after the last call; undefined if the program never got that far. */
@@ -29,7 +31,7 @@ export function judgeHealthyCalls(calls: readonly Call[], usualLimitMs: number):
 }
 
 export function judgeBacklog(outcome: BacklogOutcome): BrokenPromise[] {
-  const { keyspace, name, errors, rejectedCount, lostLease, expected, found } = outcome;
+  const { keyspace, name, errors, rejectedCount, lostLease, wrongResult, expected, found } = outcome;
   const broken = (kind: string, problem: string): BrokenPromise[] => {
     const sentence = `in keyspace ${keyspace} of a healthy cluster, with ${name}, ${problem}`;
     return [{ kind, sentence, keyspace, operations: [] }];
@@ -37,6 +39,7 @@ export function judgeBacklog(outcome: BacklogOutcome): BrokenPromise[] {
   if (lostLease !== undefined) return broken("lease_lost", `the lease was lost: ${lostLease}`);
   if (errors.length > 0) return broken("failed", `${errors.length} calls failed, the first: ${errors[0]}`);
   if (rejectedCount > 0) return broken("rejected", `${rejectedCount} guarded transactions did not succeed`);
+  if (wrongResult !== undefined) return broken("wrong_result", wrongResult);
   if (found === undefined) return broken("unfinished", "some calls had not ended when the run did");
   const key = [...expected.keys(), ...found.keys()].find((each) => expected.get(each) !== found.get(each));
   if (key === undefined) return [];

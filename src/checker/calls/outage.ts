@@ -9,6 +9,9 @@ import { TICK_COUNT, TICK_MS } from "./limits.ts";
 /** Replicas and clients have noticed an outage after this time, which is a second more than the default limit. */
 const NOTICED_MS = 6000;
 
+/** If `request_timeout_ms` is raised, they need twice that time, and this much more. */
+const NOTICED_EXTRA_MS = 2000;
+
 /** Enough to be refused by some replicas and to try the others, but not to wait for a timeout. */
 const PROMPT_MS = 500;
 
@@ -16,6 +19,7 @@ const PROMPT_MS = 500;
 export interface Outage {
   readonly beginMs: number;
   readonly endMs: number;
+  readonly requestTimeoutMs: number;
   /** The running replicas, in groups whose members reach each other. Programs reach all groups. */
   readonly sides: readonly (readonly string[])[];
 }
@@ -51,8 +55,9 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   ]);
 }
 
-function judgeServable(stream: StreamOutcome, { beginMs, endMs, sides }: Outage): BrokenPromise[] {
-  const noticedMs = beginMs + NOTICED_MS;
+function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
+  const { beginMs, endMs, requestTimeoutMs, sides } = outage;
+  const noticedMs = beginMs + Math.max(NOTICED_MS, 2 * requestTimeoutMs + NOTICED_EXTRA_MS);
   // A put waits for the earlier puts of its key, which may still be at a frozen replica.
   const stuck = stream.calls.filter(({ writtenKey, invokedMs, error }) =>
     writtenKey && error && invokedMs < noticedMs
@@ -85,11 +90,12 @@ function judgeUnservable(stream: StreamOutcome, { beginMs, endMs, sides }: Outag
   return report("late", stream, late, `exceeded their limit of ${stream.limitMs} ms`);
 }
 
-function isServable({ holders, requiredCount }: StreamCall, sides: Outage["sides"]): boolean {
+export function isServable({ holders, requiredCount }: StreamCall, sides: Outage["sides"]): boolean {
   return sides.some((side) => holders.filter((id) => side.includes(id)).length >= requiredCount);
 }
 
-function report(
+/** Reports the calls of a stream as one broken promise, if there are any. */
+export function report(
   kind: string,
   { keyspace, name }: StreamOutcome,
   calls: readonly StreamCall[],

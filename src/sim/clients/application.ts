@@ -21,6 +21,7 @@ export class Application implements Clock, CallerLink {
   readonly #name: string;
   readonly #link: ApplicationLink;
   readonly #onBusy: () => void;
+  readonly #attemptMs: number;
   readonly #observer: CallObserver | undefined;
   #nameCount = 0;
   #timerCount = 0;
@@ -39,6 +40,8 @@ export class Application implements Clock, CallerLink {
       readonly link: ApplicationLink;
       readonly onBusy: () => void;
       readonly observer?: CallObserver;
+      /** The time limit of one attempt, if the application knows it from the cluster file. */
+      readonly attemptMs?: number;
     },
   ) {
     this.#world = world;
@@ -46,6 +49,7 @@ export class Application implements Clock, CallerLink {
     this.#link = options.link;
     this.#onBusy = options.onBusy;
     this.#observer = options.observer;
+    this.#attemptMs = options.attemptMs ?? ATTEMPT_MS;
     const { dialer } = options.link;
     // Once the client is closed, `attempt` refuses what would otherwise dial.
     this.dialer = dialer && { ...dialer, isOpen: (address) => this.#isClosed || dialer.isOpen(address) };
@@ -69,7 +73,7 @@ export class Application implements Clock, CallerLink {
       clock: this,
       replicas: members,
       areAllMembers: true,
-      timeoutMs: ATTEMPT_MS,
+      timeoutMs: this.#attemptMs,
     };
     const caller = new Caller(options);
     const { id } = members.find(({ id }) => id === first) ?? this.#world.draw(this.#name).pick(members);

@@ -28,6 +28,7 @@ export class BacklogRun implements BacklogOutcome {
   readonly expected = new Map<string, string>();
   rejectedCount = 0;
   lostLease: string | undefined;
+  wrongResult: string | undefined;
   found: ReadonlyMap<string, string> | undefined;
   readonly #backlog: Backlog;
   readonly #prefix: string;
@@ -91,6 +92,8 @@ export class BacklogRun implements BacklogOutcome {
     if (op === "increment") {
       await kv.increment(key);
       this.expected.set(key, String(Number(this.expected.get(key) ?? 0) + 1));
+    } else if (op === "update") {
+      this.#onUpdated(key, await kv.update(key, (count = "0") => String(Number(count) + 1)));
     } else if (op === "put") {
       const { version } = await kv.put(key, value);
       this.#onPut(key, number, version!.stamp);
@@ -103,6 +106,13 @@ export class BacklogRun implements BacklogOutcome {
       if (succeeded) this.#onPut(key, number, results[0]!.version!.stamp);
       else this.rejectedCount++;
     }
+  }
+
+  /** The updates of a key take turns, so each returns one more than the one before. */
+  #onUpdated(key: string, result: string | undefined): void {
+    const expected = String(Number(this.expected.get(key) ?? 0) + 1);
+    this.expected.set(key, expected);
+    if (result !== expected) this.wrongResult ??= `update ${expected} of key ${key} returned ${result}`;
   }
 
   /** The last call wins. Strong writes may pass each other on their way to the leader, so their stamps decide. */

@@ -1,9 +1,14 @@
 /** Applies the judges of `checker/calls/` to a run whose clients use the library. @module */
 import { groupBy } from "../../base/group_by.ts";
 import type { BrokenPromise, Call, StoredWrite } from "../../checker/calls/call.ts";
+import {
+  type FailFastOutcome,
+  judgeRefusals,
+  judgeRefusalsAfterFreezes,
+} from "../../checker/calls/fail_fast.ts";
 import { type BacklogOutcome, judgeBacklog, judgeHealthyCalls } from "../../checker/calls/healthy.ts";
 import { judgeLimits } from "../../checker/calls/limits.ts";
-import { judgeStreams, type StreamOutcome } from "../../checker/calls/outage.ts";
+import { judgeStreams } from "../../checker/calls/outage.ts";
 import { judgeProgress } from "../../checker/calls/progress.ts";
 import { type Excuses, judgeReadYourWrites } from "../../checker/calls/read_your_writes.ts";
 import { judgeWatch, type Watched } from "../../checker/calls/watches.ts";
@@ -18,6 +23,7 @@ import { type Finding, isAlways } from "../run_judges.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import type { StoredWrites } from "./stored_writes.ts";
 import { outageOf } from "./stream.ts";
+import { timeLimitsOf } from "./time_limits.ts";
 
 const CALL_JUDGES = [
   "limits",
@@ -43,7 +49,7 @@ export interface JudgedCalls {
   readonly calls: readonly Call[];
   readonly watched: readonly Watched[];
   readonly backlogs: readonly BacklogOutcome[];
-  readonly streams: readonly StreamOutcome[];
+  readonly streams: readonly FailFastOutcome[];
   readonly counter: { readonly broken: readonly BrokenPromise[] };
   readonly histories: ReadonlyMap<string, History>;
   readonly stored: StoredWrites;
@@ -69,7 +75,17 @@ export function judgeCalls(run: JudgedCalls): Finding[] {
     ...findingsOf("progress", judgeProgress(calls)),
     ...findingsOf("counters", hasForked(run) ? [] : run.counter.broken),
     ...findingsOf("healthy", judgeHealth(run)),
-    ...findingsOf("outage", judgeStreams(run.streams, outageOf(run.scenario))),
+    ...findingsOf("outage", judgeOutage(run)),
+  ];
+}
+
+function judgeOutage({ streams, scenario }: JudgedCalls): BrokenPromise[] {
+  const outage = outageOf(scenario);
+  const refusing = scenario.clients.failFast ? streams : [];
+  return [
+    ...judgeStreams(streams, outage),
+    ...refusing.flatMap((stream) => judgeRefusals(stream, outage, timeLimitsOf(scenario))),
+    ...refusing.flatMap((stream) => judgeRefusalsAfterFreezes(stream, scenario.phases.faultsMs)),
   ];
 }
 

@@ -1,10 +1,10 @@
 /** A program that takes the steps of one client, with the real client library. @module */
 import type { Random } from "../../base/random.ts";
 import type { Standstill } from "../../checker/calls/call.ts";
+import type { TimeLimits } from "../../checker/calls/fail_fast.ts";
 import type { Watched } from "../../checker/calls/watches.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
-import { ATTEMPT_MS } from "../../client/library/open_client.ts";
 import { Application } from "../clients/application.ts";
 import type { ClientProfile, Step } from "../scenario/scenario.ts";
 import { BALANCER, type SimBalancer } from "../world/sim_balancer.ts";
@@ -12,9 +12,6 @@ import type { LinkOptions } from "../world/sim_link.ts";
 import { SimSockets } from "../world/sim_sockets.ts";
 import { CallRecorder, type Circumstances, type RecorderOptions } from "./call_recorder.ts";
 import { failureOf, invoke } from "./invoke.ts";
-
-/** The limit of a call without `timeout_ms`. */
-const DEFAULT_LIMIT_MS = 2 * ATTEMPT_MS;
 
 const RECONNECT_MS = 200;
 
@@ -25,12 +22,8 @@ const RUNNING_MS = [1, 40] as const;
 export interface ProgramOptions
   extends Omit<LinkOptions, "random">, Omit<RecorderOptions, "hasSession" | "nowMs"> {
   readonly profile: ClientProfile;
+  readonly limits: TimeLimits;
   readonly balancer: SimBalancer | undefined;
-}
-
-/** The limit of a call that has none of its own. */
-export function usualLimitMs({ defaultLimits, timeoutMs }: ClientProfile): number {
-  return defaultLimits ? DEFAULT_LIMIT_MS : timeoutMs;
 }
 
 export class Program {
@@ -53,7 +46,7 @@ export class Program {
 
   /** Connects through `first`, or through any member if it is empty. */
   constructor(options: ProgramOptions, first: string) {
-    const { world, program, profile } = this.#options = options;
+    const { world, program, profile, limits: { attemptMs } } = this.#options = options;
     const name = `program${program}`;
     const nowMs = (): number => world.queue.nowMs;
     this.recorder = new CallRecorder({ ...options, hasSession: profile.sessions, nowMs });
@@ -64,7 +57,7 @@ export class Program {
       pausedMs: () => this.#application.pausedMs,
       onSend: (sent) => this.recorder.onSend(sent),
     });
-    this.#application = new Application(world, { name, link: this.#sockets, onBusy(): void {} });
+    this.#application = new Application(world, { name, link: this.#sockets, attemptMs, onBusy(): void {} });
     this.#random = world.draw(`event loop of ${name}`);
     this.#connect(first);
   }
@@ -83,6 +76,15 @@ export class Program {
     if (!wasBusy) this.#standStillAfter(0);
   }
 
+  freeze(ms: number): void {
+    this.#standStill(ms);
+  }
+
+  /** Calls `action` from a timer of the program. */
+  after(ms: number, action: () => void): void {
+    this.#application.after(ms, action);
+  }
+
   whenConnected(work: (kv: KvClient) => Promise<void>): void {
     this.#application.after(this.#kv === undefined ? RECONNECT_MS : 0, () => {
       if (this.#kv === undefined) this.whenConnected(work);
@@ -98,7 +100,7 @@ export class Program {
   /** Makes the call of a step now. Does nothing unless the program has connected. */
   call(step: Step, done: (operation: Operation) => void): void {
     if (this.#kv === undefined) return;
-    const { profile, config } = this.#options;
+    const { profile, limits, config } = this.#options;
     const application = this.#application;
     const [pausedMs, cutOff] = [application.pausedMs, this.#cutOffReplica()];
     const invokedMs = application.nowMs();
@@ -106,7 +108,7 @@ export class Program {
     let abortedMs: number | undefined;
     signal?.addEventListener("abort", () => abortedMs = application.nowMs());
     const circumstances = (): Circumstances => ({
-      limitMs: step.timeoutMs || usualLimitMs(profile),
+      limitMs: step.timeoutMs || limits.callMs,
       hasDefaultLimit: !step.timeoutMs && profile.defaultLimits,
       pausedMs: application.pausedMs - pausedMs,
       standstills: this.#standstills.filter(({ endMs }) => endMs > invokedMs),

@@ -10,7 +10,7 @@ import { SimBalancer } from "../world/sim_balancer.ts";
 import { BacklogRun } from "./backlog.ts";
 import { Counter } from "./counters.ts";
 import { failureOf } from "./invoke.ts";
-import { Program, type ProgramOptions, usualLimitMs } from "./program.ts";
+import { Program, type ProgramOptions } from "./program.ts";
 import { StreamRun } from "./stream.ts";
 
 /** The errors of a call that has reached no replica, or too few. */
@@ -18,6 +18,12 @@ const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
 
 /** Enough to open a connection. */
 const AT_ONCE_MS = 10;
+
+/** By then the first calls of a backlog are in flight, and the others are queued. */
+const FREEZE_AFTER_MS = 5;
+
+/** A stream goes on freezing for this time after the faults. */
+const FREEZES_AFTER_FAULTS_MS = 6000;
 
 /** Programs that count are numbered from here. They start in pairs, so that they contend. */
 const FIRST_COUNTING = 500;
@@ -84,34 +90,62 @@ export class Programs {
   startBacklogs(backlogs: readonly Backlog[]): void {
     const { queue } = this.#options.world;
     for (const backlog of backlogs) {
-      const { atMs, client, keyspace, busyMs } = backlog;
+      const { atMs, client, keyspace, busyMs, freezeMs } = backlog;
       const isStrong = this.#options.config().keyspaces.get(keyspace)?.mode === "strong";
       const run = new BacklogRun(backlog, { id: this.backlogs.length, isStrong });
       this.backlogs.push(run);
       queue.after(Math.max(0, atMs - queue.nowMs), () => {
         const program = this.#programOf({ client, coordinator: "" });
-        program.whenConnected((kv) => run.run(kv));
+        program.whenConnected((kv) => {
+          if (freezeMs !== undefined) program.after(FREEZE_AFTER_MS, () => program.freeze(freezeMs));
+          return run.run(kv);
+        });
         program.keepBusy(busyMs);
       });
     }
   }
 
   startStreams(streams: readonly Stream[], endMs: number): void {
-    const { world: { queue }, profile, config } = this.#options;
+    const { world: { queue }, limits, config } = this.#options;
     for (const [id, stream] of streams.entries()) {
-      const { client, keyspace, everyMs } = stream;
+      const { client, keyspace, everyMs, freezeFromMs } = stream;
       const placed = keyspacesOf(config()).get(keyspace)!;
       const run = new StreamRun(stream, {
         id,
         placed,
-        limitMs: usualLimitMs(profile),
+        limitMs: limits.callMs,
         nowMs: () => queue.nowMs,
       });
       this.streams.push(run);
       const burst = (): void =>
         this.#programOf({ client, coordinator: "" }).whenConnected((kv) => run.burst(kv));
-      for (let { atMs } = stream; atMs < endMs; atMs += everyMs) queue.after(atMs - queue.nowMs, burst);
+      const steadyUntilMs = Math.min(endMs, freezeFromMs ?? Infinity);
+      for (let { atMs } = stream; atMs < steadyUntilMs; atMs += everyMs) {
+        queue.after(atMs - queue.nowMs, burst);
+      }
+      if (freezeFromMs === undefined) continue;
+      queue.after(
+        freezeFromMs - queue.nowMs,
+        () => this.#freezeInTurns(stream, run, endMs + FREEZES_AFTER_FAULTS_MS),
+      );
     }
+  }
+
+  /** The first calls of a run begin before the program reads what has arrived during the freeze, and the last ones after it. */
+  #freezeInTurns(stream: Stream, run: StreamRun, untilMs: number): void {
+    const { client, freezeMs = 0, runMs = 0 } = stream;
+    const { queue } = this.#options.world;
+    if (queue.nowMs >= untilMs) return;
+    const program = this.#programOf({ client, coordinator: "" });
+    program.freeze(freezeMs);
+    program.after(freezeMs, () => {
+      run.freezes.push({ beginMs: queue.nowMs - freezeMs, endMs: queue.nowMs });
+      program.whenConnected((kv) => run.burst(kv));
+      program.after(runMs, () => {
+        program.whenConnected((kv) => run.burst(kv));
+        program.after(0, () => this.#freezeInTurns(stream, run, untilMs));
+      });
+    });
   }
 
   startCounting(endMs: number): void {

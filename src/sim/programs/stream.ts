@@ -1,11 +1,14 @@
 /** Makes the calls of a stream. They are too many for the histories, so only their times and errors are kept. @module */
-import type { Outage, StreamCall, StreamOutcome } from "../../checker/calls/outage.ts";
+import type { Standstill } from "../../checker/calls/call.ts";
+import type { FailFastOutcome } from "../../checker/calls/fail_fast.ts";
+import type { Outage, StreamCall } from "../../checker/calls/outage.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { requiredCount } from "../../protocol/level.ts";
 import { holdersOf } from "../holders.ts";
 import { replicaName, type Scenario, type Stream } from "../scenario/scenario.ts";
 import { failureOf } from "./invoke.ts";
+import { timeLimitsOf } from "./time_limits.ts";
 
 interface StreamOptions {
   /** Separates the keys from those of other streams. */
@@ -15,11 +18,13 @@ interface StreamOptions {
   readonly nowMs: () => number;
 }
 
-export class StreamRun implements StreamOutcome {
+export class StreamRun implements FailFastOutcome {
   readonly keyspace: string;
   readonly name: string;
   readonly limitMs: number;
+  readonly needsLeader: boolean;
   readonly calls: StreamCall[] = [];
+  readonly freezes: Standstill[] = [];
   readonly #stream: Stream;
   readonly #options: StreamOptions;
 
@@ -29,6 +34,7 @@ export class StreamRun implements StreamOutcome {
     this.keyspace = keyspace;
     this.name = `${op}s at ${level} of client ${client}`;
     this.limitMs = options.limitMs;
+    this.needsLeader = level === "LINEARIZABLE";
   }
 
   /** Makes the calls that begin together. */
@@ -60,13 +66,22 @@ export class StreamRun implements StreamOutcome {
   }
 }
 
-/** The time after the last fault has begun. Requires: each fault kills, pauses or cuts off named replicas, and lasts. */
-export function outageOf({ cluster, faults, phases }: Scenario): Outage {
+/**
+ * The time after the last fault has begun, until the faults end or a stream freezes. Requires: each fault kills, pauses or
+ * cuts off named replicas, and lasts.
+ */
+export function outageOf(scenario: Scenario): Outage {
+  const { cluster, faults, phases, streams = [] } = scenario;
   let sides = [Array.from({ length: cluster.replicas }, (_, index) => replicaName(index))];
   for (const { kind, replicas } of faults) {
     const struck = sides.map((side) => side.filter((id) => replicas.includes(id)));
     sides = sides.map((side) => side.filter((id) => !replicas.includes(id)));
     if (kind === "partition") sides.push(...struck);
   }
-  return { beginMs: Math.max(0, ...faults.map(({ atMs }) => atMs)), endMs: phases.faultsMs, sides };
+  return {
+    beginMs: Math.max(0, ...faults.map(({ atMs }) => atMs)),
+    endMs: Math.min(phases.faultsMs, ...streams.map(({ freezeFromMs }) => freezeFromMs ?? Infinity)),
+    requestTimeoutMs: timeLimitsOf(scenario).requestTimeoutMs,
+    sides,
+  };
 }

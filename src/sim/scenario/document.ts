@@ -176,6 +176,7 @@ const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly stee
     sessions: FLAG,
     library: FLAG,
     defaultLimits: FLAG,
+    hasFile: FLAG,
     failFast: FLAG,
     counters: FLAG,
     balancer: FLAG,
@@ -187,7 +188,17 @@ const CLIENTS: Shape<ClientProfile & { readonly batches?: boolean; readonly stee
     timeoutMs: 3000,
     backOffMs: 0,
     sessions: false,
-    ...absent("library", "defaultLimits", "failFast", "counters", "balancer", "idleMs", "batches", "steers"),
+    ...absent(
+      "library",
+      "defaultLimits",
+      "hasFile",
+      "failFast",
+      "counters",
+      "balancer",
+      "idleMs",
+      "batches",
+      "steers",
+    ),
   },
 };
 
@@ -274,7 +285,7 @@ const BACKLOG: Shape<Backlog> = {
     atMs: DURATION,
     client: WHOLE,
     keyspace: ID,
-    op: oneOf(["put", "increment", "transaction"]),
+    op: oneOf(["put", "increment", "transaction", "update"]),
     count: SOME,
     keys: SOME,
     valueChars: WHOLE,
@@ -282,8 +293,17 @@ const BACKLOG: Shape<Backlog> = {
     lease: oneOf(LEASES),
     ttlMs: DURATION,
     busyMs: DURATION,
+    freezeMs: SOME,
   },
-  defaults: { keys: 1, valueChars: 0, hasReads: false, lease: "none", ttlMs: 10_000, busyMs: 0 },
+  defaults: {
+    ...absent("freezeMs"),
+    keys: 1,
+    valueChars: 0,
+    hasReads: false,
+    lease: "none",
+    ttlMs: 10_000,
+    busyMs: 0,
+  },
 };
 
 const STREAM: Shape<Stream> = {
@@ -297,8 +317,11 @@ const STREAM: Shape<Stream> = {
     count: SOME,
     keys: SOME,
     valueChars: WHOLE,
+    freezeFromMs: DURATION,
+    freezeMs: SOME,
+    runMs: DURATION,
   },
-  defaults: { count: 1, keys: 1000, valueChars: 0 },
+  defaults: { count: 1, keys: 1000, valueChars: 0, ...absent("freezeFromMs", "freezeMs", "runMs") },
 };
 
 /** The `[load]` table. A load is converted to steps, and not kept in the scenario. */
@@ -444,7 +467,7 @@ function problemIn(scenario: Scenario): string | undefined {
     return "[clients]: counters = true needs a strong keyspace named counters";
   }
   const needsLibrary = scenario.clients.balancer || scenario.clients.defaultLimits ||
-    scenario.clients.failFast || scenario.clients.counters ||
+    scenario.clients.hasFile || scenario.clients.failFast || scenario.clients.counters ||
     steps.some((each) => CALL_FIELDS.some((name) => each[name]));
   if (needsLibrary && !scenario.clients.library) {
     return "[clients]: the fields for programs need library = true";
@@ -465,6 +488,11 @@ function problemInStreams(
   if (streams === undefined) return undefined;
   if (!clients.library || streams.some(({ keyspace }) => keyspaces.get(keyspace)?.keys !== "text")) {
     return "[[stream]] needs library = true in [clients], and a keyspace with text keys";
+  }
+  if (
+    streams.some(({ freezeFromMs, freezeMs }) => (freezeFromMs === undefined) !== (freezeMs === undefined))
+  ) {
+    return "[[stream]]: freeze_from_ms and freeze_ms need each other";
   }
   const isOutage = faults.every(({ kind, forMs, replicas, peers }) =>
     ["kill", "pause", "partition"].includes(kind) && forMs === 0 && peers.length === 0 &&

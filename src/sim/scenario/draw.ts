@@ -17,7 +17,8 @@ import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS, withExpiry } from "./draw_expiry.ts"
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
-import { withOutage } from "./draw_outage.ts";
+import { withFailFast, withOutage } from "./draw_outage.ts";
+import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram, withCounters, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { withSickness } from "./draw_sickness.ts";
@@ -62,8 +63,8 @@ export interface DrawOptions {
   readonly sessions?: boolean;
   /** Whether clients are programs that use the library. By default only if no option but `moves` is given. */
   readonly library?: boolean;
-  /** Programs make many calls: backlogs in a healthy cluster, or streams in a lasting outage. */
-  readonly load?: "backlogs" | "outage";
+  /** Programs make many calls: backlogs in a healthy cluster, or streams in a lasting outage, which may be aimed at `fail_fast`. */
+  readonly load?: "backlogs" | "outage" | "fail_fast";
   /** Whether replicas are far apart, and refilled. By default only if no option but `moves` is given. */
   readonly regions?: boolean;
   /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
@@ -138,6 +139,9 @@ const HEALTHY_PER_MILLE = 125;
 /** Share of the other seeds without any option that have a lasting outage, and a program with streams of calls. */
 const OUTAGE_PER_MILLE = 80;
 
+/** Share of the other seeds without any option in which a program with `fail_fast` meets an outage, and freezes. */
+const FAIL_FAST_PER_MILLE = 70;
+
 /** Share of the other seeds without any option in which a program, if there are any, is busy during an outage. */
 const BUSY_PER_MILLE = 600;
 
@@ -200,6 +204,9 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   if (Random.of(seed, "calm").chance(CALM_WITHOUT_FILE_PER_MILLE)) return drawCalmWithoutFile(seed);
   if (Random.of(seed, "has lease").chance(LEASE_PER_MILLE)) return drawLeased(seed, { lease: true });
   if (Random.of(seed, "has calm moves").chance(CALM_MOVES_PER_MILLE)) return drawCalmMoves(seed);
+  if (Random.of(seed, "has fail fast").chance(FAIL_FAST_PER_MILLE)) {
+    return drawLoaded(seed, { load: "fail_fast" });
+  }
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : scenario;
@@ -207,7 +214,8 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
 
 function drawLoaded(seed: number, given: DrawOptions): Scenario {
   const scenario = drawWithOptions(seed, { ...given, library: true, faults: [] });
-  return given.load === "outage" ? withOutage(scenario) : withBacklogs(scenario);
+  if (given.load === "fail_fast") return withFailFast(scenario);
+  return given.load === "outage" ? withOutage(scenario) : withUpdates(withBacklogs(scenario));
 }
 
 function drawCalmMoves(seed: number): Scenario {

@@ -73,12 +73,16 @@ export function withBacklogs(scenario: Scenario): Scenario {
 export function withCalmCluster(
   scenario: Scenario,
   keyspaces: Readonly<Record<string, unknown>>,
-  settings = SETTINGS,
+  settings: Values = {},
 ): Scenario {
   const { cluster, network } = scenario;
   return {
     ...scenario,
-    cluster: { ...cluster, keyspace: { ...cluster.keyspace, ...keyspaces }, settings },
+    cluster: {
+      ...cluster,
+      keyspace: { ...cluster.keyspace, ...keyspaces },
+      settings: { ...SETTINGS, ...settings },
+    },
     changes: [],
     network: {
       ...network,

@@ -1,5 +1,7 @@
 /** Turns a scenario with programs into one with a lasting outage, in which only some of their calls can be served. @module */
 import { Random } from "../../base/random.ts";
+import { failFastDueMs } from "../../checker/calls/fail_fast.ts";
+import { timeLimitsOf } from "../programs/time_limits.ts";
 import { withCalmCluster } from "./draw_backlogs.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario, type Stream } from "./scenario.ts";
 
@@ -19,11 +21,18 @@ const OUTAGE_UNTIL_MS = 16_000;
 /** With so few single calls, a run counts even if most of them fail. */
 const STEPS_MAX = 60;
 
+/** The default, a lower value, and values at which a replica refuses later than a client without the file expects. */
+const REQUEST_TIMEOUTS_MS = [2000, 2000, 600, 5000, 5000, 5000, 20_000];
+
+/** For this time the calls of a program must fail fast, before it begins to freeze. */
+const REFUSING_MS = 2000;
+
 export function withOutage(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "outage");
   const { phases, clients, cluster: { replicas } } = scenario;
   const keyspace = random.pick(["everywhere", "ring", "strong", "strong"] as const);
   const steps = scenario.steps.filter(({ atMs }) => atMs < OUTAGE_UNTIL_MS);
+  const half = Math.ceil(replicas / 2);
   return {
     ...withCalmCluster(scenario, { [keyspace]: { replication: replicas, ...KEYSPACES[keyspace] } }),
     phases: { ...phases, faultsMs: OUTAGE_UNTIL_MS, okPerMilleMin: 0 },
@@ -36,21 +45,62 @@ export function withOutage(scenario: Scenario): Scenario {
       balancer: false,
       idleMs: 0,
     },
-    faults: drawFaults(random, replicas),
+    faults: drawFaults(random, replicas, [1, 1, half, half, replicas - 1, replicas]),
     steps: steps.filter((_, index) => index % Math.ceil(steps.length / STEPS_MAX) === 0),
     streams: drawStreams(random, keyspace),
   };
 }
 
-/** Strikes one replica, so many that no majority is left, or all. */
-function drawFaults(random: Random, replicas: number): Fault[] {
+/** An outage that lasts until `fail_fast` must have noticed it. Then the program freezes, again and again. */
+export function withFailFast(given: Scenario): Scenario {
+  const random = Random.of(given.seed, "fail fast outage");
+  const { replicas } = given.cluster;
+  const keyspace = random.pick(["everywhere", "strong", "strong", "strong"] as const);
+  const settings = { request_timeout_ms: random.pick(REQUEST_TIMEOUTS_MS) };
+  const { steps, clients, phases } = withOutage(given);
+  const scenario = {
+    ...withCalmCluster(given, { [keyspace]: { replication: replicas, ...KEYSPACES[keyspace] } }, settings),
+    clients: { ...clients, failFast: true, hasFile: random.chance(300) },
+  };
   const half = Math.ceil(replicas / 2);
+  const faults = drawFaults(random, replicas, keyspace === "strong" ? [half, half, replicas] : [replicas]);
+  const beginMs = Math.max(...faults.map(({ atMs }) => atMs));
+  const freezeFromMs = beginMs + failFastDueMs(timeLimitsOf(scenario)) + REFUSING_MS;
+  const freezes = {
+    freezeFromMs,
+    freezeMs: random.pick([1000, 2000, 7000]),
+    runMs: random.pick([0, 0, 5, 400]),
+  };
+  const high = keyspace === "strong" ? "LINEARIZABLE" : "QUORUM";
+  const stream = {
+    atMs: STREAMS_FROM_MS,
+    client: CLIENT,
+    keyspace,
+    everyMs: 400,
+    count: 1,
+    keys: 1000,
+    valueChars: 0,
+  };
+  return {
+    ...scenario,
+    phases: { ...phases, faultsMs: freezeFromMs + random.between(100, 4000) },
+    faults,
+    steps: steps.filter(({ atMs }) => atMs < freezeFromMs),
+    streams: [
+      { ...stream, op: random.pick(["put", "put", "get"] as const), level: high, ...freezes },
+      ...random.chance(300) ? [{ ...stream, op: "get", level: "ONE" } as const] : [],
+    ],
+  };
+}
+
+/** Strikes as many replicas as one of `counts` says. */
+function drawFaults(random: Random, replicas: number, counts: readonly number[]): Fault[] {
   const first = random.below(replicas);
   const kinds = random.pick(
     [["kill"], ["kill"], ["pause"], ["partition"], ["kill", "pause", "partition"]] as const,
   );
   const faults = Array.from(
-    { length: random.pick([1, 1, half, half, replicas - 1, replicas]) },
+    { length: random.pick(counts) },
     (_, index) => ({
       ...NO_FAULT,
       kind: random.pick(kinds),

@@ -141,6 +141,8 @@ export interface ClientProfile {
   readonly library?: boolean;
   /** Whether programs leave their time limits to the library, in place of `timeoutMs`. */
   readonly defaultLimits?: boolean;
+  /** Whether programs have the cluster file, so that their default limits follow its `request_timeout_ms`. */
+  readonly hasFile?: boolean;
   /** Whether programs connect with `fail_fast`. */
   readonly failFast?: boolean;
   /** Whether further programs count with `update` in the strong keyspace `counters`, and then drain. */
@@ -338,8 +340,8 @@ export interface Backlog {
   readonly atMs: number;
   readonly client: number;
   readonly keyspace: string;
-  /** A transaction puts one key, under the condition of the lease. */
-  readonly op: "put" | "increment" | "transaction";
+  /** A transaction puts one key, under the condition of the lease. An update adds one to its key. */
+  readonly op: "put" | "increment" | "transaction" | "update";
   readonly count: number;
   /** The number of keys, which the writes take in turn. */
   readonly keys: number;
@@ -351,6 +353,8 @@ export interface Backlog {
   readonly ttlMs: number;
   /** As in a step. */
   readonly busyMs: number;
+  /** The program freezes for this time, just after it has begun the calls. */
+  readonly freezeMs?: number;
 }
 
 /** Calls that a program begins at a steady rate until the faults end. No step may use their client or their keyspace. */
@@ -366,6 +370,13 @@ export interface Stream {
   /** The number of keys, which the calls take in turn. */
   readonly keys: number;
   readonly valueChars: number;
+  /**
+   * From this time on, the program freezes for `freezeMs` and runs for `runMs` in turns, also for a while after the
+   * faults. The stream then makes its calls at both ends of each run.
+   */
+  readonly freezeFromMs?: number;
+  readonly freezeMs?: number;
+  readonly runMs?: number;
 }
 
 /** The configuration of a cluster after these changes, or a description of its problems. */

@@ -1,0 +1,67 @@
+/** Turns the first backlog of some scenarios into calls of `update` that take longer than their time limit in all. @module */
+import { Random } from "../../base/random.ts";
+import type { Backlog, Scenario } from "./scenario.ts";
+
+const UPDATES_PER_MILLE = 400;
+
+/** Updates of one key take turns, so each waits for a sync. Their syncs add up to at most this time. */
+const TURNS = { countMax: 200, syncsMs: 10_000 };
+
+/** With this delay between replicas, a read fits into the limit several times, but a queue of thousands does not. */
+const DISTANT = { nearMs: 80, timeoutMs: 1000, stepTimeoutMs: 5000 };
+
+/** The program that freezes has no steps, whose own limits would run out. */
+const FREEZING_CLIENT = 100;
+
+/** Requires: the scenario comes from `withBacklogs`. */
+export function withUpdates(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "updates");
+  if (!random.chance(UPDATES_PER_MILLE)) return scenario;
+  const updates = { ...scenario.backlogs![0]!, op: "update", keyspace: "jobs", valueChars: 0 } as const;
+  return random.pick([onFewKeys, onFewKeys, onManyKeys, onManyKeys, withFreeze])(scenario, updates, random);
+}
+
+function onFewKeys(scenario: Scenario, updates: Backlog, random: Random): Scenario {
+  const syncMs = scenario.faults[0]?.lastMs ?? 0;
+  const turns = Math.min(TURNS.countMax, Math.floor(TURNS.syncsMs / syncMs));
+  const keys = random.pick([1, 1, 3]);
+  return withFirst(scenario, { ...updates, count: keys * turns, keys });
+}
+
+/** Each update has a key of its own. Half of the scenarios get a slow network in place of slow disks. */
+function onManyKeys(scenario: Scenario, updates: Backlog, random: Random): Scenario {
+  const { clients, network, steps } = scenario;
+  const count = random.between(1500, 2500);
+  const backlog = { ...updates, count, keys: count, hasReads: false };
+  if (random.chance(500)) return withFirst(scenario, backlog);
+  return {
+    ...scenario,
+    network: { ...network, nearMs: DISTANT.nearMs },
+    clients: { ...clients, defaultLimits: false, timeoutMs: DISTANT.timeoutMs },
+    faults: [],
+    steps: steps.map((step) => ({ ...step, timeoutMs: step.timeoutMs || DISTANT.stepTimeoutMs })),
+    backlogs: [{ ...backlog, lease: "none", busyMs: 0 }],
+  };
+}
+
+/** The default limit leaves out a freeze, however long it is. A lease would not survive it. */
+function withFreeze(scenario: Scenario, updates: Backlog, random: Random): Scenario {
+  const count = random.between(200, 600);
+  const freezeMs = random.pick([4900, 6000, 12_000]);
+  return withFirst(
+    { ...scenario, clients: { ...scenario.clients, defaultLimits: true } },
+    {
+      ...updates,
+      client: FREEZING_CLIENT,
+      count,
+      keys: random.pick([count, 50]),
+      lease: "none",
+      busyMs: 0,
+      freezeMs,
+    },
+  );
+}
+
+function withFirst(scenario: Scenario, backlog: Backlog): Scenario {
+  return { ...scenario, backlogs: [backlog, ...scenario.backlogs!.slice(1)] };
+}
