@@ -14,6 +14,9 @@ import { lifeOf, memberName } from "./members.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
 import type { CopyState } from "./states.ts";
 
+/** Generations are milliseconds, so a clock that was only a little behind is ahead again within ten seconds. */
+const SKIPPED_GENERATIONS_MAX = 10_000;
+
 /** A group that was restored without entries of the local copy. */
 interface MissedRestore {
   readonly generation: number;
@@ -117,12 +120,14 @@ export class MemberIdentity {
    * The generation of a forced recovery that begins now, based on the wall time. Why: if two replicas are
    * recovered independently, the whole group must follow one of them, usually the one recovered later. For
    * the same reason, a retry after a full disk keeps the generation of the first attempt.
+   *
+   * If the clock is behind the last generation, a random distance is skipped. The very next number may be that of
+   * another replica's recovery, or of one that this directory has forgotten, and two logs would then pass for one.
    */
-  generationAt(wallMs: number): number {
-    return this.#recovery ??= Math.max(
-      (this.#missedRestore?.generation ?? this.#generation) + 1,
-      Math.floor(wallMs),
-    );
+  generationAt(wallMs: number, seed: number): number {
+    const last = this.#missedRestore?.generation ?? this.#generation;
+    const now = Math.floor(wallMs);
+    return this.#recovery ??= now > last ? now : last + 1 + seed % SKIPPED_GENERATIONS_MAX;
   }
 
   /** Whether a message comes from a group that was recovered after this replica began its own recovery. */

@@ -143,7 +143,7 @@ export class Joining {
   #found(others: readonly MemberName[]): void {
     const member = this.#member;
     const { self } = member.identity;
-    const record = { group: newGroupId(this.#options, self), ...NEW_STATE };
+    const record = { group: newGroupId(this.#options), ...NEW_STATE };
     const entries = [{ term: 0, membership: firstMembership(self, others, member.replicas) }];
     const log = new RaftLog<Command>(BEGIN, entries);
     member.enter("founding");

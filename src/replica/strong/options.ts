@@ -1,4 +1,6 @@
 /** The options of a group, and the function that creates its `Raft` instance. @module */
+import { utf8ByteString } from "../../base/bytes.ts";
+import { hash64, hexOf } from "../../base/hash64.ts";
 import { Random } from "../../base/random.ts";
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import { Raft } from "../../consensus/raft.ts";
@@ -17,8 +19,7 @@ import type { Command } from "../../messages/command.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { History } from "../watch/history.ts";
 import { entryBytes } from "./state/log_record.ts";
-import { memberName, replicaOf } from "./members.ts";
-import { hasDeletedLog } from "./state/deleted_log.ts";
+import { replicaOf } from "./members.ts";
 
 /** The state of a new member, and the beginning of a new log. */
 export const NEW_STATE: HardState = { term: 0, vote: undefined };
@@ -29,7 +30,7 @@ export interface GroupOptions {
   readonly core: Pick<Core, "selfId" | "epoch" | "config" | "queue" | "store" | "peers" | "warnings">;
   readonly clock: Clock;
   readonly keyspace: Keyspace;
-  /** The seed of the election timeouts, chosen at random at every start. */
+  /** The seed of the election timeouts and of new names, chosen at random at every start. */
   readonly seed: number;
   /** Whether to force recovery from this replica alone (`--accept-loss`). */
   readonly acceptsLoss: boolean;
@@ -94,9 +95,10 @@ export function raftOf(
 }
 
 /**
- * The id of a group that `creator` creates: its own name, with a random ending if the creator has deleted a
- * log. Why: the creator may have created that earlier group too, whose members refuse votes for shorter logs.
+ * The id of a new group. It is random, because a directory that went back cannot know which groups it has founded. The
+ * members of such a group would take the new one for theirs, and refuse their votes to its shorter log.
  */
-export function newGroupId({ core, keyspace, seed }: GroupOptions, creator: MemberName): string {
-  return hasDeletedLog(core.store, keyspace.name) ? memberName(creator, 1 + seed % 0xffff) : creator;
+export function newGroupId({ core: { selfId, epoch }, seed }: GroupOptions): string {
+  // Peers accept only an id that has the form of a member name.
+  return originOf(selfId, hexOf(hash64(utf8ByteString(`${epoch} ${seed}`))));
 }

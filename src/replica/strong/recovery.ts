@@ -63,7 +63,8 @@ export class Recovery {
 
   #nextRecord({ state }: Raft<Command>): MemberRecord {
     const { identity, rank } = this.#member;
-    const generation = identity.generationAt(this.#options.core.queue.now.wallMs);
+    const { core: { queue }, seed } = this.#options;
+    const generation = identity.generationAt(queue.now.wallMs, seed);
     // Bases protect late copies that have more entries. With --accept-loss an operator has given these up.
     const bases = this.#options.acceptsLoss ? undefined : withBase(rank, identity.bases);
     return { ...identity.record(state, generation), bases };

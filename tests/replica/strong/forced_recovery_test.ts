@@ -1,5 +1,5 @@
 /** Tests of forced recovery (`--accept-loss`). @module */
-import { assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import type { Request } from "../../../src/protocol/request.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -166,4 +166,28 @@ Deno.test("H17: a keyspace whose replicas all lost their directories begins agai
   cluster.tick(3000);
   assertMatch(ask(cluster, "r4", { op: "get", key: "a" }), /^not_found/);
   assertMatch(ask(cluster, "r4", { op: "put", key: "a", value: "2" }), /^written/);
+});
+
+Deno.test("H17: two recoveries from the same generation get different ones, also if the clocks were set back", () => {
+  const cluster = new StagedCluster({ memberCount: 3, main: MAIN });
+  const recover = (id: string): number | undefined => {
+    cluster.stage(id).restart({ acceptLoss: ["main"] });
+    cluster.start(id);
+    cluster.tick(5000);
+    return cluster.stage(id).status().groups![0]!.generation;
+  };
+  cluster.tick(1000);
+  assertMatch(ask(cluster, "r1", { op: "put", key: "a", value: "1" }), /^written/);
+  for (const id of ["r1", "r2", "r3"]) cluster.crash(id);
+  const first = recover("r1");
+  cluster.stage("r2").restart();
+  cluster.start("r2");
+  cluster.tick(3000);
+  assertEquals(cluster.stage("r2").status().groups![0]!.generation, first);
+  const generations = ["r1", "r2"].map((id) => {
+    for (const each of ["r1", "r2"]) if (cluster.isUp(each)) cluster.crash(each);
+    cluster.stage(id).skewMs = -3_600_000;
+    return recover(id);
+  });
+  assertEquals(new Set([first, ...generations]).size, 3);
 });
