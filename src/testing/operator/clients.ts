@@ -9,6 +9,7 @@ import type { Request } from "../../protocol/request.ts";
 import { VALUES } from "./directory.ts";
 import type { Lab } from "./lab.ts";
 import { nameOf, type Write } from "./loss_judge.ts";
+import type { Machine } from "./machine.ts";
 
 /** What a get of a key with siblings has shown. */
 interface Seen {
@@ -32,14 +33,19 @@ export class Clients {
     this.#caller = lab.callerOf(lab.file);
   }
 
+  /** Tells the clients where a machine is. Returns its id. */
+  turnTo({ id, host }: Pick<Machine, "id" | "host">): string {
+    this.#caller.link.learn([{ id, host, port: 0 }]);
+    return id;
+  }
+
   async run(): Promise<void> {
     const [lab, random] = [this.#lab, this.#random];
     for (; !this.isOver; await lab.pause(random.between(20, 300))) {
       const up = lab.members.filter(({ replica }) => replica.isReady);
       if (up.length === 0) continue;
-      const { id, host } = random.pick(up);
+      const id = this.turnTo(random.pick(up));
       const keyspace = random.pick(lab.keyspaces);
-      this.#caller.link.learn([{ id, host, port: 0 }]);
       const { mode, siblings } = lab.placementOf(keyspace)!.config;
       const level = mode === "strong" ? "LINEARIZABLE" : random.pick(["ONE", "QUORUM", "ALL"] as const);
       lab.spawn(siblings ? this.#useSiblings(id, keyspace, level) : this.#use(id, keyspace, level));
@@ -49,10 +55,9 @@ export class Clients {
   /** Judges what the cluster shows. Requires: it is healthy. */
   async readAll(): Promise<void> {
     const { judge, world, members, keyspaces } = this.#lab;
-    const { id, host } = this.#random.pick(members);
-    this.#caller.link.learn([{ id, host, port: 0 }]);
+    const id = this.turnTo(this.#random.pick(members));
     for (const keyspace of keyspaces) {
-      const shown = await this.#scan(id, keyspace);
+      const shown = await this.scan(id, keyspace);
       if (typeof shown === "string") {
         return world.violate("unreadable", `a healthy cluster cannot scan ${keyspace}: ${shown}`);
       }
@@ -65,7 +70,7 @@ export class Clients {
   }
 
   /** All values, or why they cannot be read. */
-  async #scan(through: string, keyspace: string): Promise<Set<string> | string> {
+  async scan(through: string, keyspace: string): Promise<Set<string> | string> {
     const level = this.#lab.placementOf(keyspace)!.config.mode === "strong" ? "LINEARIZABLE" : "ALL";
     const pages: Page[] = [];
     while (pages.at(-1)?.more !== false) {
@@ -84,14 +89,18 @@ export class Clients {
 
   /** Puts a new key, or deletes an earlier one. */
   async #use(through: string, keyspace: string, level: Level): Promise<void> {
-    const { judge, world } = this.#lab;
     const earlier = this.#random.chance(150)
-      ? judge.owed().filter((write) => write.keyspace === keyspace)
+      ? this.#lab.judge.owed().filter((write) => write.keyspace === keyspace)
       : [];
     if (earlier.length === 0) {
-      return await this.#put(through, { keyspace, level, ...this.#random.chance(50) && { ttl_ms: 2000 } });
+      return await this.put(through, { keyspace, level, ...this.#random.chance(50) && { ttl_ms: 2000 } });
     }
-    const [write, atMs] = [this.#random.pick(earlier), world.queue.nowMs];
+    await this.delete(through, this.#random.pick(earlier), level);
+  }
+
+  async delete(through: string, write: Write, level: Level): Promise<void> {
+    const { world } = this.#lab;
+    const [{ keyspace }, atMs] = [write, world.queue.nowMs];
     write.isReplaced = true;
     const { result } = await this.#caller.ask(through, { op: "delete", keyspace, key: write.key, level });
     if (result.ok) world.trace(`acknowledged: the delete of ${nameOf(write)} at ${level} through ${through}`);
@@ -115,14 +124,15 @@ export class Clients {
       });
     }
     if (this.#seen.length === 0 || this.#random.chance(400)) {
-      return await this.#put(through, { keyspace, level, key });
+      return await this.put(through, { keyspace, level, key });
     }
     const { values, ...seen } = this.#random.pick(this.#seen.slice(-20));
     for (const value of values) this.#lab.judge.writes.get(value)!.isReplaced = true;
-    await this.#put(through, { keyspace, level, ...seen });
+    await this.put(through, { keyspace, level, ...seen });
   }
 
-  async #put(
+  /** Puts a value that no other write has, by default under a new key. */
+  async put(
     through: string,
     fields: Partial<Extract<Request, { op: "put" }>> & { keyspace: string; key?: string },
   ): Promise<void> {

@@ -122,6 +122,11 @@ export class LossJudge {
     return this.#standing(values).filter((write) => this.#isPromised(write));
   }
 
+  /** The writes that the cluster has promised to keep, whatever has happened to their copies since. */
+  promised(): Write[] {
+    return [...this.writes.values()].filter((write) => this.#isPromised(write));
+  }
+
   /** Judges all values that a healthy cluster shows in a keyspace. */
   onRead(keyspace: string, shown: ReadonlySet<string>): void {
     const missing = this.owed().find((write) => write.keyspace === keyspace && !shown.has(write.value));

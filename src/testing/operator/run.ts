@@ -124,7 +124,7 @@ async function drawSteps(lab: Lab, favoured: readonly Step[]): Promise<void> {
 }
 
 /** A healthy cluster has one configuration, and one group for each strong keyspace. */
-function expectOneOfEach({ members, keyspaces, world }: Lab): void {
+export function expectOneOfEach({ members, keyspaces, world }: Lab): void {
   const agreed = members.map(({ directory: { chosen } }) => chosen).filter((chosen) => chosen?.number);
   if (new Set(agreed.map((chosen) => contentHash({ ...chosen }))).size > 1) {
     world.violate(
