@@ -6,6 +6,9 @@
  * behind other calls. The function and the retries only use it up. Between two calls an update takes no room in a queue,
  * so its function can make calls of its own.
  *
+ * In a busy client every try waits in a queue, so that limit alone would let conflicts go on for ever. An update therefore
+ * does not begin again once its tries have taken a whole limit in all, without their waits in queues.
+ *
  * The updates of one key take turns, because all but one would only meet a conflict.
  * @module
  */
@@ -110,6 +113,8 @@ class Update {
   readonly #limit: TimeLimit;
   /** The longest time that one of its calls has taken, without the wait in a queue. */
   #slowestMs = 0;
+  /** How long its calls have waited in queues. */
+  #queuedMs = 0;
 
   constructor(request: UpdateRequest, calls: Calls, expiry: KeptExpiry) {
     this.#request = request;
@@ -142,6 +147,8 @@ class Update {
   }
 
   async #repeat(): Promise<string | undefined> {
+    const allTries = new TimeLimit(this.#request.limits);
+    allTries.restart(this.#calls.clock.nowMs());
     for (let conflictCount = 1;; conflictCount++) {
       const current = await this.#read();
       const value = await this.#waitFor(this.#request.change(current.value));
@@ -149,6 +156,7 @@ class Update {
       const write = await this.#writeOf(value, current);
       const beganMs = this.#calls.clock.nowMs();
       if (await this.#write(write)) return value ?? undefined;
+      if (this.#leftMsOf(allTries) + this.#queuedMs <= 0) throw new QuartetError(LATE);
       await this.#backOff(conflictCount, this.#calls.clock.nowMs() - beganMs);
     }
   }
@@ -190,7 +198,7 @@ class Update {
   async #write(request: KeyRequest): Promise<boolean> {
     // A write that is sent too late for its answer would only make the outcome unknown.
     const reservedMs = Math.min(this.#slowestMs, RESERVED_PART_MAX * this.#request.limits.timeoutMs);
-    if (this.#leftMs <= reservedMs) throw new QuartetError(LATE);
+    if (this.#leftMsOf(this.#limit) <= reservedMs) throw new QuartetError(LATE);
     const answer = await this.#ask(request);
     if (answer.ok) return true;
     if (answer.failure.code === "conflict" && isDefinite(answer.failure)) return false;
@@ -209,13 +217,15 @@ class Update {
     const { clock } = this.#calls;
     const beganMs = clock.nowMs();
     const answer = await ask(request, { ...limits, shared: this.#limit });
-    this.#slowestMs = Math.max(this.#slowestMs, clock.nowMs() - Math.max(beganMs, this.#limit.startMs));
+    const queuedMs = Math.max(0, this.#limit.startMs - beganMs);
+    this.#queuedMs += queuedMs;
+    this.#slowestMs = Math.max(this.#slowestMs, clock.nowMs() - beganMs - queuedMs);
     return answer;
   }
 
-  get #leftMs(): number {
+  #leftMsOf(limit: TimeLimit): number {
     const { clock } = this.#calls;
-    return this.#limit.leftMs(clock.nowMs(), { freezes: Freezes.of(clock), isOutage: false });
+    return limit.leftMs(clock.nowMs(), { freezes: Freezes.of(clock), isOutage: false });
   }
 
   /** Waits for work that writes nothing. Throws at the time limit, the signal or `close`. */
@@ -228,7 +238,7 @@ class Update {
         const giveUp = (failure: Failure): void => reject(new QuartetError(failure));
         const checkTime = (): void => {
           updateLimit();
-          const leftMs = this.#leftMs;
+          const leftMs = this.#leftMsOf(this.#limit);
           if (leftMs <= 0) giveUp(LATE);
           else stops.push(clock.after(Math.ceil(leftMs), checkTime));
         };

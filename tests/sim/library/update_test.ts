@@ -125,6 +125,26 @@ Deno.test("Neither its conflicts, nor its function, nor other calls restart the 
   assert(cluster.nowMs - beginMs < 2100, `it took ${cluster.nowMs - beginMs} ms`);
 });
 
+Deno.test("An update that always meets a conflict ends, although each of its writes waits in a queue", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 1,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  const kv = await cluster.connect();
+  let callCount = 0;
+  const others: Promise<unknown>[] = [];
+  const overwrite = async (): Promise<string | undefined> => {
+    if (++callCount > 6) return undefined;
+    // After this pause the window is small again, so the write of the update waits for the puts.
+    await cluster.advance(1200);
+    for (let at = 0; at < 100; at++) others.push(kv.put(at === 0 ? "k" : `other${at}`, "1"));
+    return "0";
+  };
+  const error = await assertRejects(() => kv.update("k", overwrite, { timeout_ms: 3000 }), QuartetError);
+  assertEquals([error.code, error.definite, callCount], ["timeout", true, 3]);
+  await Promise.all(others);
+});
+
 Deno.test("An update does not send a write for whose answer no time is left", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();
