@@ -146,7 +146,8 @@ export class Parts extends Services {
       this.shared.clock.observe(until);
       this.positions.onWentBack(until);
     },
-    onWentBack: () => [...this.directory.onWentBack(), ...this.groups.onWentBack()],
+    onWentBack: () => this.directory.onWentBack(),
+    exclude: (keyspace) => this.groups.exclude(keyspace),
     onSuperseded: () => [this.directory.onSuperseded()],
   });
   readonly questions = new Questions(this.#base);

@@ -71,6 +71,12 @@ export interface StageOptions {
   readonly command?: string;
 }
 
+/** `--accept-loss` and `--restore`. */
+export interface StartFlags {
+  readonly acceptLoss?: readonly string[];
+  readonly isRestored?: boolean;
+}
+
 /** A message of one type, and its receiver. */
 export interface Sent<Type extends Message["type"] = Message["type"]> {
   readonly to: string;
@@ -81,7 +87,9 @@ export interface Sent<Type extends Message["type"] = Message["type"]> {
 /** One replica, with methods for its events. */
 export class ReplicaStage {
   readonly id: string;
-  readonly epoch: string;
+  /** The name of the data directory, and its names before each `--restore`. */
+  epoch: string;
+  #formerEpochs: readonly string[] = [];
   config: ClusterConfig;
   readonly disk: StageDisk;
   /** The cluster file for the next start; see `StageOptions.file`. */
@@ -137,19 +145,18 @@ export class ReplicaStage {
 
   /**
    * Restarts the replica with the same disk. Writes that were not synced are lost. The replica is not ready
-   * before its first tick.
+   * before its first tick. As on a real machine, `--restore` gives the directory a new epoch.
    */
-  restart(
-    { acceptLoss = [], isRestored = false }: {
-      readonly acceptLoss?: readonly string[];
-      readonly isRestored?: boolean;
-    } = {},
-  ): void {
+  restart({ acceptLoss = [], isRestored = false }: StartFlags = {}): void {
     this.disk.losePower();
     this.#present.clear();
     this.#replies.clear();
     this.takeAll();
     const random = new Random(++this.#life * 1000 + Number(this.id.slice(1)));
+    if (isRestored) {
+      this.#formerEpochs = [...this.#formerEpochs, this.epoch];
+      this.epoch = `e${this.id.slice(1)}f${this.#life.toString(16)}`;
+    }
     const start = this.file && this.#startWith(this.file);
     if (start) this.config = runningConfig(start);
     this.ending = undefined;
@@ -164,6 +171,7 @@ export class ReplicaStage {
       start,
       id,
       epoch,
+      formerEpochs: this.#formerEpochs,
       entropy: { uint32: () => random.uint32() },
       log,
       leaves,
@@ -193,6 +201,25 @@ export class ReplicaStage {
       keep: (bytes, done) => this.disk.keep(bytes, done),
       onNews: (news) => this.#onNews(news),
     });
+  }
+
+  /** Copies the data directory, with its identity. Returns a function that puts the copy back before a `restart`. */
+  copyDirectory(): () => void {
+    const { disk, disk: { configuration }, epoch } = this;
+    const entries = new Map(disk.entries);
+    const formerEpochs = this.#formerEpochs;
+    return () => {
+      disk.entries.clear();
+      for (const [key, value] of entries) disk.entries.set(key, value);
+      disk.configuration = configuration;
+      this.epoch = epoch;
+      this.#formerEpochs = formerEpochs;
+    };
+  }
+
+  /** The flags that have not acted yet. A replica that restarts by itself keeps them. */
+  get pendingFlags(): StartFlags {
+    return this.#replica.pendingFlags;
   }
 
   /** The content of the file of the configuration. */

@@ -1,7 +1,7 @@
 /** Several replicas in a test, which delivers the messages between them. @module */
 import type { Message } from "../../src/messages/envelope.ts";
 import { deepCopy } from "./deep_copy.ts";
-import { configOf, ReplicaStage, type StageOptions } from "./replica_stage.ts";
+import { configOf, ReplicaStage, type StageOptions, type StartFlags } from "./replica_stage.ts";
 
 /** A message in transit. */
 export interface Carried {
@@ -60,7 +60,7 @@ export class StagedCluster {
       for (const [id, { ending }] of [...this.stages]) {
         if (ending === undefined) continue;
         if (ending === "leave") this.remove(id);
-        else this.restart(id);
+        else this.restart(id, this.stage(id).pendingFlags);
       }
     } while (leftMs > 0);
   }
@@ -104,8 +104,9 @@ export class StagedCluster {
   }
 
   /** Crashes a replica, and starts it at once. */
-  restart(id: string): void {
+  restart(id: string, flags: StartFlags = {}): void {
     this.crash(id);
+    if (flags.isRestored || flags.acceptLoss?.length) this.stage(id).restart(flags);
     this.start(id);
   }
 

@@ -22,6 +22,10 @@
  *   consequences.
  * - Until then the peer ignores the replica in Raft, where an outdated leader could replace the peer's log.
  *
+ * A directory that went back cannot know which Raft groups it has served in the forgotten time. So it excludes every
+ * stored member, running or dropped, in the write that stores the alarm. And it *doubts* every strong keyspace up to the
+ * newest configuration that a witness of that time reports: where it has no member, it may have had one.
+ *
  * Nothing is noticed if no live peer has heard of the forgotten time.
  * @module
  */
@@ -34,6 +38,7 @@ import { CEILING_KEY, decodeStamp, FILLED_KEY, groupKey, LINEAGE_KEY } from "../
 import type { Entropy, StoreWrite } from "../../ports.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Core } from "../core/core.ts";
+import { storedMember } from "../strong/state/raft_store.ts";
 import type { Message } from "../../messages/envelope.ts";
 
 /** A peer that has missed more starts than this cannot tell whether the directory has gone back. */
@@ -62,9 +67,11 @@ export interface LineageRecord {
     readonly cause: Doubt;
     /** The number of a configuration that may have further such keyspaces, until the replica runs it. */
     readonly until?: number | undefined;
+    /** The number of the configuration from which `keyspaces` is. */
+    readonly covered?: number | undefined;
     /** By keyspace: the end of a log that was deleted before the directory went back, or another one took its place. */
     readonly deleted?: Readonly<Record<string, string | undefined>> | undefined;
-    /** By dropped keyspace: the member that may have run in the forgotten time. */
+    /** Written only by release 0.7.0, in place of an exclusion. By dropped keyspace: "GROUP GENERATION LIFE". */
     readonly members?: Readonly<Record<string, string | undefined>> | undefined;
   };
   /** The number of the start at which the directory last went back. */
@@ -83,6 +90,8 @@ interface LineageOptions {
   readonly onForgotten: (until: Stamp) => void;
   /** Called when this replica must stop counting. Returns the writes that keep it from counting after a restart. */
   readonly onWentBack: () => StoreWrite[];
+  /** Excludes the member of a strong keyspace as an old copy. Returns the writes that store this. */
+  readonly exclude: (keyspace: string) => StoreWrite[];
   /** Called when a later directory of this replica has taken its place for a while. Returns the same. */
   readonly onSuperseded: () => StoreWrite[];
 }
@@ -112,6 +121,8 @@ export class Lineage {
   readonly #due = new Set<ReplicaId>();
   /** What went wrong with this directory, until the consequences are on disk. */
   #unstored: (() => StoreWrite[]) | undefined;
+  /** The keyspaces whose members are old copies, until their exclusion is on disk. */
+  #unexcluded: readonly string[] = [];
   #isChanged = false;
   #storedMs = -Infinity;
 
@@ -130,7 +141,8 @@ export class Lineage {
     this.#startedMs = this.#greetedMs = queue.now.monotonicMs;
     this.#stored = record.starts.at(-1);
     this.#peers = { ...record.peers };
-    this.#doubted = record.doubted;
+    this.#doubted = record.doubted && { ...record.doubted, members: undefined };
+    this.#unexcluded = this.#notedIn(record);
     this.#wentBack = record.wentBack;
     this.#superseded = record.superseded;
     this.configure();
@@ -139,11 +151,25 @@ export class Lineage {
     this.#store();
   }
 
+  /** The keyspaces that still have the member which release 0.7.0 has noted as old. */
+  #notedIn({ doubted }: LineageRecord): string[] {
+    const isNoted = (keyspace: string): boolean => {
+      const member = storedMember(this.#options.core.store, keyspace);
+      const { group, generation = 0, life = 0 } = member ?? {};
+      return member !== undefined && doubted!.members![keyspace] === `${group} ${generation} ${life}`;
+    };
+    return Object.keys(doubted?.members ?? {}).filter(isNoted);
+  }
+
   /** Follows another configuration. */
   configure(): void {
     for (const peer of this.#met.keys()) if (!this.#options.core.peers.has(peer)) this.#met.delete(peer);
     if (this.#doubted?.until !== undefined) this.#doubt(this.#doubted.cause);
     const { purging = [] } = this.#options.core.config;
+    // An exclusion must not bring back a member that the purge deletes.
+    if (this.#unexcluded.some((name) => purging.includes(name))) {
+      this.#unexcluded = this.#unexcluded.filter((name) => !purging.includes(name));
+    }
     if (!this.#doubted?.keyspaces.some((name) => purging.includes(name))) return;
     const keyspaces = this.#doubted.keyspaces.filter((name) => !purging.includes(name));
     this.#doubted = { ...this.#doubted, keyspaces };
@@ -202,18 +228,9 @@ export class Lineage {
       : undefined;
   }
 
-  /** Whether the stored member went back while its keyspace was dropped, and so could not be excluded at once. */
+  /** Whether the stored member is an old copy, although the disk does not say so yet. */
   isMemberOld(keyspace: string): boolean {
-    const old = this.#doubted?.members?.[keyspace];
-    return old !== undefined && old === this.#memberOf(keyspace);
-  }
-
-  /** Identifies the stored member. Whatever ends an exclusion also changes this. */
-  #memberOf(keyspace: string): string | undefined {
-    const bytes = this.#options.core.store.get(groupKey(keyspace, "m"));
-    if (bytes === undefined) return undefined;
-    const { group, generation = 0, life = 0 } = JSON.parse(decodeText(bytes)) as Record<string, unknown>;
-    return `${group} ${generation} ${life}`;
+    return this.#unexcluded.includes(keyspace);
   }
 
   #deletedLogOf(keyspace: string): string | undefined {
@@ -249,7 +266,9 @@ export class Lineage {
 
   onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
     this.#newest = Math.max(this.#newest, heartbeat.configuration?.number ?? 0);
+    const isWitness = this.#isWitness(peer, heartbeat);
     this.#checkOwn(peer, heartbeat);
+    if (isWitness) this.#doubtUpTo(heartbeat.configuration?.number ?? 0);
     this.#overtake(peer, heartbeat);
     this.#follow(peer, heartbeat);
   }
@@ -265,9 +284,23 @@ export class Lineage {
     this.#due.clear();
   }
 
+  /** Whether this is the first heartbeat of a peer that has not seen this replica since it went back. */
+  #isWitness(peer: ReplicaId, { known_start: known }: Heartbeat): boolean {
+    if (this.#wentBack === undefined) return false;
+    if (known === undefined) return !this.#met.has(peer) && this.#wentBack === this.#starts.at(-1)!.number;
+    return this.#checked.get(peer) !== known.token && known.number < this.#wentBack;
+  }
+
+  /** The configurations up to this number may be from the forgotten time. */
+  #doubtUpTo(number: number): void {
+    if (number <= (this.#doubted?.covered ?? this.#options.core.config.agreement?.number ?? Infinity)) return;
+    this.#doubt("went back");
+    this.#storeWith(this.#unstored ?? (() => []));
+  }
+
   /** Compares what a peer knows of this replica with the past of the directory. */
   #checkOwn(peer: ReplicaId, { known_start: known, known_epochs, wall_ms }: Heartbeat): void {
-    const { epoch, queue, config } = this.#options.core;
+    const { epoch, queue } = this.#options.core;
     if (this.#doubted === undefined && known_epochs.some((each) => each !== epoch)) this.#doubt("replaced");
     if (known === undefined) return;
     const isNews = this.#checked.get(peer) !== known.token;
@@ -277,13 +310,6 @@ export class Lineage {
       // The peer's clock limits the harm of a local clock that is far ahead.
       if (!hasBeenAt(this.#starts, this.#ceiling, known)) {
         this.#goBack(known, Math.min(queue.now.wallMs, wall_ms));
-      } else if (
-        isNews && known.number < (this.#wentBack ?? 0) &&
-        this.#newest > (config.agreement?.number ?? Infinity)
-      ) {
-        // At a start with --restore, no peer had yet reported the configurations of the forgotten time.
-        this.#doubt("went back");
-        this.#storeWith(this.#unstored ?? (() => []));
       }
     } else if (
       isNews && known_epochs.includes(epoch) &&
@@ -320,6 +346,7 @@ export class Lineage {
     this.#starts = [this.#newStart(number)];
     this.#wentBack = number;
     this.#doubt("went back");
+    this.#unexcluded = this.#doubted!.keyspaces;
     this.#overtaken.clear();
     this.#storeWith(this.#options.onWentBack);
   }
@@ -343,19 +370,14 @@ export class Lineage {
   }
 
   #doubt(cause: Doubt): void {
-    const { keyspaces, agreement, dropped = {} } = this.#options.core.config;
+    const { keyspaces, agreement, dropped = {}, purging = [] } = this.#options.core.config;
     const until = Math.max(this.#newest, this.#doubted?.until ?? 0);
     const isBehind = until > (agreement?.number ?? Infinity);
-    // A dropped keyspace can have run in the forgotten time only if the directory has forgotten a configuration.
-    const hasMissedChanges = cause === "went back" && (isBehind || this.#doubted?.until !== undefined);
-    const mayHaveRun = Object.keys(dropped).filter((name) =>
-      hasMissedChanges && dropped[name]!.includes("strong")
-    );
     const running = [...keyspaces.values()].filter(({ mode }) => mode === "strong").map(({ name }) => name);
-    const earlier = this.#doubted?.cause === "went back" ? this.#doubted.keyspaces : [];
-    const stillDropped = earlier.filter((name) => Object.hasOwn(dropped, name));
-    const strong = [...new Set([...running, ...mayHaveRun, ...stillDropped])];
-    const members = Object.fromEntries(mayHaveRun.map((name) => [name, this.#memberOf(name)]));
+    const resting = Object.keys(dropped).filter((name) =>
+      dropped[name]!.startsWith("strong") && !purging.includes(name)
+    );
+    const strong = cause === "went back" ? [...running, ...resting] : running;
     const deleted = this.#superseded === undefined && cause === "replaced"
       ? undefined
       : Object.fromEntries(strong.map((name) => [name, this.#deletedLogOf(name)]));
@@ -363,8 +385,8 @@ export class Lineage {
       keyspaces: strong,
       cause,
       deleted,
-      members: { ...this.#doubted?.members, ...members },
       until: isBehind ? until : undefined,
+      covered: agreement?.number,
     };
     this.#isChanged = true;
   }
@@ -386,7 +408,10 @@ export class Lineage {
   /** Stores the record. The consequences of going back are in the same write, because the record forgets it. */
   #store(): void {
     const { queue, peers } = this.#options.core;
-    const [start, unstored] = [this.#starts.at(-1)!, this.#unstored];
+    const start = this.#starts.at(-1)!;
+    const unstored = this.#unstored;
+    const unexcluded = this.#unexcluded;
+    const consequences = [...unstored?.() ?? [], ...unexcluded.flatMap(this.#options.exclude)];
     const record: LineageRecord = {
       starts: this.#starts,
       peers: this.#peers,
@@ -397,13 +422,14 @@ export class Lineage {
     this.#isChanged = false;
     this.#storedMs = queue.now.monotonicMs;
     queue.apply(
-      [...unstored?.() ?? [], { key: LINEAGE_KEY, value: encodeText(JSON.stringify(record)) }],
+      [...consequences, { key: LINEAGE_KEY, value: encodeText(JSON.stringify(record)) }],
       ({ kind }) => {
         if (kind !== "applied") return void (this.#isChanged = true);
         assert(start.number >= (this.#stored?.number ?? 0), "starts were stored out of order");
         const isNews = start !== this.#stored || unstored !== undefined;
         this.#stored = start;
         if (this.#unstored === unstored) this.#unstored = undefined;
+        if (this.#unexcluded === unexcluded) this.#unexcluded = [];
         if (isNews) { for (const peer of this.#met.keys()) if (peers.isAlive(peer)) peers.ping(peer); }
       },
     );

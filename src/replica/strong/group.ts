@@ -51,6 +51,7 @@ export class Group {
   #listenedMs = 0;
   /** The time of the last message from this member's group. */
   #heardMs = -Infinity;
+  #isRecovered = false;
 
   constructor(options: GroupOptions) {
     this.#options = options;
@@ -179,6 +180,7 @@ export class Group {
     const member = this.#member;
     const { acceptsLoss, isRestored, core: { config: { settings } } } = this.#options;
     const found = member.applied.recover();
+    this.#isRecovered = true;
     this.#listenedMs = member.nowMs + settings.redialCapMs + LISTENED_ELECTIONS * settings.electionTimeoutMs;
     if (acceptsLoss && !hasCopy(found)) member.logger.onRecoveryRefused();
     if (found === undefined) return;
@@ -191,9 +193,12 @@ export class Group {
     if (isRestored && !acceptsLoss) this.#restore.begin();
   }
 
-  /** Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. */
-  onWentBack(): StoreWrite[] {
-    return this.#member.onWentBack();
+  /**
+   * Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this;
+   * undefined if the stored member has not been read yet.
+   */
+  onWentBack(): StoreWrite[] | undefined {
+    return this.#isRecovered ? this.#member.onWentBack() : undefined;
   }
 
   /** Whether this copy may be deleted in favour of that group. If not, the member is excluded. */
@@ -239,6 +244,7 @@ export class Group {
     const life = member.raft && member.identity.newLife(message);
     if (life !== undefined) return this.#onSuperseded(message, life);
     if (member.raft === undefined) this.#joining.joinIfRenamed(message);
+    else this.#compareGenerations(message);
     const refusal = member.identity.refusalOf(message);
     if (refusal !== undefined) this.#core.queue.send([from], refusal);
     if (!message.to.includes(member.identity.self)) {
@@ -255,6 +261,25 @@ export class Group {
     }
     if (member.identity.fits(message)) this.#heardMs = member.nowMs;
     member.receive(message, body);
+  }
+
+  /**
+   * A forced recovery ends the generations before it, but their members may return, and be enough to elect a leader. A
+   * leader of the later generation replaces them. If there is none, its members tell them, and they give up their votes.
+   */
+  #compareGenerations({ group, generation = 0, bases, from }: GroupMessage): void {
+    const member = this.#member;
+    const { identity } = member;
+    const [ownGroup] = identity.name;
+    if (group !== ownGroup || member.isReplacing) return;
+    if (generation < identity.generation && this.leaderId === undefined) {
+      // Any message has the generation, and this one has no other effect.
+      member.send([from], { kind: "appended", term: 0, match: 0, round: 0 });
+    } else if (generation > identity.generation && this.yieldTo([group, generation, bases])) {
+      if (identity.isExcluded) return;
+      mark("group: a member of an earlier generation gave up its vote");
+      this.#core.queue.apply(member.onWentBack(), () => {});
+    }
   }
 
   /** A leader has a later generation, or a later name for this member. */

@@ -28,6 +28,7 @@ import { Beats } from "./beats.ts";
 import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
+import { exclusionWrites } from "./state/raft_store.ts";
 
 /** A sweep ticks at most this many groups that have no deadline, for duties such as the handover of a slow leader. */
 const SWEPT_MAX = 100;
@@ -194,9 +195,9 @@ export class Groups {
     for (const group of this.#groups.values()) group.recover();
   }
 
-  /** Excludes all members, because the directory has gone back. Returns the writes that store this. */
-  onWentBack(): StoreWrite[] {
-    return [...this.#groups.values()].flatMap((group) => group.onWentBack());
+  /** Excludes the member of a keyspace as an old copy, whether it runs or not. Returns the writes that store this. */
+  exclude(keyspace: string): StoreWrite[] {
+    return this.#groups.get(keyspace)?.onWentBack() ?? exclusionWrites(this.#core.store, keyspace);
   }
 
   /** Why this replica has no vote in some group, and what to do; `status` lists the other such groups. */

@@ -59,6 +59,8 @@ export class Member {
   #stamps = new LogStamps();
   /** The message that Raft is handling. */
   #received: GroupMessage | undefined;
+  /** Whether the directory has gone back since this member last began to rejoin. */
+  #hasGoneBack = false;
 
   constructor(options: GroupOptions) {
     const { core, core: { config: { settings } }, keyspace, clock, history } = options;
@@ -183,9 +185,11 @@ export class Member {
     this.waits.abandonReads();
     if (record.life) this.logger.onCopyReplaced();
     this.proposals.abandon();
+    this.#hasGoneBack = false;
     this.applied.forget(record, () => {
       this.enter("joined");
-      this.begin(record);
+      // The new name may have been used in a time that the directory has meanwhile found to have forgotten.
+      this.begin(this.#hasGoneBack ? { ...record, isDamaged: true } : record);
     });
   }
 
@@ -216,6 +220,7 @@ export class Member {
   /** Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. */
   onWentBack(): StoreWrite[] {
     const raft = this.#raft;
+    this.#hasGoneBack = true;
     if (raft === undefined || this.isReplacing) return [];
     // With --accept-loss an operator has chosen this copy, whatever its age.
     if (this.#state === "chosen" && this.#options.acceptsLoss) return [];

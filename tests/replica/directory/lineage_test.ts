@@ -24,7 +24,7 @@ function knowingR2(
       config: { keyspaces: new Map(), settings: { clockSkewMaxMs: 10_000 } },
     } as never,
     entropy: { uint32: () => 7 },
-    ...{ onForgotten, onWentBack: () => [], onSuperseded: () => [] },
+    ...{ onForgotten, onWentBack: () => [], exclude: () => [], onSuperseded: () => [] },
   });
   lineage.recover();
   hear(lineage, { start: FIRST });

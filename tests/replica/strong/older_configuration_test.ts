@@ -1,6 +1,9 @@
 /** Old copies of directories, beside strong keyspaces that were created, dropped or purged meanwhile. @module */
 import { assertEquals, assertMatch } from "@std/assert";
+import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
+import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
+import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 
 const ALL = ["r1", "r2", "r3"];
@@ -33,14 +36,11 @@ class Story extends ChangingCluster {
 
   /** Copies a directory, and returns a function that puts the copy back. The peers hear of a later start. */
   copy(id: string): () => void {
-    const { disk } = this.cluster.stage(id);
-    const [entries, configuration] = [new Map(disk.entries), disk.configuration];
+    const putBack = this.cluster.stage(id).copyDirectory();
     this.restart([id], { isRestored: false });
     return () => {
       this.cluster.crash(id);
-      disk.entries.clear();
-      for (const [key, value] of entries) disk.entries.set(key, value);
-      disk.configuration = configuration;
+      putBack();
     };
   }
 
@@ -94,13 +94,114 @@ for (const was of ["not yet created", "dropped", "purged"]) {
   });
 }
 
-Deno.test("A keyspace that was dropped before all directories were restored returns by itself", () => {
+Deno.test("A keyspace that was dropped before all directories were restored needs one more --restore", () => {
   const story = new Story(table(3));
   story.put("kept");
   story.change(table(0));
   story.restart(ALL, { isRestored: true });
   story.change(table(3));
+  assertMatch(story.get(), /^no_leader/);
+  const [remedy] = story.cluster.stage("r1").status().remedies!;
+  assertMatch(remedy!.command, /--restore$/);
+  story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^value kept/);
+});
+
+Deno.test("H32: after --restore of copies of three ages, a keyspace that one of them has does not begin empty", () => {
+  const story = new Story(table(0));
+  const copies = [story.copy("r1")];
+  story.change(table(3));
+  story.put("paid");
+  copies.push(story.copy("r2"));
+  story.change(table(1));
+  story.cluster.tick(3000);
+  copies.push(story.copy("r3"));
+  for (const putBack of copies) putBack();
+  story.restart(["r3", "r1"], { isRestored: true });
+  story.restart(["r2"], { isRestored: true });
+  assertMatch(story.get(), /^(value paid|no_leader)/);
+});
+
+/** r3 is a copy from before the put of "new", which r2 has missed. The keyspace is dropped, and r3 is down. */
+function oldCopyOfDroppedKeyspace(): Story {
+  const story = new Story(table(3));
+  story.put("old");
+  const putBack = story.copy("r3");
+  story.isolate("r2");
+  story.cluster.tick(3000);
+  story.put("new");
+  story.change(table(0));
+  const { configuration } = story.cluster.stage("r3").disk;
+  putBack();
+  // As if it had heard of the drop from a peer that knows nothing of its past.
+  story.cluster.stage("r3").disk.configuration = configuration;
+  return story;
+}
+
+/** Creates the keyspace again while r1, which alone has "new", cannot be reached by Raft. */
+function readAfterReturn(story: Story): string {
+  story.isolate("r1");
+  story.change(table(3));
+  story.cluster.tick(5000);
+  story.isolate(undefined);
+  story.cluster.tick(5000);
+  return story.get();
+}
+
+Deno.test("H32: an old copy that hears of a drop before it hears that it is old has no vote afterwards", () => {
+  const story = oldCopyOfDroppedKeyspace();
+  story.restart(["r3"], { isRestored: false });
+  story.restart(["r3"], { isRestored: false });
+  assertMatch(readAfterReturn(story), /^value new/);
+});
+
+Deno.test("H32: an old copy has no vote in a keyspace that returns before the exclusion is on disk", () => {
+  const story = oldCopyOfDroppedKeyspace();
+  const { disk } = story.cluster.stage("r3");
+  const apply = disk.apply.bind(disk);
+  // Only the write with the alarm finds no room.
+  disk.apply = (writes, done) =>
+    writes.length > 1 && writes.at(-1)!.key === LINEAGE_KEY
+      ? done({ kind: "disk_full" })
+      : apply(writes, done);
+  story.restart(["r3"], { isRestored: false });
+  story.change(table(3));
+  assertMatch(story.cluster.stage("r3").status().reason!, /has no vote in locks|older copy/);
+  assertEquals(story.cluster.stage("r3").status().groups![0]!.voter, false);
+});
+
+Deno.test("H32: a member that 0.7.0 has noted as old, while its keyspace was dropped, is excluded", () => {
+  const story = oldCopyOfDroppedKeyspace();
+  const { entries } = story.cluster.stage("r3").disk;
+  const sound = entries.get(groupKey("locks", "m"))!;
+  story.restart(["r3"], { isRestored: false });
+  story.cluster.crash("r3");
+  // 0.7.0 left the member as it was, and named it in the lineage.
+  const record: LineageRecord = JSON.parse(decodeText(entries.get(LINEAGE_KEY)!));
+  const members = { locks: `${JSON.parse(decodeText(sound)).group} 0 0` };
+  entries.set(
+    LINEAGE_KEY,
+    encodeText(JSON.stringify({ ...record, doubted: { ...record.doubted, members } })),
+  );
+  entries.set(groupKey("locks", "m"), sound);
+  story.restart(["r3"], { isRestored: false });
+  story.restart(["r3"], { isRestored: false });
+  assertMatch(readAfterReturn(story), /^value new/);
+});
+
+Deno.test("H32: copies from before a restore elect no leader beside a replica that knows of it", () => {
+  const story = new Story(table(3));
+  story.put("old");
+  const [, ...copies] = ALL.map((id) => story.cluster.stage(id).copyDirectory());
+  story.restart(ALL, { isRestored: true });
+  story.put("new");
+  for (const id of ["r2", "r3"]) story.cluster.crash(id);
+  story.cluster.tick(3000);
+  for (const putBack of copies) putBack();
+  story.restart(["r2", "r3"], { isRestored: false });
+  assertMatch(story.ask("r2", { op: "get", keyspace: "locks", key: "a" }), /^no_leader/);
+  story.restart(ALL, { isRestored: true });
+  assertMatch(story.get(), /^value new/);
 });
 
 Deno.test("After a restore and a purge, a keyspace begins by itself, also on replicas that it had left", () => {

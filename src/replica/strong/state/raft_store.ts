@@ -72,6 +72,19 @@ export function hasCopy(found: FoundGroup | undefined): boolean {
     found.applied.index + found.entries.length > 0;
 }
 
+/** The stored record of a keyspace's member, if there is one. */
+export function storedMember(store: StoreReader, keyspace: string): MemberRecord | undefined {
+  const bytes = store.get(groupKey(keyspace, "m"));
+  return bytes && parseJson<MemberRecord>(bytes);
+}
+
+/** The writes that exclude a stored member as an old copy. Requires: the member does not run. */
+export function exclusionWrites(store: StoreReader, keyspace: string): StoreWrite[] {
+  const member = storedMember(store, keyspace);
+  if (member === undefined || member.isDamaged) return [];
+  return [{ key: groupKey(keyspace, "m"), value: toJson({ ...member, isDamaged: true, isOld: true }) }];
+}
+
 /** A member whose state is incomplete. `applied` describes the newly arrived snapshot, if any. */
 export interface IncompleteState {
   readonly member: MemberRecord;
@@ -141,8 +154,7 @@ export class GroupStore {
 
   /** The stored record of the member, if there is one. */
   readMember(): MemberRecord | undefined {
-    const bytes = this.#stored.get(groupKey(this.#name, "m"));
-    return bytes && parseJson<MemberRecord>(bytes);
+    return storedMember(this.#stored, this.#name);
   }
 
   /** Reads the stored state, and loads it into `state`. Undefined if the directory has no member. */
