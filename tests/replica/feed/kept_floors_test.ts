@@ -333,7 +333,7 @@ Deno.test("H14: a restored directory forgets its floors on disk, so that they re
   r2.restart();
   r2.tick();
   r2.meet("r1", { isRecovering: true });
-  assertEquals([answersTo(r2, giveTo("e2")), r2.values(7)], [["given"], ["old"]]);
+  assertEquals([answersTo(r2, giveTo(r2.epoch)), r2.values(7)], [["given"], ["old"]]);
 });
 
 Deno.test("H14: a new directory adopts the floors later if its disk is full at first", () => {

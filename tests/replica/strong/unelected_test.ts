@@ -125,7 +125,7 @@ class Called {
       keyspace: "main",
       group: "r1.e1",
       from,
-      to: ["r3.e3"],
+      to: [`r3.${stage.epoch}`],
       body,
       ...about,
     });
