@@ -4,7 +4,7 @@ import { story } from "../harness/stories/story.ts";
 // deno-fmt-ignore
 story("A restore from copies of three ages continues a strong keyspace from the copy that has it", [
   "snapshot r1", "create", "write", "snapshot r2", "replication 1", "wait", "snapshot r3",
-  "put back all", "start r3 r1 --restore", "start r2 --restore",
+  "put back all", "start r3 r1 --restore", "start r2 --restore", "write",
 ], { keyspaces: { shelf: 3 } });
 
 // deno-fmt-ignore

@@ -23,7 +23,7 @@ export class Holdings {
    */
   expectKept(keyspace: string, shown: ReadonlySet<string>): void {
     const { judge, world } = this.#lab;
-    const isStrong = this.#lab.placementOf(keyspace)!.config.mode === "strong";
+    const isStrong = this.#lab.placementOf(keyspace)?.config.mode === "strong";
     const kept = [...shown].map((value) => judge.writes.get(value)!)
       .filter(({ acknowledged, isReplaced }) => acknowledged && !isReplaced);
     for (const [id, held] of this.#held) {

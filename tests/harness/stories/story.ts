@@ -28,6 +28,7 @@ const PLAN = { ids: [1, 2, 3, 4], founderCount: 3, keyspaces: { shelf: 3, ledger
 /** With one copy of each key, enough for every member to get some. */
 const PUTS = { ledger: 2, items: 6 };
 const LOOK_MS = 250;
+const READ_MS = 500;
 const SETTLE_MS = 1500;
 const WAIT_MS = 2500;
 const STORY_MS_MAX = 600_000;
@@ -204,9 +205,25 @@ class Operator {
       )
     ));
     await this.#lab.pause(LOOK_MS);
-    if (!this.#keyspaces.includes("ledger")) return;
-    const shown = await this.#clients.scan(through, "ledger");
-    if (typeof shown !== "string") this.#lab.judge.onRead("ledger", shown);
+    await this.#readLedger();
+  }
+
+  /** The member that leads `ledger`, or believes so. */
+  get #leader(): Machine | undefined {
+    return this.#lab.members.find(({ replica }) =>
+      replica.isReady &&
+      replica.groups.some(({ keyspace, role }) => keyspace === "ledger" && role === "leader")
+    );
+  }
+
+  /** Judges a linearizable read of all keys, and returns their values. Undefined if there is no answer. */
+  async #readLedger(): Promise<Set<string> | undefined> {
+    const leader = this.#leader;
+    if (leader === undefined || !this.#keyspaces.includes("ledger")) return undefined;
+    const shown = await this.#clients.scan(this.#clients.turnTo(leader), "ledger");
+    if (typeof shown === "string") return undefined;
+    this.#lab.judge.onRead("ledger", shown);
+    return shown;
   }
 
   async #delete(): Promise<void> {
@@ -220,7 +237,15 @@ class Operator {
   /** Whether the cluster has become healthy. */
   async #followAdvice(): Promise<boolean> {
     const before = new Holdings(this.#lab);
-    if (!await followAdvice(this.#lab)) return false;
+    const wasReadable = await this.#readLedger() !== undefined;
+    let isOver = false;
+    const advice = followAdvice(this.#lab).finally(() => isOver = true);
+    // A later remedy may bring back what an earlier one has given up, but clients have missed it in between.
+    for (; !isOver; await this.#lab.pause(READ_MS)) {
+      const shown = await this.#readLedger();
+      if (shown !== undefined && !wasReadable) before.expectKept("ledger", shown);
+    }
+    if (!await advice) return false;
     for (const keyspace of this.#keyspaces) {
       const shown = await this.#clients.scan(this.#coordinator()!, keyspace);
       if (typeof shown !== "string") before.expectKept(keyspace, shown);
