@@ -43,6 +43,11 @@ export class Disposal {
     return this.#surplus.kept;
   }
 
+  /** See `Surplus.remaining`. */
+  get remaining(): readonly string[] {
+    return this.#surplus.remaining;
+  }
+
   /** See `Surplus.unpurged`. */
   unpurged(): string | undefined {
     return this.#surplus.unpurged();
@@ -70,11 +75,12 @@ export class Disposal {
 
   tick(): void {
     const { core, isBehind, isReleased, onReleased } = this.#options;
-    if (core.isRecovering() || isBehind()) return;
+    if (isBehind()) return;
+    // A member ends even while the directory lacks keys. It would find no leader, and ask for a restore.
     for (const keyspace of this.kept.filter(isReleased)) {
       this.#surplus.release(keyspace);
       onReleased();
     }
-    this.#surplus.tick();
+    if (!core.isRecovering()) this.#surplus.tick();
   }
 }

@@ -9,6 +9,9 @@
  * - it keeps its member of a Raft group running, until a replica of the keyspace reports the same group without it.
  *
  * The first is the usual case, and costs nothing. It is not stored, because a copy of the directory would have it too.
+ *
+ * A keyspace that is dropped and created again is no longer among those that have moved. An old copy may still have a
+ * member of it, which no leader calls. That member always needs the report.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -24,7 +27,7 @@ import type { Core } from "../core/core.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import type { Offers } from "../repair/offers.ts";
-import { deletedLogWrite } from "../strong/state/deleted_log.ts";
+import { deletedLogWrite, hasDeletedLog } from "../strong/state/deleted_log.ts";
 
 /** A batch ends after this many keys, but never within a cell. */
 const BATCH_COUNT = 256;
@@ -102,6 +105,8 @@ export class Surplus {
   readonly #purging: readonly string[];
   /** The strong keyspaces that have moved away, and whose copies stay until `release`. */
   readonly #kept: Set<string>;
+  /** Those that have moved away before the present move, which puts off the decision about their copies. */
+  readonly #undecided: readonly string[];
   /** The keys that wait for the confirmation of their replicas. */
   #offered: readonly Foreign[] = [];
   #isChecked = false;
@@ -121,13 +126,16 @@ export class Surplus {
     this.#purging = purging;
     this.#places = keyspaces.filter(({ config }) => config.mode === "eventual")
       .map((keyspace) => ({ keyspace, cells: keyspace.foreignCellsOf(selfId), next: 0 }));
-    const left = keyspaces.filter((keyspace) =>
-      keyspace.config.mode === "strong" && !keyspace.isHeldBy(selfId)
-    ).map(({ name }) => name);
+    const left = options.isLate ? [] : leftGroups(options);
+    const isConfirmed = (name: string): boolean => offers === undefined && moved.includes(name);
     // The end of a log is recorded first, so a deletion that has begun goes on.
     this.#kept = new Set(
-      left.filter((name) => offers !== undefined && deletedLogWrite(store, name) !== undefined),
+      left.filter((name) => !isConfirmed(name) && deletedLogWrite(store, name) !== undefined),
     );
+    this.#undecided = [...keyspacesOf(config).values()].filter((keyspace) =>
+      config.formerMembers !== undefined && keyspace.config.mode === "strong" && !keyspace.isHeldBy(selfId) &&
+      !keyspace.formerReplicas.includes(selfId) && store.get(groupKey(keyspace.name, "m")) !== undefined
+    ).map(({ name }) => name);
     this.#stretches = [
       ...left.filter((name) => !this.#kept.has(name)).flatMap((name) =>
         stretchesOf(name, { isStrong: true })
@@ -138,6 +146,13 @@ export class Surplus {
 
   get kept(): readonly string[] {
     return [...this.#kept];
+  }
+
+  /** All strong keyspaces that have moved away, and whose copies are still here. */
+  get remaining(): readonly string[] {
+    // A purge that the directory had missed may have deleted a member since the constructor ran.
+    const isStored = (name: string): boolean => this.#store.get(groupKey(name, "m")) !== undefined;
+    return [...this.#kept, ...this.#undecided.filter(isStored)];
   }
 
   /** Deletes the copy of a strong keyspace. Requires: the caller ends its member in this step. */
@@ -151,9 +166,9 @@ export class Surplus {
   close(): boolean {
     this.#options.offers?.close();
     this.#options.core.warnings.clear("surplus");
+    if (this.#kept.size > 0) return false;
     return this.#options.offers === undefined ||
-      this.#kept.size === 0 &&
-        !this.#places.some(({ keyspace, cells }) => this.#leaves.of(keyspace.name).hasKeysIn(cells));
+      !this.#places.some(({ keyspace, cells }) => this.#leaves.of(keyspace.name).hasKeysIn(cells));
   }
 
   /**
@@ -276,6 +291,18 @@ export class Surplus {
     }
     return [];
   }
+}
+
+/** The strong keyspaces that belong to other replicas, and of which this directory may have a copy. */
+function leftGroups({ core: { store, selfId }, config }: SurplusOptions): string[] {
+  if (config.formerMembers !== undefined) return [];
+  const mayHaveCopy = (name: string): boolean =>
+    config.moved?.includes(name) || hasDeletedLog(store, name) ||
+    store.get(groupKey(name, "m")) !== undefined;
+  return [...keyspacesOf(config).values()]
+    .filter((keyspace) => keyspace.config.mode === "strong" && !keyspace.isHeldBy(selfId))
+    .map(({ name }) => name)
+    .filter(mayHaveCopy);
 }
 
 function dropsOf(keys: readonly Foreign[]): StoreWrite[] {

@@ -104,7 +104,7 @@ export class Groups {
       keyspace.config.mode === "strong" &&
       (keyspace.isHeldBy(selfId) || keyspace.formerReplicas.includes(selfId) ||
         this.#options.isKept(keyspace.name) ||
-        !config.moved?.includes(keyspace.name) && store.get(groupKey(keyspace.name, "m")) !== undefined)
+        config.formerMembers !== undefined && store.get(groupKey(keyspace.name, "m")) !== undefined)
     );
   }
 
