@@ -27,6 +27,12 @@ export function withWarningFacts(warning: WarningStatus, status: Status): Warnin
   };
 }
 
+/** Puts other words in the place of the claim, up to version 0.7.0, that no replica has a copy of a keyspace. */
+export function withoutNoCopyReason(reason: string, keyspace: string, instead: string): string {
+  const claim = /no replica has a copy of (\S+), and .*? to begin again, empty/;
+  return reason.replace(claim, (found, name) => name === keyspace ? instead : found);
+}
+
 function kindIn(prefix: string, text: string): string {
   if (prefix === "copy_renewed" && text.includes("Check the disk")) return "damaged_copy";
   if (prefix === "slow_replica" && text.includes("disk")) return "slow_writes";

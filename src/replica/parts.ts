@@ -179,6 +179,8 @@ export class Parts extends Services {
   readonly directory: Directory = new Directory({
     ...this.#all,
     lineage: this.lineage,
+    allKeyspaces: this.topology.keyspaces,
+    droppedSingles: () => this.configuration?.droppedSingles ?? [],
     filling: this.filling,
     isBehind: () => this.configuration?.isBehind === true,
     hasAgreedWith: (peer) => this.repairs.hasAgreedWith(peer),
@@ -260,7 +262,7 @@ export class Parts extends Services {
     directory: this.directory,
     tlsProblem: () => this.shared.tlsProblem?.(),
     isEmpty: () => this.#isEmpty(),
-    keeps: () => this.disposal.kept,
+    keeps: () => this.disposal.remaining,
     handedOver: () => this.groups.handedOver,
     isReleased: (keyspace) => this.#isReleased(keyspace),
     isComplete: () => this.directory.isUpToDate,

@@ -3,6 +3,7 @@ import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import { dataRange, groupRange } from "../placement/store_keys.ts";
+import { keepingAdvice } from "../protocol/only_copies.ts";
 import { giveUpLastCopy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { runningConfig } from "../replica/configuration/stored.ts";
@@ -60,13 +61,19 @@ export async function lastCopyProblem(
     )
   );
   const remedy = giveUpLastCopy(id, names, acceptLoss);
-  return { message: refusal(names, { needed, dropped }), remedy };
+  const absent = peers.map((peer) => peer.id).filter((peer) => !statuses.some((each) => each.id === peer));
+  // Only a running replica learns that it has missed deletes. That takes a peer, and a directory that it can start with.
+  const keeping = peers.length > 0 && await isIntact(site)
+    ? `If ${id} has missed deletes, and you want to keep these keys, ${keepingAdvice(absent)}. `
+    : "";
+  return { message: refusal(names, { needed, dropped }, keeping), remedy };
 }
 
-/** `needed` are the peers that share these keyspaces, and have shown no copy. */
+/** `needed` are the peers that share these keyspaces, and have shown no copy. `keeping` offers another way. */
 function refusal(
   keyspaces: readonly string[],
   { needed, dropped }: Record<"needed" | "dropped", readonly string[]>,
+  keeping: string,
 ): string {
   const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
   const why = keyspaces.every((name) => dropped.includes(name))
@@ -76,7 +83,7 @@ function refusal(
     : `${peers} did not answer or lack data; start them and wait until they are up. ` +
       "If all replicas were restored from copies, start each with --restore instead";
   return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
-    `${why}. To give up this copy anyway, add --accept-loss ${keyspaces.join(",")}`;
+    `${why}. ${keeping}To give up this copy anyway, add --accept-loss ${keyspaces.join(",")}`;
 }
 
 /** Whether each key of this replica is also on a replica that has its copy. */

@@ -153,6 +153,11 @@ export function latestLog(members: readonly MemberView[]): MemberView {
   return members.reduce((one, other) => compare(other.group, one.group) > 0 ? other : one);
 }
 
+/** A member without a log, or with only a part of a snapshot, cannot go on. */
+export function hasUsableCopy({ group: { last, applied, commit } }: MemberView): boolean {
+  return last > 0 && (applied > 0 || commit === 0);
+}
+
 /** Replicas of 0.3.0 report only the length of their logs. */
 export function isOfUnknownAge({ group }: MemberView): boolean {
   return group.last > 0 && group.last_term === undefined;

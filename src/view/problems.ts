@@ -11,6 +11,7 @@ import type { Link } from "./links.ts";
 import { bytesText, clockLeadMs } from "./machines.ts";
 import type { Problem } from "./problem_text.ts";
 import { forksAmong, straysAmong } from "./remedies.ts";
+import { withWiderView } from "./wider_view.ts";
 
 /** A replica warns of a clock that differs by this much. */
 const CLOCK_WARNING_MS = 1000;
@@ -38,7 +39,7 @@ export function problemsIn(
       fault: injected.find(({ fault, replicas }) => fault.kind === "pause" && replicas.includes(id)),
     })),
     ...cutLinks(statuses, injected),
-    ...statuses.flatMap((status) => ownProblems(status, injected)),
+    ...withWiderView(statuses).flatMap((status) => ownProblems(status, injected)),
     ...differingFields(statuses),
     ...brokenLinks(statuses, injected),
     ...mixedVersions(statuses),

@@ -15,15 +15,18 @@ import {
   useAgreedFile,
   withSecrets,
 } from "../protocol/remedy.ts";
+import { keepingAdvice } from "../protocol/only_copies.ts";
 import type { Status } from "../protocol/status.ts";
 import {
   groupsOf,
+  hasUsableCopy,
   isMajorityLost,
   isOfUnknownAge,
   latestLog,
   type MemberView,
   splitGroups,
 } from "./groups.ts";
+import { isRestoreOfAll, withWiderView } from "./wider_view.ts";
 
 /** The start of a member without a cluster file, whose own command is not known. */
 const VIEW_COMMAND = "VIEW=MEMBERS IPPORT=ADDRESS K=COPIES quartet replica --data DIR";
@@ -64,7 +67,7 @@ function withoutFile(remedy: Remedy): Remedy[] {
 function generalRemedies(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
   const strays = straysAmong(statuses);
   const silent = asked.filter((id) => !statuses.some((status) => status.id === id));
-  const own = statuses.flatMap(({ remedies = [] }) => remedies);
+  const own = ownRemedies(statuses);
   const withFile = (ids: readonly string[]): Remedy[] => ids.map((id) => useAgreedFile([id]));
   if (statuses.length === 0) return silent.map(startAgain);
   // Those that do not answer may have what the others lack.
@@ -99,6 +102,14 @@ function generalRemedies(asked: readonly string[], statuses: readonly Status[]):
   ];
   const distinct = [...new Map(all.map((remedy) => [`${remedy.command} ${remedy.on}`, remedy])).values()];
   return [...distinct.filter(({ loses }) => !loses), ...distinct.filter(({ loses }) => loses)];
+}
+
+/** What the replicas advise. A restore of all comes before the rebuilds that it spares, and includes that of a few. */
+function ownRemedies(statuses: readonly Status[]): Remedy[] {
+  const own = withWiderView(statuses).flatMap(({ remedies = [] }) => remedies);
+  const restore = own.find(isRestoreOfAll);
+  if (restore === undefined) return own;
+  return [restore, ...own.filter((remedy) => startFlagsOf(remedy) !== startFlagsOf(restore))];
 }
 
 /**
@@ -175,9 +186,11 @@ export function operatorStep(
   const silent = asked.filter((id) => !statuses.some((status) => status.id === id));
   const restart = (remedy: Remedy): string => `restart ${remedy.on!.join(" ")} with${startFlagsOf(remedy)}`;
   if (silent.length === 0) {
-    const own = statuses.flatMap(({ remedies = [] }) => remedies).filter(startFlagsOf);
+    const own = ownRemedies(statuses).filter(startFlagsOf);
     const [remedy] = typedRemedies([...own, ...lostMajorities(statuses)], statuses);
-    return remedy && { advice: `waiting does not help: ${restart(remedy)}`, remedy };
+    if (remedy === undefined) return undefined;
+    const step = isRestoreOfAll(remedy) ? keepingAdvice([]) : restart(remedy);
+    return { advice: `waiting does not help: ${step}`, remedy };
   }
   for (const [keyspace, members] of groupsOf(statuses)) {
     const joined = members.filter(({ group }) => group.role !== "outside");
@@ -207,10 +220,8 @@ function lostMajorities(statuses: readonly Status[]): Remedy[] {
 
 /** The remedy for a strong keyspace without a majority. Requires: `joined` is not empty. */
 export function goOnFromLatest(joined: readonly MemberView[], keyspace: string): Remedy {
-  // A member without a log, or with only a part of a snapshot, cannot go on. Until it leaves, no new group forms.
-  const copies = joined.filter(({ group: { last, applied, commit } }) =>
-    last > 0 && (applied > 0 || commit === 0)
-  );
+  const copies = joined.filter(hasUsableCopy);
+  // Until a member without a copy leaves, no new group forms.
   if (copies.length === 0) return rebuild(latestLog(joined).id);
   const remedy = acceptLoss(latestLog(copies).id, keyspace);
   const unknown = copies.filter(isOfUnknownAge).map(({ id }) => id).join(" ");

@@ -99,8 +99,11 @@ async function control(
     if (file.configFile !== configFile) {
       writeNote(`the cluster in ${shortPath(dataDirectory)} was started from ${file.configFile}`);
     }
-    // Restart the replicas one at a time. Why: the rest of the cluster keeps answering.
-    const batches = verb === "restart" ? ids.map((id) => [id]) : [ids];
+    // A restored replica that meets one which is still running may learn again that it has missed deletes.
+    const isRestore = startFlags.includes("--restore") && ids.length > 1;
+    if (isRestore) print(await askSupervisor(file, "stop", ...ids));
+    // Otherwise the replicas restart one at a time, so that the rest of the cluster keeps answering.
+    const batches = verb === "restart" && !isRestore ? ids.map((id) => [id]) : [ids];
     for (const batch of batches) print(await askSupervisor(file, verb, ...batch, ...startFlags));
   } else if (replicas.length > 0) {
     if (verb === "stop" && ids.length === 0) {

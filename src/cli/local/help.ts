@@ -24,7 +24,7 @@ export const LOCAL_FLAGS: Flags = {
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },
   rebuild: { help: "with restart: set the data aside and refill the replica from the others" },
-  restore: { help: "with restart: start from a copy of the data directory" },
+  restore: { help: "with restart: stop all named replicas, then start them from copies" },
   "accept-loss": {
     value: "KEYSPACE",
     help: "with restart: continue a strong keyspace from this replica alone",

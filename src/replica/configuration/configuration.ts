@@ -178,6 +178,15 @@ export class Configuration {
       this.#options.directory.knowsFounders;
   }
 
+  /** The dropped keyspaces that had one copy of each key, and can still return. */
+  get droppedSingles(): string[] {
+    return Object.entries(this.#adoption.running.value.dropped ?? {})
+      .filter(([name, { replication, purge }]) =>
+        replication === 1 && !purge && !this.#core.config.keyspaces.has(name)
+      )
+      .map(([name]) => name);
+  }
+
   /** Whether a peer has yet to say that it keeps no copy of a strong keyspace that has moved away. */
   mayKeep(peer: ReplicaId, keyspace: string): boolean {
     const { running, keeps = [] } = this.#reports.of(peer) ?? {};

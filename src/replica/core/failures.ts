@@ -591,7 +591,7 @@ export function noLeader(
     if (isMajorityLost) {
       return [
         `; ${lost.join(" ")} restarted without the data directories that had a vote`,
-        `restore these directories, or start one replica with --accept-loss ${keyspace.name}, which loses the writes that only ` +
+        `restore these directories, or start the replica that status names with --accept-loss ${keyspace.name}, which loses the writes that only ` +
         "these directories had; a get at ONE may still work",
       ];
     }

@@ -19,6 +19,7 @@ import {
   outdate,
 } from "../../placement/layout.ts";
 import type { Log, StoreWrite } from "../../ports.ts";
+import { leftOutAlone, restoreAll } from "../../protocol/only_copies.ts";
 import { rebuild, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { DirectoryState } from "../../protocol/status.ts";
 import { leftOut } from "../core/failures.ts";
@@ -26,6 +27,7 @@ import type { FilledMessage } from "../../messages/copies.ts";
 import type { Filling } from "../repair/filling.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import type { Lineage } from "./lineage.ts";
+import { onlyCopiesIn } from "./only_copies.ts";
 import { isFinal, mayFollow } from "./states.ts";
 import { StoredLayout } from "./stored_layout.ts";
 
@@ -48,6 +50,10 @@ interface DirectoryOptions {
   readonly log: Log;
   /** The eventual keyspaces. */
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  /** The keyspaces of both modes. */
+  readonly allKeyspaces: ReadonlyMap<string, Keyspace>;
+  /** The dropped keyspaces that had one copy of each key. */
+  readonly droppedSingles: () => readonly string[];
   readonly filling: Filling;
   readonly isRestored: boolean;
   /** Whether a newer configuration is known. It may have further keyspaces, whose keys this directory lacks too. */
@@ -155,7 +161,7 @@ export class Directory {
   get reason(): string | undefined {
     const { core: { selfId, peers }, filling } = this.#options;
     if (this.counts) return undefined;
-    if (this.#state === "left out") return leftOut(selfId).message;
+    if (this.#state === "left out") return this.#leftOutReason;
     if (this.#state === "astray") {
       return `${selfId} has lost its data directory, and has begun a second cluster: start it with --rebuild`;
     }
@@ -172,7 +178,11 @@ export class Directory {
   }
 
   get remedies(): Remedy[] {
-    const { selfId } = this.#core;
+    const { selfId, peers } = this.#core;
+    if (this.#state === "left out" && this.#onlyCopies.length > 0) {
+      // A restore waits for every member.
+      return this.#absent.length > 0 ? [] : [restoreAll([selfId, ...peers.ids()]), rebuild(selfId)];
+    }
     if (isFinal(this.#state)) return [rebuild(selfId)];
     const text = `ends the warning of ${selfId} about lost keys; it does not bring them back`;
     return this.#hasLostKeys ? [startWith([selfId], "", text)] : [];
@@ -199,10 +209,10 @@ export class Directory {
 
   /** Requires: the floors in this heartbeat have been handled. */
   onHeartbeat(peer: ReplicaId, { known_epochs, settled }: Heartbeat): void {
-    const { core: { selfId, epoch, collecting }, log } = this.#options;
+    const { core: { epoch, collecting }, log } = this.#options;
     if (this.#state === "unread" || isFinal(this.#state)) return;
     if (collecting.hasMissedCollection) {
-      log.write("error", leftOut(selfId).message, {});
+      log.write("error", this.#leftOutReason, {});
       return this.#enter("left out");
     }
     if (this.#state !== "new") return;
@@ -272,6 +282,22 @@ export class Directory {
       !isComplete || isLaidOutSo(this.#stored.latest!, this.#layout),
       "a directory is complete for another placement",
     );
+  }
+
+  get #leftOutReason(): string {
+    const { selfId } = this.#core;
+    const keyspaces = this.#onlyCopies;
+    return keyspaces.length === 0 ? leftOut(selfId).message : leftOutAlone(selfId, keyspaces, this.#absent);
+  }
+
+  get #onlyCopies(): string[] {
+    const { allKeyspaces, droppedSingles } = this.#options;
+    return onlyCopiesIn(this.#core, allKeyspaces.values(), droppedSingles());
+  }
+
+  get #absent(): ReplicaId[] {
+    const { peers } = this.#core;
+    return peers.ids().filter((id) => !peers.isAlive(id));
   }
 
   #enter(state: DirectoryState): void {

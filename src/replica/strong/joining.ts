@@ -3,6 +3,7 @@ import { mark } from "../../base/mark.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { keptElsewhere } from "../../protocol/only_copies.ts";
 import { beginEmpty } from "../../protocol/remedy.ts";
 import type { Doubt } from "../directory/lineage.ts";
 import type { Command } from "../../messages/command.ts";
@@ -32,9 +33,12 @@ export class Joining {
   /** Why only an operator can let this replica found a group. */
   get problem(): Problem | undefined {
     const { name } = this.#member.keyspace;
-    const { selfId } = this.#options.core;
+    const { selfId, peers } = this.#options.core;
     const losers = this.#losers;
     if (losers.length === 0 || this.missing.length > 0) return undefined;
+    const keepers = peers.ids().filter((id) => this.#options.mayKeep(id, name));
+    // Only `status` can compare their copies.
+    if (keepers.length > 0) return { reason: keptElsewhere(name, keepers), remedy: undefined };
     const reason =
       `no replica has a copy of ${name}, and ${
         losers.join(" ")

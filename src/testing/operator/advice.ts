@@ -6,6 +6,7 @@
 import { type ClusterTable, configOf, isWithout } from "../../config/agreed.ts";
 import { rebuild, type Remedy, startedBy, startFlagsOf } from "../../protocol/remedy.ts";
 import type { Health } from "../../view/health.ts";
+import { isRestoreOfAll } from "../../view/wider_view.ts";
 import type { Lab } from "./lab.ts";
 import { nameOf } from "./loss_judge.ts";
 import type { Machine } from "./machine.ts";
@@ -163,6 +164,7 @@ async function follow(lab: Lab, remedy: Remedy): Promise<void> {
   if (command === "kill PID") return machines.forEach((machine) => machine.stop());
   if (command.includes(" > ")) return await replaceFiles(lab, machines, command);
   if (command.includes("quartet replica")) {
+    if (isRestoreOfAll(remedy)) machines.forEach((machine) => machine.stop());
     for (const machine of machines) await start(lab, machine, command);
     return await followStarts(lab, machines, command);
   }

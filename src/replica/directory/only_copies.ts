@@ -1,0 +1,26 @@
+/** Finds the keys that would be lost with this directory. `start/last_copy.ts` refuses `--rebuild` for them. @module */
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { dataRange } from "../../placement/store_keys.ts";
+import type { Core } from "../core/core.ts";
+
+/**
+ * The keyspaces with data here, some of whose keys no complete replica has. A peer that is down is taken to be complete,
+ * because starting it may be all that is needed. `dropped` are the dropped keyspaces that had one copy of each key.
+ */
+export function onlyCopiesIn(
+  { selfId, peers, store }: Core,
+  keyspaces: Iterable<Keyspace>,
+  dropped: readonly string[],
+): string[] {
+  const isAloneIn = (keyspace: Keyspace): boolean => {
+    // A peer may be fetching eventual keys while its strong copies are sound.
+    const hasCopy = (id: ReplicaId): boolean =>
+      id !== selfId && (keyspace.config.mode === "strong" || !peers.isAlive(id) || peers.isCounted(id));
+    return keyspace.replicasAfter(undefined).some((ids) => ids.includes(selfId) && !ids.some(hasCopy));
+  };
+  return [...[...keyspaces].filter(isAloneIn).map(({ name }) => name), ...dropped].filter((name) => {
+    const page = store.scan({ ...dataRange(name), countMax: 1, bytesMax: 1 });
+    return page.entries.length > 0 || page.next !== undefined;
+  });
+}
