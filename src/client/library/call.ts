@@ -20,7 +20,7 @@ import { onAbort } from "../abort.ts";
 import type { Clock } from "../clock.ts";
 import type { Route } from "./coordinator.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
-import { type Circumstances, TimeLimit } from "./time_limit.ts";
+import { type Circumstances, type Duration, TimeLimit } from "./time_limit.ts";
 import type { Deadline } from "./write_stamps.ts";
 
 /** Limits of one call. */
@@ -32,13 +32,10 @@ export interface CallOptions {
 }
 
 /** The limits of a call, with the client's defaults filled in. */
-export interface Limits {
-  readonly timeoutMs: number;
+export interface Limits extends Duration {
   /** The time limit of one attempt, if the request can be repeated and there is time for another attempt. */
   readonly attemptMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** Set if the program has not chosen `timeoutMs`. */
-  readonly isElastic?: boolean;
   /** Set if a definite failure ends the call, although a later attempt may succeed. */
   readonly isRefusalFinal?: boolean;
   /** Set if the call is a part of an update, and has only the time that the earlier parts have left. */

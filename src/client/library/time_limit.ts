@@ -6,10 +6,16 @@
  * @module
  */
 import type { Freezes } from "../freezes.ts";
-import type { Limits } from "./call.ts";
 
 /** After a freeze, a write needs several round trips, and a busy program may freeze again during each. */
 const FREEZES_MAX = 5;
+
+/** The length of a time limit. */
+export interface Duration {
+  readonly timeoutMs: number;
+  /** Set if the program has not chosen `timeoutMs`. */
+  readonly isElastic?: boolean;
+}
 
 /** What a limit needs to know of the client. */
 export interface Circumstances {
@@ -19,15 +25,15 @@ export interface Circumstances {
 }
 
 export class TimeLimit {
-  readonly #limits: Limits;
+  readonly #duration: Duration;
   /** When the limit last started, and its end without freezes. */
   #startMs = -Infinity;
   #endMs = -Infinity;
   /** The call that runs under this limit. Its queue restarts the limit only when it is asked to. */
   #call: { refresh(): void } | undefined;
 
-  constructor(limits: Limits) {
-    this.#limits = limits;
+  constructor(duration: Duration) {
+    this.#duration = duration;
   }
 
   get startMs(): number {
@@ -40,13 +46,13 @@ export class TimeLimit {
 
   /** The time until the deadline. */
   leftMs(nowMs: number, circumstances: Circumstances): number {
-    if (!this.#limits.isElastic) return this.#endMs - nowMs;
+    if (!this.#duration.isElastic) return this.#endMs - nowMs;
     const { freezes, isOutage } = circumstances;
     return this.#endMs + freezes.longestSince(this.#startMs, nowMs, isOutage ? 1 : FREEZES_MAX) - nowMs;
   }
 
   /** Starts the limit at this time, unless it has started later. */
-  restart(startMs: number, limitMs: number = this.#limits.timeoutMs): void {
+  restart(startMs: number, limitMs: number = this.#duration.timeoutMs): void {
     if (startMs <= this.#startMs) return;
     this.#startMs = startMs;
     this.#endMs = Math.max(this.#endMs, startMs + limitMs);
@@ -62,7 +68,7 @@ export class TimeLimit {
     earlier.#call?.refresh();
     if (earlier.#startMs <= sinceMs) return;
     // A default limit that was stretched for large answers stretches the next one too.
-    const areElastic = this.#limits.isElastic && earlier.#limits.isElastic;
+    const areElastic = this.#duration.isElastic && earlier.#duration.isElastic;
     this.restart(earlier.#startMs, areElastic ? earlier.#endMs - earlier.#startMs : undefined);
   }
 }

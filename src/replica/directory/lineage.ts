@@ -38,7 +38,6 @@ import { CEILING_KEY, decodeStamp, FILLED_KEY, groupKey, LINEAGE_KEY } from "../
 import type { Entropy, StoreWrite } from "../../ports.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Core } from "../core/core.ts";
-import { storedMember } from "../strong/state/raft_store.ts";
 import type { Message } from "../../messages/envelope.ts";
 
 /** A peer that has missed more starts than this cannot tell whether the directory has gone back. */
@@ -153,12 +152,12 @@ export class Lineage {
 
   /** The keyspaces that still have the member which release 0.7.0 has noted as old. */
   #notedIn({ doubted }: LineageRecord): string[] {
-    const isNoted = (keyspace: string): boolean => {
-      const member = storedMember(this.#options.core.store, keyspace);
-      const { group, generation = 0, life = 0 } = member ?? {};
-      return member !== undefined && doubted!.members![keyspace] === `${group} ${generation} ${life}`;
-    };
-    return Object.keys(doubted?.members ?? {}).filter(isNoted);
+    return Object.entries(doubted?.members ?? {}).flatMap(([keyspace, note]) => {
+      const bytes = this.#options.core.store.get(groupKey(keyspace, "m"));
+      if (bytes === undefined) return [];
+      const { group, generation = 0, life = 0 } = JSON.parse(decodeText(bytes)) as Record<string, unknown>;
+      return note === `${group} ${generation} ${life}` ? [keyspace] : [];
+    });
   }
 
   /** Follows another configuration. */

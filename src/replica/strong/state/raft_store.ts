@@ -73,7 +73,7 @@ export function hasCopy(found: FoundGroup | undefined): boolean {
 }
 
 /** The stored record of a keyspace's member, if there is one. */
-export function storedMember(store: StoreReader, keyspace: string): MemberRecord | undefined {
+function storedMember(store: StoreReader, keyspace: string): MemberRecord | undefined {
   const bytes = store.get(groupKey(keyspace, "m"));
   return bytes && parseJson<MemberRecord>(bytes);
 }
