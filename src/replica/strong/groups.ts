@@ -28,6 +28,7 @@ import { Beats } from "./beats.ts";
 import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
+import { LogBudget } from "./state/kept_log.ts";
 import { exclusionWrites } from "./state/raft_store.ts";
 
 /** A sweep ticks at most this many groups that have no deadline, for duties such as the handover of a slow leader. */
@@ -66,12 +67,15 @@ export class Groups {
   readonly #windows = new Map<ReplicaId, SendWindow>();
   /** The recent changes of each keyspace, for watches. */
   readonly #histories = new Map<string, History>();
+  readonly #logBudget: LogBudget;
   readonly #options: GroupsOptions;
   readonly #core: Core;
 
   constructor(options: GroupsOptions) {
     this.#options = options;
     this.#core = options.core;
+    const { queue: { memory, disk }, config: { settings } } = options.core;
+    this.#logBudget = new LogBudget(settings.segmentBytes, () => Math.min(memory.putBytes, disk.putBytes));
     this.beats = new Beats(options.core, this.#groups);
     for (const keyspace of this.#held()) this.#add(keyspace, options);
   }
@@ -123,6 +127,7 @@ export class Groups {
       directory,
       mayKeep,
       windowTo: (peer) => this.#windowTo(peer),
+      logBudget: this.#logBudget,
       slot: this.beats.assignSlot(name),
       wake: () => this.#wake(group),
       log,
@@ -211,6 +216,7 @@ export class Groups {
   }
 
   invariants(): void {
+    this.#logBudget.invariants();
     for (const group of this.#groups.values()) {
       group.invariants();
       assert(this.#awake.has(group) || group.hasState, "a group sleeps although it has no state");
@@ -220,6 +226,7 @@ export class Groups {
   tick(): void {
     if (this.#core.queue.now.monotonicMs >= this.#sweepMs) this.#sweep();
     for (const group of this.#awake) group.tick();
+    this.#logBudget.tick();
   }
 
   #sweep(): void {

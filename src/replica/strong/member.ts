@@ -18,6 +18,7 @@ import type { Command } from "../../messages/command.ts";
 import { type GroupBody, type GroupMessage, signOfLife, type SnapshotPart } from "../../messages/group.ts";
 import { CopyWatch } from "./copy_watch.ts";
 import { replicasToAsk } from "./founding.ts";
+import { FullMembers } from "./full_members.ts";
 import { holdersAmong, replicaOf } from "./members.ts";
 import { MemberSpace, roomToReport, unstoredBytesMax } from "./member_space.ts";
 import { MemberIdentity } from "./identity.ts";
@@ -28,6 +29,7 @@ import { Quiet } from "./quiet.ts";
 import { NO_COPY, type Ranked } from "./restored_copies.ts";
 import { StateMachine } from "./state/state_machine.ts";
 import { AppliedState } from "./state/applied_state.ts";
+import { KeptLog, type LogNeed } from "./state/kept_log.ts";
 import { bringsValues, isTooLarge } from "./state/log_record.ts";
 import { LogStamps } from "./state/log_stamps.ts";
 import { GroupStore, type MemberRecord } from "./state/raft_store.ts";
@@ -46,12 +48,14 @@ export class Member {
   readonly applied: AppliedState;
   readonly copies: CopyWatch;
   readonly space: MemberSpace;
+  readonly full: FullMembers;
   readonly logger: GroupLogger;
   readonly quiet: Quiet;
   readonly proposals = new Proposals();
   readonly waits = new GroupWaits();
   readonly #options: GroupOptions;
   readonly #core: GroupOptions["core"];
+  readonly #kept: KeptLog;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   #state: MemberState = "outside";
@@ -72,15 +76,18 @@ export class Member {
     this.space = new MemberSpace(core);
     this.quiet = new Quiet(this, options.slot);
     this.store = new GroupStore(core, keyspace, writeBytesMax(settings));
+    this.#kept = new KeptLog(options.logBudget, {
+      isCatchingUp: () => this.#sender.isCatchingUp(this.nowMs),
+      lastDroppable: (need) => this.#lastDroppable(need),
+      compact: (index) => this.#compact(index),
+    });
     this.applied = new AppliedState({
       queue: core.queue,
       store: this.store,
       newState: () => new StateMachine(keyspace, core.store, history),
       history,
       batchBytesMax: () => unstoredBytesMax(core),
-      keptBytesMax: settings.segmentBytes,
-      isCatchingUp: () => this.#sender.isCatchingUp(this.nowMs),
-      onStored: (keptFrom) => this.#compact(keptFrom),
+      kept: this.#kept,
       onStamp: (stamp) => clock.observe(stamp),
       onWrongHash: () => this.copies.onWrongHash(),
     });
@@ -103,6 +110,13 @@ export class Member {
       takesEarlyParts: (to) => core.peers.speaks(replicaOf(to), EARLY_PARTS_VERSION),
       send: (to, part) => this.send([to], part),
       onEnd: (to, index, end) => this.act((raft) => raft.leading?.onSnapshot(to, index, end)),
+      onStalled: (to, snapshot) => this.full.onSnapshotStalled(to, snapshot),
+    });
+    this.full = new FullMembers({
+      core,
+      sender: this.#sender,
+      keyspaceBytes: () => this.applied.state.bytes,
+      sendSnapshot: (to, options) => this.#sendSnapshot(to, options),
     });
   }
 
@@ -210,6 +224,7 @@ export class Member {
   close(): void {
     this.enter("closed");
     this.store.close();
+    this.#kept.clear();
     this.copies.close();
     this.#sender.stop();
     this.#raft = undefined;
@@ -236,6 +251,7 @@ export class Member {
     this.#sender.tick(this.nowMs);
     const { log, leading } = this.#raft!;
     this.#sender.trackLags(this.nowMs, (name) => log.lastIndex - (leading?.progressOf(name)?.match ?? 0));
+    this.full.retain(log.membership);
     this.copies.warn(this.#raft!);
   }
 
@@ -259,7 +275,7 @@ export class Member {
       case "snapshot_taken":
         return this.#sender.onTaken(name, body, this.nowMs);
       case "snapshot_wanted":
-        this.#sender.drop(name);
+        if (!this.#sender.isStalled(name, this.nowMs)) this.#sender.drop(name);
         this.act((raft) => raft.onCommitted({ index: 0, term: 0, ...body }));
         return this.#sendSnapshot(name);
       case "append":
@@ -276,6 +292,10 @@ export class Member {
     this.#received = message;
     this.act((raft) => raft.receive(this.nowMs, name, body));
     this.#received = undefined;
+    const raft = this.#raft;
+    if (body.kind === "appended" && raft?.role === "leader" && body.term === raft.term) {
+      this.full.onReport(raft, message);
+    }
   }
 
   /** Starts a leadership transfer to `to`, or to any suitable voter. Returns whether the transfer began. */
@@ -292,7 +312,10 @@ export class Member {
     if (body.kind === "appended") this.identity.onAnswered();
     const copy = body.kind === "appended" ? this.copies.report() : undefined;
     const room = body.kind === "appended" ? roomToReport(this.#core.queue.disk) : undefined;
-    const message = this.identity.message(to, body, copy, room);
+    let message = this.identity.message(to, body, copy, room);
+    if (body.kind === "appended" && this.#core.queue.memory.refuses("delete")) {
+      message = { ...message, memory_full: true };
+    }
     const quiet = this.quiet.fieldsFor(body, this.#received);
     this.#core.queue.send(to.map(replicaOf), quiet === undefined ? message : { ...message, ...quiet });
   }
@@ -369,11 +392,35 @@ export class Member {
     if (raft.commit > this.applied.index) this.#apply(raft);
   }
 
-  #sendSnapshot(to: MemberName): void {
+  /** See `LogOwner`. */
+  #lastDroppable(need: LogNeed): number {
+    // A restore or a forced recovery may be comparing this log with others.
+    if (this.#state !== "joined") return 0;
+    if (need === "lagging member") return Infinity;
+    const { peers } = this.#core;
+    const { leading, log: { membership: { voters, learners } } } = this.#raft!;
+    const others = [...voters, ...learners].filter((name) => name !== this.identity.self);
+    const isAlive = (name: MemberName): boolean => peers.isAlive(replicaOf(name));
+    // A follower does not know what the others have, and assumes that those that are alive keep up.
+    if (leading === undefined) return need === "nobody" && !others.every(isAlive) ? 0 : Infinity;
+    const getsSnapshot = this.#sender.isCatchingUp(this.nowMs);
+    const matches = others.map((name) => {
+      const progress = leading.progressOf(name);
+      const isAbsent = !isAlive(name) || (progress?.needsSnapshot === true && !getsSnapshot);
+      return need === "absent member" && isAbsent ? Infinity : progress?.match ?? 0;
+    });
+    return Math.min(...matches);
+  }
+
+  #sendSnapshot(to: MemberName, { isForced } = { isForced: false }): void {
     const raft = this.#raft!;
-    if (raft.role !== "leader" || this.applied.isIncomplete || this.#sender.targets.includes(to)) return;
+    if (raft.role !== "leader" || this.applied.isIncomplete || this.#sender.isSendingTo(to)) return;
+    if (this.full.refusesSnapshot(to)) return;
     mark("group: a snapshot sent to a member");
-    this.#sender.begin(to, this.applied.state.freeze(), this.applied.record, this.nowMs, raft);
+    const { state, record } = this.applied;
+    // A member declines a snapshot if the leader's log reaches back to its own.
+    const log = isForced ? { begin: record } : raft.log;
+    this.#sender.begin(to, state.freeze(), record, this.nowMs, { term: raft.term, log });
   }
 
   #onSnapshotPart(from: MemberName, body: SnapshotPart): void {

@@ -8,13 +8,13 @@
  */
 import { mark } from "../../../base/mark.ts";
 import type { RaftLog } from "../../../consensus/raft_log.ts";
-import { ENTRIES_KEPT_MAX, KEPT_FOR_LEARNERS_TIMES } from "../../../protocol/limits.ts";
 import type { Stamp } from "../../../versions/stamp.ts";
 import type { EffectQueue } from "../../core/effect_queue.ts";
 import type { Command, Outcome } from "../../../messages/command.ts";
 import { type AppliedRecord, NOTHING_APPLIED, type SnapshotPart } from "../../../messages/group.ts";
 import type { History } from "../../watch/history.ts";
 import type { StateMachine } from "./state_machine.ts";
+import type { KeptLog } from "./kept_log.ts";
 import { entryBytes } from "./log_record.ts";
 import type { FoundGroup, GroupStore, MemberRecord } from "./raft_store.ts";
 import { heldIn } from "./stored_values.ts";
@@ -42,9 +42,7 @@ export class AppliedState {
   readonly #newState: () => StateMachine;
   readonly #history: History;
   readonly #batchBytesMax: () => number;
-  readonly #keptBytesMax: number;
-  readonly #isCatchingUp: () => boolean;
-  readonly #onStored: (keptFrom: number) => void;
+  readonly #kept: KeptLog;
   readonly #onStamp: (stamp: Stamp) => void;
   readonly #onWrongHash: () => void;
 
@@ -70,9 +68,7 @@ export class AppliedState {
   #again: { readonly atMs: number; readonly run: () => void } | undefined;
   /** An upper bound for the bytes that changed since the last flush of the state began. */
   #changedBytes = 0;
-  /** The recent flushes of the state, each with its last log index and the size of its log entries. */
-  readonly #kept: { readonly index: number; readonly bytes: number }[] = [];
-  #keptBytes = 0;
+  /** The size of the log entries that were applied since then. */
   #entryBytes = 0;
 
   constructor(options: {
@@ -84,17 +80,8 @@ export class AppliedState {
     readonly history: History;
     /** The maximum size of an atomic write. */
     readonly batchBytesMax: () => number;
-    /**
-     * The maximum size of the log entries that are kept after their changes are stored. A higher limit
-     * applies while a member is catching up.
-     */
-    readonly keptBytesMax: number;
-    /**
-     * Whether a member that is receiving or has received a snapshot may need the entries after the snapshot.
-     */
-    readonly isCatchingUp: () => boolean;
-    /** Called when changes are on disk. The log may drop the entries up to `keptFrom`. */
-    readonly onStored: (keptFrom: number) => void;
+    /** Gets the entries whose changes are on disk. */
+    readonly kept: KeptLog;
     readonly onStamp: (stamp: Stamp) => void;
     /** Called when the stored values do not match their stored hash. */
     readonly onWrongHash: () => void;
@@ -102,9 +89,7 @@ export class AppliedState {
     this.#queue = options.queue;
     this.#store = options.store;
     this.#batchBytesMax = options.batchBytesMax;
-    this.#keptBytesMax = options.keptBytesMax;
-    this.#isCatchingUp = options.isCatchingUp;
-    this.#onStored = options.onStored;
+    this.#kept = options.kept;
     this.#onStamp = options.onStamp;
     this.#onWrongHash = options.onWrongHash;
     this.#newState = options.newState;
@@ -166,7 +151,13 @@ export class AppliedState {
     this.#storedIndex = found.applied.index;
     this.#isIncomplete = found.applied.isTorn === true;
     if (this.#isIncomplete) this.#state = this.#newState();
+    else this.#countRecovered(found);
     return found;
+  }
+
+  #countRecovered({ applied: { index }, first, entries }: FoundGroup): void {
+    const stored = entries.slice(0, index - first + 1);
+    this.#kept.recover({ last: index, bytes: stored.reduce((sum, entry) => sum + entryBytes(entry), 0) });
   }
 
   /** Applies entries up to `commit`, or fewer if the disk has to catch up first. */
@@ -232,7 +223,7 @@ export class AppliedState {
       this.#onWrongHash();
     }
     if (!this.#isStoring && nowMs - this.#storedMs >= STORE_MS) this.#storeChanges();
-    if (!this.#isStoring) this.#shortenLog();
+    if (!this.#isStoring) this.#kept.tick(this.#record.index);
   }
 
   /**
@@ -264,15 +255,14 @@ export class AppliedState {
     this.#isStoring = true;
     this.#storedMs = this.#queue.now.monotonicMs;
     this.#changedBytes = 0;
-    this.#kept.push({ index: record.index, bytes: this.#entryBytes });
-    this.#keptBytes += this.#entryBytes;
+    const span = { last: record.index, bytes: this.#entryBytes };
     this.#entryBytes = 0;
     const writes = this.#store.stateWrites(this.#state, record);
     this.#untilTaken((then) => this.#store.saveState(writes, then), () => {
       this.#isStoring = false;
       this.#state.onStored();
       this.#storedIndex = record.index;
-      this.#onStored(this.#keptFrom());
+      this.#kept.add(span, this.#record.index);
       this.#endWaits(this.#storedIndex);
     });
   }
@@ -331,8 +321,8 @@ export class AppliedState {
     this.#state = this.#newState();
     this.#record = { ...applied };
     this.#history.reset(applied.index);
-    this.#changedBytes = this.#entryBytes = this.#keptBytes = 0;
-    this.#kept.length = 0;
+    this.#changedBytes = this.#entryBytes = 0;
+    this.#kept.clear();
     this.#hashes.clear();
     this.#hashedIndex = 0;
     this.#endWaits(Infinity);
@@ -363,33 +353,5 @@ export class AppliedState {
       };
       this.#endWaits(Infinity);
     });
-  }
-
-  /** Drops the entries that were kept for a member that catches up, also if the keyspace gets no further write. */
-  #shortenLog(): void {
-    const isLong = this.#keptBytes > this.#keptBytesMax ||
-      this.#record.index - (this.#kept[0]?.index ?? Infinity) > ENTRIES_KEPT_MAX;
-    if (isLong && this.#kept.length > 1) this.#onStored(this.#keptFrom());
-  }
-
-  /** The last log entry that may be dropped. Later entries are kept for lagging members. */
-  #keptFrom(): number {
-    const kept = this.#kept;
-    const times = this.#isCatchingUp() ? this.#affordableTimes() : 1;
-    const [bytesMax, countMax] = [times * this.#keptBytesMax, times * ENTRIES_KEPT_MAX];
-    while (
-      kept.length > 1 && (this.#keptBytes > bytesMax || this.#record.index - kept[0]!.index > countMax)
-    ) this.#keptBytes -= kept.shift()!.bytes;
-    return this.#keptBytes > bytesMax ? kept.at(-1)!.index : kept[0]!.index;
-  }
-
-  /**
-   * The factor by which the kept log may grow for a member that catches up. The log takes at most half as much as is
-   * still free for puts, in memory and on disk. It thus shrinks before a put would be refused.
-   */
-  #affordableTimes(): number {
-    const { memory, disk } = this.#queue;
-    const times = Math.min(memory.putBytes, disk.putBytes) / 2 / this.#keptBytesMax;
-    return Math.max(1, Math.min(KEPT_FOR_LEARNERS_TIMES, times));
   }
 }

@@ -12,6 +12,7 @@ import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import { type AppliedRecord, NOTHING_APPLIED, type SnapshotPart } from "../../../../src/messages/group.ts";
 import { AppliedState } from "../../../../src/replica/strong/state/applied_state.ts";
+import { KeptLog, LogBudget } from "../../../../src/replica/strong/state/kept_log.ts";
 import { GroupStore } from "../../../../src/replica/strong/state/raft_store.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
 import { History, HistoryMemory } from "../../../../src/replica/watch/history.ts";
@@ -66,9 +67,11 @@ class Member {
       store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES),
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),
       batchBytesMax: () => BATCH_BYTES,
-      keptBytesMax: BATCH_BYTES,
-      isCatchingUp: () => this.isCatchingUp,
-      onStored: (keptFrom) => this.keptFrom = keptFrom,
+      kept: new KeptLog(new LogBudget(BATCH_BYTES, () => queue.memory.putBytes), {
+        isCatchingUp: () => this.isCatchingUp,
+        lastDroppable: () => Infinity,
+        compact: (index) => this.keptFrom = index,
+      }),
       onStamp: () => {},
       onWrongHash: () => this.wrongHashes++,
     });

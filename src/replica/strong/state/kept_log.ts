@@ -1,0 +1,197 @@
+/**
+ * The log entries that groups keep after their changes are stored, so that a member that lags needs no snapshot.
+ *
+ * Each group has a limit of its own (`KeptLog`). The entries take memory and disk space, so all groups of a replica also
+ * share one budget (`LogBudget`). Logs shrink for it only when it is used up, because a restore can compare two copies
+ * only as far back as their logs go (`restored_copies.ts`).
+ *
+ * Sizes are those of `entryBytes`, which counts three bytes for each character.
+ * @module
+ */
+import { assert } from "../../../base/assert.ts";
+import { mark } from "../../../base/mark.ts";
+import { ENTRIES_KEPT_MAX, KEPT_FOR_LEARNERS_TIMES } from "../../../protocol/limits.ts";
+
+/** Who may still need an entry, in the order in which a budget that is used up drops entries. */
+const NEEDS = ["nobody", "absent member", "lagging member"] as const;
+export type LogNeed = typeof NEEDS[number];
+
+/** A budget that is used up shrinks to this fraction, so that it seldom has to visit the groups. */
+const SHRUNK_SHARE = 7 / 8;
+
+/** The budget for the kept entries of all groups of a replica. */
+export class LogBudget {
+  readonly segmentBytes: number;
+  /** The memory or the disk space that is left until puts are refused, whichever is less. */
+  readonly freeBytes: () => number;
+  /** The logs that have entries. The one that has grown last comes last. */
+  readonly #logs = new Set<KeptLog>();
+  #bytes = 0;
+
+  constructor(segmentBytes: number, freeBytes: () => number) {
+    this.segmentBytes = segmentBytes;
+    this.freeBytes = freeBytes;
+  }
+
+  /** The logs take no more than is still free for puts, so they shrink before a put is refused. One segment may stay. */
+  get bytesMax(): number {
+    const { segmentBytes } = this;
+    return Math.max(segmentBytes, Math.min(KEPT_FOR_LEARNERS_TIMES * segmentBytes, this.freeBytes()));
+  }
+
+  /** Called by a log whose size has changed by `bytes`. */
+  onResized(log: KeptLog, bytes: number): void {
+    this.#bytes += bytes;
+    if (bytes > 0 || log.bytes === 0) this.#logs.delete(log);
+    if (log.bytes > 0) this.#logs.add(log);
+  }
+
+  /** Shrinks the logs if the budget is used up. Among entries with the same need, those of idle groups go first. */
+  tick(): void {
+    if (this.#bytes <= this.segmentBytes) return;
+    const { bytesMax } = this;
+    if (this.#bytes <= bytesMax) return;
+    mark("kept logs: the budget is used up");
+    for (const need of NEEDS) {
+      const targetBytes = need === "lagging member" ? bytesMax : SHRUNK_SHARE * bytesMax;
+      for (const log of this.#logs) {
+        if (this.#bytes <= targetBytes) break;
+        log.shrink(this.#bytes - targetBytes, need);
+      }
+    }
+  }
+
+  invariants(): void {
+    let bytes = 0;
+    for (const log of this.#logs) {
+      log.invariants();
+      assert(log.bytes > 0, "the budget lists a log without entries");
+      bytes += log.bytes;
+    }
+    assert(bytes === this.#bytes, "the budget has lost count of the kept entries");
+  }
+}
+
+/** What a `KeptLog` needs of its member. */
+export interface LogOwner {
+  /** Whether a member that is receiving or has received a snapshot may need the entries after the snapshot. */
+  isCatchingUp(): boolean;
+  /** The last entry that may be dropped if only `need` is given up, and the needs before it. */
+  lastDroppable(need: LogNeed): number;
+  /** Drops the entries up to `index`, in memory and on disk. */
+  compact(index: number): void;
+}
+
+/** Consecutive entries whose changes were stored together. */
+interface Span {
+  readonly last: number;
+  readonly bytes: number;
+}
+
+/** Decides which entries one group keeps. */
+export class KeptLog {
+  readonly #budget: LogBudget;
+  readonly #owner: LogOwner;
+  /** The span that was dropped last. The first span that a member stores counts as dropped, with all before it. */
+  #dropped: Span | undefined;
+  #spans: Span[] = [];
+  #bytes = 0;
+
+  constructor(budget: LogBudget, owner: LogOwner) {
+    this.#budget = budget;
+    this.#owner = owner;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Counts the entries that a start has read back. They stay until the member stores changes, or the budget needs them. */
+  recover(span: Span): void {
+    this.clear();
+    if (span.bytes > 0) this.#push(span);
+  }
+
+  /** Adds entries whose changes are on disk now, and drops what exceeds the limit of this group. */
+  add(span: Span, appliedIndex: number): void {
+    if (this.#dropped === undefined) {
+      this.clear();
+      this.#dropped = span;
+    } else this.#push(span);
+    this.#dropExcess(appliedIndex);
+    this.#owner.compact(this.#dropped.last);
+  }
+
+  /** Drops the entries that were kept for a member that catches up, also if the keyspace gets no further write. */
+  tick(appliedIndex: number): void {
+    const dropped = this.#dropped;
+    if (dropped === undefined) return;
+    this.#dropExcess(appliedIndex);
+    if (this.#dropped !== dropped) this.#owner.compact(this.#dropped!.last);
+  }
+
+  /** Drops the oldest entries until `bytes` are free, as far as `need` allows. */
+  shrink(bytes: number, need: LogNeed): void {
+    const lastMax = this.#owner.lastDroppable(need);
+    const targetBytes = Math.max(0, this.#bytes - bytes);
+    let last: number | undefined;
+    while (this.#bytes > targetBytes && this.#spans[0]!.last <= lastMax) last = this.#dropOldest().last;
+    if (last !== undefined) this.#owner.compact(last);
+  }
+
+  /** Forgets all entries, because the log is replaced or the member ends. */
+  clear(): void {
+    this.#dropped = undefined;
+    this.#spans = [];
+    this.#resize(-this.#bytes);
+  }
+
+  invariants(): void {
+    let last = this.#dropped?.last ?? 0;
+    let bytes = 0;
+    for (const span of this.#spans) {
+      assert(span.last > last, "the kept entries are out of order");
+      last = span.last;
+      bytes += span.bytes;
+    }
+    assert(bytes === this.#bytes, "a group has lost count of its kept entries");
+  }
+
+  /** The span that was dropped last still counts, which leaves room for the entries that are not stored yet. */
+  #dropExcess(appliedIndex: number): void {
+    if (!this.#exceeds(1, appliedIndex)) return;
+    const times = this.#owner.isCatchingUp() ? this.#affordableTimes() : 1;
+    while (this.#exceeds(times, appliedIndex)) this.#dropOldest();
+  }
+
+  /** Whether there are entries to drop if the log may have `times` its usual size. */
+  #exceeds(times: number, appliedIndex: number): boolean {
+    if (this.#spans.length === 0) return false;
+    const { last, bytes } = this.#dropped!;
+    return bytes + this.#bytes > times * this.#budget.segmentBytes ||
+      appliedIndex - last > times * ENTRIES_KEPT_MAX;
+  }
+
+  /** The factor by which the log may grow for a member that catches up: to half of what is still free for puts. */
+  #affordableTimes(): number {
+    const times = this.#budget.freeBytes() / 2 / this.#budget.segmentBytes;
+    return Math.max(1, Math.min(KEPT_FOR_LEARNERS_TIMES, times));
+  }
+
+  #push(span: Span): void {
+    this.#spans.push(span);
+    this.#resize(span.bytes);
+  }
+
+  #dropOldest(): Span {
+    const span = this.#spans.shift()!;
+    this.#dropped = span;
+    this.#resize(-span.bytes);
+    return span;
+  }
+
+  #resize(bytes: number): void {
+    this.#bytes += bytes;
+    this.#budget.onResized(this, bytes);
+  }
+}
