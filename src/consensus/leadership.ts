@@ -56,6 +56,9 @@ const SLOW_MARGIN_MS = 50;
 /** A read renews a lease that has less than this part of a promise left. */
 const RENEWAL_SHARE = 0.25;
 
+/** A member whose entries were sent again this often also gets heartbeats, because it may ignore entries. */
+const RESENDS_BEFORE_HEARTBEATS = 3;
+
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
   readonly self: MemberName;
@@ -191,6 +194,7 @@ export class Leadership<C> {
       if (progress.isOverdue(nowMs, heartbeatMs) && progress.isOverdue(nowMs, this.#sendingMs(progress))) {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
+        if (progress.resendCount >= RESENDS_BEFORE_HEARTBEATS && progress.isReady) silent.push(name);
       }
       if (!this.#spares.includes(name) && this.#isLate(name, progress)) this.#choiceMs = nowMs;
       const hasNews = progress.isReady && progress.next <= this.#log.lastIndex;
@@ -237,7 +241,7 @@ export class Leadership<C> {
     let sentMs = Infinity;
     for (const [name, progress] of this.#progress) {
       if (this.#isDead(name, progress)) continue;
-      if (progress.match < this.#log.lastIndex) return 0;
+      if (progress.match < this.#log.lastIndex && !progress.isPaused) return 0;
       sentMs = Math.min(sentMs, progress.sentMs);
     }
     const isBusy = this.isTransferring || this.#options.reads.isWaiting;
@@ -245,7 +249,10 @@ export class Leadership<C> {
     return isBusy ? 0 : sentMs + share * this.#options.timeoutMs;
   }
 
-  /** Whether all live members answer and have all entries, none was sent for an election timeout, and nothing waits. */
+  /**
+   * Whether all live members answer and have all entries, none was sent for an election timeout, and nothing waits.
+   * Paused members do not count.
+   */
   get isIdle(): boolean {
     return this.#isIdleAt(this.#options.nowMs());
   }
@@ -253,7 +260,7 @@ export class Leadership<C> {
   #isIdleAt(nowMs: number): boolean {
     const { timeoutMs, reads } = this.#options;
     for (const [name, progress] of this.#progress) {
-      if (this.#isDead(name, progress, nowMs)) continue;
+      if (progress.isPaused || this.#isDead(name, progress, nowMs)) continue;
       const { match, entriesMs, heardMs } = progress;
       if (match < this.#log.lastIndex || nowMs - entriesMs < timeoutMs) return false;
       if (nowMs - heardMs >= timeoutMs) return false;

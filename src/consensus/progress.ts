@@ -26,6 +26,10 @@ export class Progress {
   isQuiet = false;
   /** Whether the member needs entries that the leader's log has dropped, and so gets a snapshot. */
   needsSnapshot = false;
+  /** Whether the member gets only heartbeats. The owner of the group sets this while the member has no room. */
+  isPaused = false;
+  /** How often entries were sent again since the member last acknowledged a new one. */
+  resendCount = 0;
   /** Appends with entries in flight. Invariant: in ascending order. */
   #inFlight: { readonly first: number; readonly last: number; readonly sentMs: number }[] = [];
   #roundTripMs = 0;
@@ -42,7 +46,8 @@ export class Progress {
 
   /** Whether entries may be sent to the member now. */
   get isReady(): boolean {
-    return !this.needsSnapshot && this.#inFlight.length < (this.#isProbing ? 1 : WINDOW);
+    if (this.needsSnapshot || this.isPaused) return false;
+    return this.#inFlight.length < (this.#isProbing ? 1 : WINDOW);
   }
 
   /** The round-trip time of appends with entries, smoothed. */
@@ -68,7 +73,7 @@ export class Progress {
 
   /** Whether a commit should not count on this member at present. */
   isLate(nowMs: number, timeoutMs: number): boolean {
-    return this.needsSnapshot || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
+    return this.needsSnapshot || this.isPaused || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
   }
 
   /** How long the member takes to confirm a ReadIndex round. One late answer does not count. */
@@ -116,6 +121,7 @@ export class Progress {
   onMatch(match: number, nowMs: number): void {
     if (match <= this.match) return;
     this.#isProbing = false;
+    this.resendCount = 0;
     this.match = match;
     this.next = Math.max(this.next, match + 1);
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.last <= match) {
@@ -138,6 +144,7 @@ export class Progress {
     // Resending starts at the oldest append in flight, not at `match`. Why: `match` is 0 until the member has
     // answered once, and the leader's log may not go back that far.
     this.next = Math.max(this.match + 1, this.#inFlight[0]?.first ?? 0);
+    this.resendCount++;
     this.#inFlight = [];
     this.#isProbing = true;
   }
@@ -145,6 +152,7 @@ export class Progress {
   /** Records that the member has stored a snapshot up to `index`, or does not need the snapshot. */
   onSnapshot(index: number, nowMs: number, { isStored }: { readonly isStored: boolean }): void {
     this.needsSnapshot = false;
+    this.resendCount = 0;
     this.#inFlight = [];
     if (isStored) this.onMatch(index, nowMs);
     // A member that did not need the snapshot reports its last matching entry when the next entries arrive.

@@ -135,6 +135,8 @@ export interface GroupMessage {
   readonly damaged?: true;
   /** The bytes of puts that the sender's disk still takes, sent with answers to a leader if they are few. */
   readonly room?: number;
+  /** The sender ignores values for lack of memory. Sent with answers to a leader. */
+  readonly memory_full?: true;
   /** Offered with the heartbeat of an idle leader, and returned by a follower for which beats will do (`beat.ts`). */
   readonly slot?: number;
 }

@@ -353,6 +353,9 @@ export const KEPT_FOR_LEARNERS_TIMES = 64;
 /** The first version of the peer protocol whose replicas keep parts of a snapshot that arrive early. */
 export const EARLY_PARTS_VERSION = 9;
 
+/** The first version of the peer protocol whose followers report that their memory is full: release 0.8.0. */
+export const MEMORY_REPORTS_VERSION = 12;
+
 /** Maximum number of values in one snapshot message. */
 export const SNAPSHOT_COUNT_MAX = 512;
 

@@ -119,6 +119,13 @@ const TOMBSTONES = record({
 
 export const ROLES = ["outside", "follower", "pre_candidate", "candidate", "leader"] as const;
 
+export type MemberNeed = TypeOf<typeof MEMBER_NEED>;
+const MEMBER_NEED = record({
+  lacks: word("`disk`, `memory`, or `unknown` for an older release, which does not report a lack of memory"),
+  "bytes?": count("an estimate of the disk space that is missing"),
+  retry_in_ms: count("the time until the leader tries again, unless it sees more room before"),
+}, "on the leader: the member has no room for the entries or the snapshot that it needs");
+
 const GROUP = record({
   keyspace: word(),
   "group?": text("identifies the group; all replicas of a keyspace have the same"),
@@ -137,6 +144,7 @@ const GROUP = record({
     "learner?": oneOf([true], "the member receives the log, but has no vote yet"),
     "match?": number("on the leader: the last entry on the disk of the member"),
     "heard_ms_ago?": number("on the leader: time since the last answer of the member"),
+    "needs?": MEMBER_NEED,
   })),
   "elected?": record({
     leader: word(),

@@ -293,6 +293,7 @@ export class Group {
   onDied(id: ReplicaId): void {
     // The replica may return with an older release, which ignores beats.
     this.quiet.end(id);
+    this.#member.full.onDied(id);
     const leader = this.#member.raft?.leader;
     if (leader === undefined || replicaOf(leader) !== id) return;
     this.#member.act((raft) => raft.onUnreachable(leader, this.#member.nowMs));
@@ -359,6 +360,7 @@ export class Group {
       identity: this.#member.identity,
       applied: this.appliedIndex,
       election: this.#member.logger.election,
+      needOf: (name) => this.#member.full.needOf(name),
       nowMs: this.#member.nowMs,
     });
     const lost = this.lostVoters;

@@ -4,7 +4,7 @@ import type { ElectionCause } from "../../consensus/election_timer.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { GroupStatus } from "../../protocol/status.ts";
+import type { GroupStatus, MemberNeed } from "../../protocol/status.ts";
 import type { Command } from "../../messages/command.ts";
 import { replicaOf } from "./members.ts";
 
@@ -37,10 +37,11 @@ export function outsideStatus(keyspace: string, waitsFor: readonly ReplicaId[]):
 export function memberStatus(
   keyspace: string,
   raft: Raft<Command>,
-  { identity: { self, isExcluded, name: [group, generation] }, applied, election, nowMs }: {
+  { identity: { self, isExcluded, name: [group, generation] }, applied, election, needOf, nowMs }: {
     readonly identity: { readonly self: MemberName; readonly isExcluded: boolean; readonly name: GroupName };
     readonly applied: number;
     readonly election: SeenElection | undefined;
+    readonly needOf: (name: MemberName) => MemberNeed | undefined;
     readonly nowMs: number;
   },
 ): GroupStatus {
@@ -66,6 +67,7 @@ export function memberStatus(
         learner: learners.includes(name) || undefined,
         match: progress?.match,
         heard_ms_ago: progress && Math.round(nowMs - progress.heardMs),
+        needs: progress && needOf(name),
       };
     }),
     elected: election && {

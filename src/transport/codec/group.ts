@@ -42,13 +42,14 @@ const CLIENTS_MAX = 1024;
 
 /** Parses a message of a Raft group; undefined if the message is malformed. */
 export function parseGroupMessage(
-  { keyspace, group, generation, bases, from, to, body, copy, damaged, room, slot }: Fields,
+  { keyspace, group, generation, bases, from, to, body, copy, damaged, room, memory_full, slot }: Fields,
 ): GroupMessage | undefined {
   if (!isName(keyspace) || !(group === "" || isOrigin(group)) || !isOrigin(from)) return undefined;
   if (!Array.isArray(to) || to.length > MEMBERS_MAX || !to.every(isOrigin)) return undefined;
   if (!isFields(body) || !isBody(body)) return undefined;
   if (!isOptional(generation, isCount) || !isOptional(room, isCount)) return undefined;
   if (!isOptional(copy, isCopyMark) || !isOptional(damaged, isTrue)) return undefined;
+  if (!isOptional(memory_full, isTrue)) return undefined;
   if (!isOptional(bases, BASES.is) || !isOptional(slot, isCount)) return undefined;
   return present({
     type: "group",
@@ -62,6 +63,7 @@ export function parseGroupMessage(
     copy,
     damaged,
     room,
+    memory_full,
     slot,
   });
 }

@@ -172,6 +172,7 @@ Deno.test("A member takes a snapshot from a restarted leader that had begun many
       bytesMax: 1000,
       send: (_to, part) => void (last = part),
       onEnd: () => {},
+      onStalled: () => {},
     });
     for (let i = 0; i < count; i++) {
       const state = { values: { isRead: true, read: () => [], end: () => {} }, clients: [] };

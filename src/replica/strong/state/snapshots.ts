@@ -7,10 +7,20 @@ import { BURST_PAGES_MAX, type SendWindow, Transfer } from "../../core/send_wind
 import type { FrozenState } from "./state_machine.ts";
 import { partBytes } from "./snapshot_receiver.ts";
 import { resultChars } from "./transaction.ts";
+import { storedBytesOf } from "./values.ts";
 
 /** An unacknowledged part is resent after this time, at most `TRIES_MAX` times without an answer. */
 const RESEND_MS = 500;
 const TRIES_MAX = 20;
+
+/** A member that lacks room has this long to find some, for example by compaction, before its snapshot ends. */
+const STALL_MS = 10_000;
+
+/** While it lacks room, the part is resent only at every so many tries. */
+const STALLED_TRIES = 4;
+
+/** A member's report that it lacks room explains a snapshot that stands still for this long. */
+const REPORT_MS = 1500;
 
 /** The log is kept for a member until its snapshot has stood still, or it has not gained on the leader, for this long. */
 const CATCH_UP_MS = 10_000;
@@ -24,6 +34,19 @@ const IDS_PER_TERM = 2 ** 24;
 
 /** The maximum number of client records and outcomes in one part. */
 const CLIENTS_MAX = 128;
+
+/** What a member lacks. Releases before 0.8.0 do not report a lack of memory, and only ignore what they get. */
+export type Lack = "disk" | "memory" | "unknown";
+
+/** A snapshot that has failed for lack of room. */
+export interface StalledSnapshot {
+  readonly lack: Lack;
+  /** The last entry that the snapshot includes. */
+  readonly index: number;
+  /** The approximate sizes of the values that the member has stored, and of all values. */
+  readonly storedBytes: number;
+  readonly keyspaceBytes: number | undefined;
+}
 
 interface Outgoing {
   readonly id: number;
@@ -42,6 +65,9 @@ interface Outgoing {
   /** The time at which the member last made progress. */
   advancedMs: number;
   tryCount: number;
+  storedBytes: number;
+  /** The member's last report of a lack since its last progress, and whether it has reported room after that. */
+  stall: { readonly lack: Lack; readonly atMs: number; isOver: boolean } | undefined;
 }
 
 interface SenderOptions {
@@ -56,6 +82,8 @@ interface SenderOptions {
    * snapshot. If `index` is undefined, the member did not answer.
    */
   readonly onEnd: (to: MemberName, index: number | undefined, end: { readonly isStored: boolean }) => void;
+  /** Called in place of `onEnd` if the member had no room. */
+  readonly onStalled: (to: MemberName, snapshot: StalledSnapshot) => void;
 }
 
 /** The snapshots that a leader is sending, at most one per member. */
@@ -73,6 +101,28 @@ export class SnapshotSender {
   /** The members that are receiving a snapshot. */
   get targets(): readonly MemberName[] {
     return [...this.#outgoing.keys()];
+  }
+
+  isSendingTo(name: MemberName): boolean {
+    return this.#outgoing.has(name);
+  }
+
+  /**
+   * Whether the member's snapshot stands still for lack of room. Such a member asks for a new snapshot, because it
+   * ignores the parts of this one.
+   */
+  isStalled(name: MemberName, nowMs: number): boolean {
+    return nowMs - (this.#outgoing.get(name)?.stall?.atMs ?? -Infinity) < REPORT_MS;
+  }
+
+  /** Handles the answer to a heartbeat. `lack` is the reason for which the member would ignore a part. */
+  onReport(from: MemberName, lack: Lack | undefined, nowMs: number): void {
+    const outgoing = this.#outgoing.get(from);
+    if (outgoing === undefined) return;
+    const isLate = lack === "unknown" ? outgoing.tryCount >= 2 : nowMs - outgoing.advancedMs >= RESEND_MS;
+    const hasRoomAgain = lack === undefined || (lack === "unknown" && outgoing.stall?.lack === "disk");
+    if (hasRoomAgain && outgoing.stall !== undefined) outgoing.stall.isOver = true;
+    else if (lack !== undefined && isLate) outgoing.stall = { lack, atMs: nowMs, isOver: false };
   }
 
   /** Whether the snapshot of a member advances, or a member may be catching up after one. */
@@ -108,6 +158,8 @@ export class SnapshotSender {
       isRead: false,
       advancedMs: nowMs,
       tryCount: 0,
+      storedBytes: 0,
+      stall: undefined,
     };
     this.#outgoing.set(to, outgoing);
     this.#sendParts(outgoing, nowMs);
@@ -131,6 +183,8 @@ export class SnapshotSender {
       if (sent.part > part || storing || sent.last) continue;
       transfer.onConfirmed(sent, nowMs);
       outgoing.storedCount++;
+      for (const [key, value] of sent.values) outgoing.storedBytes += storedBytesOf(key, value);
+      outgoing.stall = undefined;
       outgoing.advancedMs = nowMs;
     }
     this.#sendParts(outgoing, nowMs);
@@ -148,6 +202,11 @@ export class SnapshotSender {
   /** Sends unacknowledged parts again, and further parts if there is room. */
   tick(nowMs: number): void {
     for (const outgoing of this.#outgoing.values()) {
+      const lacksRoom = this.isStalled(outgoing.to, nowMs) && !outgoing.stall!.isOver;
+      if (lacksRoom && nowMs - outgoing.advancedMs >= STALL_MS) {
+        this.#endStalled(outgoing);
+        continue;
+      }
       const overdue = outgoing.transfer.takeOverdue(nowMs, RESEND_MS);
       const isOldestOverdue = overdue[0]?.part === outgoing.storedCount;
       if (isOldestOverdue && ++outgoing.tryCount > TRIES_MAX) {
@@ -156,6 +215,7 @@ export class SnapshotSender {
         this.#options.onEnd(outgoing.to, undefined, { isStored: false });
         continue;
       }
+      if (lacksRoom && outgoing.tryCount % STALLED_TRIES !== 0) continue;
       for (const part of overdue) {
         mark("snapshots: a part sent again");
         if (outgoing.transfer.count > 1) mark("snapshots: one of several parts in flight sent again");
@@ -165,9 +225,18 @@ export class SnapshotSender {
     }
   }
 
+  #endStalled({ to, stall, applied: { index }, storedBytes, state }: Outgoing): void {
+    this.drop(to);
+    this.#options.onStalled(to, { lack: stall!.lack, index, storedBytes, keyspaceBytes: state.bytes });
+  }
+
   /** Cancels all transfers, because this replica is no longer the leader. */
   stop(): void {
-    for (const to of this.targets) this.drop(to);
+    for (const outgoing of this.#outgoing.values()) {
+      const { stall } = outgoing;
+      if (stall === undefined || stall.isOver || stall.lack === "unknown") this.drop(outgoing.to);
+      else this.#endStalled(outgoing);
+    }
   }
 
   /** Cancels the transfer to a member. */

@@ -33,6 +33,8 @@ export interface StateChanges extends ClientChanges {
 /** The state at one moment. */
 export interface FrozenState {
   readonly values: FrozenValues;
+  /** See `StateMachine.bytes`. */
+  readonly bytes?: number | undefined;
   /** All records of clients and outcomes. */
   readonly clients: readonly (ClientRecord | OutcomeRecord)[];
 }
@@ -58,6 +60,11 @@ export class StateMachine {
   /** The number of keys; undefined while the keys are being counted after startup. */
   get size(): number | undefined {
     return this.#values.totals?.count;
+  }
+
+  /** The approximate size of the values; undefined while they are being checked after startup. */
+  get bytes(): number | undefined {
+    return this.#values.bytes;
   }
 
   /**
@@ -149,7 +156,7 @@ export class StateMachine {
    * `values.end()` after reading.
    */
   freeze(): FrozenState {
-    return { values: this.#values.freeze(), clients: this.#clients.records() };
+    return { values: this.#values.freeze(), bytes: this.bytes, clients: this.#clients.records() };
   }
 
   /** Like `freeze`, without the records of clients. */

@@ -39,6 +39,8 @@ export interface KeySlot {
   readonly storeKey: ByteString;
   /** The hash of the key. */
   readonly hash: number;
+  /** The size of the key with an empty value: see `storedBytesOf`. */
+  readonly bytes: number;
   /** The value; undefined if the key does not exist. Requires: `isRead` is true. */
   held: HashedValue | undefined;
   isRead: boolean;
@@ -51,6 +53,14 @@ const KEPT_CHARS_MAX = 1024;
 
 /** The limits of one page of the startup check. Why: reading a page blocks the replica. */
 const CHECK_PAGE = { countMax: 512, bytesMax: 128 * 1024, passedMax: 2048 };
+
+/** The approximate size of a stored value without its key and its text. */
+const RECORD_BYTES = 40;
+
+/** The approximate size of a value in the store. */
+export function storedBytesOf(key: WireKey, value: string): number {
+  return RECORD_BYTES + String(key).length + value.length;
+}
 
 /** All values of one keyspace. */
 export class StateValues {
@@ -82,6 +92,11 @@ export class StateValues {
     return this.#totals;
   }
 
+  /** The approximate size of all values. It is not stored, so it is unknown until the startup check has ended. */
+  get bytes(): number | undefined {
+    return this.#check === undefined ? this.#totals?.bytes : undefined;
+  }
+
   /** Whether the startup check has pages left. */
   get isChecking(): boolean {
     return this.#check !== undefined;
@@ -105,13 +120,13 @@ export class StateValues {
     check.next = endOf(page, this.#range.end);
     for (const { key, value } of page.entries) {
       if (this.#changesOf(key) === undefined) {
-        check.totals.replace(this.#hashOf(key), undefined, { ...heldOf(value), hash: undefined });
+        check.totals.replace(this.#keyOf(key), undefined, { ...heldOf(value), hash: undefined });
       }
     }
     for (const changes of [this.#storing, this.#changed]) {
       for (const [key, held] of changes) {
         if (key < begin || key >= check.next || this.#changesOf(key) !== changes) continue;
-        check.totals.replace(this.#hashOf(key), undefined, held ?? undefined);
+        check.totals.replace(this.#keyOf(key), undefined, held ?? undefined);
       }
     }
     if (page.more) return false;
@@ -132,7 +147,13 @@ export class StateValues {
     // value.
     if (name !== key) return this.find(name);
     const storeKey = this.#keyspace.storeKey(parsed.value);
-    const slot = { storeKey, hash: hashOfKey(key), held: undefined, isRead: false };
+    const slot = {
+      storeKey,
+      hash: hashOfKey(key),
+      bytes: storedBytesOf(key, ""),
+      held: undefined,
+      isRead: false,
+    };
     this.#slots.set(key, slot);
     return slot;
   }
@@ -157,11 +178,11 @@ export class StateValues {
    * Replaces the value `old`, which is undefined for a new key. If `held` is undefined, the key is deleted.
    */
   put(slot: KeySlot, old: HashedValue | undefined, held: HashedValue | undefined): void {
-    const { storeKey, hash } = slot;
+    const { storeKey } = slot;
     this.#changed.set(storeKey, held ?? null);
     keep(slot, held);
-    this.#totals?.replace(hash, old, held);
-    if (this.#check !== undefined && storeKey < this.#check.next) this.#check.totals.replace(hash, old, held);
+    this.#totals?.replace(slot, old, held);
+    if (this.#check !== undefined && storeKey < this.#check.next) this.#check.totals.replace(slot, old, held);
   }
 
   /** A page of the current values, in their stored form. */
@@ -172,7 +193,7 @@ export class StateValues {
   /** Adds a value from a snapshot to the totals. The caller stores the value. */
   load(key: WireKey, held: HeldValue): void {
     const slot = this.find(key);
-    if (slot !== undefined) this.#totals?.replace(slot.hash, undefined, { ...held, hash: undefined });
+    if (slot !== undefined) this.#totals?.replace(slot, undefined, { ...held, hash: undefined });
   }
 
   /** The changes to store, which stay in memory until `onStored`. */
@@ -204,8 +225,9 @@ export class StateValues {
     return this.#storing.has(storeKey) ? this.#storing : undefined;
   }
 
-  #hashOf(storeKey: ByteString): number {
-    return hashOfKey(this.#keyspace.wireKey(keyOfDataKey(storeKey)));
+  #keyOf(storeKey: ByteString): Pick<KeySlot, "hash" | "bytes"> {
+    const key = this.#keyspace.wireKey(keyOfDataKey(storeKey));
+    return { hash: hashOfKey(key), bytes: storedBytesOf(key, "") };
   }
 }
 
@@ -223,6 +245,8 @@ function hashOfKey(key: WireKey): number {
 class Totals {
   #count: number;
   readonly hash: StateHash;
+  /** The size of the values that `replace` has added, less those that it has removed. */
+  bytes = 0;
 
   constructor({ count, ...halves }: ValuesRecord = { count: 0, high: 0, low: 0 }) {
     this.#count = count;
@@ -242,14 +266,20 @@ class Totals {
     return count === this.#count && hash.value === this.hash.value;
   }
 
-  /** Replaces a value. `name` is the hash of its key. */
-  replace(name: number, old: HashedValue | undefined, held: HashedValue | undefined): void {
+  /** Replaces the value of a key. */
+  replace(
+    key: Pick<KeySlot, "hash" | "bytes">,
+    old: HashedValue | undefined,
+    held: HashedValue | undefined,
+  ): void {
     if (old !== undefined) {
-      this.hash.remove(name, hashOfValue(old));
+      this.hash.remove(key.hash, hashOfValue(old));
+      this.bytes -= key.bytes + old.value.length;
       this.#count--;
     }
     if (held !== undefined) {
-      this.hash.add(name, hashOfValue(held));
+      this.hash.add(key.hash, hashOfValue(held));
+      this.bytes += key.bytes + held.value.length;
       this.#count++;
     }
   }

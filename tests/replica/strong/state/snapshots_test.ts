@@ -59,6 +59,7 @@ class Stage {
       takesEarlyParts: () => this.takesEarlyParts,
       send: (_, part) => void this.parts.push(structuredClone(part)),
       onEnd: (_, index) => void this.ends.push(index),
+      onStalled: () => {},
     });
   }
 

@@ -1,0 +1,254 @@
+/**
+ * Stops a leader from sending the same entries or snapshots for ever to a member that has no room for them.
+ *
+ * A full member ignores values, but answers heartbeats, and reports its room in the answers. Once it has ignored
+ * values, the leader *pauses* it: it sends only heartbeats. It tries again after a time that grows with each failure,
+ * or as soon as there is a reason to hope, because the member has more room or the keyspace has shrunk.
+ *
+ * Not every rise of the reported room is such a reason. Each snapshot begins by deleting the partial copy that the
+ * previous one has left, and compaction frees that space a little later. The snapshots of other groups do the same on
+ * the same disk. So the leader compares the member's *capacity*, which is its room plus its partial copy, with the
+ * highest capacity at which it has failed.
+ *
+ * Pauses outlast a term. Another leader knows nothing of them, and begins with an attempt of its own.
+ * @module
+ */
+import { mark } from "../../base/mark.ts";
+import type { MemberName } from "../../consensus/messages.ts";
+import type { Progress } from "../../consensus/progress.ts";
+import { isMajority } from "../../consensus/quorum.ts";
+import type { Raft } from "../../consensus/raft.ts";
+import type { Command } from "../../messages/command.ts";
+import type { GroupMessage } from "../../messages/group.ts";
+import { MEMORY_REPORTS_VERSION } from "../../protocol/limits.ts";
+import type { MemberNeed } from "../../protocol/status.ts";
+import type { Core } from "../core/core.ts";
+import { replicaOf } from "./members.ts";
+import { commandChars } from "./state/log_record.ts";
+import type { Lack, SnapshotSender, StalledSnapshot } from "./state/snapshots.ts";
+
+/** The first pause. Each further failure multiplies it by `PAUSE_FACTOR`. */
+const FIRST_PAUSE_MS = { entries: 2000, snapshot: 30_000 } as const;
+const PAUSE_FACTOR = 4;
+const PAUSE_MS_MAX = 10 * 60_000;
+
+/** Room that has already proved too small must last this long before the next attempt, and twice as long each time. */
+const STEADY_MS = 5000;
+
+/** A capacity or a keyspace that changes by this fraction is worth an attempt, even if it still seems not to fit. */
+const CHANGE_SHARE = 1 / 8;
+
+/** Entries count as ignored when they have been sent again this often. A member that gives no reason gets more time. */
+const RESENDS_MIN = { disk: 3, memory: 3, unknown: 20 } as const;
+
+/** A member stores a value in its log, and again in its state. */
+const COPIES_ON_DISK = 2;
+
+/** Something that a member had no room for. */
+interface Attempt {
+  readonly kind: "entries" | "snapshot";
+  readonly lack: Lack;
+  /** The member has overcome the failure when it has this entry. */
+  readonly index: number;
+  /** The size of the member's partial copy; 0 for entries. */
+  readonly storedBytes: number;
+  /** The room that the entries need; undefined for a snapshot. */
+  readonly entriesBytes?: number;
+}
+
+/** The failed attempts of one member. */
+interface Failures {
+  last: Attempt;
+  count: number;
+  /** The end of the pause; undefined while the next attempt is under way. */
+  untilMs: number | undefined;
+  /** The size of the keyspace, and the end of the log, at the last attempt. */
+  keyspaceBytes: number | undefined;
+  lastIndex: number;
+  /** The highest capacity at which an attempt has begun or failed. */
+  capacityBytes: number;
+  /** The time since which the member has seemed to have enough room, and the attempts that this alone has caused. */
+  fitsSinceMs: number | undefined;
+  hopeCount: number;
+}
+
+interface Options {
+  readonly core: Pick<Core, "queue" | "peers">;
+  readonly sender: SnapshotSender;
+  /** The approximate size of the keyspace; undefined shortly after a start. */
+  readonly keyspaceBytes: () => number | undefined;
+  /** With `isForced`, the member must take the snapshot although the log still has the entries that it lacks. */
+  readonly sendSnapshot: (to: MemberName, options: { readonly isForced: boolean }) => void;
+}
+
+/** The members of one group that have no room for what this replica sends them as their leader. */
+export class FullMembers {
+  readonly #options: Options;
+  readonly #failures = new Map<MemberName, Failures>();
+  /** The room that each member has last reported. */
+  readonly #rooms = new Map<MemberName, number>();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  get #nowMs(): number {
+    return this.#options.core.queue.now.monotonicMs;
+  }
+
+  /** Whether the member must not get a snapshot now. */
+  refusesSnapshot(name: MemberName): boolean {
+    const failures = this.#failures.get(name);
+    return failures?.untilMs !== undefined && failures.last.kind === "snapshot";
+  }
+
+  /** What a member needs, for `status`; undefined unless it has failed for lack of room and not caught up since. */
+  needOf(name: MemberName): MemberNeed | undefined {
+    const failures = this.#failures.get(name);
+    if (failures === undefined) return undefined;
+    const { last, untilMs = 0 } = failures;
+    const missingBytes = this.#neededBytes(last) - last.storedBytes - (this.#rooms.get(name) ?? 0);
+    const isKnown = last.lack === "disk" && missingBytes > 0 && missingBytes < Infinity;
+    return {
+      lacks: last.lack,
+      bytes: isKnown ? Math.ceil(missingBytes) : undefined,
+      retry_in_ms: Math.max(0, Math.round(untilMs - this.#nowMs)),
+    };
+  }
+
+  /** Handles a member's answer to an append, after `raft` has. Requires: `raft` leads. */
+  onReport(raft: Raft<Command>, message: GroupMessage): void {
+    const { from: name, room = Infinity } = message;
+    const progress = raft.leading!.progressOf(name);
+    if (progress === undefined) return;
+    this.#rooms.set(name, room);
+    if (progress.match >= (this.#failures.get(name)?.last.index ?? Infinity)) this.#failures.delete(name);
+    const failures = this.#failures.get(name);
+    const { sender } = this.#options;
+    if (sender.isSendingTo(name)) sender.onReport(name, this.#lackIn(message, 0), this.#nowMs);
+    else if (failures?.untilMs !== undefined) this.#resumeIfDue(raft, message, failures);
+    else if (progress.resendCount > 0) this.#pauseIfIgnored(raft, message, progress);
+    progress.isPaused = this.#failures.get(name)?.untilMs !== undefined;
+  }
+
+  onSnapshotStalled(name: MemberName, { lack, index, storedBytes, keyspaceBytes }: StalledSnapshot): void {
+    mark("group: snapshots for a full member paused");
+    this.#pause(name, { kind: "snapshot", lack, index, storedBytes }, { keyspaceBytes, lastIndex: index });
+  }
+
+  /** A member that has given no reason may return with more memory. */
+  onDied(id: string): void {
+    for (const [name, failures] of this.#failures) {
+      const isPaused = failures.untilMs !== undefined;
+      if (isPaused && replicaOf(name) === id && failures.last.lack === "unknown") failures.untilMs = 0;
+    }
+  }
+
+  /** Forgets the members that have left the group. */
+  retain({ voters, learners }: Raft<Command>["log"]["membership"]): void {
+    for (const name of this.#rooms.keys()) {
+      if (voters.includes(name) || learners.includes(name)) continue;
+      this.#rooms.delete(name);
+      this.#failures.delete(name);
+    }
+  }
+
+  /** The reason for which a member would ignore values of this size. */
+  #lackIn({ from, room = Infinity, memory_full }: GroupMessage, bytes: number): Lack | undefined {
+    if (room <= bytes) return "disk";
+    if (memory_full) return "memory";
+    return this.#options.core.peers.speaks(replicaOf(from), MEMORY_REPORTS_VERSION) ? undefined : "unknown";
+  }
+
+  #pauseIfIgnored({ log }: Raft<Command>, message: GroupMessage, progress: Progress): void {
+    const first = progress.oldestInFlight;
+    if (first === undefined || first <= log.begin.index) return;
+    let chars = 0;
+    for (let index = first; index < progress.next; index++) chars += commandChars(log.entryAt(index).command);
+    const entriesBytes = COPIES_ON_DISK * chars;
+    const lack = this.#lackIn(message, entriesBytes);
+    if (chars === 0 || lack === undefined || progress.resendCount < RESENDS_MIN[lack]) return;
+    mark("group: entries for a full member paused");
+    this.#pause(
+      message.from,
+      { kind: "entries", lack, index: first, storedBytes: 0, entriesBytes },
+      { keyspaceBytes: this.#options.keyspaceBytes(), lastIndex: log.lastIndex },
+    );
+  }
+
+  #pause(name: MemberName, last: Attempt, at: Pick<Failures, "keyspaceBytes" | "lastIndex">): void {
+    const known = this.#failures.get(name);
+    const before = known?.last.kind === last.kind ? known : undefined;
+    const count = before?.count ?? 0;
+    const pauseMs = Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS[last.kind] * PAUSE_FACTOR ** count);
+    this.#failures.set(name, {
+      ...at,
+      last,
+      count: count + 1,
+      untilMs: this.#nowMs + pauseMs,
+      capacityBytes: Math.max(before?.capacityBytes ?? 0, last.storedBytes + (this.#rooms.get(name) ?? 0)),
+      fitsSinceMs: undefined,
+      hopeCount: before?.hopeCount ?? 0,
+    });
+  }
+
+  #resumeIfDue(raft: Raft<Command>, message: GroupMessage, failures: Failures): void {
+    const { from: name, room = Infinity } = message;
+    const { last } = failures;
+    const progress = raft.leading!.progressOf(name)!;
+    const capacityBytes = last.storedBytes + room;
+    const hasShrunk = this.#hasShrunk(failures, capacityBytes);
+    const hasRoom = this.#hasGrown(failures, capacityBytes) || this.#hasSteadyRoom(failures, message);
+    const isUrgent = last.kind === "entries" && this.#areEntriesUrgent(raft, failures);
+    if (!hasShrunk && !hasRoom && !isUrgent && this.#nowMs < failures.untilMs!) return;
+    mark("group: a full member is tried again");
+    failures.untilMs = undefined;
+    failures.capacityBytes = Math.max(failures.capacityBytes, capacityBytes);
+    progress.resendCount = 0;
+    // The deletes that have shrunk the keyspace come after the entries that do not fit. Only a snapshot skips those.
+    const isForced = last.kind === "entries" && last.lack === "disk" && hasShrunk && !hasRoom;
+    if (last.kind === "entries" && !isForced) return;
+    progress.needsSnapshot = true;
+    this.#options.sendSnapshot(name, { isForced });
+  }
+
+  #hasShrunk(failures: Failures, capacityBytes: number): boolean {
+    const bytes = this.#options.keyspaceBytes();
+    const before = failures.keyspaceBytes ??= bytes;
+    if (bytes === undefined || before === undefined || bytes >= before) return false;
+    const { kind, lack } = failures.last;
+    const fitsNow = kind === "snapshot" && lack === "disk" && bytes <= capacityBytes;
+    return fitsNow || bytes <= (1 - CHANGE_SHARE) * before;
+  }
+
+  #hasGrown({ last, capacityBytes: before }: Failures, capacityBytes: number): boolean {
+    if (last.lack !== "disk") return false;
+    const neededBytes = this.#neededBytes(last);
+    const fitsNow = before < neededBytes && neededBytes <= capacityBytes;
+    return fitsNow || capacityBytes > (1 + CHANGE_SHARE) * before;
+  }
+
+  /** Whether the member has seemed to have enough room for long enough. Each false hope makes that time longer. */
+  #hasSteadyRoom(failures: Failures, { room = Infinity, memory_full }: GroupMessage): boolean {
+    const { last, hopeCount } = failures;
+    const fits = room > 0 && last.storedBytes + room >= this.#neededBytes(last);
+    const hasRoom = last.lack === "disk" ? fits : last.lack === "memory" && !memory_full;
+    failures.fitsSinceMs = hasRoom ? failures.fitsSinceMs ?? this.#nowMs : undefined;
+    const waitMs = last.lack === "memory" && hopeCount === 0 ? 0 : STEADY_MS * 2 ** hopeCount;
+    if (failures.fitsSinceMs === undefined || this.#nowMs - failures.fitsSinceMs < waitMs) return false;
+    failures.hopeCount++;
+    return true;
+  }
+
+  /** Whether the log has dropped the ignored entries, or has new ones that cannot be committed without a full member. */
+  #areEntriesUrgent({ log, leader }: Raft<Command>, { last, lastIndex }: Failures): boolean {
+    if (last.index <= log.begin.index) return true;
+    const isAble = (name: MemberName): boolean =>
+      name === leader || (!this.#failures.has(name) && this.#options.core.peers.isAlive(replicaOf(name)));
+    return log.lastIndex > lastIndex && !isMajority(log.membership, isAble);
+  }
+
+  #neededBytes({ entriesBytes }: Attempt): number {
+    return entriesBytes ?? this.#options.keyspaceBytes() ?? Infinity;
+  }
+}
