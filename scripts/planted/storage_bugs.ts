@@ -193,6 +193,21 @@ export const STORAGE_BUGS = {
     test: "tests/replica/merkle/leaves_property_test.ts",
     testName: "no restart rebuilds them",
   },
+  write_into_gap_missed: {
+    changes: [{ file: ENTRIES, find: "if (value !== undefined) this.#gaps.onSet(key);", put: "" }],
+    test: "tests/storage/gaps_test.ts",
+    testName: "whenever keys are written into gaps",
+  },
+  /** A run of removed keys does not end at a key with a value. */
+  gap_covers_value: {
+    changes: [{
+      file: "storage/gaps.ts",
+      find: "if (foundCount !== this.#foundCount) {",
+      put: "if (false) {",
+    }],
+    test: "tests/storage/gaps_test.ts",
+    testName: "whenever keys are written into gaps",
+  },
   /** A backup with doubt makes an earlier one without doubt superfluous. */
   doubt_displaces_backup: {
     changes: [{

@@ -57,19 +57,37 @@ export function skipDeleted(cursor: Cursor): void {
   while (cursor.key !== undefined && cursor.value === DELETED) cursor.next();
 }
 
+/** How a scan gets past removed keys. */
+export interface RemovedKeys {
+  /**
+   * Returns a cursor that is past the removed key at `cursor`, and past no key with a value. `foundCount` is the
+   * number of values that the scan has found so far.
+   */
+  pass(cursor: Cursor, foundCount: number): Cursor;
+}
+
+const ONE_BY_ONE: RemovedKeys = {
+  pass(cursor): Cursor {
+    cursor.next();
+    return cursor;
+  },
+};
+
 /** Reads a page of entries. Requires: the cursor is at the beginning of the range. */
 export function readPage(
   cursor: Cursor,
   { end, countMax, bytesMax, passedMax = Infinity, mayShare }: EntryRange,
+  removedKeys = ONE_BY_ONE,
 ): EntryPage {
   const entries: StoreWrite[] = [];
   let bytes = 0;
   let passed = 0;
-  for (; cursor.key !== undefined && cursor.key < end; cursor.next()) {
+  while (cursor.key !== undefined && cursor.key < end) {
     const { key, value } = cursor;
     if (value === DELETED) {
-      if (++passed < passedMax) continue;
-      return { entries, more: true, next: `${key}\0` as ByteString };
+      if (++passed >= passedMax) return { entries, more: true, next: `${key}\0` as ByteString };
+      cursor = removedKeys.pass(cursor, entries.length);
+      continue;
     }
     bytes += key.length + value.length;
     if (entries.length >= countMax || (entries.length > 0 && bytes > bytesMax)) {
@@ -80,6 +98,7 @@ export function readPage(
       key,
       value: !mayShare && value.byteLength < value.buffer.byteLength ? value.slice() : value,
     });
+    cursor.next();
   }
   return { entries, more: false };
 }

@@ -23,7 +23,7 @@ import type {
 import { Caches } from "./caches.ts";
 import { type Cursor, MergeCursor, readPage } from "./cursor.ts";
 import { DELETED } from "./deleted.ts";
-import { Gaps } from "./gaps.ts";
+import { Gaps, GapScan } from "./gaps.ts";
 import { Levels, type LevelsChange } from "./levels/levels.ts";
 import { type NextStep, type WriteOptions, writeTables } from "./levels/write_tables.ts";
 import { Memtable, type Slot } from "./memtable.ts";
@@ -146,19 +146,8 @@ export class Entries implements StoreView {
 
   /** See `StoreReader`. Throws `CorruptionError`. */
   scan(range: EntryRange): EntryPage {
-    const { begin, end, passedMax = Infinity } = range;
-    const cursor = this.from(this.#gaps.skip(begin));
-    let passed = 0;
-    // Stops one key before the limit. Why: `readPage` ends the page at the last key that may be skipped.
-    while (
-      passed < passedMax - 1 && cursor.key !== undefined && cursor.key < end && cursor.value === DELETED
-    ) {
-      cursor.next();
-      passed++;
-    }
-    const next = cursor.key === undefined || cursor.key > end ? end : cursor.key;
-    if (next > begin) this.#gaps.add({ begin, end: next }, passed);
-    return readPage(cursor, { ...range, passedMax: passedMax - passed });
+    const begin = this.#gaps.skip(range.begin);
+    return readPage(this.from(begin), range, new GapScan(this.#gaps, this, begin));
   }
 
   /** See `StoreView`. */

@@ -1,15 +1,33 @@
 /**
  * Remembers ranges in which all keys are removed, so that scans can skip them.
  *
- * Why: a scan has to read past each removed key until a compaction drops it. The consumer of a queue would
- * read past all consumed items each time, and other requests would have to wait.
+ * A scan has to read past each removed key until a compaction drops it. The consumer of a queue would read past
+ * all finished jobs each time, and other requests would have to wait.
+ *
+ * ```
+ * keys   job0 ××××××××××××××××××× job700 ×××××××××××××××××××××××××× ××× job2000 job2001
+ * gaps        [──────)[────)[───)        [──────)[──────)[────────)
+ * ```
+ *
+ * Scans find the gaps, and a write into a gap cuts off the gap's rest. A long run of removed keys is kept as several
+ * gaps that touch. So a write costs one binary search, and the next scan reads only the rest of one gap again.
+ *
+ * Gaps describe the current entries. They change in the same step as the memtable, that is after the sync, and
+ * flushes and compactions give no key a value. Snapshots cannot use them, because they show keys that were removed later.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
 import type { KeyRange } from "../ports.ts";
+import type { Cursor, RemovedKeys } from "./cursor.ts";
 
-/** A range is remembered if a scan has read past this many removed keys. */
+/** A range is remembered if a scan has read past this many removed keys. A gap with so many stops growing. */
 const PASSED_MIN = 256;
+
+/** A scan looks for a gap after this many removed keys in a row, so that scattered removals cost nothing extra. */
+const LOOK_INTERVAL = 8;
+
+/** After this many gaps were begun at the end of others, small neighbours are joined. This keeps searches short. */
+const CONTINUED_MAX = 128;
 
 /** Approximate memory of a gap, excluding the bytes of its two keys. */
 const GAP_MEMORY_BYTES = 100;
@@ -17,19 +35,30 @@ const GAP_MEMORY_BYTES = 100;
 /** The distance between the indexes of evicted gaps. A prime spreads the evictions over all gaps. */
 const EVICTION_STRIDE = 7919;
 
+interface Gap {
+  readonly begin: ByteString;
+  end: ByteString;
+  /** Approximately how many removed keys the gap has. It only decides where gaps end. */
+  passedCount: number;
+}
+
 /** Key ranges that are known to contain no values. */
 export class Gaps {
-  /**
-   * Invariant: the gaps are sorted, disjoint and not empty, and no key in them has a value. Gaps that touch
-   * stay separate, so that a new item in one queue does not cut off the gaps of the queues behind it.
-   */
-  readonly #gaps: KeyRange[] = [];
+  /** Invariant: the gaps are sorted, disjoint and not empty, and no key in them has a value. */
+  #gaps: Gap[] = [];
   readonly #bytesMax: number;
   #bytes = 0;
   #evictionCount = 0;
+  /** The gaps that were begun at the end of others since the last `#joinNeighbours`. */
+  #continuedCount = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
+  }
+
+  /** Approximate memory of all gaps. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** The first key from `begin` on that may have a value. */
@@ -43,24 +72,21 @@ export class Gaps {
   }
 
   /**
-   * Records that a range contains no values. `passedCount` is the number of removed keys that the scan read
-   * past, starting at `skip(begin)`. Requires: the range is not empty.
+   * Records that a range contains no values, and that a scan has read past `passedCount` removed keys in it. A range
+   * with few of them is remembered only if it continues a gap.
    */
   add({ begin, end }: KeyRange, passedCount: number): void {
-    const gaps = this.#gaps;
-    let i = this.#firstEndingAfter(begin);
-    if (i === gaps.length || gaps[i]!.begin > begin) {
-      if (passedCount < PASSED_MIN) return;
-      gaps.splice(i, 0, { begin, end: begin });
-      this.#bytes += bytesOf(gaps[i]!);
+    for (let from = this.skip(begin); from < end; from = this.skip(from)) {
+      const index = this.#firstEndingAfter(from);
+      if (passedCount < PASSED_MIN && this.#gaps[index - 1]?.end !== from) break;
+      const next = this.#gaps[index]?.begin ?? end;
+      this.#insert(index, { begin: from, end: next < end ? next : end, passedCount });
     }
-    // Each gap in the range grows until it touches the next one.
-    for (; i < gaps.length && gaps[i]!.end < end; i++) {
-      const next = gaps[i + 1]?.begin ?? end;
-      this.#setEnd(i, next < end ? next : end);
-    }
+    if (this.#continuedCount >= CONTINUED_MAX) this.#joinNeighbours();
     // Evicting the oldest gap would hit the queue that is polled next, if queues are polled in turns.
-    while (this.#bytes > this.#bytesMax) this.#remove(++this.#evictionCount * EVICTION_STRIDE % gaps.length);
+    while (this.#bytes > this.#bytesMax) {
+      this.#remove(++this.#evictionCount * EVICTION_STRIDE % this.#gaps.length);
+    }
   }
 
   /** Called when a key gets a value. */
@@ -68,14 +94,53 @@ export class Gaps {
     const index = this.#firstEndingAfter(key);
     const gap = this.#gaps[index];
     if (gap === undefined || key < gap.begin) return;
-    if (key === gap.begin) this.#remove(index);
-    else this.#setEnd(index, key);
+    if (key === gap.begin) return this.#remove(index);
+    this.#setEnd(gap, key);
+    // The gap may grow back when the key is removed again.
+    gap.passedCount = 0;
   }
 
-  #setEnd(index: number, end: ByteString): void {
-    const gap = this.#gaps[index]!;
+  /** Inserts a gap, or adds it to the one before if they touch and that one is small, or if memory is scarce. */
+  #insert(index: number, gap: Gap): void {
+    const previous = this.#gaps[index - 1];
+    if (previous?.end === gap.begin) {
+      const isScarce = 2 * this.#bytes > this.#bytesMax;
+      if (previous.passedCount < PASSED_MIN || isScarce) return this.#extend(previous, gap);
+      this.#continuedCount++;
+    }
+    this.#gaps.splice(index, 0, gap);
+    this.#bytes += bytesOf(gap);
+  }
+
+  /**
+   * Joins gaps that touch. Afterwards any two that still touch have more than `countMax` keys together, so there are
+   * fewer than `CONTINUED_MAX` such pairs, however long a queue has been advancing.
+   */
+  #joinNeighbours(): void {
+    const total = this.#gaps.reduce((sum, { passedCount }) => sum + passedCount, 0);
+    const countMax = 2 * total / CONTINUED_MAX;
+    const joined: Gap[] = [];
+    for (const gap of this.#gaps) {
+      const previous = joined.at(-1);
+      if (previous?.end === gap.begin && previous.passedCount + gap.passedCount <= countMax) {
+        this.#extend(previous, gap);
+        this.#bytes -= bytesOf(gap);
+      } else {
+        joined.push(gap);
+      }
+    }
+    this.#gaps = joined;
+    this.#continuedCount = 0;
+  }
+
+  #extend(gap: Gap, { end, passedCount }: Gap): void {
+    this.#setEnd(gap, end);
+    gap.passedCount += passedCount;
+  }
+
+  #setEnd(gap: Gap, end: ByteString): void {
     this.#bytes += end.length - gap.end.length;
-    this.#gaps[index] = { begin: gap.begin, end };
+    gap.end = end;
   }
 
   #remove(index: number): void {
@@ -93,6 +158,45 @@ export class Gaps {
       else end = middle;
     }
     return begin;
+  }
+}
+
+/** Takes one scan past its removed keys: it jumps over known gaps, and records new ones. */
+export class GapScan implements RemovedKeys {
+  readonly #gaps: Gaps;
+  readonly #entries: { from(begin: ByteString): Cursor };
+  /** No key from here to the cursor has a value. The scan has read `#passedCount` removed keys since. */
+  #begin: ByteString;
+  #passedCount = 0;
+  #foundCount = 0;
+
+  /** `begin` is the key at which the scan's cursor was opened. */
+  constructor(gaps: Gaps, entries: { from(begin: ByteString): Cursor }, begin: ByteString) {
+    this.#gaps = gaps;
+    this.#entries = entries;
+    this.#begin = begin;
+  }
+
+  /** See `RemovedKeys`. */
+  pass(cursor: Cursor, foundCount: number): Cursor {
+    const key = cursor.key!;
+    if (foundCount !== this.#foundCount) {
+      this.#foundCount = foundCount;
+      this.#beginAt(key);
+    }
+    cursor.next();
+    if (++this.#passedCount % LOOK_INTERVAL !== 0) return cursor;
+    this.#gaps.add({ begin: this.#begin, end: `${key}\0` as ByteString }, this.#passedCount);
+    const next = this.#gaps.skip(key);
+    // The run is still too short for a gap.
+    if (next === key) return cursor;
+    this.#beginAt(next);
+    return cursor.key !== undefined && cursor.key < next ? this.#entries.from(next) : cursor;
+  }
+
+  #beginAt(key: ByteString): void {
+    this.#begin = key;
+    this.#passedCount = 0;
   }
 }
 

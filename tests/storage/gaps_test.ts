@@ -1,6 +1,9 @@
 /** Tests of scans past removed keys (`src/storage/gaps.ts`). @module */
 import { assert, assertEquals } from "@std/assert";
+import { type ByteString, decodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
+import { endOf } from "../../src/placement/store_pages.ts";
+import type { KeyRange, StoreReader, StoreSnapshot } from "../../src/ports.ts";
 import { Gaps } from "../../src/storage/gaps.ts";
 import { key, StoreUnderTest, write } from "./tested_store.ts";
 import { sized } from "../harness/sized.ts";
@@ -50,6 +53,82 @@ Deno.test("the consumer of a queue does not read past all removed items each tim
     await store.put(nameOf(i), "");
   }
   assert(readCount < 200, `${readCount} reads for 20 items`);
+});
+
+/** A store whose tables have `count` jobs in each queue. Removed jobs stay in the memtable. */
+async function withJobs(queues: readonly string[], count: number): Promise<StoreUnderTest> {
+  const store = await StoreUnderTest.opened({ segmentBytes: 1024 * 1024, memoryBytes: 64 * 1024 * 1024 });
+  for (const queue of queues) {
+    await store.apply(...numbers(0, count).map((i) => write(queue + nameOf(i), "x")));
+  }
+  await store.close();
+  await store.open();
+  return store;
+}
+
+function numbers(begin: number, end: number): number[] {
+  return Array.from({ length: end - begin }, (_, i) => begin + i);
+}
+
+async function finish(store: StoreUnderTest, queue: string, jobs: readonly number[]): Promise<void> {
+  await store.apply(...jobs.map((i) => write(queue + nameOf(i), "")));
+}
+
+/** The first jobs of a queue. The page ends early if the scan reads `passedMax` removed keys. */
+function poll(store: StoreUnderTest, queue: string, countMax: number, passedMax = Infinity): number[] {
+  const range = { begin: key(queue), end: key(`${queue}l`), countMax, bytesMax: 1e6, passedMax };
+  return store.engine.reader.scan(range).entries.map((entry) => Number(entry.key.slice(-5)));
+}
+
+Deno.test("polls do not read the finished jobs behind stuck ones, while the queues advance", async () => {
+  const queues = ["a/", "b/", "c/"];
+  const stuck = [0, 700, 701, 1500];
+  const store = await withJobs(queues, 3000);
+  for (const queue of queues) {
+    await finish(store, queue, numbers(0, 2000).filter((i) => !stuck.includes(i)));
+    poll(store, queue, 5);
+  }
+  for (let first = 2000; first < 2900; first += 5) {
+    for (const queue of queues) {
+      assertEquals(poll(store, queue, 5, 50), [...stuck, first]);
+      await finish(store, queue, numbers(first, first + 5));
+    }
+  }
+  await finish(store, "a/", stuck);
+  assertEquals(poll(store, "a/", 1, 50), [2900], "the gaps still serve when the stuck jobs are gone");
+});
+
+Deno.test("a job that is put back is found, and the next poll reads only the finished jobs near it", async () => {
+  const store = await withJobs(["a/"], 5000);
+  await finish(store, "a/", numbers(1, 4999));
+  poll(store, "a/", 3);
+  for (const job of [1, 2, 3, 4998, 2500, 257, 256, 1000, 999, 998]) {
+    await store.put(`a/${nameOf(job)}`, "again");
+    assertEquals(poll(store, "a/", 3, 600), [0, job, 4999]);
+    await finish(store, "a/", [job]);
+  }
+});
+
+Deno.test("a queue that advances for ever has few gaps, and all gaps stay within their memory", () => {
+  const place = (i: number): ByteString => key(String(i).padStart(9, "0"));
+  const roomy = new Gaps(Infinity);
+  const tight = new Gaps(5000);
+  for (let i = 0; i < 5000; i++) {
+    roomy.add({ begin: place(i), end: place(i + 1) }, 256);
+    tight.add({ begin: place(2 * i), end: place(2 * i + 1) }, 256);
+    assert(roomy.bytes < 40_000, `${roomy.bytes} bytes for one queue`);
+    assert(tight.bytes <= 5000, `${tight.bytes} bytes for many queues`);
+  }
+  assertEquals(roomy.skip(place(0)), place(5000));
+});
+
+Deno.test("gaps are not joined across a key with a value", () => {
+  const gaps = new Gaps(Infinity);
+  const isStuck = (i: number): boolean => i % 10 === 9;
+  for (const i of numbers(0, 1000)) {
+    if (!isStuck(i)) gaps.add({ begin: key(nameOf(i)), end: key(nameOf(i + 1)) }, 256);
+  }
+  for (let i = 0; i < 1000; i += 10) assertEquals(gaps.skip(key(nameOf(i))), nameOf(i + 9));
 });
 
 /** Polls queues in turns. Returns how many of them skip their removed items in the last round. */
@@ -125,4 +204,68 @@ Deno.test("scans find all entries, whatever was removed and added again", async 
       }
     }
   }
+});
+
+type Model = ReadonlyMap<string, string>;
+
+/** Reads a random range in pages of random sizes, and compares it with the model. */
+function compare(reader: StoreReader, model: Model, random: Random, message: string): void {
+  const first = random.pick([0, random.below(KEY_COUNT)]);
+  const end = random.pick([KEY_COUNT, random.between(first, KEY_COUNT)]);
+  const range: KeyRange = { begin: key(nameOf(first)), end: key(nameOf(end)) };
+  const limits = { countMax: random.pick([3, 5000]), bytesMax: 1e9, passedMax: random.pick([20, 300, 5000]) };
+  const found: string[] = [];
+  for (let { begin } = range; begin < range.end;) {
+    const page = reader.scan({ begin, end: range.end, ...limits });
+    found.push(...page.entries.map((entry) => `${entry.key}=${decodeText(entry.value)}`));
+    begin = endOf(page, range.end);
+  }
+  const names = numbers(first, end).map(nameOf).filter((name) => model.has(name));
+  assertEquals(found.join(), names.map((name) => `${name}=${model.get(name)}`).join(), message);
+}
+
+/** Removes a long run of keys, fills one, or writes a few keys, which are likely to be in gaps. */
+function drawWrites(random: Random, value: string): [name: string, value: string][] {
+  const begin = random.below(KEY_COUNT);
+  const run = numbers(begin, Math.min(KEY_COUNT, begin + random.pick([10, 400, 1200])));
+  if (random.chance(350)) return run.map((i) => [nameOf(i), ""]);
+  if (random.chance(150)) return run.map((i) => [nameOf(i), value]);
+  return numbers(0, 4).map(() => [nameOf(random.below(KEY_COUNT)), value]);
+}
+
+Deno.test("scans and snapshots equal a Map, whenever keys are written into gaps", async () => {
+  const seen = { compactions: 0, refusals: 0 };
+  for (let seed = 0; seed < sized(2, 40); seed++) {
+    const random = new Random(seed);
+    const store = await StoreUnderTest.opened({ seed, segmentBytes: 64 * 1024, memoryBytes: 2048 * 1024 });
+    const model = new Map(numbers(0, KEY_COUNT).map((i) => [nameOf(i), "first"]));
+    await store.apply(...[...model].map(([name, value]) => write(name, value)));
+    const { reader } = store.engine;
+    let taken: { readonly snapshot: StoreSnapshot; readonly model: Model } | undefined;
+    for (let step = 0; step < 50; step++) {
+      const message = `seed ${seed}, step ${step}`;
+      const writes = drawWrites(random, `v${step}`);
+      if (random.chance(200)) store.disk.writableBytes = random.pick([0, 100]);
+      const outcome = store.submit(...writes.map(([name, value]) => write(name, value)));
+      // This scan remembers gaps around keys that are in the log, but not synced yet.
+      compare(reader, model, random, `${message}, before the sync`);
+      await store.time.run();
+      if (outcome.result?.kind === "applied") {
+        for (const [name, value] of writes) value === "" ? model.delete(name) : model.set(name, value);
+      } else seen.refusals++;
+      store.disk.writableBytes = Infinity;
+      store.engine.tick();
+      compare(reader, model, random, message);
+      if (taken !== undefined) compare(taken.snapshot, taken.model, random, `${message}, snapshot`);
+      if (random.chance(200)) {
+        taken?.snapshot.end();
+        taken = { snapshot: reader.snapshot(), model: new Map(model) };
+      }
+      // The compaction runs during the next step.
+      if (random.chance(60)) store.engine.compact(() => {});
+    }
+    seen.compactions += store.engine.counters.compactions;
+    assertEquals(store.halts, []);
+  }
+  assert(seen.compactions > 0 && seen.refusals > 0, JSON.stringify(seen));
 });
