@@ -31,3 +31,16 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations: { summary: "The replicas of {{ $labels.cluster }} run different versions." }
+      - alert: QuartetSlowSyncs
+        expr: histogram_quantile(0.99, rate(quartet_sync_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "One in 100 syncs to the disk of {{ $labels.instance }} takes over 0.5 s." }
+      # Keyspaces that never remove tombstones have no count of removals, so this rule ignores them.
+      # If tombstone_grace_ms is an hour or more, set `for` to a longer time than that.
+      - alert: QuartetTombstonesStay
+        expr: quartet_tombstones > 1000 and increase(quartet_tombstones_removed_total[10m]) == 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has removed no tombstones of {{ $labels.keyspace }} for an hour."

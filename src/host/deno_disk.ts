@@ -11,6 +11,7 @@ import { CorruptionError } from "../storage/corruption.ts";
 import { retryIfBusy } from "./busy_file.ts";
 import { codeOf, DiskError, isDiskFull, reasonOf } from "./disk_error.ts";
 import { diskRoom } from "./machine_gauge.ts";
+import { Histogram } from "../base/histogram.ts";
 import { Recent } from "../base/recent.ts";
 import { SyncPace } from "./sync_pace.ts";
 
@@ -21,6 +22,9 @@ const OPEN_PAUSE_MS = 20;
 
 /** Steps of background work follow each other for this long before the sockets are sure to be read. */
 const BURST_MS = 2;
+
+/** From a fast SSD to a disk that hangs. */
+const SYNC_BOUNDS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000];
 
 /** Called every 10 s while no file descriptor is free. */
 type OnShortage = (cause: unknown) => void;
@@ -34,8 +38,9 @@ export class DirectoryLostError extends Error {
 export class DenoDisk implements Disk {
   readonly directory: string;
   readonly pace = new SyncPace();
-  /** The durations of the syncs of files. */
+  /** The durations of the syncs of files: the recent ones, and all since the start. */
   readonly syncsMs = new Recent();
+  readonly syncTimesMs = new Histogram(SYNC_BOUNDS_MS);
   /** If set, calls wait for a free file descriptor without a time limit. */
   onShortage: OnShortage | undefined;
   /** The locked file, which stays open. Why: closing the file would release the lock. */
@@ -310,6 +315,7 @@ class DenoDiskFile implements DiskFile {
     const nowMs = performance.now();
     if (mayBlock) pace.onBlocked(nowMs - beganMs);
     this.#disk.syncsMs.add(nowMs - beganMs, nowMs);
+    this.#disk.syncTimesMs.add(nowMs - beganMs);
     // The directory is checked after the sync. Why: even synced data is lost if its directory is removed.
     this.#disk.requireKept();
   }

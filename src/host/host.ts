@@ -392,6 +392,7 @@ export class Host {
         httpHeldBytes: this.#http?.heldBytes ?? 0,
         wireConnections: this.#transport.connectionCount,
         peerQueueBytes: this.#transport.queued(),
+        syncTimesMs: this.#store.disk.syncTimesMs,
       }),
     };
   }

@@ -362,10 +362,23 @@ export class Replica {
     }
   }
 
-  /** Request counts and durations since startup, and the current load. */
+  /** Request counts and durations since startup, the current load, and the sizes of keyspaces. Reads no keys. */
   metrics(): ReplicaMetrics {
     const { meter, waitingBytes } = this.#queue;
-    return { ...meter.read(), requestsInFlight: meter.inFlight, storeBytesWaiting: waitingBytes };
+    const { groups, topology, shared: { leaves } } = this.#parts;
+    const strongKeys = new Map<string, number>();
+    for (const { keyspace, hasState, state } of groups.all()) {
+      if (hasState && state.size !== undefined) strongKeys.set(keyspace.name, state.size);
+    }
+    const tombstones = new Map<string, number>();
+    for (const name of topology.eventual.keys()) tombstones.set(name, leaves.of(name).tombstoneCount);
+    return {
+      ...meter.read(),
+      requestsInFlight: meter.inFlight,
+      storeBytesWaiting: waitingBytes,
+      strongKeys,
+      tombstones,
+    };
   }
 
   /** The applied value of a strong key, which reaches the store a little later. */

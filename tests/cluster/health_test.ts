@@ -27,6 +27,7 @@ clusterTest(
     for (const [name] of rules.matchAll(/\bquartet_(?!certificate_)\w+/g)) {
       assert(metrics.includes(`\n${name}`), name);
     }
+    assertMatch(metrics, /^quartet_sync_duration_seconds_count [1-9]/m);
 
     await cluster.client("fault", "isolate", "r3");
     await until(

@@ -6,7 +6,7 @@ import { Router } from "../../src/http/routes/router.ts";
 import { encodeHead } from "../../src/http/server/response_head.ts";
 import { ERRORS } from "../../src/protocol/error_codes.ts";
 import { parsePrometheus } from "./prometheus_text.ts";
-import { StagedApi } from "./staged_api.ts";
+import { HOST_METRICS, StagedApi } from "./staged_api.ts";
 
 // deno-lint-ignore no-explicit-any -- Why: the tests read a JSON document of many types.
 type Document = any;
@@ -315,14 +315,7 @@ Deno.test("/metrics shows the tables of each level, and the work of the storage 
     written_bytes: 7,
   };
   const status = { ...stage.status(), storage, counters: { checkpoints: 4 } };
-  const host = {
-    httpConnections: 0,
-    httpRefused: 0,
-    httpEvicted: 0,
-    httpDisplaced: 0,
-    httpInternalErrors: 0,
-  };
-  const metrics = { ...stage.metrics(), ...host, httpHeldBytes: 0, wireConnections: 0, peerQueueBytes: {} };
+  const metrics = { ...stage.metrics(), ...HOST_METRICS };
   const families = parsePrometheus(metricsPage(status, metrics));
   const found = [...families].filter(([name]) => /store_|checkpoints/.test(name))
     .flatMap(([, { samples }]) => samples.map(({ name, labels, value }) => [name, labels.level, value]));

@@ -9,6 +9,21 @@ import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { fail, type Result } from "../../src/base/failure.ts";
 import { ReplicaStage, type StageOptions } from "../harness/replica_stage.ts";
+import { Histogram } from "../../src/base/histogram.ts";
+import type { HostMetrics } from "../../src/http/routes/route.ts";
+
+/** What a host would measure. A staged replica has none. */
+export const HOST_METRICS: HostMetrics = {
+  httpConnections: 1,
+  httpRefused: 0,
+  httpEvicted: 0,
+  httpDisplaced: 0,
+  httpInternalErrors: 0,
+  httpHeldBytes: 0,
+  wireConnections: 2,
+  peerQueueBytes: {},
+  syncTimesMs: new Histogram([1]),
+};
 
 /** The headers and the body of a request. */
 export interface AskedOptions {
@@ -93,17 +108,7 @@ export class StagedApi {
           : Promise.resolve(options.answerOf?.(member, request) ?? silence),
       status: () => this.stage.status(),
       wasDialledBy: (peer) => this.dialledBy.has(peer),
-      metrics: () => ({
-        ...this.stage.metrics(),
-        httpConnections: 1,
-        httpRefused: 0,
-        httpEvicted: 0,
-        httpDisplaced: 0,
-        httpInternalErrors: 0,
-        httpHeldBytes: 0,
-        wireConnections: 2,
-        peerQueueBytes: {},
-      }),
+      metrics: () => ({ ...this.stage.metrics(), ...HOST_METRICS }),
     }, { host, port: 8411 });
   }
 

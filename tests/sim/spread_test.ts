@@ -10,6 +10,7 @@ import type { Status } from "../../src/protocol/status.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { ReplicaStage } from "../harness/replica_stage.ts";
 import { parsePrometheus } from "../http/prometheus_text.ts";
+import { HOST_METRICS } from "../http/staged_api.ts";
 
 const IDS = ["r1", "r2", "r3", "r4"];
 const CLIENTS = 16;
@@ -21,17 +22,7 @@ const KEYSPACE = {
 };
 
 /** The page takes its counters from the status, so the other figures do not matter here. */
-const OTHER_METRICS = {
-  ...ReplicaStage.whole({ memberCount: 1 }).metrics(),
-  httpConnections: 0,
-  httpRefused: 0,
-  httpEvicted: 0,
-  httpDisplaced: 0,
-  httpInternalErrors: 0,
-  httpHeldBytes: 0,
-  wireConnections: 0,
-  peerQueueBytes: {},
-};
+const OTHER_METRICS = { ...ReplicaStage.whole({ memberCount: 1 }).metrics(), ...HOST_METRICS };
 
 async function statusOf(cluster: SimCluster, through: string): Promise<Status> {
   const result = await cluster.request({ op: "status" }, { through });

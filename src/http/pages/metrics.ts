@@ -172,6 +172,8 @@ export function metricsPage(status: Status, metrics: ReplicaMetrics & HostMetric
   described(text, STATUS, [{ labels: {}, value: status }]);
   peers(text, status.peers, metrics.peerQueueBytes);
   groups(text, status.groups ?? []);
+  keyspaces(text, status, metrics);
+  syncs(text, metrics);
   return String(text);
 }
 
@@ -346,6 +348,35 @@ function peers(
     "Approximate bytes of messages queued for the peer.",
     ({ id }) => queueBytes[id],
   );
+}
+
+/** Adds the metrics that show which keyspace grows. */
+function keyspaces(text: MetricsText, status: Status, { strongKeys, tombstones }: ReplicaMetrics): void {
+  text.family("quartet_group_keys", "gauge", "Keys in this replica's copy of a strong keyspace.");
+  for (const [keyspace, count] of strongKeys) text.sample("quartet_group_keys", { keyspace }, count);
+  text.family("quartet_tombstones", "gauge", "Keys with a tombstone on this replica, by eventual keyspace.");
+  for (const [keyspace, count] of tombstones) text.sample("quartet_tombstones", { keyspace }, count);
+  text.family(
+    "quartet_tombstones_removed_total",
+    "counter",
+    "Keys whose tombstones this replica has removed. Absent for keyspaces that keep their tombstones.",
+  );
+  for (const { keyspace, collected } of status.tombstones ?? []) {
+    text.sample("quartet_tombstones_removed_total", { keyspace }, collected);
+  }
+}
+
+function syncs(text: MetricsText, { syncTimesMs: { bounds, counts, sum } }: HostMetrics): void {
+  text.family(
+    "quartet_sync_duration_seconds",
+    "histogram",
+    "Time to sync a file, such as the WAL or a table.",
+  );
+  text.histogram("quartet_sync_duration_seconds", {}, {
+    bounds: bounds.map((ms) => ms / 1000),
+    counts,
+    sum: sum / 1000,
+  });
 }
 
 /** Adds the metrics of the Raft group of each strong keyspace that has a copy on this replica. */

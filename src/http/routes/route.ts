@@ -1,5 +1,6 @@
 /** One route of the API: a method and a path, the function that answers it, and its description. @module */
 import type { Result } from "../../base/failure.ts";
+import type { Histogram } from "../../base/histogram.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { LoadHelp } from "../../manual/command_help.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -85,6 +86,8 @@ export interface HostMetrics {
   readonly wireConnections: number;
   /** Number of characters queued on the link to each peer. */
   readonly peerQueueBytes: Readonly<Record<string, number>>;
+  /** The durations of all syncs of files. */
+  readonly syncTimesMs: Histogram;
 }
 
 /** The handler and the OpenAPI description for one method and path. */

@@ -12,6 +12,11 @@ export class Counters {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
   }
 
+  /** Removes a gauge whose subject is gone. */
+  remove(name: string): void {
+    this.#counts.delete(name);
+  }
+
   /** All counters, in name order. */
   all(): Record<string, number> {
     return Object.fromEntries([...this.#counts].sort(([a], [b]) => a < b ? -1 : 1));

@@ -48,6 +48,10 @@ export interface RequestMetrics {
 export interface ReplicaMetrics extends RequestMetrics {
   readonly requestsInFlight: number;
   readonly storeBytesWaiting: number;
+  /** The number of keys, for each strong keyspace of which this replica has a complete copy. */
+  readonly strongKeys: ReadonlyMap<string, number>;
+  /** The number of keys with a tombstone, for each eventual keyspace. */
+  readonly tombstones: ReadonlyMap<string, number>;
 }
 
 /** A request that has taken `SLOW_MS` or longer. It has steps if it was traced. */

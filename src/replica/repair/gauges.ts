@@ -15,4 +15,10 @@ export class Gauges {
     this.#counters.add(name, value - (this.#values.get(name) ?? 0));
     this.#values.set(name, value);
   }
+
+  /** Removes a gauge from `status`. */
+  remove(name: string): void {
+    this.#counters.remove(name);
+    this.#values.delete(name);
+  }
 }

@@ -113,6 +113,7 @@ export class Repairs {
     const isOutdated = !this.#passed.every(isCurrent);
     this.#shared.clear();
     this.#owed = new Set();
+    this.#volumes.close();
     this.#volumes = this.#newVolumes();
     if (isOutdated) this.#pass?.end("busy", "the placement of the keys has changed");
   }

@@ -90,6 +90,15 @@ export class Volumes {
     for (const { keyspace } of this.#estimates) this.#show(keyspace, 0, 0);
   }
 
+  /** Removes the estimates from `status`, because the next configuration may lack their keyspaces. */
+  close(): void {
+    for (const { keyspace } of this.#estimates) {
+      const names = heldCounters(keyspace.name);
+      this.#gauges.remove(names.keys);
+      this.#gauges.remove(names.bytes);
+    }
+  }
+
   /** Updates the estimate that is due, if any. */
   tick(nowMs: number): void {
     if (nowMs - this.#lookedMs < TURN_MS) return;
