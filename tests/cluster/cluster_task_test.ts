@@ -133,6 +133,17 @@ Deno.test("The cluster task starts replicas in the background, kills, pauses and
   assertEquals(findProcess(pid), undefined);
 });
 
+Deno.test("A restart with --restore stops all named replicas before it starts any", async () => {
+  await using bench = new Bench();
+  await bench.expect("-d");
+  assertEquals(
+    await bench.expect("restart", "r1", "r2", "--restore"),
+    "r1 stopped\nr2 stopped\nr1 is ready\nr2 is ready\n",
+  );
+  const { code, stderr } = await runQuartet(["client", "--config", bench.config, "wait", "up"]);
+  assertEquals(code, 0, stderr);
+});
+
 Deno.test("While a cluster runs, a second start and clean are refused", async () => {
   await using bench = new Bench();
   await bench.expect("-d");
