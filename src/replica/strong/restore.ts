@@ -18,6 +18,8 @@ export class Restore {
   readonly #member: Member;
   readonly #options: GroupOptions;
   #reported: RestoredCopies | undefined;
+  /** The replicas whose copies belong to another group, as after a keyspace has begun again, empty. */
+  readonly #strangers = new Set<ReplicaId>();
 
   constructor(member: Member, options: GroupOptions) {
     this.#member = member;
@@ -30,8 +32,14 @@ export class Restore {
     this.#reported = new RestoredCopies(() => this.#awaitedCopies, earliestMs);
   }
 
-  onCopy(from: ReplicaId, copy: Ranked): void {
-    if (this.#member.state === "comparing") this.#reported!.onCopy(from, copy);
+  /** `group` is the id of the group that the copy belongs to. */
+  onCopy(from: ReplicaId, copy: Ranked, group: string): void {
+    if (this.#member.state !== "comparing") return;
+    this.#reported!.onCopy(from, copy);
+    const [ownGroup] = this.#member.identity.name;
+    // A log that ends in term 0 has never had a leader, and so has no write.
+    if (group !== ownGroup && copy.term > 0) this.#strangers.add(from);
+    else this.#strangers.delete(from);
   }
 
   /** Reports the local copy, and returns whether the group is to go on from it. Requires: the state is `comparing`. */
@@ -46,7 +54,7 @@ export class Restore {
     // A later configuration may name more replicas to wait for.
     if (!this.#options.directory.isInformed) return false;
     // Only one copy goes on, and only if nothing is lost by that.
-    if (reported.best !== selfId || reported.objection(log) !== undefined) return false;
+    if (reported.best !== selfId || this.#objection(log) !== undefined) return false;
     mark("group: the most recent of the restored copies continues");
     return true;
   }
@@ -93,10 +101,17 @@ export class Restore {
     return best === selfId ? this.#contradiction(raft) : undefined;
   }
 
+  /** The terms and indexes of two groups say nothing about each other, so only an operator can choose between them. */
+  #objection(log: Raft<Command>["log"]): string | undefined {
+    const strangers = this.#awaitedCopies.filter((id) => this.#strangers.has(id));
+    if (strangers.length === 0) return this.#reported!.objection(log);
+    return `belongs to another group than that of ${strangers.sort().join(" ")}`;
+  }
+
   #contradiction({ log }: Raft<Command>): Problem | undefined {
     const { name } = this.#member.keyspace;
     const { selfId } = this.#options.core;
-    const objection = this.#reported!.objection(log);
+    const objection = this.#objection(log);
     const reason =
       `the restored copies of ${name} contradict each other: that of ${selfId} is the most recent, but ${objection}. ` +
       `Start the replica whose copy you want to keep once with --accept-loss ${name}`;

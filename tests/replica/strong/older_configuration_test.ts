@@ -1,5 +1,5 @@
 /** Old copies of directories, beside strong keyspaces that were created, dropped or purged meanwhile. @module */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertFalse, assertMatch } from "@std/assert";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
@@ -167,7 +167,7 @@ Deno.test("H32: an old copy has no vote in a keyspace that returns before the ex
   story.restart(["r3"], { isRestored: false });
   story.change(table(3));
   assertMatch(story.cluster.stage("r3").status().reason!, /has no vote in locks|older copy/);
-  assertEquals(story.cluster.stage("r3").status().groups![0]!.voter, false);
+  assertFalse(story.cluster.stage("r3").status().groups![0]!.voter);
 });
 
 Deno.test("H32: a member that 0.7.0 has noted as old, while its keyspace was dropped, is excluded", () => {
@@ -202,6 +202,31 @@ Deno.test("H32: copies from before a restore elect no leader beside a replica th
   assertMatch(story.ask("r2", { op: "get", keyspace: "locks", key: "a" }), /^no_leader/);
   story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^value new/);
+});
+
+Deno.test("A restore does not choose between a keyspace that began again and a copy from before", () => {
+  const story = new Story(table(3));
+  // The old log ends in a higher term than the new one will.
+  for (let count = 0; count < 4; count++) story.restart(ALL, { isRestored: false });
+  story.put("old");
+  const putBack = story.copy("r3");
+  story.change(table(1));
+  story.cluster.tick(3000);
+  story.cluster.crash("r1");
+  story.cluster.start("r1", { epoch: "e1b" });
+  story.cluster.tick(5000);
+  story.cluster.restart("r1", { acceptLoss: ["locks"] });
+  story.cluster.tick(8000);
+  story.put("new");
+  putBack();
+  story.restart(["r3"], { isRestored: false });
+  story.restart(ALL, { isRestored: true });
+  assertMatch(story.get(), /^no_leader/);
+  assertMatch(story.cluster.stage("r3").status().reason!, /contradict each other.*another group than .* r1/);
+  story.cluster.restart("r1", { acceptLoss: ["locks"] });
+  story.cluster.tick(10_000);
+  assertMatch(story.get(), /^value new/);
+  assertEquals(story.cluster.stage("r3").status().groups ?? [], []);
 });
 
 Deno.test("After a restore and a purge, a keyspace begins by itself, also on replicas that it had left", () => {
