@@ -45,6 +45,12 @@ const SPARE_BYTES_MAX = 16 * 1024;
 /** The time in which a slow member receives and stores one MiB. */
 const MIB_MS = 250;
 
+/** Entries in flight get extra time for their size if they have at least this many bytes. */
+const BACKLOG_BYTES = 128 * 1024;
+
+/** The time for which their acknowledgement may wait behind the large requests that the member forwards. */
+const ANSWER_MS = 500;
+
 const SHORT_WAIT_MS = 5;
 
 /** Another follower stands in for one whose answer has taken this long, and twice as long as usual. */
@@ -191,7 +197,7 @@ export class Leadership<C> {
     }
     const silent: MemberName[] = [];
     for (const [name, progress] of this.#progress) {
-      if (progress.isOverdue(nowMs, heartbeatMs) && progress.isOverdue(nowMs, this.#sendingMs(progress))) {
+      if (progress.isOverdue(nowMs, heartbeatMs) && !this.#isSending(progress)) {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
         if (progress.resendCount >= RESENDS_BEFORE_HEARTBEATS && progress.isReady) silent.push(name);
@@ -558,10 +564,13 @@ export class Leadership<C> {
     emit({ kind: "send", to, message });
   }
 
-  /** The time that the oldest entry in flight needs for its size. Sending it again sooner would clog the link. */
-  #sendingMs({ oldestInFlight: index }: Progress): number {
-    if (index === undefined || this.#log.termAt(index - 1) === undefined) return 0;
-    return MIB_MS * Math.floor(this.#options.batch.sizeOf(this.#log.entryAt(index)) / 2 ** 20);
+  /** Whether a slow link may still be carrying the entries in flight. Sending them again would clog it. */
+  #isSending({ oldestInFlight: first, next, waitingSinceMs }: Progress): boolean {
+    if (first === undefined || this.#log.termAt(first - 1) === undefined) return false;
+    const { batch, nowMs } = this.#options;
+    let bytes = 0;
+    for (let index = first; index < next; index++) bytes += batch.sizeOf(this.#log.entryAt(index));
+    return bytes >= BACKLOG_BYTES && nowMs() - waitingSinceMs < ANSWER_MS + MIB_MS * bytes / 2 ** 20;
   }
 
   #batchFrom(first: number): Entry<C>[] {

@@ -33,6 +33,8 @@ export class Progress {
   /** Appends with entries in flight. Invariant: in ascending order. */
   #inFlight: { readonly first: number; readonly last: number; readonly sentMs: number }[] = [];
   #roundTripMs = 0;
+  /** When `match` last grew. */
+  #matchedMs = -Infinity;
   /** Whether only one append at a time is sent, until the member acknowledges further entries. */
   #isProbing = false;
   /** The unconfirmed ReadIndex round that is being timed, and how long the last two took. */
@@ -63,6 +65,11 @@ export class Progress {
   /** The first entry that was sent and is not acknowledged. */
   get oldestInFlight(): number | undefined {
     return this.#inFlight[0]?.first;
+  }
+
+  /** Since when the oldest append in flight has had no earlier one ahead of it. */
+  get waitingSinceMs(): number {
+    return Math.max(this.#matchedMs, this.#inFlight[0]?.sentMs ?? -Infinity);
   }
 
   /** Whether the oldest append in flight should have been answered by now. */
@@ -123,6 +130,7 @@ export class Progress {
     this.#isProbing = false;
     this.resendCount = 0;
     this.match = match;
+    this.#matchedMs = nowMs;
     this.next = Math.max(this.next, match + 1);
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.last <= match) {
       const { sentMs } = this.#inFlight.shift()!;

@@ -266,6 +266,14 @@ export function diskSlow(selfId: ReplicaId): Failure {
   };
 }
 
+/** A request has waited for room on the link to the leader until its deadline. */
+export function linkFull(selfId: ReplicaId, leader: ReplicaId): Failure {
+  return {
+    code: "overloaded",
+    ...advised(`the link from ${selfId} to ${leader} is too slow for more large writes`, "try again later"),
+  };
+}
+
 /** A peer requests too many bytes at a time. */
 export function tooMuchRead(selfId: ReplicaId): Failure {
   return {

@@ -15,7 +15,7 @@ const PROBE_TIMEOUT_MS = 5000;
 
 /** Sends a probe behind a page that was just sent. */
 export function probeLink<Page>(
-  { peers, questions, queue }: Pick<Core, "peers" | "questions" | "queue">,
+  core: Pick<Core, "peers" | "questions" | "queue">,
   { peer, keyspace, transfer, page, onRoom }: {
     readonly peer: ReplicaId;
     readonly keyspace: string;
@@ -25,13 +25,23 @@ export function probeLink<Page>(
     readonly onRoom?: () => void;
   },
 ): void {
+  sendProbe(core, peer, keyspace, () => {
+    transfer.onProbed(page, core.queue.now.monotonicMs);
+    onRoom?.();
+  });
+}
+
+/** Calls `onAnswer` when all that was sent to the peer so far has left the link, unless the probe is lost. */
+export function sendProbe(
+  { peers, questions, queue }: Pick<Core, "peers" | "questions" | "queue">,
+  peer: ReplicaId,
+  keyspace: string,
+  onAnswer: () => void,
+): void {
   if (!peers.speaks(peer, READ_MANY_VERSION)) return;
   questions.ask([peer], { type: "read_many", keyspace, keys: [], digests: [] }, {
     deadlineMs: queue.now.monotonicMs + PROBE_TIMEOUT_MS,
-    onAnswer: () => {
-      transfer.onProbed(page, queue.now.monotonicMs);
-      onRoom?.();
-    },
+    onAnswer,
     onFailure: () => {},
   });
 }

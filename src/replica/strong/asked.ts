@@ -59,3 +59,12 @@ export function valueChars(request: Request): number {
   const operations = [...request.then, ...request.else];
   return operations.reduce((sum, each) => sum + (each.op === "put" ? each.value.length : 0), 0);
 }
+
+/** The total length of the values that a request writes or compares. */
+export function carriedChars(request: Request): number {
+  const expect = "expect" in request ? request.expect : undefined;
+  const conditions = request.op === "txn" ? request.if : expect && [expect];
+  let chars = valueChars(request);
+  for (const each of conditions ?? []) if ("value" in each) chars += each.value.length;
+  return chars;
+}

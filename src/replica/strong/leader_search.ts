@@ -1,16 +1,19 @@
 /**
  * Finds the leader of a strong keyspace when Raft does not name one: on a replica without a copy, during an
  * election, or in a partition. Requests wait in a queue, and only the first one asks other replicas. On a replica
- * without a copy all of them ask, unless it has seen a recent sign of an election.
+ * without a copy all of them ask, unless it has seen a recent sign of an election. A large request is never the
+ * first one, because its copies would delay the votes on a slow link. A small read asks in its place.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Pending } from "./pending.ts";
+import { LARGE_CHARS, type Pending } from "./pending.ts";
 
 /** What one replica has learned about one keyspace's leader from the requests that it forwarded. */
 export class LeaderSearch {
   /** The requests that wait for a leader, including the one that asks. */
   readonly waiting = new Set<Pending>();
+  /** Whether a read is pending that asks in place of large requests. */
+  hasScout = false;
   readonly #isAlive: (id: ReplicaId) => boolean;
   #leader: ReplicaId | undefined;
   #foundMs = -Infinity;
@@ -37,7 +40,8 @@ export class LeaderSearch {
 
   /** Whether this request asks for all that wait. */
   isFirst(pending: Pending): boolean {
-    return this.waiting.values().next().value === pending;
+    for (const each of this.waiting) if (each.chars < LARGE_CHARS) return each === pending;
+    return false;
   }
 
   /** Picks the replica to ask for the leader. It is the same until it fails, so requests keep their order. */

@@ -2,7 +2,11 @@
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Once } from "../../protocol/request.ts";
 import type { StrongAsked } from "./asked.ts";
+import type { Flight } from "./forward_link.ts";
 import type { WriteName } from "./write_names.ts";
+
+/** Less than this does not delay a slow link for long. */
+export const LARGE_CHARS = 32 * 1024;
 
 /** One attempt to forward a request. */
 export interface Sent {
@@ -13,10 +17,18 @@ export interface Sent {
   readonly leader: ReplicaId | undefined;
 }
 
+/** An attempt that is too large to be repeated while it is under way. */
+export interface LargeCopy {
+  readonly sent: Sent;
+  readonly flight: Flight;
+}
+
 /** A request without an answer. */
 export interface Pending {
   readonly asked: StrongAsked;
   readonly deadlineMs: number;
+  /** The length of the values that a forward carries. */
+  readonly chars: number;
   isLocal: boolean;
   /** The forwarding attempt whose answer this replica waits for, if any. */
   sent: Sent | undefined;
@@ -26,6 +38,10 @@ export interface Pending {
   hint: ReplicaId | undefined;
   /** The forwarding attempts that may have applied the write. */
   open: readonly Sent[];
+  /** The large attempts that have neither an answer nor a broken connection. */
+  copies: readonly LargeCopy[];
+  /** The replica whose link had no room for the last attempt, if any. */
+  queuedFor: ReplicaId | undefined;
   /** The identity that this replica gave to a forwarded write, if any. */
   named: WriteName | undefined;
   notBeforeMs: number;

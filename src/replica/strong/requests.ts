@@ -27,13 +27,22 @@ import type { Decision, TransactionCommand } from "../../messages/command.ts";
 import type { ForwardedMessage } from "../../messages/copies.ts";
 import { greatestOf } from "../sessions/tokens.ts";
 import { isDecision, pageAnswer, type ReadKind, valueAnswer, writeAnswer } from "./answers.ts";
-import { hasLevel, mayQueue, needsLeader, seenIndex, type StrongAsked, valueChars } from "./asked.ts";
+import {
+  carriedChars,
+  hasLevel,
+  mayQueue,
+  needsLeader,
+  seenIndex,
+  type StrongAsked,
+  valueChars,
+} from "./asked.ts";
 import type { Group } from "./group.ts";
 import { Expirations } from "./expirations.ts";
+import { ForwardLink } from "./forward_link.ts";
 import type { Groups } from "./groups.ts";
 import { LeaderSearch } from "./leader_search.ts";
 import { PageSnapshots } from "./page_snapshots.ts";
-import { isSameLeader, onceOf, type Pending } from "./pending.ts";
+import { isSameLeader, LARGE_CHARS, onceOf, type Pending, type Sent } from "./pending.ts";
 import { keysIn, proposalOf } from "./transactions.ts";
 import { WriteNames } from "./write_names.ts";
 
@@ -48,7 +57,7 @@ const ROUNDS_BEGIN = 2 ** 50;
 
 const BY_LEASE = "by its lease";
 
-const NOT_SENT: Pending["open"] = [];
+const NOT_SENT: readonly never[] = [];
 
 /** All requests to strong keyspaces on one replica. */
 export class StrongRequests {
@@ -61,6 +70,7 @@ export class StrongRequests {
   readonly #pending = new PassingMap<RequestId, Pending>();
   readonly #names: WriteNames;
   readonly #searches = new Map<string, LeaderSearch>();
+  readonly #links = new Map<ReplicaId, ForwardLink>();
   #lastRound: number;
   #bytes = 0;
 
@@ -88,6 +98,12 @@ export class StrongRequests {
     const { keyspaces } = this.#core.config;
     this.#names.retain(keyspaces);
     retainKeys(this.#searches, keyspaces);
+    for (const id of this.#links.keys()) if (!this.#core.peers.has(id)) this.#links.delete(id);
+  }
+
+  /** The next connection to the peer begins with an empty link. */
+  onDied(id: ReplicaId): void {
+    this.#links.delete(id);
   }
 
   /** Starts a request. */
@@ -98,11 +114,14 @@ export class StrongRequests {
     const pending: Pending = {
       asked,
       deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs + roomMs + largeWriteMs(chars),
+      chars: carriedChars(asked.request),
       isLocal: false,
       sent: undefined,
-      timeoutMs: config.settings.electionTimeoutMs / FIRST_TIMEOUTS,
+      timeoutMs: this.#firstTimeoutMs,
       hint: undefined,
       open: NOT_SENT,
+      copies: NOT_SENT,
+      queuedFor: undefined,
       named: undefined,
       notBeforeMs: 0,
       againMs: AGAIN_MS,
@@ -120,6 +139,7 @@ export class StrongRequests {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     this.#expirations.tick();
     this.#snapshots.tick();
+    for (const link of this.#links.values()) link.takeWaiting();
     for (const pending of this.#pending.values()) {
       if (pending.deadlineMs <= nowMs) {
         this.#giveUp(pending);
@@ -150,6 +170,7 @@ export class StrongRequests {
     if (pending.notBeforeMs > nowMs) return;
     if (pending.sent !== undefined) {
       if (nowMs - pending.sent.atMs < this.#timeoutMs(pending)) return;
+      if (this.#staysWith(pending, pending.sent.to)) return;
       mark("strong requests: a forwarded request timed out, and is sent again");
       pending.timeoutMs = Math.min(2 * pending.timeoutMs, this.#core.config.settings.electionTimeoutMs);
       const search = this.#searchOf(pending.asked.keyspace);
@@ -159,13 +180,44 @@ export class StrongRequests {
     this.#attempt(pending);
   }
 
+  get #firstTimeoutMs(): number {
+    return this.#core.config.settings.electionTimeoutMs / FIRST_TIMEOUTS;
+  }
+
   /** How long a forwarded request waits for its answer. It does not back off while it asks for others. */
   #timeoutMs(pending: Pending): number {
     const search = this.#searchOf(pending.asked.keyspace);
     const timeoutMs = search.waiting.size > 1 && search.isFirst(pending)
-      ? this.#core.config.settings.electionTimeoutMs / FIRST_TIMEOUTS
+      ? this.#firstTimeoutMs
       : pending.timeoutMs;
     return timeoutMs + largeWriteMs(valueChars(pending.asked.request)) / 2;
+  }
+
+  /** Whether an overdue request is large and still under way, and nothing suggests another leader. */
+  #staysWith(pending: Pending, target: ReplicaId): boolean {
+    if (this.#copyUnderWay(pending, target) === undefined) return false;
+    const { keyspace } = pending.asked;
+    const leader = this.#groups.get(keyspace.name)?.leaderId;
+    if (leader === target) return true;
+    return (this.#searchOf(keyspace).leader ?? target) === target && !this.#core.peers.isSilent(target);
+  }
+
+  #copyUnderWay({ copies, asked }: Pending, target: ReplicaId): Sent | undefined {
+    const copy = copies.findLast(({ sent }) => sent.to === target);
+    return copy && this.#linkTo(target).isUnderWay(asked.keyspace.name, copy.flight) ? copy.sent : undefined;
+  }
+
+  #linkTo(id: ReplicaId): ForwardLink {
+    let link = this.#links.get(id);
+    if (link === undefined) {
+      link = new ForwardLink(this.#core, id, (pending) => {
+        if (pending.queuedFor === id && this.#pending.get(pending.asked.id) === pending) {
+          this.#attempt(pending);
+        }
+      });
+      this.#links.set(id, link);
+    }
+    return link;
   }
 
   #searchOf({ name }: Keyspace): LeaderSearch {
@@ -198,6 +250,7 @@ export class StrongRequests {
 
   #attempt(pending: Pending): void {
     const { asked: { keyspace, level, request, mayForward } } = pending;
+    pending.queuedFor = undefined;
     const group = this.#groups.get(keyspace.name);
     if (
       request.op === "scan" && request.snapshot !== undefined &&
@@ -244,20 +297,43 @@ export class StrongRequests {
     this.#forward(pending, target, { ...request, once } as StrongRequest);
   }
 
+  /** Sends a request, unless a copy of it is under way to the target, or the link has no room. */
   #forward(pending: Pending, target: ReplicaId, request: StrongRequest): void {
+    const copy = this.#copyUnderWay(pending, target);
+    if (copy !== undefined) {
+      const leader = this.#groups.get(pending.asked.keyspace.name)?.leaderId;
+      pending.sent = { ...copy, atMs: this.#core.queue.now.monotonicMs, leader };
+    } else if (this.#linkTo(target).admits(pending)) {
+      this.#send(pending, target, request);
+    } else {
+      pending.sent = undefined;
+      pending.queuedFor = target;
+    }
+  }
+
+  #send(pending: Pending, target: ReplicaId, request: StrongRequest): void {
     const { queue, counters, questions } = this.#core;
     const { keyspace, level } = pending.asked;
     const round = ++this.#lastRound;
     const leader = this.#groups.get(keyspace.name)?.leaderId;
-    pending.sent = { to: target, round, atMs: queue.now.monotonicMs, leader };
-    if (isWrite(request)) pending.open = [...pending.open, pending.sent];
+    const sent = pending.sent = { to: target, round, atMs: queue.now.monotonicMs, leader };
+    const link = this.#linkTo(target);
+    const { sentChars } = link;
+    if (isWrite(request)) pending.open = [...pending.open, sent];
     counters.add("forwarded", 1);
     pending.asked.trace?.step("forwarded", { replicas: [target] });
     const named = { ...request, keyspace: keyspace.name, ...(hasLevel(request) ? { level } : {}) };
     questions.ask([target], { type: "forward", life: this.#life, request: named }, {
       deadlineMs: pending.deadlineMs,
-      onAnswer: (from, { reply }) => this.#onForwarded(pending, from, round, reply),
+      onAnswer: (from, { reply }) => {
+        link.onAnswer(flight?.end ?? sentChars, sent.atMs);
+        const isLate = queue.now.monotonicMs - sent.atMs > this.#firstTimeoutMs;
+        if (isLate && reply.ok) link.onLateAnswer(reply.value);
+        dropCopy(pending, round);
+        this.#onForwarded(pending, from, round, reply);
+      },
       onFailure: (_from, why) => {
+        dropCopy(pending, round);
         if (why.kind === "late" || pending.sent?.round !== round) return;
         this.#searchOf(keyspace).onFailed(target, queue.now.monotonicMs);
         mark("strong requests: the replica that had a forwarded request died");
@@ -265,6 +341,8 @@ export class StrongRequests {
         pending.hint = undefined;
       },
     }, round);
+    const flight = link.onSent(pending);
+    if (flight !== undefined) pending.copies = [...pending.copies, { sent, flight }];
   }
 
   /** Handles the answer to a forwarded request. */
@@ -312,8 +390,20 @@ export class StrongRequests {
     // Without a copy or recent news, a replica has no sign of an election, and its guess may be the leader.
     const recentMs = this.#core.queue.now.monotonicMs - this.#core.config.settings.electionTimeoutMs;
     const isFirstGuess = search.isQuietSince(recentMs) && !this.#groups.get(keyspace.name)?.hasState;
+    if (pending.chars >= LARGE_CHARS && !isFirstGuess) {
+      this.#scout(keyspace, search);
+      return undefined;
+    }
     const mayAsk = search.isFirst(pending) || hasTimedOut || isAwaited || isFirstGuess;
     return mayAsk ? search.guess(this.#liveCopies(keyspace)) : undefined;
+  }
+
+  /** Starts a small read that only the leader can answer. Its answer releases the requests that wait. */
+  #scout(keyspace: Keyspace, search: LeaderSearch): void {
+    if (search.hasScout) return;
+    search.hasScout = true;
+    const id = this.#core.queue.internalId(() => search.hasScout = false);
+    this.#startOwn(id, keyspace, { op: "scan", keyspace: keyspace.name, limit: 1, keys_only: true });
   }
 
   /** The live peers that may have a copy of a keyspace. */
@@ -336,7 +426,11 @@ export class StrongRequests {
         }
       }
     });
-    const request = { op: "register", keyspace: keyspace.name, client } as const;
+    this.#startOwn(id, keyspace, { op: "register", keyspace: keyspace.name, client });
+  }
+
+  /** Starts a request of this replica itself. */
+  #startOwn(id: RequestId, keyspace: Keyspace, request: StrongRequest): void {
     const about = {
       key: "" as ByteString,
       causal: {},
@@ -608,6 +702,9 @@ export class StrongRequests {
     }
     const timeoutMs = config.settings.requestTimeoutMs;
     const mayHaveHappened = isWrite(request) && (isUnknown || pending.isLocal || pending.open.length > 0);
+    if (pending.queuedFor !== undefined && !mayHaveHappened) {
+      return this.#end(pending, fail(failures.linkFull(selfId, pending.queuedFor)));
+    }
     const missing = pending.isLocal ? "did not complete it" : "did not answer";
     const why = isUnknown ? "lost leadership" : `${missing} within ${timeoutMs} ms`;
     const handler = pending.isLocal ? selfId : pending.open.at(-1)?.to ?? selfId;
@@ -651,6 +748,10 @@ export class StrongRequests {
     named?.window.end(named.sequence);
     return true;
   }
+}
+
+function dropCopy(pending: Pending, round: number): void {
+  if (pending.copies.length > 0) pending.copies = pending.copies.filter(({ sent }) => sent.round !== round);
 }
 
 /** Whether the current attempt went to a replica that was picked without a hint, and that is not `leader`. */

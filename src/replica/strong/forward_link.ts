@@ -1,0 +1,174 @@
+/**
+ * Keeps large forwarded requests from jamming a slow link.
+ *
+ * A forward that waits in the queue of a link looks like a lost one. But its repetition makes the queue longer, and
+ * Raft's acknowledgements wait in the same queue, until the leader steps down. So few bytes are on the link at a time,
+ * and a forward is repeated only after it has left the link. The evidence is the answer to any later message on the
+ * connection: another forward, or a probe (`core/link_probe.ts`).
+ * @module
+ */
+import { mark } from "../../base/mark.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { READ_MANY_VERSION } from "../../protocol/limits.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import { isWrite } from "../../protocol/request.ts";
+import type { Core } from "../core/core.ts";
+import { sendProbe } from "../core/link_probe.ts";
+import { LARGE_CHARS, type Pending } from "./pending.ts";
+
+/** A shorter forward costs the link little more than a probe would, so it is neither counted nor held back. */
+const SMALL_CHARS = 1024;
+
+/** This much may always be on the link. */
+const WINDOW_CHARS_MIN = 256 * 1024;
+
+/** Beyond that, the link gets as much as it has carried in about this time. */
+const WINDOW_MS = 250;
+
+/** The leader must still send a write to its followers, so it gets this multiple of the time that the link took. */
+const REPLICATION_TRIPS = 3;
+
+/** A probe without an answer is repeated after this time. */
+const PROBE_AGAIN_MS = 100;
+
+/** After a large answer has come late, reads are treated like large forwards for this long. */
+const SLOW_ANSWERS_MS = 2000;
+
+/** One copy of a forward that is large, or may get a large answer. */
+export interface Flight {
+  /** The link's count of characters after this copy. */
+  readonly end: number;
+  /** Until then the copy must not be repeated. It is infinite while the copy is part of a backlog. */
+  patientUntilMs: number;
+}
+
+/** The forwards on the present connection to one peer. */
+export class ForwardLink {
+  readonly #core: Core;
+  readonly #peer: ReplicaId;
+  readonly #resume: (pending: Pending) => void;
+  /** The copies that may still be on the link, oldest first. */
+  readonly #flights: Flight[] = [];
+  /** The requests that wait for room, and their keys. Each tick tries them again, and so forms the queue anew. */
+  #waiting = new Set<Pending>();
+  readonly #waitingKeys = new Set<string>();
+  #sentChars = 0;
+  #arrivedChars = 0;
+  /** The characters that have arrived, fading within about `WINDOW_MS`, and the time of the last ones. */
+  #recent = { chars: 0, atMs: -Infinity };
+  #probed = { chars: 0, atMs: -Infinity };
+  #slowAnswerMs = -Infinity;
+
+  /** `resume` is called for each waiting request when there may be room. */
+  constructor(core: Core, peer: ReplicaId, resume: (pending: Pending) => void) {
+    this.#core = core;
+    this.#peer = peer;
+    this.#resume = resume;
+  }
+
+  /** The characters sent so far. The answer to a message that is sent now proves that they have arrived. */
+  get sentChars(): number {
+    return this.#sentChars;
+  }
+
+  /** Whether a request may be sent now. If not, it waits. */
+  admits(pending: Pending): boolean {
+    const { chars, asked: { key, keyspace } } = pending;
+    if (this.#isSmall(chars)) {
+      // A small request passes the waiting ones, unless one of them has its key.
+      if (pending.sent !== undefined || !this.#waitingKeys.has(key)) return true;
+    } else if (this.#waiting.size === 0 && this.#fits(chars)) return true;
+    mark("forward link: a request waits for room");
+    this.#waiting.add(pending);
+    if (key !== "") this.#waitingKeys.add(key);
+    this.#probeIfDue(keyspace.name);
+    return false;
+  }
+
+  /** Empties the queue of waiting requests, and returns them. */
+  takeWaiting(): Iterable<Pending> {
+    const waiting = this.#waiting;
+    if (waiting.size === 0) return [];
+    this.#waiting = new Set();
+    this.#waitingKeys.clear();
+    return waiting;
+  }
+
+  /** Counts a forward that was just sent. Returns undefined if it is small. */
+  onSent({ chars, asked: { keyspace, request } }: Pending): Flight | undefined {
+    const isSlowRead = this.#core.queue.now.monotonicMs - this.#slowAnswerMs < SLOW_ANSWERS_MS &&
+      !isWrite(request) && this.#answersProbes;
+    if (this.#isSmall(chars) && !isSlowRead) return undefined;
+    // A read counts too, so that only the answer to a later message is evidence for it.
+    const end = this.#sentChars += Math.max(1, chars);
+    const isInBacklog = isSlowRead || end - this.#arrivedChars >= LARGE_CHARS;
+    const flight = { end, patientUntilMs: isInBacklog ? Infinity : 0 };
+    this.#flights.push(flight);
+    if (end - Math.max(this.#arrivedChars, this.#probed.chars) >= LARGE_CHARS) this.#probe(keyspace.name);
+    return flight;
+  }
+
+  /** Handles the answer to a message that was sent at `sentMs`, behind `chars` characters. */
+  onAnswer(chars: number, sentMs: number): void {
+    if (chars <= this.#arrivedChars) return;
+    const { monotonicMs: nowMs } = this.#core.queue.now;
+    this.#recent = { chars: this.#recentChars + chars - this.#arrivedChars, atMs: nowMs };
+    this.#arrivedChars = chars;
+    const untilMs = nowMs + REPLICATION_TRIPS * (nowMs - sentMs);
+    while (this.#flights.length > 0 && this.#flights[0]!.end <= chars) {
+      const flight = this.#flights.shift()!;
+      flight.patientUntilMs = Math.min(flight.patientUntilMs, untilMs);
+    }
+  }
+
+  /** Notes an answer that came after its timeout. If it is large, the repeated reads have made the link busier. */
+  onLateAnswer(reply: Reply): void {
+    if (readChars(reply) >= LARGE_CHARS) this.#slowAnswerMs = this.#core.queue.now.monotonicMs;
+  }
+
+  /** Whether an overdue copy may still get its answer. Asks for evidence if there is none. */
+  isUnderWay(keyspace: string, flight: Flight): boolean {
+    if (flight.patientUntilMs === Infinity) this.#probeIfDue(keyspace);
+    return flight.patientUntilMs > this.#core.queue.now.monotonicMs;
+  }
+
+  /** A peer that answers no probes gives too little evidence, so all its forwards count as small. */
+  #isSmall(chars: number): boolean {
+    return chars < SMALL_CHARS || !this.#answersProbes;
+  }
+
+  get #answersProbes(): boolean {
+    return this.#core.peers.speaks(this.#peer, READ_MANY_VERSION);
+  }
+
+  #fits(chars: number): boolean {
+    const onLink = this.#sentChars - this.#arrivedChars;
+    return onLink < LARGE_CHARS || onLink + chars <= WINDOW_CHARS_MIN + this.#recentChars;
+  }
+
+  get #recentChars(): number {
+    const { chars, atMs } = this.#recent;
+    return chars * Math.max(0, 1 - (this.#core.queue.now.monotonicMs - atMs) / WINDOW_MS);
+  }
+
+  #probeIfDue(keyspace: string): void {
+    const { chars, atMs } = this.#probed;
+    const isOverdue = this.#core.queue.now.monotonicMs - atMs >= PROBE_AGAIN_MS;
+    if (chars < this.#sentChars || isOverdue) this.#probe(keyspace);
+  }
+
+  #probe(keyspace: string): void {
+    const { chars, atMs } = this.#probed = { chars: this.#sentChars, atMs: this.#core.queue.now.monotonicMs };
+    sendProbe(this.#core, this.#peer, keyspace, () => {
+      this.onAnswer(chars, atMs);
+      for (const pending of this.takeWaiting()) this.#resume(pending);
+    });
+  }
+}
+
+/** The length of the values in the answer to a get or a scan. */
+function readChars(reply: Reply): number {
+  if (reply.kind === "value") return reply.value.length;
+  if (reply.kind !== "page") return 0;
+  return reply.page.entries.reduce((sum, { value = "" }) => sum + value.length, 0);
+}

@@ -1,0 +1,182 @@
+/** Tests of large requests on slow links: `src/replica/strong/forward_link.ts`. @module */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { type Carried, StagedCluster } from "../../harness/staged_cluster.ts";
+
+const LARGE = "x".repeat(200_000);
+
+/** A follower that forwards requests. The test may hold back its requests to the leader, or their answers. */
+class Scene {
+  readonly cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
+  readonly leader: string;
+  readonly follower: string;
+  /** The operation and the target of each forward, including those that were held back. */
+  forwards: string[] = [];
+  queued: Carried[] = [];
+  isQueued: (carried: Carried) => boolean = () => false;
+
+  constructor() {
+    this.cluster.tick(1000);
+    this.leader = this.withRole("leader");
+    this.follower = this.withRole("follower");
+    this.put("a", "0");
+    this.cluster.tick(100);
+    this.cluster.isCarried = (carried) => {
+      const { message, to } = carried;
+      if (message.type === "forward") this.forwards.push(`${message.request.op} ${to}`);
+      if (!this.isQueued(carried)) return true;
+      this.queued.push(carried);
+      return false;
+    };
+  }
+
+  withRole(role: string): string {
+    const { stages } = this.cluster;
+    return [...stages.keys()].find((id) => stages.get(id)!.status().groups?.[0]?.role === role)!;
+  }
+
+  put(key: string, value: string): number {
+    return this.cluster.stage(this.follower).put(key, value, "LINEARIZABLE");
+  }
+
+  count(op: string): number {
+    return this.forwards.filter((each) => each.startsWith(op)).length;
+  }
+
+  outcome(id: number): string {
+    return this.cluster.stage(this.follower).outcome(id);
+  }
+
+  /** Holds back forwards and probes on their way to the leader. */
+  jam(): void {
+    this.isQueued = ({ to, message }) =>
+      to === this.leader && ["forward", "read_many"].includes(message.type);
+  }
+
+  /** Delivers what was held back, and all later messages. */
+  flow(): void {
+    this.isQueued = () => false;
+    for (const { from, to, message } of this.queued.splice(0)) this.cluster.stage(to).deliver(from, message);
+    this.cluster.tick();
+  }
+}
+
+Deno.test("A large forward is not repeated while it is on the link, and the next one waits for room", () => {
+  const scene = new Scene();
+  scene.jam();
+  const puts = [scene.put("a", LARGE), scene.put("b", LARGE)];
+  scene.cluster.tick(1500);
+  assertEquals(scene.count("put"), 1);
+  scene.flow();
+  assertEquals(scene.count("put"), 2);
+  for (const put of puts) assertMatch(scene.outcome(put), /^written/);
+});
+
+Deno.test("A small forward passes waiting ones, except those of its key, and is repeated as usual", () => {
+  const scene = new Scene();
+  scene.jam();
+  for (const [key, value] of [["a", LARGE], ["b", LARGE], ["b", "last"], ["c", "1"]]) scene.put(key!, value!);
+  scene.cluster.tick();
+  assertEquals(scene.count("put"), 2);
+  scene.cluster.tick(100);
+  assertEquals(scene.count("put"), 3);
+  scene.flow();
+  const get = scene.cluster.stage(scene.follower).request({ op: "get", key: "b", level: "LINEARIZABLE" });
+  scene.cluster.tick(100);
+  assert(scene.outcome(get).includes("last"));
+});
+
+Deno.test("A large forward is repeated in time if a later message has arrived without it", () => {
+  const scene = new Scene();
+  scene.isQueued = ({ message }) => message.type === "forward" && scene.queued.length === 0;
+  const put = scene.put("a", LARGE);
+  scene.cluster.tick();
+  scene.cluster.tick(100);
+  assertMatch(scene.outcome(put), /^written/);
+});
+
+Deno.test("A request that has found no room on the link is refused as overloaded", () => {
+  const scene = new Scene();
+  scene.jam();
+  const puts = [scene.put("a", LARGE), scene.put("b", LARGE)];
+  scene.cluster.tick(2500);
+  assertMatch(scene.outcome(puts[0]!), /^timeout/);
+  assertMatch(scene.outcome(puts[1]!), /^overloaded/);
+});
+
+Deno.test("Large forwards follow a new connection at once", () => {
+  const scene = new Scene();
+  scene.jam();
+  const puts = [scene.put("a", LARGE), scene.put("b", LARGE)];
+  scene.cluster.tick(50);
+  scene.isQueued = () => false;
+  scene.cluster.stage(scene.follower).lose(scene.leader);
+  scene.cluster.stage(scene.follower).linkUp(scene.leader);
+  scene.cluster.tick(100);
+  for (const put of puts) assertMatch(scene.outcome(put), /^written/);
+});
+
+Deno.test("Large forwards follow a new leader at once", () => {
+  const scene = new Scene();
+  scene.jam();
+  const puts = [scene.put("a", LARGE), scene.put("b", LARGE)];
+  const to = [...scene.cluster.stages.keys()].find((id) => id !== scene.leader && id !== scene.follower)!;
+  scene.cluster.stage(scene.leader).request({ op: "transfer", keyspace: "main", to });
+  scene.cluster.tick(100);
+  for (const put of puts) assertMatch(scene.outcome(put), /^written/);
+});
+
+Deno.test("During an election, a small read asks for the leader in place of a large put", () => {
+  const scene = new Scene();
+  scene.isQueued = ({ message }) => message.type === "group";
+  scene.cluster.crash(scene.leader);
+  scene.cluster.tick(1500);
+  const put = scene.put("a", LARGE);
+  scene.cluster.tick(500);
+  assertEquals(scene.count("put"), 0);
+  assert(scene.count("scan") > 0);
+  scene.isQueued = () => false;
+  scene.cluster.tick(1500);
+  assertMatch(scene.outcome(put), /^written/);
+});
+
+Deno.test("Once a large answer has come late, gets are not repeated while their answers are on the link", () => {
+  const scene = new Scene();
+  scene.put("a", LARGE);
+  const getSlowly = (): number => {
+    scene.forwards = [];
+    scene.isQueued = ({ message }) => message.type === "forwarded" || message.type === "answer_many";
+    scene.cluster.stage(scene.follower).request({ op: "get", key: "a", level: "LINEARIZABLE" });
+    scene.cluster.tick(400);
+    scene.flow();
+    return scene.count("get");
+  };
+  scene.cluster.tick();
+  assertEquals([getSlowly(), getSlowly()], [3, 1]);
+});
+
+Deno.test("The leader does not send large entries again while a slow link may still carry them", () => {
+  const scene = new Scene();
+  scene.isQueued = ({ to, message }) =>
+    to === scene.follower && message.type === "group" && message.body.kind === "append" &&
+    message.body.entries.length > 0;
+  scene.cluster.stage(scene.leader).put("a", LARGE, "LINEARIZABLE");
+  scene.cluster.tick(500);
+  assertEquals(scene.queued.length, 1);
+  scene.cluster.tick(500);
+  assertEquals(scene.queued.length, 2, "lost entries are sent again");
+});
+
+Deno.test("On a slow link, large puts succeed, and so does an increment behind them", async () => {
+  await using cluster = await SimCluster.start({
+    seed: 1,
+    replicas: 3,
+    keyspace: { ledger: { keys: "text", mode: "strong" } },
+    network: { bytes_per_second: 500_000 },
+  });
+  const [small, large] = [await cluster.connect(), await cluster.connect()];
+  for (const kv of [small, large]) await kv.put("warm", "1");
+  const puts = ["a", "b", "c"].map((key) => large.put(key, LARGE));
+  await cluster.advance(100);
+  await Promise.all([small.increment("n"), ...puts]);
+});
