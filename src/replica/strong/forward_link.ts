@@ -14,7 +14,7 @@ import type { Reply } from "../../protocol/reply.ts";
 import { isWrite } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import { sendProbe } from "../core/link_probe.ts";
-import { LARGE_CHARS, type Pending } from "./pending.ts";
+import { type Flight, LARGE_CHARS, type Pending } from "./pending.ts";
 
 /** A shorter forward costs the link little more than a probe would, so it is neither counted nor held back. */
 const SMALL_CHARS = 1024;
@@ -33,14 +33,6 @@ const PROBE_AGAIN_MS = 100;
 
 /** After a large answer has come late, reads are treated like large forwards for this long. */
 const SLOW_ANSWERS_MS = 2000;
-
-/** One copy of a forward that is large, or may get a large answer. */
-export interface Flight {
-  /** The link's count of characters after this copy. */
-  readonly end: number;
-  /** Until then the copy must not be repeated. It is infinite while the copy is part of a backlog. */
-  patientUntilMs: number;
-}
 
 /** The forwards on the present connection to one peer. */
 export class ForwardLink {

@@ -2,7 +2,6 @@
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Once } from "../../protocol/request.ts";
 import type { StrongAsked } from "./asked.ts";
-import type { Flight } from "./forward_link.ts";
 import type { WriteName } from "./write_names.ts";
 
 /** Less than this does not delay a slow link for long. */
@@ -15,6 +14,14 @@ export interface Sent {
   readonly atMs: number;
   /** The leader that this replica knew when forwarding the request. */
   readonly leader: ReplicaId | undefined;
+}
+
+/** One copy of a forward that is large, or may get a large answer, as its `ForwardLink` sees it. */
+export interface Flight {
+  /** The link's count of characters after this copy. */
+  readonly end: number;
+  /** Until then the copy must not be repeated. It is infinite while the copy is part of a backlog. */
+  patientUntilMs: number;
 }
 
 /** An attempt that is too large to be repeated while it is under way. */
