@@ -6,6 +6,7 @@
  * them no delete could finish.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import type { DiskSpace, StoreReader } from "../../ports.ts";
 
@@ -25,6 +26,7 @@ export class DiskGuard {
   #space: DiskSpace = { spareBytes: Infinity, marginBytes: 0 };
   #store: StoreReader | undefined;
   readonly #waitingBytes: () => number;
+  #promisedBytes = 0;
 
   /** `waitingBytes` returns the size of the writes that the store has not finished. */
   constructor(waitingBytes: () => number) {
@@ -35,6 +37,16 @@ export class DiskGuard {
   attach(space: DiskSpace, store: StoreReader): void {
     this.#space = space;
     this.#store = store;
+  }
+
+  /** Counts space that accepted writes will take, although the store has not got them yet. Negative `bytes` free it. */
+  promise(bytes: number): void {
+    this.#promisedBytes += bytes;
+    assert(this.#promisedBytes >= 0, "more disk space was given back than was promised");
+  }
+
+  get promisedBytes(): number {
+    return this.#promisedBytes;
   }
 
   /** See `DiskSpace`. */
@@ -52,7 +64,7 @@ export class DiskGuard {
     return this.isFull ? 0 : Math.max(0, this.#roomFor("put"));
   }
 
-  /** Whether there is no room for a put. `bytes` includes earlier puts that have not reached the store. */
+  /** Whether there is no room for a put. */
   refusesPut(bytes: number): boolean {
     return bytes >= this.putBytes;
   }
@@ -74,6 +86,7 @@ export class DiskGuard {
   }
 
   #roomFor(need: keyof typeof SHARES): number {
-    return this.#space.spareBytes + SHARES[need] * this.marginBytes - this.#waitingBytes();
+    const takenBytes = this.#waitingBytes() + this.#promisedBytes;
+    return this.#space.spareBytes + SHARES[need] * this.marginBytes - takenBytes;
   }
 }

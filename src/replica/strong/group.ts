@@ -17,6 +17,7 @@ import type { Decision, Proposal } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import { lostVoters, replicaOf, wantedReplicas } from "./members.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
+import { addedBytes } from "./promised_space.ts";
 import type { Waiting } from "./proposals.ts";
 import { NO_COPY } from "./restored_copies.ts";
 import type { StateMachine } from "./state/state_machine.ts";
@@ -232,6 +233,7 @@ export class Group {
   /** Sends the messages and stores the entries that were collected in this turn of the event loop. */
   endTurn(): void {
     if (!this.#member.isReplacing) this.#member.act((raft) => raft.flush());
+    this.#member.space.promised.endTurn();
   }
 
   onMessage(from: ReplicaId, message: GroupMessage): void {
@@ -307,7 +309,7 @@ export class Group {
     if (proposals.isFull) return then({ kind: "full" });
     const need = commandChars(proposal) > 0 ? "put" : "delete";
     if (this.#core.queue.memory.refuses(need)) return then({ kind: "short" });
-    if (space.refusesProposal(raft, proposal, proposals.chars)) return then({ kind: "no_space" });
+    if (!space.admitProposal(raft, addedBytes(proposal))) return then({ kind: "no_space" });
     const { term, log } = raft;
     const about = { term, applied, after, wallMs: trustedWallMs(this.#core) };
     const index = raft.propose(

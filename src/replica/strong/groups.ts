@@ -26,6 +26,7 @@ import { History, type HistoryMemory } from "../watch/history.ts";
 import { SendWindow } from "../core/send_window.ts";
 import { Beats } from "./beats.ts";
 import { Group } from "./group.ts";
+import { FollowerDisks } from "./member_space.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
 import { LogBudget } from "./state/kept_log.ts";
@@ -68,6 +69,9 @@ export class Groups {
   /** The recent changes of each keyspace, for watches. */
   readonly #histories = new Map<string, History>();
   readonly #logBudget: LogBudget;
+  readonly #followerDisks = new FollowerDisks(() => this.#leaderCount ??= this.#countLeaders());
+  /** Counted when it is needed, and at most once for each sweep. */
+  #leaderCount: number | undefined;
   readonly #options: GroupsOptions;
   readonly #core: Core;
 
@@ -128,6 +132,7 @@ export class Groups {
       mayKeep,
       windowTo: (peer) => this.#windowTo(peer),
       logBudget: this.#logBudget,
+      followerDisks: this.#followerDisks,
       slot: this.beats.assignSlot(name),
       wake: () => this.#wake(group),
       log,
@@ -193,6 +198,12 @@ export class Groups {
     return [...this.#groups.values()].some(({ leaderId }) => leaderId === this.#core.selfId);
   }
 
+  /** The number of replicas that lead groups of this replica. This replica always counts. */
+  #countLeaders(): number {
+    const { selfId } = this.#core;
+    return new Set([selfId, ...Array.from(this.#groups.values(), ({ leaderId }) => leaderId ?? selfId)]).size;
+  }
+
   /** Reads the stored state at startup. */
   recover(): void {
     // A purge that the directory had missed may have deleted a member since the constructor ran.
@@ -237,6 +248,7 @@ export class Groups {
     }
     this.#sweepMs = Math.min(this.#beatMs, nowMs + this.#options.restMsMax);
     this.#sweepCount++;
+    this.#leaderCount = undefined;
     this.#hasSwept = true;
     this.#sleepMs = Infinity;
     // A leader with a full disk hands over all its groups at once.

@@ -20,7 +20,7 @@ import { CopyWatch } from "./copy_watch.ts";
 import { replicasToAsk } from "./founding.ts";
 import { FullMembers } from "./full_members.ts";
 import { holdersAmong, replicaOf } from "./members.ts";
-import { MemberSpace, roomToReport, unstoredBytesMax } from "./member_space.ts";
+import { hasManyUnstored, MemberSpace, roomToReport, unstoredBytesMax } from "./member_space.ts";
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, raftOf } from "./options.ts";
@@ -51,7 +51,7 @@ export class Member {
   readonly full: FullMembers;
   readonly logger: GroupLogger;
   readonly quiet: Quiet;
-  readonly proposals = new Proposals();
+  readonly proposals: Proposals;
   readonly waits = new GroupWaits();
   readonly #options: GroupOptions;
   readonly #core: GroupOptions["core"];
@@ -73,7 +73,8 @@ export class Member {
     this.keyspace = keyspace;
     this.identity = new MemberIdentity(keyspace.name, directoryOf(options, core.selfId)!, history);
     this.logger = new GroupLogger({ log: options.log, keyspace: keyspace.name, identity: this.identity });
-    this.space = new MemberSpace(core);
+    this.space = new MemberSpace(core, options.followerDisks);
+    this.proposals = new Proposals(options.followerDisks);
     this.quiet = new Quiet(this, options.slot);
     this.store = new GroupStore(core, keyspace, writeBytesMax(settings));
     this.#kept = new KeptLog(options.logBudget, {
@@ -87,6 +88,8 @@ export class Member {
       newState: () => new StateMachine(keyspace, core.store, history),
       history,
       batchBytesMax: () => unstoredBytesMax(core),
+      isUrgent: () => hasManyUnstored(core.queue),
+      onStoring: (index) => this.space.promised.onStoring(index),
       kept: this.#kept,
       onStamp: (stamp) => clock.observe(stamp),
       onWrongHash: () => this.copies.onWrongHash(),
@@ -187,6 +190,8 @@ export class Member {
     if (this.#raft === undefined) this.enter("joined");
     this.identity.set(record);
     this.#stamps = new LogStamps();
+    // A start reads back entries whose changes are not stored yet.
+    if (this.#raft === undefined) this.space.promised.onLogged(commit + 1, log.entriesFrom(commit + 1));
     this.#raft = raftOf(this.#options, { self: this.identity.self, state: record, log, commit });
     this.#raft.isComplete = !this.applied.isIncomplete && !this.identity.isExcluded;
   }
@@ -200,6 +205,7 @@ export class Member {
     if (record.life) this.logger.onCopyReplaced();
     this.proposals.abandon();
     this.#hasGoneBack = false;
+    this.space.promised.clear();
     this.applied.forget(record, () => {
       this.enter("joined");
       // The new name may have been used in a time that the directory has meanwhile found to have forgotten.
@@ -225,6 +231,7 @@ export class Member {
     this.enter("closed");
     this.store.close();
     this.#kept.clear();
+    this.space.promised.clear();
     this.copies.close();
     this.#sender.stop();
     this.#raft = undefined;
@@ -263,7 +270,7 @@ export class Member {
     // The higher memory limit for deletes applies here. Why: a delete can be stored only after the puts that
     // precede it. Messages without values, such as heartbeats, need hardly any memory.
     if (this.#core.queue.memory.refuses("delete") && bringsValues(body)) return;
-    if (this.space.refusesMessage(body)) return mark("group: values ignored to keep the disk reserve");
+    if (!this.space.admitMessage(body)) return mark("group: values ignored to keep the disk reserve");
     switch (body.kind) {
       case "appended":
         this.space.onReport(body.term, message);
@@ -363,6 +370,7 @@ export class Member {
     { ticket, state, first, entries }: Extract<RaftEffect<Command>, { kind: "save" }>,
   ): void {
     const member = state && this.identity.record(state);
+    this.space.promised.onLogged(first, entries);
     this.store.saveLog({ member, log: raft.log, first, entries }, (isStored) => {
       // If this member has rejoined since, the same ticket may refer to a different save.
       if (raft === this.#raft) this.act(() => raft.onSaved(ticket, { isStored }));
@@ -444,6 +452,7 @@ export class Member {
   #install(part: SnapshotPart, done: () => void): void {
     const raft = this.#raft!;
     raft.isComplete = false;
+    this.space.promised.clear();
     this.applied.install(part, () => this.identity.record(raft.state), () => {
       if (part.last) {
         raft.isComplete = !this.identity.isExcluded;

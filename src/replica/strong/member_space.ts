@@ -3,7 +3,7 @@
  *
  * A delete can be committed only after all earlier entries. A put that no majority can store would therefore
  * block the deletes that could make room for it. So members report their room to the leader, which refuses such
- * a put before it enters the log.
+ * a put before it enters the log. The groups of a replica share one disk, so the puts of all of them count.
  * @module
  */
 import { recordBytesMax, writeBytesMax } from "../../config/cluster.ts";
@@ -12,13 +12,10 @@ import { majorityOf } from "../../consensus/quorum.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Core } from "../core/core.ts";
-import type { Command, Proposal } from "../../messages/command.ts";
+import type { Command } from "../../messages/command.ts";
 import type { GroupBody, GroupMessage } from "../../messages/group.ts";
 import { replicaOf } from "./members.ts";
-import { commandChars } from "./state/log_record.ts";
-
-/** A value is stored in the log, and again in the state. */
-const COPIES_ON_DISK = 2;
+import { addedBytesOf, COPIES_ON_DISK, PromisedSpace } from "./promised_space.ts";
 
 /** A member reports its room only below this size, which is far more than the writes in flight. */
 const REPORTED_BYTES_MAX = 256 * 1024 * 1024;
@@ -29,8 +26,8 @@ export function roomToReport({ putBytes }: { readonly putBytes: number }): numbe
 }
 
 /**
- * The size of the changes that a keyspace may apply before it stores them: usually what a segment holds. The store does
- * not count them yet, so on a nearly full disk the keyspaces share the room for puts, and leave the reserve alone.
+ * The size of the changes that a keyspace may apply before it stores them: usually what a segment holds. On a nearly full
+ * disk the writes are smaller, because the reserve has to be larger after a large one.
  */
 export function unstoredBytesMax(
   { config: { settings, keyspaces }, queue }: Pick<Core, "config" | "queue">,
@@ -39,44 +36,88 @@ export function unstoredBytesMax(
   return Math.min(recordBytesMax(settings), Math.max(writeBytesMax(settings), share));
 }
 
+/**
+ * Whether the groups should store their changes at once. Until they do, the values stay in memory, and a key that was
+ * replaced many times counts on disk with all its values.
+ */
+export function hasManyUnstored({ disk, memory }: Core["queue"]): boolean {
+  return UNSTORED_TIMES * disk.promisedBytes > Math.min(disk.putBytes, memory.putBytes);
+}
+
+/** Unstored values are stored early unless this many times their size is still free for puts. */
+const UNSTORED_TIMES = 8;
+
+/** What all leaders on one replica know about the disks of their followers. */
+export class FollowerDisks {
+  /** The last report of each replica, in whatever group. */
+  readonly rooms = new Map<ReplicaId, number>();
+  /** The `addedBytes` of the undecided proposals of all groups. The reports may not count them yet. */
+  pendingBytes = 0;
+  /** The number of replicas that lead groups of this replica, and so fill the same disks. */
+  readonly leaderCount: () => number;
+
+  constructor(leaderCount: () => number) {
+    this.leaderCount = leaderCount;
+  }
+}
+
 /** The disk space of one group. */
 export class MemberSpace {
+  readonly promised: PromisedSpace;
   readonly #core: Pick<Core, "queue" | "peers">;
-  /** The last report of each follower in `#term`. */
-  readonly #reports = new Map<MemberName, number>();
+  readonly #followers: FollowerDisks;
+  /** The followers that have reported in `#term`. */
+  readonly #reporters = new Set<MemberName>();
   #term = 0;
 
-  constructor(core: Pick<Core, "queue" | "peers">) {
+  constructor(core: Pick<Core, "queue" | "peers">, followers: FollowerDisks) {
+    this.promised = new PromisedSpace(core.queue.disk);
     this.#core = core;
+    this.#followers = followers;
   }
 
   /** Handles an answer to this leader in `term`. */
   onReport(term: number, { from, room = Infinity }: Pick<GroupMessage, "from" | "room">): void {
-    if (term !== this.#term) this.#reports.clear();
+    if (term !== this.#term) this.#reporters.clear();
     this.#term = term;
-    this.#reports.set(from, room);
+    this.#reporters.add(from);
+    this.#followers.rooms.set(replicaOf(from), room);
   }
 
-  /** Whether this leader must refuse a proposal. `pendingChars` is the size of the undecided ones. */
-  refusesProposal(raft: Raft<Command>, proposal: Proposal, pendingChars: number): boolean {
-    if (!addsValues(proposal)) return false;
-    const bytes = COPIES_ON_DISK * (pendingChars + commandChars(proposal));
-    if (this.#core.queue.disk.refusesPut(bytes)) return true;
+  /** Takes the room for a proposal with these `addedBytes`. False if this leader must refuse it. */
+  admitProposal(raft: Raft<Command>, bytes: number): boolean {
+    if (bytes === 0) return true;
+    if (this.#core.queue.disk.refusesPut(COPIES_ON_DISK * bytes)) return false;
+    if (!this.#fitsMajority(raft, COPIES_ON_DISK * (this.#followers.pendingBytes + bytes))) return false;
+    this.promised.onAccepted(bytes);
+    return true;
+  }
+
+  /**
+   * Leaders on different replicas do not know of each other's puts, so each takes only its part of a follower's room.
+   * Otherwise each could fill its disk with a put that the others then cannot store, and no delete would commit.
+   */
+  #fitsMajority(raft: Raft<Command>, bytes: number): boolean {
     const { voters } = raft.log.membership;
-    const isShort = (name: MemberName): boolean => (this.#roomOf(raft, name) ?? Infinity) <= bytes;
-    if (!voters.some(isShort)) return false;
-    const able = voters.filter((name) => name === raft.leader || !isShort(name) && this.#isAlive(name));
-    return able.length < majorityOf(voters.length);
+    const roomOf = (name: MemberName): number => this.#roomOf(raft, name) ?? Infinity;
+    if (voters.every((name) => roomOf(name) > voters.length * bytes)) return true;
+    const neededBytes = Math.min(voters.length, this.#followers.leaderCount()) * bytes;
+    const isShort = (name: MemberName): boolean => roomOf(name) <= neededBytes;
+    if (!voters.some(isShort)) return true;
+    const able = voters.filter((name) => name === raft.leader || (!isShort(name) && this.#isAlive(name)));
+    return able.length >= majorityOf(voters.length);
   }
 
-  /** Whether this follower must ignore a message, because it has no room for the values in it. */
-  refusesMessage(body: GroupBody): boolean {
+  /** Takes the room for the values in a message. False if this follower must ignore it. */
+  admitMessage(body: GroupBody): boolean {
     const { disk } = this.#core.queue;
     // The first part of a snapshot makes room, because it removes the old state.
-    if (body.kind === "snapshot") return body.part > 0 && disk.refusesCopy(0);
-    if (body.kind !== "append" || !body.entries.some(({ command }) => addsValues(command))) return false;
-    const chars = body.entries.reduce((sum, { command }) => sum + commandChars(command), 0);
-    return disk.refusesCopy(COPIES_ON_DISK * chars);
+    if (body.kind === "snapshot") return body.part === 0 || !disk.refusesCopy(0);
+    const bytes = body.kind === "append" ? addedBytesOf(body.entries) : 0;
+    if (bytes === 0) return true;
+    if (disk.refusesCopy(COPIES_ON_DISK * bytes)) return false;
+    this.promised.onAccepted(bytes);
+    return true;
   }
 
   /** The replica that should lead, if this leader's disk is full and a majority clearly has room. */
@@ -91,16 +132,11 @@ export class MemberSpace {
   }
 
   #roomOf({ term }: Raft<Command>, name: MemberName): number | undefined {
-    return term === this.#term ? this.#reports.get(name) : undefined;
+    const hasReported = term === this.#term && this.#reporters.has(name);
+    return hasReported ? this.#followers.rooms.get(replicaOf(name)) : undefined;
   }
 
   #isAlive(name: MemberName): boolean {
     return this.#core.peers.isAlive(replicaOf(name));
   }
-}
-
-/** Whether a command may store a value. Deletes, also in transactions, must pass on a full disk. */
-function addsValues(command: Proposal | undefined): boolean {
-  if (command?.op !== "txn") return command?.op === "write" && command.value !== undefined;
-  return [...command.then, ...command.else].some(({ op }) => op === "put" || op === "increment");
 }

@@ -18,6 +18,7 @@ import type { SendWindow } from "../core/send_window.ts";
 import type { Command } from "../../messages/command.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { History } from "../watch/history.ts";
+import type { FollowerDisks } from "./member_space.ts";
 import type { LogBudget } from "./state/kept_log.ts";
 import { entryBytes } from "./state/log_record.ts";
 import { replicaOf } from "./members.ts";
@@ -44,6 +45,7 @@ export interface GroupOptions {
   readonly windowTo: (peer: ReplicaId) => SendWindow;
   /** The budget that the logs of all groups share. */
   readonly logBudget: LogBudget;
+  readonly followerDisks: FollowerDisks;
   /** The number by which beats name the group. */
   readonly slot: number;
   /** Called when the group may have work for the next ticks, and for the end of this turn. */

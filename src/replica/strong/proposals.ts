@@ -3,6 +3,7 @@ import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
 import type { Decision, Proposal } from "../../messages/command.ts";
+import { addedBytes } from "./promised_space.ts";
 import { commandChars } from "./state/log_record.ts";
 
 type Listener = (decision: Decision) => void;
@@ -17,6 +18,7 @@ interface Proposed {
   /** The identity of a write that must be applied only once. */
   readonly name: string | undefined;
   readonly chars: number;
+  readonly bytes: number;
   readonly listeners: Listener[];
 }
 
@@ -28,6 +30,12 @@ export class Proposals {
   #chars = 0;
   /** The term of the last applied entry. */
   #appliedTerm = 0;
+  readonly #total: { pendingBytes: number };
+
+  /** `total` is the sum of `addedBytes` for the pending proposals of all members of the replica. */
+  constructor(total = { pendingBytes: 0 }) {
+    this.#total = total;
+  }
 
   /**
    * Whether the limit on pending proposals is reached. Why: requests time out, but their entries stay pending
@@ -37,18 +45,15 @@ export class Proposals {
     return this.#byIndex.size >= REQUESTS_IN_FLIGHT_MAX || this.#chars >= REQUEST_BYTES_IN_FLIGHT_MAX;
   }
 
-  /** The total of `commandChars` for the pending proposals. */
-  get chars(): number {
-    return this.#chars;
-  }
-
   /** Adds the proposal at `index`; `then` gets its decision. */
   add(index: number, term: number, proposal: Proposal, then: Listener): void {
     // An earlier proposal at this index was truncated from the local log, but may still be committed.
     this.end(index, () => ({ kind: "unknown" }));
     const name = nameOf(proposal);
     const chars = commandChars(proposal);
-    this.#byIndex.set(index, { term, name, chars, listeners: [then] });
+    const bytes = addedBytes(proposal);
+    this.#byIndex.set(index, { term, name, chars, bytes, listeners: [then] });
+    this.#total.pendingBytes += bytes;
     this.#chars += chars;
     if (name !== undefined) this.#byName.set(name, index);
   }
@@ -98,6 +103,7 @@ export class Proposals {
     if (proposed === undefined) return undefined;
     this.#byIndex.delete(index);
     this.#chars -= proposed.chars;
+    this.#total.pendingBytes -= proposed.bytes;
     if (proposed.name !== undefined && this.#byName.get(proposed.name) === index) {
       this.#byName.delete(proposed.name);
     }
@@ -107,6 +113,7 @@ export class Proposals {
   /** Ends all proposals, because this replica can no longer learn their outcomes. */
   abandon(): void {
     const listeners = Array.from(this.#byIndex.values(), (proposed) => proposed.listeners).flat();
+    for (const { bytes } of this.#byIndex.values()) this.#total.pendingBytes -= bytes;
     this.#byIndex.clear();
     this.#byName.clear();
     this.#chars = this.#appliedTerm = 0;

@@ -42,6 +42,8 @@ export class AppliedState {
   readonly #newState: () => StateMachine;
   readonly #history: History;
   readonly #batchBytesMax: () => number;
+  readonly #isUrgent: () => boolean;
+  readonly #onStoring: (index: number) => void;
   readonly #kept: KeptLog;
   readonly #onStamp: (stamp: Stamp) => void;
   readonly #onWrongHash: () => void;
@@ -80,6 +82,10 @@ export class AppliedState {
     readonly history: History;
     /** The maximum size of an atomic write. */
     readonly batchBytesMax: () => number;
+    /** Whether changes should be stored at the next tick, because memory or disk space is short. */
+    readonly isUrgent: () => boolean;
+    /** Called when the store gets the changes of the entries up to `index`. */
+    readonly onStoring: (index: number) => void;
     /** Gets the entries whose changes are on disk. */
     readonly kept: KeptLog;
     readonly onStamp: (stamp: Stamp) => void;
@@ -89,6 +95,8 @@ export class AppliedState {
     this.#queue = options.queue;
     this.#store = options.store;
     this.#batchBytesMax = options.batchBytesMax;
+    this.#isUrgent = options.isUrgent;
+    this.#onStoring = options.onStoring;
     this.#kept = options.kept;
     this.#onStamp = options.onStamp;
     this.#onWrongHash = options.onWrongHash;
@@ -222,7 +230,8 @@ export class AppliedState {
       mark("applied state: the stored values did not match their hash");
       this.#onWrongHash();
     }
-    if (!this.#isStoring && nowMs - this.#storedMs >= STORE_MS) this.#storeChanges();
+    const isDue = this.hasUnstoredChanges && (nowMs - this.#storedMs >= STORE_MS || this.#isUrgent());
+    if (isDue && !this.#isStoring) this.#storeChanges();
     if (!this.#isStoring) this.#kept.tick(this.#record.index);
   }
 
@@ -257,6 +266,7 @@ export class AppliedState {
     this.#changedBytes = 0;
     const span = { last: record.index, bytes: this.#entryBytes };
     this.#entryBytes = 0;
+    this.#onStoring(record.index);
     const writes = this.#store.stateWrites(this.#state, record);
     this.#untilTaken((then) => this.#store.saveState(writes, then), () => {
       this.#isStoring = false;
@@ -289,7 +299,13 @@ export class AppliedState {
     const state = this.#state;
     for (const value of part.values) state.load(value[0], heldIn(value));
     for (const record of part.clients) state.loadClient(record);
-    this.#untilTaken((then) => this.#store.savePart(part, then), () => {
+    const save = (then: (isStored: boolean) => void): void => {
+      // Even a first part waits for room. It may have freed nothing, and every keyspace may be getting one.
+      const hasRoom = part.values.length === 0 || !this.#queue.disk.refusesCopy(0);
+      if (hasRoom) this.#store.savePart(part, then);
+      else then(hasRoom);
+    };
+    this.#untilTaken(save, () => {
       if (part.last) this.#complete(done);
       else done();
     });

@@ -67,6 +67,8 @@ class Member {
       store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES),
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),
       batchBytesMax: () => BATCH_BYTES,
+      isUrgent: () => false,
+      onStoring: () => {},
       kept: new KeptLog(new LogBudget(BATCH_BYTES, () => queue.memory.putBytes), {
         isCatchingUp: () => this.isCatchingUp,
         lastDroppable: () => Infinity,

@@ -1,0 +1,104 @@
+/**
+ * The disk space that the entries of one member will still take. A value is stored in the log, and again in the state.
+ * The store counts neither copy until it gets the write, so the member promises the space to the replica's `DiskGuard`
+ * when it accepts the entry. All keyspaces then see it as taken.
+ *
+ * ```
+ * accepted ──────────▶ given to the log ──────────▶ given to the state
+ *          two copies                    one copy                      nothing
+ * ```
+ * @module
+ */
+import { utf8Length } from "../../base/bytes.ts";
+import type { Entry } from "../../consensus/messages.ts";
+import type { Command, Proposal } from "../../messages/command.ts";
+import type { WireKey } from "../../protocol/request.ts";
+import type { DiskGuard } from "../core/disk_guard.ts";
+
+export const COPIES_ON_DISK = 2;
+
+/** About what a stored value takes beside its key and its text. */
+const RECORD_BYTES = 64;
+
+/** The size of one copy of the values that a command may store. It is 0 for deletes, which must pass on a full disk. */
+export function addedBytes(command: Proposal | undefined): number {
+  if (command?.op === "write") {
+    return command.value === undefined ? 0 : recordBytes(command.key, command.value);
+  }
+  if (command?.op !== "txn") return 0;
+  let bytes = 0;
+  for (const step of [...command.then, ...command.else]) {
+    if (step.op === "put") bytes += recordBytes(step.key, step.value);
+    if (step.op === "increment") bytes += recordBytes(step.key, "");
+  }
+  return bytes;
+}
+
+export function addedBytesOf(entries: readonly Entry<Command>[]): number {
+  let bytes = 0;
+  for (const { command } of entries) bytes += addedBytes(command);
+  return bytes;
+}
+
+function recordBytes(key: WireKey, value: string): number {
+  return RECORD_BYTES + (typeof key === "number" ? 1 : key.length) + utf8Length(value);
+}
+
+/** Entries that were given to the log together. */
+interface Batch {
+  readonly first: number;
+  readonly last: number;
+  readonly bytes: number;
+}
+
+export class PromisedSpace {
+  readonly #disk: Pick<DiskGuard, "promise">;
+  /** Both copies of the values that were accepted in this turn, and not given to the log yet. */
+  #acceptedBytes = 0;
+  /** The entries whose values the state has yet to store, in the order of the log. */
+  #batches: Batch[] = [];
+  /** The last entry whose changes the store has got. */
+  #storingIndex = 0;
+
+  constructor(disk: Pick<DiskGuard, "promise">) {
+    this.#disk = disk;
+  }
+
+  /** The member has accepted values of this size, from a client or from its leader. */
+  onAccepted(bytes: number): void {
+    this.#acceptedBytes += COPIES_ON_DISK * bytes;
+    this.#disk.promise(COPIES_ON_DISK * bytes);
+  }
+
+  /** The log has got all accepted values by now, except for those that it had already. */
+  endTurn(): void {
+    this.#disk.promise(-this.#acceptedBytes);
+    this.#acceptedBytes = 0;
+  }
+
+  /** The stored log gets these entries, in place of all from `first` on. */
+  onLogged(first: number, entries: readonly Entry<Command>[]): void {
+    if (entries.length === 0) return;
+    this.endTurn();
+    while ((this.#batches.at(-1)?.first ?? 0) >= first) this.#disk.promise(-this.#batches.pop()!.bytes);
+    const last = first + entries.length - 1;
+    const bytes = last > this.#storingIndex ? addedBytesOf(entries) : 0;
+    if (bytes === 0) return;
+    this.#batches.push({ first, last, bytes });
+    this.#disk.promise(bytes);
+  }
+
+  /** The store gets the changes of the entries up to `index`. */
+  onStoring(index: number): void {
+    this.#storingIndex = index;
+    for (const { last, bytes } of this.#batches) if (last <= index) this.#disk.promise(-bytes);
+    this.#batches = this.#batches.filter(({ last }) => last > index);
+  }
+
+  /** Takes all promises back, because the log is replaced or the member ends. */
+  clear(): void {
+    this.endTurn();
+    this.onStoring(Infinity);
+    this.#storingIndex = 0;
+  }
+}
