@@ -109,12 +109,27 @@ const STORAGE = record({
   ),
 }, "the storage engine");
 
+/** A later release may add more, so the field is not limited to these. */
+const TOMBSTONE_WAITS = [
+  "time",
+  "removal",
+  "move",
+  "removed_member",
+  "member",
+  "clock",
+  "room",
+  "writes",
+  "repair",
+] as const;
+export type TombstoneWait = typeof TOMBSTONE_WAITS[number];
+
 const TOMBSTONES = record({
   keyspace: word(),
   held: count("keys with a tombstone"),
   collected: count("tombstones removed since the start"),
   "proven_wall_ms?": number("all copies have all writes from before this time"),
   held_back_by: list(word(), "replicas that must be live and complete before more tombstones are removed"),
+  "waits_for?": word(`what the oldest tombstone waits for: ${TOMBSTONE_WAITS.join(", ")}`),
 });
 
 export const ROLES = ["outside", "follower", "pre_candidate", "candidate", "leader"] as const;

@@ -11,6 +11,7 @@ import type { Link } from "./links.ts";
 import { bytesText, clockLeadMs } from "./machines.ts";
 import type { Problem } from "./problem_text.ts";
 import { forksAmong, straysAmong } from "./remedies.ts";
+import { isAwaited } from "./tombstones.ts";
 import { withWiderView } from "./wider_view.ts";
 
 /** A replica warns of a clock that differs by this much. */
@@ -39,7 +40,7 @@ export function problemsIn(
       fault: injected.find(({ fault, replicas }) => fault.kind === "pause" && replicas.includes(id)),
     })),
     ...cutLinks(statuses, injected),
-    ...withWiderView(statuses).flatMap((status) => ownProblems(status, injected)),
+    ...withWiderView(statuses).flatMap((status) => ownProblems(status, statuses, injected)),
     ...differingFields(statuses),
     ...brokenLinks(statuses, injected),
     ...mixedVersions(statuses),
@@ -183,13 +184,17 @@ function cutLinks(statuses: readonly Status[], injected: readonly Injected[]): P
   });
 }
 
-function ownProblems(status: Status, injected: readonly Injected[]): Problem[] {
+function ownProblems(status: Status, statuses: readonly Status[], injected: readonly Injected[]): Problem[] {
   const { id, warnings = [], symptoms = [], reason, storage, disk_full } = status;
   const problems = [...warnings, ...symptoms].map((warning) => warningProblem(status, warning, injected));
   const replicas = [id];
   if (disk_full) {
     const text = `${id}: the disk is full, so writes are refused`;
-    problems.push({ kind: "disk_full", replicas, text, remedy: "delete keys or free space" });
+    const remedy = isAwaited(id, statuses)
+      ? `free space on the disk of ${id}, or enlarge it; until ${id} has stored the writes that it lacks, ` +
+        "no replica can remove tombstones, and further deletes add to them"
+      : "delete keys or free space";
+    problems.push({ kind: "disk_full", replicas, text, remedy });
   }
   if (storage?.stalled) {
     const debt = bytesText(storage.debt_bytes);

@@ -21,6 +21,7 @@ import { moveLines, type MoveView } from "../view/change_plan.ts";
 import { explainSilence } from "../view/cluster.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
 import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
+import { waitText } from "../../view/tombstones.ts";
 import { clusterTables, headedTable, healthLines, joinTables, typedHealth } from "../view/page.ts";
 import { type Invocation, startLines } from "../text/remedy_text.ts";
 
@@ -37,7 +38,7 @@ export const STATUS: Verb = defineVerb({
   equal to       when the copies of two replicas were last equal, and how many keys differed before
   group          for each strong keyspace the leader, its term and when it was elected; the last committed and applied entry of its log, the number of entries kept, and the last entry that each follower has on disk
   round trip     the time of a message to another replica and back, and of a sync to disk in the last seconds
-  on tombstones  deletes that are kept until all replicas have them
+  on tombstones  deletes that are kept until all replicas have them, and what they wait for
   on tls         the setting, the incoming connections without TLS, and who has used the old secret in the last ten minutes
   on version     version, clock, memory, data (size, log segments, tables) and free disk space; a clock is compared with the median of the clocks that the replica sees
   on fault       faults injected with the fault verb
@@ -195,13 +196,13 @@ export function pageLines(
 
 /** A header and one row per replica and keyspace with tombstones. Empty if there are no tombstones. */
 function tombstoneRows(statuses: readonly Status[]): string[][] {
-  const rows = statuses.flatMap(({ id, tombstones = [] }) =>
-    tombstones.filter(({ held }) => held > 0).map(({ keyspace, held, collected, held_back_by }) => [
-      printable(id),
-      printable(keyspace),
-      String(held),
-      String(collected),
-      held_back_by.map(printable).join(" ") || "time",
+  const rows = statuses.flatMap((status) =>
+    (status.tombstones ?? []).filter(({ held }) => held > 0).map((row) => [
+      printable(status.id),
+      printable(row.keyspace),
+      String(row.held),
+      String(row.collected),
+      printable(waitText(row, status, statuses)),
     ])
   );
   return rows.length === 0 ? [] : [["on", "keyspace", "tombstones", "collected", "waits for"], ...rows];

@@ -74,12 +74,17 @@ export class DiskGuard {
     return bytes >= this.#roomFor("copy");
   }
 
+  /** Whether there is room for the tombstone of any key. */
+  get takesTombstones(): boolean {
+    return this.#roomFor("tombstone") > 0;
+  }
+
   /**
    * Whether there is no room for tombstones under these store keys. A tombstone can be larger than the value
    * that it replaces, so beyond the margin only deletes that free space are accepted.
    */
   refusesDeletes(keys: readonly ByteString[]): boolean {
-    if (this.#roomFor("tombstone") > 0) return false;
+    if (this.takesTombstones) return false;
     const gainOf = (key: ByteString): number =>
       (this.#store?.get(key)?.length ?? 0) - TOMBSTONE_BYTES - 2 * key.length;
     return keys.reduce((sum, key) => sum + gainOf(key), 0) < 0;

@@ -10,6 +10,7 @@ import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
 import { rebuild, SHOW_STATUS, startedBy } from "../../protocol/remedy.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
+import type { DiskGuard } from "./disk_guard.ts";
 import type { MemoryGuard } from "./memory_guard.ts";
 
 /** The replicas of a key that are up. Only the answers of `live` count towards levels. */
@@ -191,9 +192,12 @@ export function diskFull(selfId: ReplicaId): Failure {
 }
 
 /** A replica refuses a write because only its reserve of disk space is left. */
-export function reserveReached(selfId: ReplicaId): Failure {
+export function reserveReached(selfId: ReplicaId, disk: DiskGuard): Failure {
   const { code, message } = diskFull(selfId);
-  return { code, message: `${message}, or delete keys: deletes that free space are still accepted` };
+  const deletes = disk.takesTombstones
+    ? ", or delete keys: deletes that free space are still accepted"
+    : "; deletes of short values are refused too, because their tombstones need more space than they free";
+  return { code, message: message + deletes };
 }
 
 /** A replica has no memory for the write. */
@@ -204,10 +208,14 @@ export function memoryFull(selfId: ReplicaId, memory: MemoryGuard): Failure {
 /** A replica has no disk space or no memory for copies from another replica. */
 export function noRoom(
   selfId: ReplicaId,
-  { isDiskFull, memory }: { readonly isDiskFull: boolean; readonly memory: MemoryGuard },
+  { isDiskFull, disk, memory }: {
+    readonly isDiskFull: boolean;
+    readonly disk: DiskGuard;
+    readonly memory: MemoryGuard;
+  },
 ): Failure {
   if (isDiskFull) return diskFull(selfId);
-  return memory.refuses("copy") ? memoryFull(selfId, memory) : reserveReached(selfId);
+  return memory.refuses("copy") ? memoryFull(selfId, memory) : reserveReached(selfId, disk);
 }
 
 /**

@@ -14,7 +14,7 @@ export function noteTombstones(
   warnings.set(
     "tombstones",
     `at least ${roundDown(count)} tombstones of deleted or expired keys wait for ${ids.join(" and ")}; ` +
-      "they take disk space until every member is up and has caught up; " +
+      "they take disk space until every member is up, has room, and has caught up; " +
       "if a member will never return, see quartet client help member",
     { replicas: ids },
   );

@@ -200,7 +200,7 @@ export class Writes {
       : disk.refusesPut(this.#frames.load.bytes + chars);
     if (lacksSpace) {
       mark("writes: refused to keep the disk reserve");
-      return failures.reserveReached(selfId);
+      return failures.reserveReached(selfId, disk);
     }
     if (queue.memory.refuses(value === undefined ? "delete" : "put")) {
       return failures.memoryFull(selfId, queue.memory);

@@ -47,6 +47,8 @@ export class ExpiryIndex {
   /** For each keyspace, a position before which there are no entries; absent while unknown. */
   readonly #first = new Map<string, Place>();
   #isInvalid = false;
+  /** The number of entries that were added since the start. */
+  addedCount = 0;
   /** Called when a key expires earlier than all others of its keyspace. */
   onSooner: ((keyspace: string) => void) | undefined;
 
@@ -78,6 +80,7 @@ export class ExpiryIndex {
     if (after === undefined) return;
     const place = expiryKey(keyspace, after, key);
     put(place, NOTHING);
+    this.addedCount++;
     const first = this.#first.get(keyspace);
     if (first === undefined || place >= first.place) return;
     this.#first.set(keyspace, { place, wallMs: after });

@@ -4,7 +4,6 @@
  * messages.
  * @module
  */
-import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
@@ -13,10 +12,17 @@ import { asDelete, isDue, isProvisional, withFinalDeadline } from "../../version
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
 import type { Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
+import { type Cursors, type SweepBatch, Sweeper } from "../core/sweeper.ts";
 import type { ExpiryIndex } from "./expiry_index.ts";
 
 /** An upper bound for the overhead of a write in the write-ahead log. */
 const WRITE_SLACK_BYTES = 16;
+
+/**
+ * A sweep goes on only for values that expired this long ago. While values expire all the time, it would otherwise
+ * never end, and spend a sync on every few of them.
+ */
+const LATE_MS = 100;
 
 /** Removes the expired values of one replica. */
 export class ExpirySweep {
@@ -30,7 +36,9 @@ export class ExpirySweep {
    * Why: a batch of that size always fits into a log segment.
    */
   readonly #batchBytesMax: number;
-  #isRemoving = false;
+  /** The keyspaces in which the batches in flight have taken all expired keys. */
+  readonly #taken = new Set<string>();
+  readonly #sweeper: Sweeper;
 
   constructor(options: {
     readonly core: Core;
@@ -44,6 +52,11 @@ export class ExpirySweep {
     this.#index.onSooner = (name) => {
       if (this.#byName.has(name)) this.#names.add(name);
     };
+    this.#sweeper = new Sweeper({
+      queue: options.core.queue,
+      addedCount: () => this.#index.addedCount,
+      nextBatch: (cursors, isFirst) => this.#nextBatch(cursors, isFirst),
+    });
     this.configure();
     this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
@@ -57,40 +70,51 @@ export class ExpirySweep {
     return this.#firstDue(untilMs) !== undefined;
   }
 
-  #firstDue(untilMs: number): string | undefined {
+  #firstDue(untilMs: number, skipped?: ReadonlySet<string>): string | undefined {
     for (const name of this.#names) {
-      if (this.#index.mayHave(name, untilMs)) return name;
+      if (this.#index.mayHave(name, untilMs) && !skipped?.has(name)) return name;
       if (!this.#index.mayHave(name)) this.#names.delete(name);
     }
     return undefined;
   }
 
-  /** Removes one batch of expired values. */
+  /** Begins to remove expired values. */
   tick(): void {
-    const { queue, peers, counters } = this.#core;
-    if (this.#isRemoving || queue.isDiskFull || queue.isOverloaded) return;
-    if (!this.mayHave()) return;
-    const nowMs = peers.agreedWallMs();
-    const name = this.#firstDue(nowMs);
-    if (name === undefined) return;
-    this.#names.delete(name);
-    this.#names.add(name);
-    const { writes, expiredCount } = this.#batch(this.#byName.get(name)!, nowMs);
-    if (writes.length === 0) return;
-    this.#isRemoving = true;
-    queue.apply(writes, (result) => {
-      this.#isRemoving = false;
-      if (result.kind === "applied") counters.add("values_expired", expiredCount);
-      else mark("expiry sweep: no room to remove expired values");
-    });
+    if (!this.#core.queue.isOverloaded && this.mayHave()) this.#sweeper.tick();
   }
 
-  #batch(keyspace: Keyspace, nowMs: number): { writes: readonly StoreWrite[]; expiredCount: number } {
+  #nextBatch(cursors: Cursors, isFirst: boolean): SweepBatch | undefined {
+    if (isFirst) this.#taken.clear();
+    const { peers, counters } = this.#core;
+    const nowMs = peers.agreedWallMs();
+    const name = this.#firstDue(isFirst ? nowMs : nowMs - LATE_MS, this.#taken);
+    if (name === undefined) return undefined;
+    this.#names.delete(name);
+    this.#names.add(name);
+    const { writes, expiredCount, isLast } = this.#batch(this.#byName.get(name)!, nowMs, cursors);
+    if (isLast) this.#taken.add(name);
+    if (writes.length === 0) return undefined;
+    const onApplied = (): void => {
+      counters.add("values_expired", expiredCount);
+      if (isLast) this.#taken.delete(name);
+      // A search from the beginning makes the index forget the removed entries.
+      if (this.#byName.has(name)) this.#index.due(name, nowMs, { countMax: 1 });
+    };
+    return { writes, onApplied };
+  }
+
+  #batch(
+    keyspace: Keyspace,
+    nowMs: number,
+    cursors: Cursors,
+  ): { writes: readonly StoreWrite[]; expiredCount: number; isLast: boolean } {
+    const { name } = keyspace;
     const writes: StoreWrite[] = [];
     let expiredCount = 0;
     let readBytes = 0;
     let bytes = 0;
-    for (const { key } of this.#index.due(keyspace.name, nowMs, { countMax: EXPIRED_KEYS_MAX })) {
+    const found = this.#index.due(name, nowMs, { countMax: EXPIRED_KEYS_MAX, after: cursors.get(name) });
+    for (const { key, place } of found) {
       const storeKey = keyspace.storeKey(key);
       const record = this.#core.store.get(storeKey);
       const due = record && decodeRecord(record).filter((version) => isDue(version, nowMs));
@@ -98,11 +122,14 @@ export class ExpirySweep {
       const value = encodeRecord(due.map((version) => this.#afterDeadline(version)));
       readBytes += record!.length;
       bytes += storeKey.length + value.length + WRITE_SLACK_BYTES;
-      if (writes.length > 0 && (bytes > this.#batchBytesMax || readBytes > BATCH_READ_BYTES)) break;
+      if (writes.length > 0 && (bytes > this.#batchBytesMax || readBytes > BATCH_READ_BYTES)) {
+        return { writes, expiredCount, isLast: false };
+      }
       writes.push({ key: storeKey, value });
+      cursors.set(name, place);
       if (!due.every(isProvisional)) expiredCount++;
     }
-    return { writes, expiredCount };
+    return { writes, expiredCount, isLast: writes.length < EXPIRED_KEYS_MAX };
   }
 
   #afterDeadline(version: Version): Version {

@@ -63,6 +63,20 @@ export interface FloorSpace {
   hasForeignKeys(): boolean;
 }
 
+/** How far a member has come in a keyspace, as far as this replica knows. */
+export interface MemberProgress {
+  readonly id: ReplicaId;
+  readonly wallMs: number;
+  /** Its lowest position. */
+  readonly lowest: Stamp;
+  /** The position of this replica in its feed. */
+  readonly fed: Stamp;
+  /** Its floor. */
+  readonly own: Stamp;
+  /** The stamp up to which passes with it have closed the gaps of this replica; `Infinity` if none is needed. */
+  readonly compared: Stamp;
+}
+
 /** The last heartbeat of a peer, and the time of its arrival. */
 interface Heard {
   readonly heartbeat: Heartbeat;
@@ -193,6 +207,28 @@ export class Floors {
     return peerIds.filter((id) => this.#heard.get(id)!.heartbeat.collection!.layout !== this.#view);
   }
 
+  /** The progress of this replica, and of each peer that it has heard. */
+  progressIn({ name, sharers }: FloorSpace): MemberProgress[] {
+    const { selfId, kept, positions, queue: { now } } = this.#options;
+    const peers = Array.from(this.#heard, ([id, { heartbeat: { wall_ms, collection }, heardMs }]) => ({
+      id,
+      wallMs: wall_ms + now.monotonicMs - heardMs,
+      lowest: collection?.promise ?? 0,
+      fed: positions.positionIn(id),
+      own: floorIn(collection?.own, name),
+      compared: sharers.includes(id) ? this.#compared.get(id) ?? 0 : Infinity,
+    }));
+    const self = {
+      id: selfId,
+      wallMs: now.wallMs,
+      lowest: kept.lowest,
+      fed: positions.positionIn(selfId),
+      own: this.ownOf(name),
+      compared: Infinity,
+    };
+    return [self, ...peers];
+  }
+
   /** Raises the lowest position and the floors, if any member waits for them. */
   tick(): void {
     const { queue, config, kept, spaces, peerIds, isAlive, isRecovering } = this.#options;
@@ -203,7 +239,7 @@ export class Floors {
     if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
     this.#hasNews = false;
     const reports = isRecovering() || !this.#isWanted() ? undefined : this.#reportsInView();
-    if (reports === undefined || this.#awaitsAbsent()) return;
+    if (reports === undefined || this.awaitsAbsent()) return;
     if (isDue && !queue.isDiskFull && peerIds.every(isAlive)) {
       this.#raisedMs = nowMs;
       this.#findForeign();
@@ -229,7 +265,7 @@ export class Floors {
   }
 
   /** Whether a removed member may still come back with writes, which higher floors would reject. */
-  #awaitsAbsent(): boolean {
+  awaitsAbsent(): boolean {
     const { config: { agreement, settings }, queue } = this.#options;
     return !!agreement?.absentMs && queue.now.wallMs < agreement.absentMs + settings.hintAgeMaxMs;
   }

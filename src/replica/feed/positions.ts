@@ -189,6 +189,11 @@ export class Positions {
     return Math.min(...Array.from(this.#members.values(), ({ position }) => position));
   }
 
+  /** The position of this replica in the feed of a member. */
+  positionIn(id: ReplicaId): Stamp {
+    return this.#members.get(id)?.position ?? 0;
+  }
+
   /** Opens a gap for a peer, or for the local disk, that missed a write and will not get it from the log. */
   onGap(id: ReplicaId): void {
     mark("positions: gap after a missed write");

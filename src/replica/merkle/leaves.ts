@@ -228,7 +228,7 @@ export class KeyspaceLeaves extends LeafTable {
 
   /** The stamp at which the first tombstone becomes removable; undefined if there is no tombstone. */
   oldestTombstone(): Stamp | undefined {
-    const [first] = this.tombstonesUntil(Infinity, 1);
+    const [first] = this.tombstonesUntil(Infinity, { countMax: 1 });
     if (first !== undefined) this.#tombstonesFrom = first.stamp;
     return first?.stamp;
   }
@@ -238,12 +238,22 @@ export class KeyspaceLeaves extends LeafTable {
     return firstBatchOf(keys, (key) => this.#recordOf(key));
   }
 
-  /** The keys with a tombstone that is removable at `stamp`, in index order. */
-  tombstonesUntil(stamp: Stamp, countMax: number): { readonly key: ByteString; readonly stamp: Stamp }[] {
+  /** The keys with a tombstone that is removable at `stamp`, in index order, from after the index entry `after`. */
+  tombstonesUntil(
+    stamp: Stamp,
+    { after, ...limits }: {
+      readonly countMax: number;
+      readonly bytesMax?: number;
+      readonly after?: ByteString | undefined;
+    },
+  ): { readonly key: ByteString; readonly stamp: Stamp; readonly indexKey: ByteString }[] {
     if (this.tombstoneCount === 0) return [];
     const range = tombstoneRange(this.space.name, this.#tombstonesFrom, stamp);
-    return this.#store().scan({ ...range, ...PAGE, countMax })
-      .entries.map(({ key }) => ({ key: keyOfTombstoneKey(key), stamp: stampOfTombstoneKey(key) }));
+    const begin = after === undefined ? range.begin : `${after}\0` as ByteString;
+    if (begin >= range.end) return [];
+    return this.#store().scan({ begin, end: range.end, ...PAGE, ...limits }).entries.map(({ key }) => (
+      { key: keyOfTombstoneKey(key), stamp: stampOfTombstoneKey(key), indexKey: key }
+    ));
   }
 
   /** Updates the leaf and the indexes for a changed record. */
@@ -311,6 +321,8 @@ export class Leaves implements Derivation {
   #recent: KeyspaceLeaves | undefined;
   /** The names of the keyspaces that have tombstones. */
   readonly withTombstones = new Set<string>();
+  /** How often a key has got its first tombstone since the start. */
+  tombstonesAddedCount = 0;
   readonly #log: Log;
   /** The keys that expire, including those of strong keyspaces. */
   readonly expiries = new ExpiryIndex();
@@ -388,6 +400,7 @@ export class Leaves implements Derivation {
     if (leaves !== undefined) {
       const { tombstoneCount } = leaves;
       leaves.change(key, old, held, put);
+      if (leaves.tombstoneCount > tombstoneCount) this.tombstonesAddedCount++;
       if (leaves.tombstoneCount !== tombstoneCount) this.#noteTombstones(leaves);
     }
     this.expiries.change(key, old, held, put);

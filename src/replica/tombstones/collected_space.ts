@@ -1,18 +1,18 @@
 /** Tombstone collection in one keyspace: the replicas that take part, and the removal itself. @module */
-import type { ByteString } from "../../base/bytes.ts";
 import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
+import type { StoreChange, StoreWrite } from "../../ports.ts";
 import type { Stamp } from "../../versions/stamp.ts";
-import type { EffectQueue } from "../core/effect_queue.ts";
+import type { Cursors, SweepBatch } from "../core/sweeper.ts";
 import type { FloorSpace } from "../feed/floors.ts";
 import type { KeyspaceLeaves, Leaves } from "../merkle/leaves.ts";
 import { encodeCollect } from "./collect_record.ts";
 
-/** The size above which a batch of removals ends. */
+/** The size above which a batch of removals ends. It is small, so that a nearly full disk still takes a batch. */
 const BATCH_BYTES_MAX = 16 * 1024;
 
 /** The approximate size of a removal in the write-ahead log, without its key. */
@@ -31,7 +31,6 @@ export class CollectedSpace implements FloorSpace {
   readonly #foreignCells: Uint32Array;
   /** The last floor up to which a sweep found no tombstones. */
   #swept: Stamp = 0;
-  #isSweeping = false;
 
   constructor({ keyspace, leaves, members, selfId }: {
     readonly keyspace: Keyspace;
@@ -56,6 +55,11 @@ export class CollectedSpace implements FloorSpace {
     return this.#leaves.tombstoneCount;
   }
 
+  /** The stamp at which the first tombstone becomes removable; undefined if there is none. */
+  oldestTombstone(): Stamp | undefined {
+    return this.#leaves.oldestTombstone();
+  }
+
   /** Whether any tombstone is removable at `stamp`. */
   hasTombstone(stamp: Stamp): boolean {
     return (this.#leaves.oldestTombstone() ?? Infinity) <= stamp;
@@ -69,33 +73,69 @@ export class CollectedSpace implements FloorSpace {
     return this.#leaves.hasKeysIn(this.#foreignCells);
   }
 
-  /** Removes a batch of tombstones up to `floor`. Requires: the floor is on disk. */
-  sweep(queue: EffectQueue, floor: Stamp, onRemoved: (count: number) => void): void {
-    if (this.#isSweeping || floor <= this.#swept || queue.isDiskFull) return;
-    const keys: ByteString[] = [];
-    let bytes = 0;
-    for (const { key } of this.#leaves.tombstonesUntil(floor, BATCH_BYTES_MAX / WRITE_BYTES)) {
-      keys.push(key);
-      bytes += key.length + WRITE_BYTES;
-      if (bytes > BATCH_BYTES_MAX) break;
+  /** The writes that remove the next tombstones up to `floor`, about `bytesMax` of them. Requires: the floor is on disk. */
+  removals(floor: Stamp, bytesMax: number, cursors: Cursors): readonly StoreWrite[] {
+    if (floor <= this.#swept) return [];
+    const after = cursors.get(this.name);
+    const countMax = Math.ceil(bytesMax / WRITE_BYTES);
+    const found = this.#leaves.tombstonesUntil(floor, { countMax, bytesMax, after });
+    if (found.length === 0) {
+      if (after === undefined) this.#swept = floor;
+      return [];
     }
-    if (keys.length === 0) {
-      this.#swept = floor;
-      return;
-    }
-    this.#isSweeping = true;
+    const keys = found.map(({ key }) => key);
     const value = encodeCollect(floor);
+    const writes: StoreWrite[] = [];
+    let bytes = 0;
     // A tombstone may have a large sibling.
-    const batch = this.keyspace.config.siblings ? this.#leaves.firstBatchOf(keys) : keys;
-    queue.apply(batch.map((key) => ({ key: this.keyspace.storeKey(key), value })), (result) => {
-      this.#isSweeping = false;
-      if (result.kind !== "applied") return;
-      const count = result.changes.filter((change) => change.old !== change.new).length;
-      if (count > 0) mark("collecting: tombstones removed");
-      this.collectedCount += count;
-      onRemoved(count);
-    });
+    for (const key of this.keyspace.config.siblings ? this.#leaves.firstBatchOf(keys) : keys) {
+      const write = { key: this.keyspace.storeKey(key), value };
+      writes.push(write);
+      bytes += logBytesOf(write);
+      if (bytes > bytesMax) break;
+    }
+    cursors.set(this.name, found[writes.length - 1]!.indexKey);
+    return writes;
   }
+
+  /** Counts the stored `removals`, and returns the number of keys that they have changed. */
+  onRemoved(changes: readonly StoreChange[]): number {
+    const count = changes.filter((change) => change.old !== change.new).length;
+    if (count > 0) mark("collecting: tombstones removed");
+    this.collectedCount += count;
+    // This moves the start of later searches past the removed entries of the index.
+    this.oldestTombstone();
+    return count;
+  }
+}
+
+/** One batch of removals from as many keyspaces as fit; undefined if no tombstone is removable. */
+export function removalBatchOf(spaces: readonly CollectedSpace[], { floorOf, cursors, onRemoved }: {
+  readonly floorOf: (keyspace: string) => Stamp;
+  readonly cursors: Cursors;
+  readonly onRemoved: (count: number) => void;
+}): SweepBatch | undefined {
+  const writes: StoreWrite[] = [];
+  const parts: { space: CollectedSpace; begin: number; end: number }[] = [];
+  let bytes = 0;
+  for (const space of spaces) {
+    const removals = space.removals(floorOf(space.name), BATCH_BYTES_MAX - bytes, cursors);
+    if (removals.length === 0) continue;
+    parts.push({ space, begin: writes.length, end: writes.length + removals.length });
+    writes.push(...removals);
+    for (const write of removals) bytes += logBytesOf(write);
+    // With siblings, one keyspace may have read as much as a batch is allowed to.
+    if (bytes >= BATCH_BYTES_MAX || space.keyspace.config.siblings) break;
+  }
+  if (writes.length === 0) return undefined;
+  const onApplied = (changes: readonly StoreChange[]): void => {
+    for (const { space, begin, end } of parts) onRemoved(space.onRemoved(changes.slice(begin, end)));
+  };
+  return { writes, onApplied };
+}
+
+function logBytesOf({ key }: StoreWrite): number {
+  return key.length + WRITE_BYTES;
 }
 
 /** The keyspaces that collect tombstones. */

@@ -28,9 +28,18 @@ import type { Core } from "../core/core.ts";
 import type { Counters } from "../core/counters.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import { noteTombstones } from "../core/piles.ts";
+import { Sweeper } from "../core/sweeper.ts";
 import type { Floors } from "../feed/floors.ts";
 import type { Begun, KeptFloors } from "../feed/kept_floors.ts";
-import type { CollectedSpace } from "./collected_space.ts";
+import type { Leaves } from "../merkle/leaves.ts";
+import { type CollectedSpace, removalBatchOf } from "./collected_space.ts";
+import { laggardsOf, type Obstacle, overdueMs } from "./obstacles.ts";
+
+/** A live member causes a warning when it has kept tombstones for this long. A busy one often lags for seconds. */
+const WARNING_MS = 60_000;
+
+/** The time between two searches for such members. */
+const SEARCH_INTERVAL_MS = 5000;
 
 /** The state of a peer's current data directory. */
 interface Heard {
@@ -59,6 +68,7 @@ interface CollectingOptions {
   readonly clock: Clock;
   readonly kept: KeptFloors;
   readonly floors: Floors;
+  readonly leaves: Pick<Leaves, "tombstonesAddedCount">;
   readonly spaces: readonly CollectedSpace[];
   readonly withTombstones: () => readonly CollectedSpace[];
   readonly warnings: Warnings;
@@ -82,9 +92,23 @@ export class Collecting {
   /** Whether `#most` may have floors that the kept floors lack. */
   #hasNews = true;
   #isAdopting = false;
+  readonly #sweeper: Sweeper;
+  /** The result of the last search for live members that keep tombstones. */
+  #laggards: { readonly ids: readonly ReplicaId[]; readonly foundMs: number } = {
+    ids: [],
+    foundMs: -Infinity,
+  };
 
   constructor(options: CollectingOptions) {
     this.#options = options;
+    const { queue, leaves, kept, counters, withTombstones } = options;
+    const floorOf = (keyspace: string): Stamp => kept.removableUntil(keyspace);
+    const onRemoved = (count: number): void => counters.add("tombstones_collected", count);
+    this.#sweeper = new Sweeper({
+      queue,
+      addedCount: () => leaves.tombstonesAddedCount,
+      nextBatch: (cursors) => removalBatchOf(withTombstones(), { floorOf, cursors, onRemoved }),
+    });
   }
 
   /** Whether a peer has removed tombstones that this directory may never have seen. */
@@ -197,17 +221,47 @@ export class Collecting {
 
   /** Removes tombstones, and warns if many of them wait for a member. */
   tick(): void {
-    const { queue, counters, kept, withTombstones, warnings } = this.#options;
+    const { withTombstones, warnings } = this.#options;
     const spaces = withTombstones();
-    for (const space of spaces) {
-      space.sweep(
-        queue,
-        kept.removableUntil(space.name),
-        (count) => counters.add("tombstones_collected", count),
-      );
-    }
+    if (spaces.length > 0) this.#sweeper.tick();
     const count = spaces.reduce((sum, { tombstoneCount }) => sum + tombstoneCount, 0);
-    noteTombstones(warnings, count, () => this.#absent());
+    noteTombstones(warnings, count, () => this.#awaited(spaces));
+  }
+
+  /** The members that are absent, or else those that have kept the tombstones of the largest keyspace for long. */
+  #awaited(spaces: readonly CollectedSpace[]): readonly ReplicaId[] {
+    const absent = this.#absent();
+    if (absent.length > 0) return absent;
+    const nowMs = this.#options.queue.now.monotonicMs;
+    if (nowMs - this.#laggards.foundMs >= SEARCH_INTERVAL_MS) {
+      const largest = spaces.reduce((a, b) => b.tombstoneCount > a.tombstoneCount ? b : a);
+      const isLasting = this.#overdueMs(largest) >= WARNING_MS;
+      this.#laggards = { ids: isLasting ? this.#obstacleIn(largest, absent).replicas : [], foundMs: nowMs };
+    }
+    return this.#laggards.ids;
+  }
+
+  #overdueMs(space: CollectedSpace): number {
+    const { floors, config } = this.#options;
+    const oldest = space.oldestTombstone();
+    return oldest === undefined ? -Infinity : overdueMs(oldest, floors.progressIn(space), config.settings);
+  }
+
+  /** What the oldest tombstone of a keyspace waits for. */
+  #obstacleIn(space: CollectedSpace, absent: readonly ReplicaId[]): Obstacle {
+    const { floors, kept, queue, selfId, config } = this.#options;
+    const holding = [...new Set([...absent, ...floors.heldBackBy(space.name)])].sort();
+    if (holding.length > 0) return { kind: "member", replicas: holding };
+    const oldest = space.oldestTombstone();
+    if (oldest === undefined) return { kind: "time", replicas: [] };
+    if (queue.isDiskFull) return { kind: "room", replicas: [selfId] };
+    if (oldest <= kept.removableUntil(space.name)) return { kind: "removal", replicas: [] };
+    if (space.keyspace.config.also !== undefined) return { kind: "move", replicas: [] };
+    if (floors.awaitsAbsent()) return { kind: "removed_member", replicas: [] };
+    const members = floors.progressIn(space);
+    if (overdueMs(oldest, members, config.settings) < 0) return { kind: "time", replicas: [] };
+    const isFull = queue.lacksSpace || queue.memory.refuses("copy");
+    return laggardsOf(oldest, members, { selfId, isFull, graceMs: config.settings.tombstoneGraceMs });
   }
 
   /** The peers that are down or have missed a collection. */
@@ -218,21 +272,22 @@ export class Collecting {
 
   /** The tombstones on this replica, by keyspace, and the replicas that prevent their collection. */
   status(): { readonly tombstones?: readonly TombstoneStatus[] } {
-    const { spaces, kept, floors } = this.#options;
+    const { spaces, kept } = this.#options;
     if (spaces.length === 0) return {};
     const absent = this.#absent();
-    const tombstones = spaces.filter(({ isHeld }) => isHeld).map(
-      ({ name, tombstoneCount, collectedCount }) => {
-        const { proven } = kept.of(name);
-        return {
-          keyspace: name,
-          held: tombstoneCount,
-          collected: collectedCount,
-          ...(proven === 0 ? {} : { proven_wall_ms: wallMsOf(proven) }),
-          held_back_by: [...new Set([...absent, ...floors.heldBackBy(name)])].sort(),
-        };
-      },
-    );
+    const tombstones = spaces.filter(({ isHeld }) => isHeld).map((space) => {
+      const { name, tombstoneCount, collectedCount } = space;
+      const { proven } = kept.of(name);
+      const { kind, replicas } = this.#obstacleIn(space, absent);
+      return {
+        keyspace: name,
+        held: tombstoneCount,
+        collected: collectedCount,
+        ...(proven === 0 ? {} : { proven_wall_ms: wallMsOf(proven) }),
+        held_back_by: replicas,
+        ...(tombstoneCount > 0 && { waits_for: kind }),
+      };
+    });
     return { tombstones };
   }
 

@@ -246,7 +246,7 @@ Deno.test("status shows tombstones, and the replicas for which they are kept", (
     viewOf("r1", { ...statusOf("r1", [peer("r2", {})]), tombstones }),
     viewOf("r2", {
       ...statusOf("r2", [peer("r1", {})]),
-      tombstones: [{ keyspace: "main", held: 1, collected: 0, held_back_by: [] }],
+      tombstones: [{ keyspace: "main", held: 1, collected: 0, held_back_by: [], waits_for: "time" }],
     }),
   ];
   const text = pageLines(views, PLAIN).join("\n");
@@ -254,6 +254,26 @@ Deno.test("status shows tombstones, and the replicas for which they are kept", (
 r1  main      3           12         r2 r3
 r2  main      1           0          time`;
   assert(text.includes(table), text);
+});
+
+Deno.test("status says why a member keeps tombstones, also if the replica that has them runs 0.7.0", () => {
+  const waitsFor = (row: object, r2: Partial<Status>): string | undefined => {
+    const tombstones = [{ keyspace: "main", held: 1, collected: 0, held_back_by: [], ...row }];
+    const views = [
+      viewOf("r1", { ...statusOf("r1", [peer("r2", {})]), wall_ms: 100_000, tombstones }),
+      viewOf("r2", { ...statusOf("r2", [peer("r1", {})]), ...r2 }),
+    ];
+    return /^r1 +main +1 +0 +(.*)$/m.exec(pageLines(views, PLAIN).join("\n"))?.[1];
+  };
+  const behind = { held_back_by: ["r2"], waits_for: "writes" };
+  assertEquals(waitsFor(behind, {}), "r2 (is behind with writes)");
+  assertEquals(waitsFor(behind, { disk_full: true }), "r2 (disk is full)");
+  assertEquals(waitsFor(behind, { warnings: [{ name: "memory", text: "" }] }), "r2 (memory is full)");
+  assertEquals(waitsFor(behind, { peers: [peer("r3", { alive: false })] }), "r2 (cannot reach r3)");
+  assertEquals(waitsFor({ waits_for: "move" }, { disk_full: true }), "the move of keys");
+  assertEquals(waitsFor({ proven_wall_ms: 95_000 }, { disk_full: true }), "time");
+  assertEquals(waitsFor({ proven_wall_ms: 1 }, { disk_full: true }), "r2 (disk is full)");
+  assertEquals(waitsFor({ proven_wall_ms: 1 }, {}), "unknown");
 });
 
 const GROUP: GroupStatus = {

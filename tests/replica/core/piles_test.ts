@@ -1,6 +1,8 @@
 /** Tests of the warnings while a member is away: `src/replica/core/piles.ts`. @module */
 import { assertEquals, assertMatch } from "@std/assert";
 import { PILE_COUNT_MIN } from "../../../src/protocol/limits.ts";
+import { stampOf } from "../../../src/versions/stamp.ts";
+import { STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 Deno.test("Status names the absent member while tombstones and dropped hints pile up, until it is back", () => {
@@ -26,4 +28,18 @@ Deno.test("Status names the absent member while tombstones and dropped hints pil
   cluster.start("r2");
   cluster.tick(500);
   assertEquals(names(), []);
+});
+
+Deno.test("A live member that cannot store tombstones gets a warning only when that lasts", () => {
+  const cluster = new StagedCluster({ memberCount: 2, main: { keys: "text" } });
+  const stage = cluster.stage("r1");
+  const awaited = (): unknown => stage.status().warnings?.find(({ name }) => name === "tombstones")?.replicas;
+  cluster.tick(1000);
+  cluster.stage("r2").disk.roomBytes = 0;
+  const version = { stamp: stampOf(STAGE_WALL_MS + 1000), origin: "r1.e1" };
+  for (let key = 0; key < PILE_COUNT_MIN; key++) stage.plant(`key ${key}`, [version]);
+  cluster.tick(20_000);
+  assertEquals(awaited(), undefined);
+  cluster.tick(60_000);
+  assertEquals(awaited(), ["r2"]);
 });

@@ -58,6 +58,7 @@ export class FloorParts {
       store: this.#disk as never,
       clock: this.clock as never,
       positions: { lowest: 100, gapsUntil: 0, reach: (id: string) => this.gaps[id] ?? 100 } as never,
+      leaves: { tombstonesAddedCount: 0 },
       counters: undefined as never,
       warnings: undefined as never,
       config: this.config,

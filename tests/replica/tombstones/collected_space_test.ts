@@ -4,10 +4,10 @@ import { keyspacesOf } from "../../../src/placement/keyspace.ts";
 import { CollectedSpace, layoutNameOf } from "../../../src/replica/tombstones/collected_space.ts";
 import { configOf, type StageOptions } from "../../harness/replica_stage.ts";
 
-/** The keyspace on r1 of four members. It always finds a tombstone. */
+/** The keyspace on r1 of four members. */
 function spaceOf(main = {}): CollectedSpace {
   const keyspace = keyspacesOf(configOf({ main })).get("main")!;
-  const leaves = { tombstonesUntil: () => [{ key: "k" }] } as never;
+  const leaves = undefined as never;
   return new CollectedSpace({ keyspace, leaves, members: ["r1", "r2", "r3", "r4"], selfId: "r1" });
 }
 
@@ -17,15 +17,6 @@ Deno.test("H14: the holders are the peers with any keys, and the sharers those w
     return `${holders} ${sharers}`;
   });
   assertEquals(peers, ["r2 r2", "r2,r3,r4 r2,r4"]);
-});
-
-Deno.test("A removal of tombstones that the disk has refused is tried again", () => {
-  const space = spaceOf();
-  for (const result of [{ kind: "disk_full" }, { kind: "applied", changes: [{ old: new Uint8Array(1) }] }]) {
-    const apply = (_: unknown, done: (result: unknown) => void): void => done(result);
-    space.sweep({ apply } as never, 50, () => {});
-  }
-  assertEquals(space.collectedCount, 1);
 });
 
 Deno.test("H14: other members, another placement and each step of a move give another layout", () => {

@@ -1,0 +1,81 @@
+/**
+ * Sets the pace of a removal that must keep up with the writes of clients: that of expired values, and that of
+ * tombstones.
+ *
+ * A tick starts one small batch, and each stored batch starts the next, until nothing is left. That alone removes one
+ * batch per commit, while clients can put far more keys into a commit. So the number of batches in flight follows
+ * the number of keys that were added while the last batch was in flight. A step still prepares at most two batches,
+ * and a commit grows only in proportion to what clients have written.
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
+import type { StoreChange, StoreWrite } from "../../ports.ts";
+import type { EffectQueue } from "./effect_queue.ts";
+
+/** While there is a backlog, this many keys are removed for each new one. */
+const REMOVED_PER_ADDED = 2;
+
+/** Bounds the memory of the batches in flight. */
+const BATCHES_MAX = 256;
+
+/** Writes that are stored together, and that fit into the smallest segment. */
+export interface SweepBatch {
+  readonly writes: readonly StoreWrite[];
+  readonly onApplied: (changes: readonly StoreChange[]) => void;
+}
+
+/**
+ * By keyspace: the last entry of an index that a batch has taken. An entry stays in its index until its batch is
+ * stored, so the next batch must begin after it.
+ */
+export type Cursors = Map<string, ByteString>;
+
+interface SweeperOptions {
+  readonly queue: EffectQueue;
+  /** The number of keys that were ever added to the index. */
+  readonly addedCount: () => number;
+  /** Returns the next batch, if any, and moves the cursors. `isFirst` is true for the batch that a tick starts. */
+  readonly nextBatch: (cursors: Cursors, isFirst: boolean) => SweepBatch | undefined;
+}
+
+/** Runs one kind of removal. */
+export class Sweeper {
+  readonly #options: SweeperOptions;
+  readonly #cursors: Cursors = new Map();
+  #inFlightCount = 0;
+
+  constructor(options: SweeperOptions) {
+    this.#options = options;
+  }
+
+  /** Begins a sweep, unless one is running. */
+  tick(): void {
+    if (this.#inFlightCount > 0) return;
+    if (this.#cursors.size > 0) this.#cursors.clear();
+    this.#start({ isFirst: true });
+  }
+
+  #start({ isFirst }: { readonly isFirst: boolean }): void {
+    const { queue, addedCount, nextBatch } = this.#options;
+    const batch = queue.isDiskFull ? undefined : nextBatch(this.#cursors, isFirst);
+    if (batch === undefined) return;
+    const addedBefore = addedCount();
+    this.#inFlightCount++;
+    queue.apply(batch.writes, (result) => {
+      this.#inFlightCount--;
+      // The next sweep finds these keys again.
+      if (result.kind !== "applied") return mark("sweeper: no room for a removal");
+      batch.onApplied(result.changes);
+      this.#goOn(Math.floor(REMOVED_PER_ADDED * (addedCount() - addedBefore) / batch.writes.length));
+    });
+  }
+
+  /** Replaces a stored batch, and adds another one if fewer than `extraCount` others are in flight. */
+  #goOn(extraCount: number): void {
+    const { lacksSpace, isOverloaded } = this.#options.queue;
+    const wantedCount = lacksSpace || isOverloaded ? 1 : Math.min(BATCHES_MAX, 1 + extraCount);
+    const startCount = Math.min(2, wantedCount - this.#inFlightCount);
+    for (let i = 0; i < startCount; i++) this.#start({ isFirst: false });
+  }
+}
