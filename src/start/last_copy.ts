@@ -77,7 +77,7 @@ function refusal(
 ): string {
   const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
   const why = keyspaces.every((name) => dropped.includes(name))
-    ? `${names} is dropped, and is not copied from the others`
+    ? `${names} is dropped, and is not copied from the others; to keep its keys, first create it again`
     : needed.length === 0
     ? "no other replica stores these keys"
     : `${peers} did not answer or lack data; start them and wait until they are up. ` +

@@ -184,6 +184,7 @@ export class Directory {
       return this.#absent.length > 0 ? [] : [restoreAll([selfId, ...peers.ids()]), rebuild(selfId)];
     }
     if (isFinal(this.#state)) return [rebuild(selfId)];
+    if (this.#needsRestoreForFork) return [restoreAll([selfId, ...peers.ids()])];
     const text = `ends the warning of ${selfId} about lost keys; it does not bring them back`;
     return this.#hasLostKeys ? [startWith([selfId], "", text)] : [];
   }
@@ -293,6 +294,18 @@ export class Directory {
   get #onlyCopies(): string[] {
     const { allKeyspaces, droppedSingles } = this.#options;
     return onlyCopiesIn(this.#core, allKeyspaces.values(), droppedSingles());
+  }
+
+  /**
+   * The warning about contradicting Raft logs offers `--rebuild`, which is refused if it may give up the last copy of other
+   * keys. A restore keeps those, and leaves the choice only between the logs.
+   */
+  get #needsRestoreForFork(): boolean {
+    const { warnings, config: { dropped = {}, purging = [] } } = this.#core;
+    if (!warnings.list().some(({ kind }) => kind === "log_contradicted")) return false;
+    const resting = Object.keys(dropped).filter((name) => !purging.includes(name));
+    return this.#absent.length === 0 &&
+      onlyCopiesIn(this.#core, this.#options.allKeyspaces.values(), resting).length > 0;
   }
 
   get #absent(): ReplicaId[] {

@@ -3,6 +3,7 @@ import { assertEquals, assertFalse, assertMatch } from "@std/assert";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
+import { restoreAll } from "../../../src/protocol/only_copies.ts";
 import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 
@@ -236,4 +237,26 @@ Deno.test("After a restore and a purge, a keyspace begins by itself, also on rep
   story.purge();
   story.change(table(3));
   story.put("first");
+});
+
+Deno.test("If logs contradict each other, and --rebuild would give up a dropped keyspace, the remedy is a restore", () => {
+  const file = table(3);
+  const story = new Story({ ...file, keyspace: { ...file.keyspace, drafts: { keys: "text" } } });
+  story.ask("r1", { op: "put", keyspace: "drafts", key: "a", value: "kept", level: "ALL" });
+  story.change(file);
+  story.put("old");
+  const putBack = story.cluster.stage("r3").copyDirectory();
+  story.cluster.crash("r2");
+  story.cluster.tick(3000);
+  for (const value of ["new", "newer"]) story.put(value);
+  story.cluster.tick(2000);
+  // Nobody can tell r3 that it is old, so it elects a leader with r2.
+  for (const id of ["r1", "r3"]) story.cluster.crash(id);
+  putBack();
+  story.restart(["r2", "r3"], { isRestored: false });
+  assertMatch(story.ask("r2", { op: "put", keyspace: "locks", key: "a", value: "forked" }), /^written/);
+  story.cluster.start("r1");
+  const r1 = story.cluster.stage("r1");
+  story.until(() => r1.status().warnings?.some(({ kind }) => kind === "log_contradicted") === true);
+  assertEquals(r1.status().remedies, [restoreAll(ALL)]);
 });
