@@ -101,7 +101,8 @@ async function control(
     }
     // A restored replica that meets one which is still running may learn again that it has missed deletes.
     const isRestore = startFlags.includes("--restore") && ids.length > 1;
-    if (isRestore) print(await askSupervisor(file, "stop", ...ids));
+    // An unclean stop must not keep the replicas down. Any other cause fails the restart too.
+    if (isRestore) await askSupervisor(file, "stop", ...ids).then(print, (error) => writeNote(error.message));
     // Otherwise the replicas restart one at a time, so that the rest of the cluster keeps answering.
     const batches = verb === "restart" && !isRestore ? ids.map((id) => [id]) : [ids];
     for (const batch of batches) print(await askSupervisor(file, verb, ...batch, ...startFlags));
