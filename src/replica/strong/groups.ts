@@ -26,6 +26,7 @@ import { History, type HistoryMemory } from "../watch/history.ts";
 import { SendWindow } from "../core/send_window.ts";
 import { Beats } from "./beats.ts";
 import { Group } from "./group.ts";
+import { trimKeyCaches } from "./key_caches.ts";
 import { FollowerDisks } from "./member_space.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
@@ -251,6 +252,7 @@ export class Groups {
     this.#leaderCount = undefined;
     this.#hasSwept = true;
     this.#sleepMs = Infinity;
+    trimKeyCaches(this.#groups, { awake: this.#awake, freeBytes: queue.memory.putBytes });
     // A leader with a full disk hands over all its groups at once.
     const turnCount = queue.lacksSpace ? 1 : Math.ceil(this.#groups.size / SWEPT_MAX);
     const soonMs = this.#soonMs;

@@ -80,6 +80,15 @@ export class StateMachine {
     return this.#values.totals?.record;
   }
 
+  /** The number of cached keys. */
+  get slotCount(): number {
+    return this.#values.slotCount;
+  }
+
+  dropSlots(): void {
+    this.#values.dropSlots();
+  }
+
   get(key: WireKey): HeldValue | undefined {
     const slot = this.#values.find(key);
     return slot && this.#values.get(slot);

@@ -47,7 +47,7 @@ export interface KeySlot {
 }
 
 /** The maximum number of slots. */
-const SLOTS_MAX = 32_768;
+export const SLOTS_MAX = 32_768;
 /** The maximum length of a value that a slot keeps. */
 const KEPT_CHARS_MAX = 1024;
 
@@ -72,7 +72,7 @@ export class StateValues {
   /** The changes that `takeChanges` returned and that are not on disk yet. */
   #storing: ChangedValues = new Map();
   /** The slots of recently used keys. */
-  readonly #slots = new Cache<WireKey, KeySlot>(SLOTS_MAX, () => 1);
+  #slots = newSlots();
   /**
    * The count and hash of the current values. If no totals were found on disk, the field is undefined until
    * the startup check has computed them.
@@ -95,6 +95,15 @@ export class StateValues {
   /** The approximate size of all values. It is not stored, so it is unknown until the startup check has ended. */
   get bytes(): number | undefined {
     return this.#check === undefined ? this.#totals?.bytes : undefined;
+  }
+
+  get slotCount(): number {
+    return this.#slots.bytes;
+  }
+
+  /** Empties the cache. Requires: no caller still has a slot. */
+  dropSlots(): void {
+    this.#slots = newSlots();
   }
 
   /** Whether the startup check has pages left. */
@@ -229,6 +238,10 @@ export class StateValues {
     const key = this.#keyspace.wireKey(keyOfDataKey(storeKey));
     return { hash: hashOfKey(key), bytes: storedBytesOf(key, "") };
   }
+}
+
+function newSlots(): Cache<WireKey, KeySlot> {
+  return new Cache(SLOTS_MAX, () => 1);
 }
 
 /** Keeps a value in memory unless the value is large. */
