@@ -252,6 +252,7 @@ export class Groups {
     this.#leaderCount = undefined;
     this.#hasSwept = true;
     this.#sleepMs = Infinity;
+    this.#options.historyMemory.fitInto(queue.memory.putBytes);
     trimKeyCaches(this.#groups, { awake: this.#awake, freeBytes: queue.memory.putBytes });
     // A leader with a full disk hands over all its groups at once.
     const turnCount = queue.lacksSpace ? 1 : Math.ceil(this.#groups.size / SWEPT_MAX);

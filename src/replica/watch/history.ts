@@ -25,12 +25,24 @@ export class HistoryMemory {
   /** The histories that may have changes. */
   readonly histories = new Set<History>();
   bytesInUse = 0;
-  readonly bytesMax: number;
+  bytesMax: number;
+  readonly #usualBytesMax: number;
 
   constructor(bytesMax: number = WATCH_BYTES_MAX) {
-    this.bytesMax = bytesMax;
+    this.bytesMax = this.#usualBytesMax = bytesMax;
+  }
+
+  /** Takes no more than the memory that is still free for puts, so that histories shrink before a put is refused. */
+  fitInto(freeBytes: number): void {
+    const usual = this.#usualBytesMax;
+    this.bytesMax = Math.min(usual, Math.max(LEAST_PART * usual, freeBytes));
+    const [any] = this.histories;
+    any?.makeRoom();
   }
 }
+
+/** The part of their usual memory that the histories keep even if the replica has none left. */
+const LEAST_PART = 1 / 8;
 
 /** The part of a full memory that is freed at a time, so that few changes need a search for the largest history. */
 const FREED_PART = 1 / 1024;
@@ -95,7 +107,7 @@ export class History {
     if (this.#changes.push(change) === 1) this.#memory.histories.add(this);
     this.#account(bytesOf(change));
     if (this.#count > WATCH_CHANGES_MAX) this.#drop();
-    this.#makeRoom();
+    this.makeRoom();
     this.onChange(change);
   }
 
@@ -113,8 +125,8 @@ export class History {
     this.#memory.bytesInUse += bytes;
   }
 
-  /** Drops the oldest changes of the largest histories while the memory is full. The newest change stays. */
-  #makeRoom(): void {
+  /** Drops the oldest changes of the largest histories while the memory is full. This one keeps its newest. */
+  makeRoom(): void {
     const memory = this.#memory;
     while (memory.bytesInUse > memory.bytesMax) {
       const mayShrink = (history: History): boolean => history.#count > (history === this ? 1 : 0);

@@ -96,3 +96,23 @@ Deno.test("Waiting watches are found by their key or prefix", () => {
   for (const watch of watches) waiting.delete(watch);
   assert(waiting.isEmpty);
 });
+
+Deno.test("Histories shrink without a further change when memory is short, and grow again when it is not", () => {
+  const memory = new HistoryMemory(100_000);
+  const history = new History(memory);
+  const fill = (): void => {
+    for (let i = 0; i < 200; i++) {
+      history.begin(history.revision + 1);
+      history.add("k".repeat(800) as ByteString, undefined);
+    }
+  };
+  const bytesWith = (freeBytes: number): number => {
+    memory.fitInto(freeBytes);
+    return memory.bytesInUse;
+  };
+  fill();
+  assertEquals([bytesWith(100_000), bytesWith(50_000), bytesWith(0)], [100_000, 50_000, 12_000]);
+  memory.fitInto(Infinity);
+  fill();
+  assertEquals(memory.bytesInUse, 100_000);
+});
