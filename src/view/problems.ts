@@ -5,6 +5,7 @@ import { causeOf } from "../base/problem.ts";
 import { obstaclesOf, withWarningFacts } from "../protocol/older_sentences.ts";
 import type { PeerStatus, Status, WarningStatus } from "../protocol/status.ts";
 import { brokenLinks, differingFields } from "./disagreement.ts";
+import { fullMembers } from "./full_members.ts";
 import { splitGroups } from "./groups.ts";
 import { cuts, HEAL_ADVICE, HEALED_ADVICE, type Injected, slows } from "./injected.ts";
 import type { Link } from "./links.ts";
@@ -41,6 +42,7 @@ export function problemsIn(
     })),
     ...cutLinks(statuses, injected),
     ...withWiderView(statuses).flatMap((status) => ownProblems(status, statuses, injected)),
+    ...fullMembers(statuses),
     ...differingFields(statuses),
     ...brokenLinks(statuses, injected),
     ...mixedVersions(statuses),

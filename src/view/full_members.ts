@@ -1,0 +1,38 @@
+/** The members of strong keyspaces that cannot catch up for lack of room, as their leaders report them. @module */
+import { listed } from "../base/counted.ts";
+import type { Status } from "../protocol/status.ts";
+import { groupsOf, leaderOf } from "./groups.ts";
+import { bytesText } from "./machines.ts";
+import type { Problem } from "./problem_text.ts";
+
+/** More keyspaces than this are only counted. */
+const NAMES_MAX = 3;
+
+/** One problem for each member and what it lacks, for all its keyspaces together. */
+export function fullMembers(statuses: readonly Status[]): Problem[] {
+  const all = [...groupsOf(statuses)].flatMap(([keyspace, views]) =>
+    (leaderOf(views)?.group.members ?? []).flatMap(({ id, needs }) =>
+      needs === undefined ? [] : [{ id, keyspace, ...needs }]
+    )
+  );
+  return Array.from(Map.groupBy(all, ({ id, lacks }) => `${id} ${lacks}`).values(), (same): Problem => {
+    const { id, lacks } = same[0]!;
+    const names = same.length > NAMES_MAX
+      ? `${same.length} strong keyspaces`
+      : listed(same.map(({ keyspace }) => keyspace));
+    if (lacks !== "disk") {
+      const text = lacks === "memory"
+        ? `${id} has no memory to catch up in ${names}`
+        : `${id} ignores the values of ${names}, probably for lack of memory`;
+      return { kind: "memory", replicas: [id], text, remedy: "restart it with more memory" };
+    }
+    const bytes = same.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
+    const amount = bytes === 0 ? "space" : `at least ${bytesText(bytes)}`;
+    return {
+      kind: "disk_full",
+      replicas: [id],
+      text: `${id} has no disk space to catch up in ${names}`,
+      remedy: `free ${amount} on its disk, or delete keys of ${names}`,
+    };
+  });
+}
