@@ -153,6 +153,8 @@ export const HEARTBEAT = record({
   "settled?": marker,
   /** The sender is about to close its links, and refuses forwarded writes to eventual keyspaces. */
   "stopping?": marker,
+  /** The sender is short of disk space or memory, so that its peers need not repeat what it has refused. */
+  "full?": marker,
   /**
    * The receiver's position in the sender's feed (`until`), and the end of its last gap there (`after`). The
    * receiver has on disk every write of the feed in (`after`, `until`], or a newer version. Valid only while

@@ -206,6 +206,11 @@ export class EffectQueue {
     return this.isDiskFull || this.disk.isFull;
   }
 
+  /** Whether the values of other replicas may be refused, for lack of disk space or memory. */
+  get isFull(): boolean {
+    return this.lacksSpace || this.memory.refuses("copy");
+  }
+
   /** Tests whether a full disk has space again, with a write as large as the largest rejected write. */
   probe(): void {
     // Subtracts the length of the key. Why: a refused probe must not make the next probe larger.

@@ -43,6 +43,7 @@ interface Peer {
   epoch: string | undefined;
   isRecovering: boolean;
   isStopping?: boolean;
+  isFull?: boolean;
   roundTrip: RoundTrip;
   /** Whether the round trip is being measured again, and does not count until then. */
   isTripInDoubt?: boolean;
@@ -272,6 +273,11 @@ export class Peers {
     return this.#peers.get(id)?.isStopping === true;
   }
 
+  /** Whether a peer has reported that it is short of disk space or memory. Releases before 0.8.0 do not. */
+  isFull(id: ReplicaId): boolean {
+    return this.#peers.get(id)?.isFull === true;
+  }
+
   /** Whether the peer has been silent for two heartbeat intervals although a message was due. */
   isSilent(id: ReplicaId): boolean {
     const silentMs = this.#detector.silentMs(id, this.#queue.now.monotonicMs);
@@ -338,6 +344,7 @@ export class Peers {
     peer.delays = heartbeat.delays;
     peer.isRecovering = heartbeat.recovering;
     peer.isStopping = heartbeat.stopping === true;
+    peer.isFull = heartbeat.full === true;
     peer.reason = reasonIn(heartbeat);
     peer.epoch = heartbeat.epoch;
     if (!peer.epochs.includes(heartbeat.epoch)) this.#remember(peer, heartbeat.epoch);
@@ -616,6 +623,7 @@ export class Peers {
       recovering: this.#isRecovering(),
       ...(this.#hasClusterChanged() ? { settled: true } : {}),
       ...(this.#isStopping ? { stopping: true } : {}),
+      ...(this.#queue.isFull ? { full: true } : {}),
       ...this.#reportFor(peer.member.id),
       ...(collection === undefined ? {} : { collection }),
       ...(lives === undefined ? {} : { lives }),

@@ -18,6 +18,7 @@ import { probeLink } from "../core/link_probe.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import { noteDroppedHints } from "../core/piles.ts";
 import type { NoAnswer } from "../core/questions.ts";
+import { RoomWait } from "../core/room_wait.ts";
 import { Transfer } from "../core/send_window.ts";
 import type { NamedEntry, WrittenMessage } from "../../messages/copies.ts";
 import type { FeedLog, LogRecord } from "./feed_log.ts";
@@ -51,6 +52,7 @@ interface Delivery {
   /** The batches in flight. */
   readonly transfer: Transfer<readonly Missed[]>;
   pauseUntilMs: number;
+  readonly roomWait: RoomWait;
   /** The time until which the backlog waits for a pass; undefined until it begins to wait. */
   comparedByMs: number | undefined;
   /**
@@ -94,6 +96,7 @@ export class CatchUp {
     const delivery = this.#deliveryTo(id);
     delivery.transfer.clear();
     delivery.pauseUntilMs = -Infinity;
+    delivery.roomWait.reset();
     delivery.comparedByMs = undefined;
   }
 
@@ -132,6 +135,7 @@ export class CatchUp {
     const delivery = this.#deliveryTo(id);
     const { questions, config, epoch, queue: { now } } = this.#core;
     const { transfer } = delivery;
+    if (delivery.roomWait.isWaiting(now.monotonicMs)) return;
     if (!transfer.hasRoom || now.monotonicMs < delivery.pauseUntilMs || !this.#hasAllowance(delivery)) {
       return;
     }
@@ -238,7 +242,10 @@ export class CatchUp {
       else this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
     }
     const delivered = sent.filter((_, index) => !refused.some((entry) => entry.index === index));
-    if (delivered.length > 0) mark("catch up: keys delivered");
+    if (delivered.length > 0) {
+      mark("catch up: keys delivered");
+      delivery.roomWait.reset();
+    }
     this.#core.counters.add("hints_delivered", delivered.length);
     for (const [name, record] of delivered) this.#log.remove(id, name, record);
   }
@@ -258,6 +265,7 @@ export class CatchUp {
    */
   #onRefused(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], code: ErrorCode): void {
     if (code === "clock_skew") delivery.hasOldWrites = true;
+    if (lacksRoom(code)) delivery.roomWait.onFailure(this.#core.queue.now.monotonicMs);
     if (lacksRoom(code) || code === "overloaded" || code === "unavailable" || code === "clock_skew") {
       mark("catch up: keys refused for a temporary reason");
       return this.#pause(delivery);
@@ -290,6 +298,7 @@ export class CatchUp {
         allowanceMs: monotonicMs - 1000,
         transfer: new Transfer(),
         pauseUntilMs: -Infinity,
+        roomWait: new RoomWait(() => this.#core.peers.isFull(id)),
         comparedByMs: undefined,
         hasOldWrites: false,
       };

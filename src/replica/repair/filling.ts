@@ -21,6 +21,7 @@ import type { Log } from "../../ports.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { encodeRecord } from "../../versions/record.ts";
 import type { Clock } from "../core/clock.ts";
+import { RoomWait } from "../core/room_wait.ts";
 import type { FilledMessage } from "../../messages/copies.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import { Copied } from "./copied.ts";
@@ -75,6 +76,7 @@ export class Filling {
   #lacksCountedKeys = false;
   #isTooLargeNoted = false;
   #keysFilled = 0;
+  readonly #roomWait = new RoomWait(() => this.#core.queue.isFull);
 
   constructor(options: FillingOptions) {
     this.#options = options;
@@ -182,6 +184,7 @@ export class Filling {
   tick(): void {
     const nowMs = this.#core.queue.now.monotonicMs;
     this.#open = this.#open.filter(({ isDone }) => !isDone);
+    if (this.#roomWait.isWaiting(nowMs)) return;
     for (const source of this.#open) {
       const isWaiting = source.rounds.size > 0 && nowMs - source.askedMs < PAGE_TIMEOUT_MS;
       if (source.isDone || source.awaitsPass || isWaiting) continue;
@@ -234,7 +237,10 @@ export class Filling {
         continue;
       }
       this.#core.queue.applyCopies([{ key: dataKey(keyspace.name, key.value), value }], (result) => {
-        if (result.kind !== "applied") return mark("rebuild: no room for a key");
+        if (result.kind !== "applied") {
+          this.#roomWait.onFailure(this.#core.queue.now.monotonicMs);
+          return mark("rebuild: no room for a key");
+        }
         this.#keysFilled++;
         if (result.changes[0]!.old === undefined) this.copied.add(keyspace, key.value, value);
         advance();

@@ -17,6 +17,7 @@ import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
+import { RoomWait } from "../core/room_wait.ts";
 import type { Positions } from "../feed/positions.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import { RepairAnswers } from "./answers.ts";
@@ -51,6 +52,8 @@ export class Repairs {
   readonly #byName: ReadonlyMap<string, Keyspace>;
   /** The peers with which a move still needs a pass. A running pass counts only for the set that it began with. */
   #owed = new Set<ReplicaId>();
+  /** Slows down the passes that a recovery or a move needs, while a full replica makes them fail. */
+  readonly #roomWaits = new Map<ReplicaId, RoomWait>();
   /** Cache of `#sharedWith`, by peer. */
   readonly #shared = new Map<ReplicaId, readonly Keyspace[]>();
   /** The running pass that this replica has started, either on schedule or for a client. */
@@ -112,6 +115,7 @@ export class Repairs {
       this.#byName.get(name)?.placementHash === placementHash;
     const isOutdated = !this.#passed.every(isCurrent);
     this.#shared.clear();
+    this.#roomWaits.clear();
     this.#owed = new Set();
     this.#volumes.close();
     this.#volumes = this.#newVolumes();
@@ -151,6 +155,7 @@ export class Repairs {
   onDied(peer: ReplicaId): void {
     this.#schedule.onDied(peer);
     if (this.#pass?.peer === peer) this.#pass.end("failed", `${peer} is down`);
+    this.#roomWaits.delete(peer);
   }
 
   /** Whether a pass of this process with a peer has made their copies equal. */
@@ -281,7 +286,7 @@ export class Repairs {
   #peersToCompare(): ReplicaId[] {
     const { peers, selfId, isRecovering } = this.#core;
     return peers.ids().filter((peer) =>
-      this.#schedule.isDue(peer, this.#nowMs) &&
+      this.#schedule.isDue(peer, this.#nowMs) && !this.#roomWaits.get(peer)?.isWaiting(this.#nowMs) &&
       (isRecovering() || this.#isFilledBy(peer) || this.#owed.has(peer) ||
         (selfId < peer || this.#isAwaited(peer)) && peers.isCounted(peer)) &&
       this.#obstacleTo(peer) === undefined && this.#comparedWith(peer).length > 0
@@ -381,6 +386,15 @@ export class Repairs {
       result.end !== "unmended" && this.#owed.has(peer);
     this.#schedule.onEnded(peer, result, this.#nowMs);
     if (isUrgent) this.#schedule.onEnded(peer, { ...result, end: "busy" }, this.#nowMs);
+    if (result.end === "failed" || result.end === "unmended") this.#roomWaitFor(peer).onFailure(this.#nowMs);
+  }
+
+  #roomWaitFor(peer: ReplicaId): RoomWait {
+    const { queue, peers } = this.#core;
+    const isFull = (): boolean =>
+      this.#owed.has(peer) ? queue.isFull || peers.isFull(peer) : queue.isFull && this.#isFilledBy(peer);
+    if (!this.#roomWaits.has(peer)) this.#roomWaits.set(peer, new RoomWait(isFull));
+    return this.#roomWaits.get(peer)!;
   }
 
   /** Whether a peer may continue its pass with this replica. Refuses the message if not. */
