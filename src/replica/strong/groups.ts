@@ -70,9 +70,7 @@ export class Groups {
   /** The recent changes of each keyspace, for watches. */
   readonly #histories = new Map<string, History>();
   readonly #logBudget: LogBudget;
-  readonly #followerDisks = new FollowerDisks(() => this.#leaderCount ??= this.#countLeaders());
-  /** Counted when it is needed, and at most once for each sweep. */
-  #leaderCount: number | undefined;
+  readonly #followerDisks = new FollowerDisks();
   readonly #options: GroupsOptions;
   readonly #core: Core;
 
@@ -199,12 +197,6 @@ export class Groups {
     return [...this.#groups.values()].some(({ leaderId }) => leaderId === this.#core.selfId);
   }
 
-  /** The number of replicas that lead groups of this replica. This replica always counts. */
-  #countLeaders(): number {
-    const { selfId } = this.#core;
-    return new Set([selfId, ...Array.from(this.#groups.values(), ({ leaderId }) => leaderId ?? selfId)]).size;
-  }
-
   /** Reads the stored state at startup. */
   recover(): void {
     // A purge that the directory had missed may have deleted a member since the constructor ran.
@@ -249,7 +241,6 @@ export class Groups {
     }
     this.#sweepMs = Math.min(this.#beatMs, nowMs + this.#options.restMsMax);
     this.#sweepCount++;
-    this.#leaderCount = undefined;
     this.#hasSwept = true;
     this.#sleepMs = Infinity;
     this.#options.historyMemory.fitInto(queue.memory.putBytes);

@@ -53,12 +53,6 @@ export class FollowerDisks {
   readonly rooms = new Map<ReplicaId, number>();
   /** The `addedBytes` of the undecided proposals of all groups. The reports may not count them yet. */
   pendingBytes = 0;
-  /** The number of replicas that lead groups of this replica, and so fill the same disks. */
-  readonly leaderCount: () => number;
-
-  constructor(leaderCount: () => number) {
-    this.leaderCount = leaderCount;
-  }
 }
 
 /** The disk space of one group. */
@@ -93,16 +87,9 @@ export class MemberSpace {
     return true;
   }
 
-  /**
-   * Leaders on different replicas do not know of each other's puts, so each takes only its part of a follower's room.
-   * Otherwise each could fill its disk with a put that the others then cannot store, and no delete would commit.
-   */
   #fitsMajority(raft: Raft<Command>, bytes: number): boolean {
     const { voters } = raft.log.membership;
-    const roomOf = (name: MemberName): number => this.#roomOf(raft, name) ?? Infinity;
-    if (voters.every((name) => roomOf(name) > voters.length * bytes)) return true;
-    const neededBytes = Math.min(voters.length, this.#followers.leaderCount()) * bytes;
-    const isShort = (name: MemberName): boolean => roomOf(name) <= neededBytes;
+    const isShort = (name: MemberName): boolean => (this.#roomOf(raft, name) ?? Infinity) <= bytes;
     if (!voters.some(isShort)) return true;
     const able = voters.filter((name) => name === raft.leader || (!isShort(name) && this.#isAlive(name)));
     return able.length >= majorityOf(voters.length);
