@@ -12,8 +12,8 @@ export interface SourceChange {
   readonly put: string;
 }
 
-/** A checker of histories or of calls, or the simulator's own checks of the replicas. */
-export type Judge = JudgeName | "healthy" | "outage" | "simulator";
+/** A checker of histories, of calls or of rest, or the simulator's own checks of the replicas. */
+export type Judge = JudgeName | "healthy" | "outage" | "rest" | "simulator";
 
 /** One planted bug. */
 export interface Bug {

@@ -180,6 +180,18 @@ export const STRONG_BUGS = {
     test: "tests/replica/strong/beats_test.ts",
     testName: "whose hash differs",
   },
+  /** A follower without room gets the same entries or snapshot again and again. */
+  no_pause_for_full_member: {
+    changes: [{
+      file: "replica/strong/full_members.ts",
+      find: "untilMs: this.#nowMs + pauseMs,",
+      put: "untilMs: this.#nowMs,",
+    }],
+    draw: { lasting: "full_follower" },
+    judge: "rest",
+    test: "tests/sim/rest_test.ts",
+    testName: "beside a follower that has no room",
+  },
   check_one_condition: {
     changes: [{
       file: "replica/strong/state/transaction.ts",

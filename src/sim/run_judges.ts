@@ -239,7 +239,9 @@ export function judgeRun(
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
     // Clients go on asking for a keyspace that was dropped.
-    const excused = ["unknown_keyspace", ...maySkewOnlyCopy(run) ? ["clock_skew"] : []];
+    const excused = ["unknown_keyspace"];
+    if (maySkewOnlyCopy(run)) excused.push("clock_skew");
+    if (phases.cleansUp || phases.quietMs !== undefined) excused.push("disk_full", "memory_full");
     const fairCount = operations.filter(({ code = "" }) => !excused.includes(code)).length;
     if (operations.length < OPERATIONS_MIN || okCount === 0 || okCount * 2 < fairCount) {
       const sentence = `too few requests ended or succeeded: ${okCount} of ${operations.length} succeeded`;

@@ -12,6 +12,7 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import type { Message } from "../messages/envelope.ts";
 import type { Command } from "../messages/command.ts";
+import { cleanUp } from "./clients/cleanup.ts";
 import { Workload } from "./clients/workload.ts";
 import { ConfigurationWatch } from "./configuration_watch.ts";
 import { Disturbances } from "./faults/disturbances.ts";
@@ -24,6 +25,7 @@ import { callJudgesOf, judgeCalls } from "./programs/call_judges.ts";
 import { Programs } from "./programs/programs.ts";
 import { StoredWrites } from "./programs/stored_writes.ts";
 import { timeLimitsOf } from "./programs/time_limits.ts";
+import { recordUntil, RestWatch } from "./rest_watch.ts";
 import {
   counts,
   type Finding,
@@ -116,6 +118,7 @@ export class SimRun {
         onVote: (vote, directory) => this.#configurations.onVote(id, vote, directory) && this.#onChosen(),
         onUsed: (used) => this.#configurations.onUsed(id, used),
         disk: scenario.disk,
+        memoryBytes: scenario.cluster.memoryBytes,
         clock: new SimClock(
           scenario.clocks.find(({ replica }) => replica === id) ?? { skewMs: 0, driftPpm: 0 },
         ),
@@ -403,7 +406,8 @@ export class SimRun {
 
   async #run(): Promise<RunResult> {
     const { scenario, world, replicas, nemesis, workload } = this;
-    const { faultsMs, calmMs, readsMs } = scenario.phases;
+    const { faultsMs, calmMs, readsMs, quietMs, cleansUp, restMs } = scenario.phases;
+    const rest = new RestWatch(this, (idle) => new SimRun(idle));
     for (const replica of replicas) replica.start();
     nemesis.start(scenario.faults);
     const programs = this.#library?.programs;
@@ -413,23 +417,27 @@ export class SimRun {
     if (scenario.clients.counters) programs?.startCounting(faultsMs);
     programs?.startStreams(scenario.streams ?? [], faultsMs);
     await world.runUntil(faultsMs);
+    if (quietMs !== undefined || cleansUp) workload.stop();
+    const findings = quietMs === undefined ? [] : await rest.underFaults(quietMs);
+    if (cleansUp) await cleanUp(this, scenario.steps);
+    const healedMs = world.queue.nowMs;
     nemesis.heal();
     this.network.calm();
     clients.stop();
-    let calmEndMs = faultsMs + calmMs;
+    let calmEndMs = healedMs + calmMs;
     await world.runUntil(calmEndMs);
     // A late configuration change or restart extends the fault-free phase.
     const settledMs = (): number =>
       Math.min(
         Math.max(this.#changedMs, nemesis.operatedMs) + SETTLE_MS,
-        faultsMs + 4 * calmMs + SETTLE_MS,
+        healedMs + 4 * calmMs + SETTLE_MS,
       );
     while (calmEndMs < settledMs()) {
       calmEndMs = settledMs();
       await world.runUntil(calmEndMs);
     }
     this.#expectAllReady(calmMs);
-    const findings = judgeBeforeReads(this);
+    findings.push(...judgeBeforeReads(this));
     const operations = [...workload.operations.values()].flat();
     if (readsMs > 0) {
       // The reads all start at once, and their answers would time out in the queue of a slow link.
@@ -438,13 +446,14 @@ export class SimRun {
       world.isWandering = false;
       this.readAll();
       programs?.callAgain();
-      await world.runUntil(calmEndMs + readsMs);
     }
+    const lastSeconds = await recordUntil(world, calmEndMs + readsMs);
     programs?.finish();
     for (const replica of replicas) replica.verifyLeaves();
     const histories = this.histories();
     const judged = judgeRun(this, histories, operations);
     findings.push(...judged.findings, ...this.#judgeCalls(histories));
+    if (restMs !== undefined) findings.push(...await rest.atEnd(lastSeconds, restMs));
     for (const { sentence } of findings) world.trace(`VIOLATED ${sentence}`);
     return {
       scenario,
@@ -491,7 +500,9 @@ export class SimRun {
   /** The number of checked keyspaces, by checker. The simulator's own checks and those of calls are counted once. */
   #judgedCounts(histories: ReadonlyMap<string, History>): Map<string, number> {
     const ofCalls = this.#library ? callJudgesOf(this.scenario) : [];
-    const counts = new Map(["simulator", ...ofCalls].map((judge) => [judge, 1]));
+    const { quietMs, restMs } = this.scenario.phases;
+    const ofRest = (quietMs ?? restMs) === undefined ? [] : ["rest"];
+    const counts = new Map(["simulator", ...ofCalls, ...ofRest].map((judge) => [judge, 1]));
     for (const judge of [...histories.keys()].flatMap((keyspace) => judgesOf(this, keyspace))) {
       counts.set(judge, (counts.get(judge) ?? 0) + 1);
     }

@@ -27,6 +27,7 @@ Deno.test("Clusters under faults have no violation, and most of their requests s
       okCount * 2 >= operationCount && operationCount >= countMin,
       `seed ${seed}: ${okCount} of ${operationCount}`,
     );
-    assertEquals(simulatedMs, phases.faultsMs + phases.calmMs + phases.readsMs);
+    const plannedMs = phases.faultsMs + (phases.quietMs ?? 0) + phases.calmMs + phases.readsMs;
+    assert(simulatedMs >= plannedMs, `seed ${seed} has ended after ${simulatedMs} of ${plannedMs} ms`);
   }
 });

@@ -123,19 +123,36 @@ const PHASES: Shape<Phases> = {
     okPerMilleMin: PER_MILLE,
     safetyOnly: FLAG,
     healthy: FLAG,
+    quietMs: SOME,
+    cleansUp: FLAG,
+    restMs: DURATION,
   },
   defaults: {
     faultsMs: 35_000,
     calmMs: 15_000,
     readsMs: 10_000,
     okPerMilleMin: 0,
-    ...absent("safetyOnly", "healthy"),
+    ...absent("safetyOnly", "healthy", "quietMs", "cleansUp", "restMs"),
   },
 };
 
 const CLUSTER: Shape<ClusterPlan> = {
-  kinds: { replicas: WHOLE, spares: WHOLE, withoutFile: FLAG, keyspace: TABLE, settings: TABLE },
-  defaults: { replicas: 4, spares: 0, withoutFile: false, keyspace: { main: {} }, settings: {} },
+  kinds: {
+    replicas: WHOLE,
+    spares: WHOLE,
+    withoutFile: FLAG,
+    memoryBytes: SOME,
+    keyspace: TABLE,
+    settings: TABLE,
+  },
+  defaults: {
+    replicas: 4,
+    spares: 0,
+    withoutFile: false,
+    memoryBytes: undefined,
+    keyspace: { main: {} },
+    settings: {},
+  },
 };
 
 const NETWORK: Shape<NetworkProfile> = {
@@ -471,6 +488,9 @@ function problemIn(scenario: Scenario): string | undefined {
     steps.some((each) => CALL_FIELDS.some((name) => each[name]));
   if (needsLibrary && !scenario.clients.library) {
     return "[clients]: the fields for programs need library = true";
+  }
+  if (scenario.clients.library && (scenario.phases.quietMs !== undefined || scenario.phases.cleansUp)) {
+    return "[phases]: quiet_ms and cleans_up do not work with library = true";
   }
   if (scenario.backlogs !== undefined && !(scenario.clients.library && scenario.phases.healthy)) {
     return "[[backlog]] needs library = true in [clients], and healthy = true in [phases]";

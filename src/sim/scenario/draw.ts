@@ -21,6 +21,7 @@ import { withFailFast, withOutage } from "./draw_outage.ts";
 import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram, withCounters, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
+import { drawCrowded, drawLasting, type LastingFault, type Shortage } from "./draw_room.ts";
 import { withSickness } from "./draw_sickness.ts";
 import { withWander } from "./draw_wander.ts";
 import {
@@ -65,6 +66,10 @@ export interface DrawOptions {
   readonly library?: boolean;
   /** Programs make many calls: backlogs in a healthy cluster, or streams in a lasting outage, which may be aimed at `fail_fast`. */
   readonly load?: "backlogs" | "outage" | "fail_fast";
+  /** A fault that outlasts the requests. The other options then have no effect. */
+  readonly lasting?: LastingFault;
+  /** What dozens of strong keyspaces are short of. The other options then have no effect. */
+  readonly shortage?: Shortage;
   /** Whether replicas are far apart, and refilled. By default only if no option but `moves` is given. */
   readonly regions?: boolean;
   /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
@@ -142,6 +147,13 @@ const OUTAGE_PER_MILLE = 80;
 /** Share of the other seeds without any option in which a program with `fail_fast` meets an outage, and freezes. */
 const FAIL_FAST_PER_MILLE = 70;
 
+/** Shares of the other seeds without any option that have a fault which outlasts the requests, and little room. */
+const LASTING_PER_MILLE = 80;
+const CROWDED_PER_MILLE = 40;
+
+/** The time that a cluster may stay busy after the last reads. The saves of scrubs need it to become rare after restarts. */
+const REST_MS = 120_000;
+
 /** Share of the other seeds without any option in which a program, if there are any, is busy during an outage. */
 const BUSY_PER_MILLE = 600;
 
@@ -196,6 +208,15 @@ interface DrawnKeyspace extends StepKeyspace {
 
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
+  const scenario = drawAnyKind(seed, given);
+  return scenario.phases.safetyOnly
+    ? scenario
+    : { ...scenario, phases: { ...scenario.phases, restMs: REST_MS } };
+}
+
+function drawAnyKind(seed: number, given: DrawOptions): Scenario {
+  if (given.lasting) return drawLasting(seed, given.lasting);
+  if (given.shortage) return drawCrowded(seed, given.shortage);
   if (given.load) return drawLoaded(seed, given);
   if (given.lease) return drawLeased(seed, given);
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
@@ -207,6 +228,8 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   if (Random.of(seed, "has fail fast").chance(FAIL_FAST_PER_MILLE)) {
     return drawLoaded(seed, { load: "fail_fast" });
   }
+  if (Random.of(seed, "has lasting fault").chance(LASTING_PER_MILLE)) return drawLasting(seed);
+  if (Random.of(seed, "is crowded").chance(CROWDED_PER_MILLE)) return drawCrowded(seed);
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : scenario;

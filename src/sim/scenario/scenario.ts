@@ -85,6 +85,12 @@ export interface Phases {
    * own writes.
    */
   readonly healthy?: boolean;
+  /** After `faultsMs`, the faults last for this time without requests, in which the cluster must come to rest. */
+  readonly quietMs?: number;
+  /** Whether all keys are deleted before the faults end, after which puts must resume (`clients/cleanup.ts`). */
+  readonly cleansUp?: boolean;
+  /** If set, the cluster must be at rest at the end of the run, or come to rest within this further time. */
+  readonly restMs?: number;
 }
 
 /** The initial cluster: replicas r1, r2, …, and tables as in `cluster.toml`. */
@@ -94,6 +100,8 @@ export interface ClusterPlan {
   readonly spares: number;
   /** Whether the replicas behave as if started with `VIEW`: they change their members even without a majority. */
   readonly withoutFile?: boolean;
+  /** The memory of each replica, in the model of `world/sim_memory.ts`; unlimited if absent. */
+  readonly memoryBytes?: number;
   readonly keyspace: Readonly<Record<string, unknown>>;
   readonly settings: Readonly<Record<string, unknown>>;
 }

@@ -21,6 +21,7 @@ export interface SimDiskOptions {
   /** Called when a sync starts on a file that has unsynced data. */
   onSync?(): void;
   onRead?(bytes: number): void;
+  onWrite?(bytes: number): void;
   /** A delay that is added to each sync: its maximum, and its present value. */
   readonly wander?: { readonly maxMs: number; ms(): number };
 }
@@ -51,6 +52,7 @@ export class SimDisk implements Disk {
   readonly #onUse: () => void;
   readonly #onSync: () => void;
   readonly #onRead: SimDiskOptions["onRead"];
+  readonly #onWrite: SimDiskOptions["onWrite"];
   readonly #wander: SimDiskOptions["wander"];
   /** The directory as the running process sees it. */
   #names = new Map<string, SimInode>();
@@ -79,7 +81,8 @@ export class SimDisk implements Disk {
   failingSyncs = 0;
 
   constructor(
-    { random, after, onUse = (): void => {}, onSync = (): void => {}, onRead, wander }: SimDiskOptions,
+    { random, after, onUse = (): void => {}, onSync = (): void => {}, onRead, onWrite, wander }:
+      SimDiskOptions,
   ) {
     this.#wander = wander;
     this.#random = random;
@@ -87,6 +90,7 @@ export class SimDisk implements Disk {
     this.#onUse = onUse;
     this.#onSync = onSync;
     this.#onRead = onRead;
+    this.#onWrite = onWrite;
   }
 
   /**
@@ -303,6 +307,7 @@ export class SimDisk implements Disk {
     const isShort = room > 1 && this.#random.chance(this.shortWritesPerMille);
     const taken = isShort ? this.#random.between(1, room - 1) : room;
     if (!isPaid) this.writableBytes -= taken;
+    this.#onWrite?.(taken);
     return taken;
   }
 

@@ -17,7 +17,7 @@ export class SimOutbox {
   readonly #selfId: ReplicaId;
   readonly #network: SimNetwork;
   readonly #random: Random;
-  readonly #onSent: (message: Message) => void;
+  readonly #onSent: (message: Message, to: ReplicaId, chars: number) => void;
   readonly #unsent: Unsent[] = [];
 
   constructor(options: {
@@ -25,7 +25,7 @@ export class SimOutbox {
     readonly network: SimNetwork;
     readonly random: Random;
     /** Called for each sent message, once for each receiver. */
-    readonly onSent: (message: Message) => void;
+    readonly onSent: (message: Message, to: ReplicaId, chars: number) => void;
   }) {
     this.#selfId = options.selfId;
     this.#network = options.network;
@@ -44,7 +44,7 @@ export class SimOutbox {
     const needsLink = !isAnswer(message);
     for (const id of to) {
       // Without an open connection, only answers are sent.
-      if (!needsLink || this.#network.isLinked(this.#selfId, id)) this.#onSent(message);
+      if (!needsLink || this.#network.isLinked(this.#selfId, id)) this.#onSent(message, id, encoded.length);
       const waiting = this.#unsent.find((unsent) => unsent.to === id && unsent.needsLink === needsLink);
       if (waiting) waiting.encoded.push(encoded);
       else this.#unsent.push({ to: id, needsLink, encoded: [encoded] });

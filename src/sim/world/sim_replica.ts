@@ -57,6 +57,7 @@ import { SimBackup } from "./sim_backup.ts";
 import type { SimClock } from "./sim_clock.ts";
 import { SimDamage } from "./sim_damage.ts";
 import { SimDisk, SimDiskError } from "./sim_disk.ts";
+import { SimMemory } from "./sim_memory.ts";
 import type { SimEndpoint, SimNetwork } from "./sim_network.ts";
 import { SimOutbox } from "./sim_outbox.ts";
 import { EVERYTHING, type Shown, SimStore } from "./sim_store.ts";
@@ -83,6 +84,8 @@ export interface SimReplicaOptions {
   /** Called with the running configuration before the replica acknowledges a write. */
   readonly onUsed: (config: ClusterConfig) => void;
   readonly disk: DiskProfile;
+  /** The limit of `SimMemory`; none if absent. */
+  readonly memoryBytes?: number | undefined;
   readonly clock: SimClock;
   /** Returns the observer of a strong keyspace's Raft group. */
   readonly witness: (keyspace: string) => RaftWitness<Command>;
@@ -194,7 +197,16 @@ export class SimReplica implements SimEndpoint {
     this.#options = options;
     this.#world = options.world;
     this.#random = options.world.draw(`replica ${options.id}`);
-    this.#outbox = new SimOutbox({ ...options, selfId: options.id, random: this.#random });
+    this.#outbox = new SimOutbox({
+      selfId: options.id,
+      network: options.network,
+      random: this.#random,
+      onSent: (message, to, chars) => {
+        const kind = message.type === "group" ? message.body.kind : message.type;
+        options.world.activity.onSent({ from: options.id, to, kind }, chars);
+        options.onSent(message);
+      },
+    });
     this.#disk = this.#newDisk();
     options.network.join(options.id, this);
   }
@@ -393,6 +405,17 @@ export class SimReplica implements SimEndpoint {
     if (state !== "left out" || !this.#isOldCopy && !this.#wasOutside) return;
     const { life } = this;
     this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onLeftOut(this));
+  }
+
+  /** What looks into a new process: the observers of its Raft groups, and its memory gauge if it has a limit. */
+  #observersOf({ settings }: ClusterConfig): Pick<ReplicaOptions, "witness" | "memory"> {
+    const { memoryBytes } = this.#options;
+    if (memoryBytes === undefined) return { witness: (keyspace) => this.#witnessOf(keyspace) };
+    const memory = new SimMemory({ limitBytes: memoryBytes, storeBytes: settings.storeMemoryBytes });
+    return {
+      witness: (keyspace) => memory.watching(keyspace, this.#witnessOf(keyspace)),
+      memory: () => memory.use(),
+    };
   }
 
   /** The observer of a Raft group. An old copy lacks entries that it has acknowledged, which is no bug. */
@@ -660,7 +683,7 @@ export class SimReplica implements SimEndpoint {
       command: supervisor?.command,
       hostStatus: supervisor && (() => ({ digest: digestOf(config) })),
       ...flags,
-      witness: (keyspace) => this.#witnessOf(keyspace),
+      ...this.#observersOf(config),
     });
     const checked = checkedMachine(machine, (state) => this.#onDirectory(state));
     const runner = new Runner(haltingMachine(this.#reads.metered(checked), halt), store, {
@@ -777,6 +800,7 @@ export class SimReplica implements SimEndpoint {
       onUse,
       onSync: () => this.#options.onSync(this),
       onRead: (bytes) => this.#reads.onRead(bytes),
+      onWrite: (bytes) => this.#world.activity.onWritten(this.id, bytes),
     });
     this.mend(disk);
     return disk;

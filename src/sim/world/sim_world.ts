@@ -2,6 +2,7 @@
 import { crc32 } from "../../base/crc32.ts";
 import { TraceHash } from "../../base/hash.ts";
 import { Random } from "../../base/random.ts";
+import { ActivityMeter } from "./activity_meter.ts";
 import { EventQueue } from "./event_queue.ts";
 import { settle } from "./settle.ts";
 
@@ -24,6 +25,7 @@ const COMPLAINTS_MAX = 100;
 /** The environment of one run. */
 export class SimWorld {
   readonly queue = new EventQueue();
+  readonly activity = new ActivityMeter();
   readonly seed: number;
   readonly complaints: Complaint[] = [];
   /** Whether the wandering delays of disks and links apply. */
