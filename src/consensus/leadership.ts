@@ -62,7 +62,7 @@ const SLOW_MARGIN_MS = 50;
 /** A read renews a lease that has less than this part of a promise left. */
 const RENEWAL_SHARE = 0.25;
 
-/** A member whose entries were sent again this often also gets heartbeats, because it may ignore entries. */
+/** A member that may lack room also gets heartbeats once its entries were sent again this often. It may ignore those. */
 const RESENDS_BEFORE_HEARTBEATS = 3;
 
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
@@ -83,6 +83,7 @@ export interface LeadershipOptions<C> {
   readonly commit: () => number;
   readonly emit: (effect: RaftEffect<C>) => void;
   readonly isDown: (name: MemberName) => boolean;
+  readonly mayLackRoom: (name: MemberName) => boolean;
   readonly lease: LeaseOptions;
 }
 
@@ -200,7 +201,8 @@ export class Leadership<C> {
       if (progress.isOverdue(nowMs, heartbeatMs) && !this.#isSending(progress)) {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
-        if (progress.resendCount >= RESENDS_BEFORE_HEARTBEATS && progress.isReady) silent.push(name);
+        const isUnanswered = progress.resendCount >= RESENDS_BEFORE_HEARTBEATS && progress.isReady;
+        if (isUnanswered && this.#options.mayLackRoom(name)) silent.push(name);
       }
       if (!this.#spares.includes(name) && this.#isLate(name, progress)) this.#choiceMs = nowMs;
       const hasNews = progress.isReady && progress.next <= this.#log.lastIndex;

@@ -448,6 +448,7 @@ export class Raft<C> {
       commit: () => this.#commit,
       emit: (effect) => this.#effects.push(effect),
       isDown: this.#options.isDown ?? (() => false),
+      mayLackRoom: this.#options.mayLackRoom ?? (() => false),
       lease: this.#options.lease,
     });
   }

@@ -32,6 +32,8 @@ export interface RaftOptions<C> {
   readonly batch: BatchLimits<C>;
   /** Whether a failure detector takes a member for dead. A wrong answer only delays that member. */
   readonly isDown?: (name: MemberName) => boolean;
+  /** Whether a member may ignore entries because its disk or memory is full. A wrong answer costs a few heartbeats. */
+  readonly mayLackRoom?: (name: MemberName) => boolean;
   readonly lease: LeaseOptions;
   readonly witness?: RaftWitness<C>;
 }
