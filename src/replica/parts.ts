@@ -167,7 +167,12 @@ export class Parts extends Services {
     isShared: () => this.topology.isShared,
     oldestMissing: (peer) => this.frames.oldestMissing(peer),
   });
-  readonly floors = new Floors({ ...this.#base, positions: this.positions, kept: this.kept });
+  readonly floors = new Floors({
+    ...this.#base,
+    positions: this.positions,
+    kept: this.kept,
+    isFull: (peer): boolean => this.peers.isFull(peer),
+  });
   readonly floorTables: FloorTables = new FloorTables({ ...this.#base, peers: this.peers });
   readonly collecting = new Collecting({ ...this.#base, kept: this.kept, floors: this.floors });
 

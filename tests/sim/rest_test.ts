@@ -45,3 +45,9 @@ Deno.test("Seeds end with the judge of rest, and some have a lasting fault or li
     assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
   }
 });
+
+Deno.test("A cluster comes to rest beside a replica that has no room for eventual keyspaces", async () => {
+  const { findings, judgedCounts } = await simulate(0, { lasting: "full_replica" });
+  assertEquals(findings, []);
+  assertEquals(judgedCounts.get("rest"), 1);
+});

@@ -41,6 +41,7 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
+import { RoomWait, TOMBSTONE_PAUSE_MS_MAX } from "../core/room_wait.ts";
 import { stampsOf } from "./floor_tables.ts";
 import type { KeptFloors } from "./kept_floors.ts";
 import type { Positions } from "./positions.ts";
@@ -98,6 +99,7 @@ interface FloorsOptions {
   readonly epoch: string;
   readonly peerIds: readonly ReplicaId[];
   readonly isAlive: (peer: ReplicaId) => boolean;
+  readonly isFull: (peer: ReplicaId) => boolean;
   readonly isRecovering: () => boolean;
   /** Called after the clock has observed a stamp that its ceiling should cover. */
   readonly onObserved: () => void;
@@ -119,6 +121,11 @@ export class Floors {
   /** Whether a floor may have changed since the last tick. */
   #hasNews = true;
   #restEndMs = -Infinity;
+  /** A full member misses writes, and no floor passes those. Higher positions then only cost syncs. */
+  readonly #roomWait = new RoomWait(() => {
+    const { queue, peerIds, isFull } = this.#options;
+    return queue.isFull || peerIds.some(isFull);
+  });
   readonly #tables: () => Pick<FloorReport, "floors" | "own">;
   /** The lowest common floor of the keyspaces of which this replica stores a part. */
   readonly #lowestCommon: () => Stamp;
@@ -243,7 +250,11 @@ export class Floors {
     if (isDue && !queue.isDiskFull && peerIds.every(isAlive)) {
       this.#raisedMs = nowMs;
       this.#findForeign();
-      if (!this.#hasOutdatedKeys(reports)) this.#raiseLowest();
+      if (this.#hasCaughtUp(reports)) this.#roomWait.reset();
+      if (!this.#hasOutdatedKeys(reports) && !this.#roomWait.isWaiting(nowMs)) {
+        this.#raiseLowest();
+        this.#roomWait.onFailure(nowMs, TOMBSTONE_PAUSE_MS_MAX);
+      }
     }
     this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
@@ -251,6 +262,13 @@ export class Floors {
       const isMoving = space.keyspace.config.also !== undefined;
       if (!isMoving && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }
+  }
+
+  /** Whether some tombstones wait only for higher positions, because their floor has reached the present ones. */
+  #hasCaughtUp(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
+    const { kept, withTombstones } = this.#options;
+    const lowest = Math.min(kept.lowest, ...Array.from(reports.values(), ({ promise }) => promise));
+    return withTombstones().some(({ name }) => kept.of(name).proven >= lowest);
   }
 
   /**
@@ -320,9 +338,13 @@ export class Floors {
 
   /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
   #wants(): boolean {
-    const { spaces, withTombstones, kept, positions: { gapsUntil } } = this.#options;
-    if (withTombstones().some(({ name }) => !this.#hasForeign(name))) return true;
-    return this.#lowestCommon() < gapsUntil &&
+    const { spaces, withTombstones, kept, positions: { gapsUntil }, queue: { now } } = this.#options;
+    // After clocks were set back, stamps may lie far ahead. No floor reaches them before the clocks do.
+    const reachable = stampOf(Math.max(0, Math.floor(now.wallMs)) + 1);
+    const isWaiting = (space: FloorSpace): boolean =>
+      !this.#hasForeign(space.name) && space.hasTombstone(reachable);
+    if (withTombstones().some(isWaiting)) return true;
+    return this.#lowestCommon() < gapsUntil && gapsUntil <= reachable &&
       spaces.some(({ name, isHeld }) =>
         isHeld && kept.of(name).proven < gapsUntil && !this.#hasForeign(name)
       );

@@ -17,7 +17,7 @@ import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
-import { RoomWait } from "../core/room_wait.ts";
+import { RoomWait, TOMBSTONE_PAUSE_MS_MAX } from "../core/room_wait.ts";
 import type { Positions } from "../feed/positions.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import { RepairAnswers } from "./answers.ts";
@@ -52,7 +52,7 @@ export class Repairs {
   readonly #byName: ReadonlyMap<string, Keyspace>;
   /** The peers with which a move still needs a pass. A running pass counts only for the set that it began with. */
   #owed = new Set<ReplicaId>();
-  /** Slows down the passes that a recovery or a move needs, while a full replica makes them fail. */
+  /** Slows down the passes that fail because this replica is full, or in a move its peer. */
   readonly #roomWaits = new Map<ReplicaId, RoomWait>();
   /** Cache of `#sharedWith`, by peer. */
   readonly #shared = new Map<ReplicaId, readonly Keyspace[]>();
@@ -386,13 +386,15 @@ export class Repairs {
       result.end !== "unmended" && this.#owed.has(peer);
     this.#schedule.onEnded(peer, result, this.#nowMs);
     if (isUrgent) this.#schedule.onEnded(peer, { ...result, end: "busy" }, this.#nowMs);
-    if (result.end === "failed" || result.end === "unmended") this.#roomWaitFor(peer).onFailure(this.#nowMs);
+    if (result.end === "agreed") this.#roomWaits.delete(peer);
+    if (result.end !== "failed" && result.end !== "unmended") return;
+    const isBulk = this.#owed.has(peer) || this.#isFilledBy(peer);
+    this.#roomWaitFor(peer).onFailure(this.#nowMs, isBulk ? undefined : TOMBSTONE_PAUSE_MS_MAX);
   }
 
   #roomWaitFor(peer: ReplicaId): RoomWait {
     const { queue, peers } = this.#core;
-    const isFull = (): boolean =>
-      this.#owed.has(peer) ? queue.isFull || peers.isFull(peer) : queue.isFull && this.#isFilledBy(peer);
+    const isFull = (): boolean => queue.isFull || (this.#owed.has(peer) && peers.isFull(peer));
     if (!this.#roomWaits.has(peer)) this.#roomWaits.set(peer, new RoomWait(isFull));
     return this.#roomWaits.get(peer)!;
   }

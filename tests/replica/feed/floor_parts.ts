@@ -71,6 +71,7 @@ export class FloorParts {
       layout: () => layoutNameOf(this.config),
       withTombstones: () => this.#spaces,
       isAlive: () => true,
+      isFull: () => false,
       isRecovering: () => this.isRecovering,
       onObserved: () => {},
     };

@@ -443,3 +443,21 @@ Deno.test("H14: only the latest directory of a present member is current", () =>
     false,
   ]);
 });
+
+Deno.test("A tombstone from clocks that were ahead causes no writes until the clocks reach it", () => {
+  const cluster = settled();
+  const setClocks = (skewMs: number): void => cluster.stages.forEach((stage) => stage.skewMs = skewMs);
+  setClocks(3_600_000);
+  cluster.tick(1000);
+  cluster.stage("r1").delete(2, "ALL");
+  cluster.tick(500);
+  setClocks(0);
+  cluster.tick(LONG_MS);
+  const { batchSizes } = cluster.stage("r1").disk;
+  const writeCount = batchSizes.length;
+  cluster.tick(5000);
+  assertEquals(batchSizes.length, writeCount);
+  setClocks(3_600_000);
+  cluster.tick(LONG_MS);
+  assertEquals(cluster.values(2), NONE);
+});
