@@ -202,7 +202,9 @@ export class Parts extends Services {
     ...this.#all,
     isBehind: () => this.configuration?.isBehind === true,
     isReleased: (keyspace) => this.#isReleased(keyspace),
-    onReleased: () => this.groups.configure(),
+    groupOf: (keyspace) => this.groups.get(keyspace)?.name,
+    hasSuccessor: (keyspace, group) => (this.configuration?.successorsOf(keyspace, group) ?? []).length > 0,
+    onKeptChanged: () => this.groups.configure(),
     newOffers: () => this.repairs.newOffers(),
   });
 

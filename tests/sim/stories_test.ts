@@ -45,3 +45,9 @@ story("The advice helps if two old copies undo a move, and the keyspace is then 
 story("The advice uses the copy of a former replica if the last one is wiped at the end of a move", [
   "write", "begin replication 1", "reach configuration 4", "wipe r1", "start r1",
 ]);
+
+// deno-fmt-ignore
+story("The advice uses an old copy of a keyspace that has moved away if the last replica is then wiped", [
+  "setting tombstone_grace_ms 1000", "write", "snapshot r3", "delete", "wait", "replication 1", "wait", "wait",
+  "put back r3", "start r3", "wipe r1", "start r1",
+]);

@@ -1,4 +1,5 @@
 /** Decides when the `Surplus` of each configuration may be deleted, and carries the evidence from one to the next. @module */
+import type { GroupName } from "../../messages/heartbeat.ts";
 import { purgedIn } from "../../placement/key_kinds.ts";
 import type { Log } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
@@ -15,8 +16,12 @@ interface DisposalOptions {
   readonly isBehind: () => boolean;
   /** Whether the group of a strong keyspace needs the local copy no more. */
   readonly isReleased: (keyspace: string) => boolean;
-  /** Ends the members whose copies are no longer `kept`. */
-  readonly onReleased: () => void;
+  /** The group of the local member, if there is one. */
+  readonly groupOf: (keyspace: string) => GroupName | undefined;
+  /** Whether a replica of the keyspace reports that this group goes on without its former replicas. */
+  readonly hasSuccessor: (keyspace: string, group: GroupName) => boolean;
+  /** Ends and starts members, so that those of `kept` run. */
+  readonly onKeptChanged: () => void;
   readonly newOffers: () => Offers;
 }
 
@@ -26,6 +31,8 @@ export class Disposal {
   /** Whether all surplus is confirmed, or will be when the present move has ended. */
   #isConfirmed = false;
   readonly #missedPurge: Surplus | undefined;
+  /** The members that have ended, and whose copies are still whole, because a recovering directory deletes nothing. */
+  readonly #ended = new Map<string, GroupName | undefined>();
 
   constructor(options: DisposalOptions) {
     const { core, leaves, log } = this.#options = options;
@@ -38,9 +45,9 @@ export class Disposal {
     this.#missedPurge = new Surplus({ core, config, leaves, isLate: true });
   }
 
-  /** The strong keyspaces that have moved away, and whose copies must stay. */
+  /** The strong keyspaces that have moved away, and whose members must run. */
   get kept(): readonly string[] {
-    return this.#surplus.kept;
+    return this.#surplus.kept.filter((keyspace) => !this.#ended.has(keyspace));
   }
 
   /** See `Surplus.remaining`. */
@@ -71,16 +78,31 @@ export class Disposal {
     const { core, leaves, newOffers } = this.#options;
     const offers = this.#isConfirmed ? undefined : newOffers();
     this.#surplus = new Surplus({ core, config: core.config, leaves, offers });
+    this.#ended.clear();
   }
 
   tick(): void {
-    const { core, isBehind, isReleased, onReleased } = this.#options;
+    const { core, isBehind } = this.#options;
     if (isBehind()) return;
+    this.#reviewMembers();
+    if (core.isRecovering()) return;
+    for (const keyspace of this.#ended.keys()) this.#surplus.release(keyspace);
+    this.#ended.clear();
+    this.#surplus.tick();
+  }
+
+  #reviewMembers(): void {
+    const { isReleased, groupOf, hasSuccessor, onKeptChanged } = this.#options;
+    // The new replicas may have lost their copies since, so that this one is the last.
+    for (const [keyspace, group] of this.#ended) {
+      if (group === undefined || hasSuccessor(keyspace, group)) continue;
+      this.#ended.delete(keyspace);
+      onKeptChanged();
+    }
     // A member ends even while the directory lacks keys. It would find no leader, and ask for a restore.
     for (const keyspace of this.kept.filter(isReleased)) {
-      this.#surplus.release(keyspace);
-      onReleased();
+      this.#ended.set(keyspace, groupOf(keyspace));
+      onKeptChanged();
     }
-    if (!core.isRecovering()) this.#surplus.tick();
   }
 }

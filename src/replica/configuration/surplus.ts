@@ -155,7 +155,7 @@ export class Surplus {
     return [...this.#kept, ...this.#undecided.filter(isStored)];
   }
 
-  /** Deletes the copy of a strong keyspace. Requires: the caller ends its member in this step. */
+  /** Deletes the copy of a strong keyspace. Requires: its member has ended. */
   release(keyspace: string): void {
     mark("surplus: a group has gone on without this replica");
     this.#kept.delete(keyspace);
