@@ -122,9 +122,13 @@ export class FullMembers {
     const progress = raft.leading!.progressOf(name);
     if (progress === undefined) return;
     this.#rooms.set(name, room);
-    if (progress.match >= (this.#failures.get(name)?.last.index ?? Infinity)) this.#failures.delete(name);
-    const failures = this.#failures.get(name);
     const { sender } = this.#options;
+    if (progress.match >= (this.#failures.get(name)?.last.index ?? Infinity)) {
+      this.#failures.delete(name);
+      // A member that finds room may still store the last part of a snapshot that this leader has given up.
+      if (!sender.isSendingTo(name)) progress.needsSnapshot = false;
+    }
+    const failures = this.#failures.get(name);
     if (sender.isSendingTo(name)) sender.onReport(name, this.#lackIn(message, 0), this.#nowMs);
     else if (failures?.untilMs !== undefined) this.#resumeIfDue(raft, message, failures);
     else if (progress.resendCount > 0) this.#pauseIfIgnored(raft, message, progress);

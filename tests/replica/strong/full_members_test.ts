@@ -135,6 +135,21 @@ Deno.test("The snapshots of several groups do not restart each other by deleting
   await small.assertCaughtUp(3000);
 });
 
+Deno.test("A follower that completes a snapshot after its leader has given up gets entries again", async () => {
+  const small = await SmallDisk.start();
+  const { cluster, full } = small;
+  cluster.fault({ kind: "full_disk", replicas: [full], bytes: 1e15, growthBytes: 50_000 });
+  // One key is a snapshot of one part, which waits on the follower until there is room.
+  for (let i = 0; i < 20; i++) await small.put(0, 1);
+  await cluster.advance(15_000);
+  const { needs } = (await small.status()).groups![0]!.members.find(({ id }) => id === full)!;
+  assertEquals(needs?.lacks, "disk");
+  cluster.heal();
+  await cluster.advance(2000);
+  await small.put(1, 2);
+  await small.assertCaughtUp(3000);
+});
+
 /** r1 leads, and r3 has missed `count` puts for lack of memory. With `isOld` it answers as 0.7.0 does. */
 function shortOfMemory(count: number, { isOld = false } = {}): { cluster: StagedCluster; sent: Sent } {
   const main = { mode: "strong", keys: "text" };
