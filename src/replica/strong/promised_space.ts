@@ -47,7 +47,7 @@ function recordBytes(key: WireKey, value: string): number {
 /** Entries that were given to the log together. */
 interface Batch {
   readonly first: number;
-  readonly last: number;
+  last: number;
   readonly bytes: number;
 }
 
@@ -81,6 +81,9 @@ export class PromisedSpace {
     if (entries.length === 0) return;
     this.endTurn();
     while ((this.#batches.at(-1)?.first ?? 0) >= first) this.#disk.promise(-this.#batches.pop()!.bytes);
+    // A batch that loses its end must not wait for those entries, because an idle log may never be as long again.
+    const kept = this.#batches.at(-1);
+    if (kept !== undefined) kept.last = Math.min(kept.last, first - 1);
     const last = first + entries.length - 1;
     const bytes = last > this.#storingIndex ? addedBytesOf(entries) : 0;
     if (bytes === 0) return;
