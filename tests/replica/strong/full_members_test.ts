@@ -39,7 +39,7 @@ class SmallDisk {
       replicas: 3,
       keyspace: Object.fromEntries(names.map((name) => [name, { keys: "text", mode: "strong" }])),
       settings: { ...SETTINGS, store_memory_bytes: 600_000 },
-      meter: { onSent: (message) => sent.add(message), onCommitted() {} },
+      meter: { onSent: (message) => sent.add(message), onCommitted: () => {} },
     });
     await cluster.until(() => cluster.leader !== undefined);
     const full = cluster.leader === "r3" ? "r2" : "r3";

@@ -241,7 +241,7 @@ Deno.test("After a restore and a purge, a keyspace begins by itself, also on rep
 
 Deno.test("If logs contradict each other, and --rebuild would give up a dropped keyspace, the remedy is a restore", () => {
   const file = table(3);
-  const story = new Story({ ...file, keyspace: { ...file.keyspace, drafts: { keys: "text" } } });
+  const story = new Story({ ...file, keyspace: { ...file.keyspace as object, drafts: { keys: "text" } } });
   story.ask("r1", { op: "put", keyspace: "drafts", key: "a", value: "kept", level: "ALL" });
   story.change(file);
   story.put("old");
