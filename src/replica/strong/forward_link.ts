@@ -25,6 +25,9 @@ const WINDOW_CHARS_MIN = 256 * 1024;
 /** Beyond that, the link gets as much as it has carried in about this time. */
 const WINDOW_MS = 250;
 
+/** That time is longer by this many round trips. Otherwise a long link would carry only one large value per trip. */
+const WINDOW_TRIPS = 2;
+
 /** The leader must still send a write to its followers, so it gets this multiple of the time that the link took. */
 const REPLICATION_TRIPS = 3;
 
@@ -46,16 +49,19 @@ export class ForwardLink {
   readonly #waitingKeys = new Set<string>();
   #sentChars = 0;
   #arrivedChars = 0;
-  /** The characters that have arrived, fading within about `WINDOW_MS`, and the time of the last ones. */
+  /** The characters that have arrived, fading within the time of the window, and the time of the last ones. */
   #recent = { chars: 0, atMs: -Infinity };
   #probed = { chars: 0, atMs: -Infinity };
   #slowAnswerMs = -Infinity;
+  /** The shortest round trip seen on this connection. Longer ones include the time in its queues. */
+  #tripMs: number;
 
   /** `resume` is called for each waiting request when there may be room. */
   constructor(core: Core, peer: ReplicaId, resume: (pending: Pending) => void) {
     this.#core = core;
     this.#peer = peer;
     this.#resume = resume;
+    this.#tripMs = core.peers.tripMs(peer);
   }
 
   /** The characters sent so far. The answer to a message that is sent now proves that they have arrived. */
@@ -103,6 +109,7 @@ export class ForwardLink {
   /** Handles the answer to a message that was sent at `sentMs`, behind `chars` characters. */
   onAnswer(chars: number, sentMs: number): void {
     if (chars <= this.#arrivedChars) return;
+    this.#tripMs = Math.min(this.#tripMs, this.#core.peers.tripMs(this.#peer));
     const { monotonicMs: nowMs } = this.#core.queue.now;
     this.#recent = { chars: this.#recentChars + chars - this.#arrivedChars, atMs: nowMs };
     this.#arrivedChars = chars;
@@ -140,7 +147,8 @@ export class ForwardLink {
 
   get #recentChars(): number {
     const { chars, atMs } = this.#recent;
-    return chars * Math.max(0, 1 - (this.#core.queue.now.monotonicMs - atMs) / WINDOW_MS);
+    const windowMs = WINDOW_MS + (this.#tripMs < Infinity ? WINDOW_TRIPS * this.#tripMs : 0);
+    return chars * Math.max(0, 1 - (this.#core.queue.now.monotonicMs - atMs) / windowMs);
   }
 
   #probeIfDue(keyspace: string): void {

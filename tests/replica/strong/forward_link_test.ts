@@ -167,6 +167,28 @@ Deno.test("The leader does not send large entries again while a slow link may st
   assertEquals(scene.queued.length, 2, "lost entries are sent again");
 });
 
+Deno.test("On a long but fast link, many large puts are under way at once", () => {
+  const scene = new Scene();
+  const { cluster, follower } = scene;
+  scene.isQueued = ({ from, to }) => from === follower || to === follower;
+  const carryFor = (ms: number): void => {
+    for (let i = 0; i < ms / 125; i++) {
+      const onLink = scene.queued.splice(0);
+      cluster.tick(125);
+      for (const { from, to, message } of onLink) cluster.stage(to).deliver(from, message);
+      cluster.tick();
+    }
+  };
+  // Heartbeats measure the round trip of a new connection.
+  cluster.stage(follower).lose(scene.leader);
+  cluster.stage(follower).linkUp(scene.leader);
+  carryFor(2000);
+  const puts = Array.from({ length: 12 }, (_, i) => scene.put(`k${i}`, LARGE + LARGE));
+  cluster.tick();
+  carryFor(2500);
+  for (const put of puts) assertMatch(scene.outcome(put), /^written/);
+});
+
 Deno.test("On a slow link, large puts succeed, and so does an increment behind them", async () => {
   await using cluster = await SimCluster.start({
     seed: 1,
