@@ -186,7 +186,8 @@ export class FullMembers {
     const count = before?.count ?? 0;
     const pauseMs = Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS[last.kind] * PAUSE_FACTOR ** count);
     this.#failures.set(name, {
-      ...at,
+      keyspaceBytes: at.keyspaceBytes,
+      lastIndex: Math.max(before?.lastIndex ?? 0, at.lastIndex),
       last,
       count: count + 1,
       untilMs: this.#nowMs + pauseMs,
@@ -203,10 +204,11 @@ export class FullMembers {
     const capacityBytes = last.storedBytes + room;
     const hasShrunk = this.#hasShrunk(failures, capacityBytes);
     const hasRoom = this.#hasGrown(failures, capacityBytes) || this.#hasSteadyRoom(failures, message);
-    const isUrgent = last.kind === "entries" && this.#areEntriesUrgent(raft, failures);
+    const isUrgent = this.#isUrgent(raft, failures);
     if (!hasShrunk && !hasRoom && !isUrgent && this.#nowMs < failures.untilMs!) return;
     mark("group: a full member is tried again");
     failures.untilMs = undefined;
+    failures.lastIndex = raft.log.lastIndex;
     failures.capacityBytes = Math.max(failures.capacityBytes, capacityBytes);
     progress.resendCount = 0;
     // The deletes that have shrunk the keyspace come after the entries that do not fit. Only a snapshot skips those.
@@ -245,8 +247,10 @@ export class FullMembers {
   }
 
   /** Whether the log has dropped the ignored entries, or has new ones that cannot be committed without a full member. */
-  #areEntriesUrgent({ log, leader }: Raft<Command>, { last, lastIndex }: Failures): boolean {
-    if (last.index <= log.begin.index) return true;
+  #isUrgent({ log, leader }: Raft<Command>, { last, lastIndex }: Failures): boolean {
+    // A snapshot is costly, so it waits for a report of room, unless the member gives no such reports.
+    if (last.kind === "snapshot" && last.lack !== "unknown") return false;
+    if (last.kind === "entries" && last.index <= log.begin.index) return true;
     const isAble = (name: MemberName): boolean =>
       name === leader || (!this.#failures.has(name) && this.#options.core.peers.isAlive(replicaOf(name)));
     return log.lastIndex > lastIndex && !isMajority(log.membership, isAble);

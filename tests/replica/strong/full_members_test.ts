@@ -197,6 +197,21 @@ for (const [what, count] of [["entries", 1], ["snapshots", 40]] as const) {
   }
 }
 
+Deno.test("A follower of 0.7.0 gets a snapshot before the end of its pause if a write needs it, but only one", () => {
+  const { cluster, sent } = shortOfMemory(40, { isOld: true });
+  cluster.tick(70_000);
+  cluster.crash("r2");
+  sent.clear();
+  cluster.stage("r1").put("first", "1", "LINEARIZABLE");
+  cluster.tick(40_000);
+  assertEquals(sent.snapshots.size, 1);
+  // It cannot report that it has memory again.
+  cluster.stage("r3").memory = undefined;
+  const put = cluster.stage("r1").put("second", "2", "LINEARIZABLE");
+  cluster.tick(2000);
+  assertMatch(cluster.stage("r1").outcome(put), /^written/);
+});
+
 Deno.test("The pause between snapshots grows to ten minutes and no further", () => {
   const { cluster } = shortOfMemory(40);
   let longestMs = 0;
