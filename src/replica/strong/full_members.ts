@@ -24,7 +24,7 @@ import { MEMORY_REPORTS_VERSION } from "../../protocol/limits.ts";
 import type { MemberNeed } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import { replicaOf } from "./members.ts";
-import { commandChars } from "./state/log_record.ts";
+import { addedBytes, COPIES_ON_DISK } from "./promised_space.ts";
 import type { Lack, SnapshotSender, StalledSnapshot } from "./state/snapshots.ts";
 
 /** The first pause. Each further failure multiplies it by `PAUSE_FACTOR`. */
@@ -40,9 +40,6 @@ const CHANGE_SHARE = 1 / 8;
 
 /** Entries count as ignored when they have been sent again this often. A member that gives no reason gets more time. */
 const RESENDS_MIN = { disk: 3, memory: 3, unknown: 20 } as const;
-
-/** A member stores a value in its log, and again in its state. */
-const COPIES_ON_DISK = 2;
 
 /** Something that a member had no room for. */
 interface Attempt {
@@ -167,11 +164,11 @@ export class FullMembers {
   #pauseIfIgnored({ log }: Raft<Command>, message: GroupMessage, progress: Progress): void {
     const first = progress.oldestInFlight;
     if (first === undefined || first <= log.begin.index) return;
-    let chars = 0;
-    for (let index = first; index < progress.next; index++) chars += commandChars(log.entryAt(index).command);
-    const entriesBytes = COPIES_ON_DISK * chars;
+    let bytes = 0;
+    for (let index = first; index < progress.next; index++) bytes += addedBytes(log.entryAt(index).command);
+    const entriesBytes = COPIES_ON_DISK * bytes;
     const lack = this.#lackIn(message, entriesBytes);
-    if (chars === 0 || lack === undefined || progress.resendCount < RESENDS_MIN[lack]) return;
+    if (bytes === 0 || lack === undefined || progress.resendCount < RESENDS_MIN[lack]) return;
     mark("group: entries for a full member paused");
     this.#pause(
       message.from,
