@@ -1,10 +1,10 @@
 /** What a client can do after a strong write has timed out, while that write is still on its way. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { QuartetError } from "../../../src/client/library/exports.ts";
-import { manualPage } from "../../../src/manual/manual.ts";
-import { unknownOutcomeAdvice } from "../../../src/protocol/failure.ts";
-import type { Request } from "../../../src/protocol/request.ts";
-import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { QuartetError } from "../../src/client/library/exports.ts";
+import { manualPage } from "../../src/manual/manual.ts";
+import { unknownOutcomeAdvice } from "../../src/protocol/failure.ts";
+import type { Request } from "../../src/protocol/request.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
 
 const REPLICAS = ["r1", "r2", "r3"];
 const INCREMENT = { op: "increment", keyspace: "ledger", key: "sold", by: 1 } as const;

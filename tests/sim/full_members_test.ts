@@ -1,11 +1,11 @@
 /** Tests of what a leader sends to a member that has no room, and of how that member catches up. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Message } from "../../../src/messages/envelope.ts";
-import type { Status } from "../../../src/protocol/status.ts";
-import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { problemText } from "../../../src/view/problem_text.ts";
-import { problemsIn } from "../../../src/view/problems.ts";
-import { StagedCluster } from "../../harness/staged_cluster.ts";
+import type { Message } from "../../src/messages/envelope.ts";
+import type { Status } from "../../src/protocol/status.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { problemText } from "../../src/view/problem_text.ts";
+import { problemsIn } from "../../src/view/problems.ts";
+import { StagedCluster } from "../harness/staged_cluster.ts";
 
 const VALUE = "x".repeat(10_000);
 const SETTINGS = { segment_bytes: 65_536, value_bytes_max: 16_384 };
