@@ -305,17 +305,22 @@ export class Floors {
    * Stores the lowest position, but no stamp within the grace period before the time on the slowest clock.
    */
   #raiseLowest(): void {
-    const { queue: { now }, config, clock, positions, kept, onObserved } = this.#options;
-    let wallMs = now.wallMs;
-    for (const { heartbeat, heardMs } of this.#heard.values()) {
-      wallMs = Math.min(wallMs, heartbeat.wall_ms + now.monotonicMs - heardMs);
-    }
-    const most = Math.max(0, stampOf(Math.floor(wallMs - config.settings.tombstoneGraceMs)));
+    const { config, clock, positions, kept, onObserved } = this.#options;
+    const most = Math.max(0, stampOf(Math.floor(this.#slowestWallMs - config.settings.tombstoneGraceMs)));
     // The clock advances even without writes. Why: the positions in an idle feed must pass the tombstones
     // too.
     clock.observe(most);
     onObserved();
     kept.raiseLowest(Math.min(most, positions.lowest), () => this.#hasNews = true);
+  }
+
+  get #slowestWallMs(): number {
+    const { now } = this.#options.queue;
+    let wallMs = now.wallMs;
+    for (const { heartbeat, heardMs } of this.#heard.values()) {
+      wallMs = Math.min(wallMs, heartbeat.wall_ms + now.monotonicMs - heardMs);
+    }
+    return wallMs;
   }
 
   #raiseFloors(space: FloorSpace, reports: ReadonlyMap<ReplicaId, FloorReport>): void {
@@ -338,9 +343,9 @@ export class Floors {
 
   /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
   #wants(): boolean {
-    const { spaces, withTombstones, kept, positions: { gapsUntil }, queue: { now } } = this.#options;
-    // After clocks were set back, stamps may lie far ahead. No floor reaches them before the clocks do.
-    const reachable = stampOf(Math.max(0, Math.floor(now.wallMs)) + 1);
+    const { spaces, withTombstones, kept, positions: { gapsUntil } } = this.#options;
+    // After a clock was set back, stamps may lie far ahead of it. No floor reaches them before the slowest clock does.
+    const reachable = stampOf(Math.max(0, Math.floor(this.#slowestWallMs)) + 1);
     const isWaiting = (space: FloorSpace): boolean =>
       !this.#hasForeign(space.name) && space.hasTombstone(reachable);
     if (withTombstones().some(isWaiting)) return true;

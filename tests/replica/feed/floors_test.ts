@@ -461,3 +461,17 @@ Deno.test("A tombstone from clocks that were ahead causes no writes until the cl
   cluster.tick(LONG_MS);
   assertEquals(cluster.values(2), NONE);
 });
+
+Deno.test("A tombstone causes no writes while the clock of another member is far behind", () => {
+  const cluster = new StagedCluster({ memberCount: 3 });
+  cluster.stage("r3").skewMs = -3_600_000;
+  cluster.tick(1000);
+  remove(cluster, 2);
+  const { batchSizes } = cluster.stage("r1").disk;
+  const writeCount = batchSizes.length;
+  cluster.tick(5000);
+  assertEquals(batchSizes.length, writeCount);
+  cluster.stage("r3").skewMs = 0;
+  cluster.tick(LONG_MS);
+  assertEquals(cluster.values(2), NONE);
+});
