@@ -21,6 +21,9 @@ const POLL_MS = 1000;
 const SLOW_VOTE_MS = 4000;
 const PAUSE_MS_MAX = 100;
 
+/** The pause of a vote's recovery while others have a newer configuration, which this replica does not take. */
+const OUTDATED_MS = 10_000;
+
 interface Proposed {
   readonly base: Known;
   readonly value: Agreed;
@@ -48,6 +51,8 @@ export class Proposals {
   /** The greatest round of a ballot for the next change that this replica has heard of. */
   #round = 0;
   #pauseUntilMs = 0;
+  /** The configuration for which no vote is restored until this time. */
+  #outdated: { readonly base: Known; readonly untilMs: number } | undefined;
   /** What this replica has accepted for the next change, and when it first saw that. */
   #accepted: { readonly proposal?: Proposal<Agreed> | undefined; sinceMs: number } = { sinceMs: 0 };
 
@@ -76,7 +81,13 @@ export class Proposals {
 
   onVoted(from: ReplicaId, { round, answer }: VotedMessage): void {
     const open = this.#open;
-    if (open?.round !== round || answer.chosen.number !== open.base.number) return;
+    if (open?.round !== round) return;
+    if (answer.chosen.number > open.base.number && this.#proposed.length === 0) {
+      // A new replica keeps its own file until it is added, and no voter answers for that configuration any more.
+      this.#outdated = { base: open.base, untilMs: this.#nowMs + OUTDATED_MS };
+      this.#open = undefined;
+    }
+    if (answer.chosen.number !== open.base.number) return;
     if (!open.poll.voters.includes(from) || open.answers.get(from)?.isGranted) return;
     open.answers.set(from, answer);
     if (isDecided(open.poll, open.answers)) open.resume();
@@ -161,6 +172,7 @@ export class Proposals {
   #recover(): boolean {
     const { selfId, peers } = this.#core;
     const { vote } = this.#voter.latest;
+    if (this.#outdated?.base === this.#voter.chosen && this.#nowMs < this.#outdated.untilMs) return false;
     const voters = votersOf(vote.chosen.value);
     const others = voters.filter((id) => id !== selfId);
     const mayTry = this.#proposed.length === 0 || this.#nowMs < this.#proposed[0]!.endMs - POLL_MS;
