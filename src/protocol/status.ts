@@ -135,7 +135,7 @@ const TOMBSTONES = record({
 export const ROLES = ["outside", "follower", "pre_candidate", "candidate", "leader"] as const;
 
 export type MemberNeed = TypeOf<typeof MEMBER_NEED>;
-const MEMBER_NEED = record({
+export const MEMBER_NEED = record({
   lacks: word("`disk`, `memory`, or `unknown` for an older release, which does not report a lack of memory"),
   "bytes?": count("an estimate of the disk space that is missing"),
   retry_in_ms: count("the time until the leader tries again, unless it sees more room before"),
