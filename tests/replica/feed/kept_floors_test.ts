@@ -151,6 +151,8 @@ Deno.test("H14: the lowest position is older than the slowest clock of all membe
   cluster.tick(1000);
   cluster.stage("r1").delete(7, "ALL");
   cluster.tick(5000);
+  assertEquals(toldBy(cluster.stage("r1"))!.promise, 0, "the slowest clock has not reached the tombstone");
+  cluster.tick(38_000);
   const { promise } = toldBy(cluster.stage("r1"))!;
   const behindMs = STAGE_WALL_MS + cluster.stage("r1").nowMs - wallMsOf(promise);
   assert(promise > 0 && behindMs >= 45_000 && behindMs < 48_000, `${behindMs} ms behind`);
