@@ -242,7 +242,7 @@ export class Group {
     if (replicaOf(name) !== from) return mark("group: a message with a wrong sender ignored");
     this.#recovery.onMessage(message);
     if (member.state === "chosen") return mark("group: a message before a forced recovery ignored");
-    if (body.kind === "restored") return this.#restore.onCopy(from, { ...body, generation }, group);
+    if (body.kind === "restored") return this.#restore.onCopy(from, { ...body, generation, group });
     const life = member.raft && member.identity.newLife(message);
     if (life !== undefined) return this.#onSuperseded(message, life);
     if (member.raft === undefined) this.#joining.joinIfRenamed(message);
@@ -254,7 +254,7 @@ export class Group {
     }
     if (body.kind === "found") return this.#joining.onFound(name);
     if (body.kind === "free") {
-      this.#restore.onCopy(from, NO_COPY, group);
+      this.#restore.onCopy(from, { ...NO_COPY, group });
       return this.#joining.onFree(name, body);
     }
     if (member.raft === undefined) {

@@ -31,7 +31,7 @@ import { StateMachine } from "./state/state_machine.ts";
 import { AppliedState } from "./state/applied_state.ts";
 import { KeptLog, type LogNeed } from "./state/kept_log.ts";
 import { bringsValues, isTooLarge } from "./state/log_record.ts";
-import { LogStamps } from "./state/log_stamps.ts";
+import { lastStamp, LogStamps } from "./state/log_stamps.ts";
 import { GroupStore, type MemberRecord } from "./state/raft_store.ts";
 import { SnapshotReceiver } from "./state/snapshot_receiver.ts";
 import { SnapshotSender } from "./state/snapshots.ts";
@@ -169,8 +169,15 @@ export class Member {
   get rank(): Ranked {
     if (this.applied.isIncomplete) return NO_COPY;
     const { generation, copy } = this.identity;
-    const { lastTerm: term, lastIndex: index } = this.#raft!.log;
-    return { generation, term, index, ...(copy === "damaged" && { damaged: true }) };
+    const { log } = this.#raft!;
+    const stamp = lastStamp(log, this.applied);
+    return {
+      generation,
+      term: log.lastTerm,
+      index: log.lastIndex,
+      stamp,
+      ...(copy === "damaged" && { damaged: true }),
+    };
   }
 
   invariants(): void {

@@ -10,7 +10,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { acceptLoss, rebuild, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { Command } from "../../messages/command.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
-import { exceedsBases, isOnlyLonger, type Ranked, RestoredCopies } from "./restored_copies.ts";
+import { exceedsBases, isOnlyLonger, type Ranked, type Reported, RestoredCopies } from "./restored_copies.ts";
 import type { Member } from "./member.ts";
 import type { Problem } from "./states.ts";
 
@@ -18,8 +18,6 @@ export class Restore {
   readonly #member: Member;
   readonly #options: GroupOptions;
   #reported: RestoredCopies | undefined;
-  /** The replicas whose copies belong to another group, as after a keyspace has begun again, empty. */
-  readonly #strangers = new Set<ReplicaId>();
 
   constructor(member: Member, options: GroupOptions) {
     this.#member = member;
@@ -32,29 +30,23 @@ export class Restore {
     this.#reported = new RestoredCopies(() => this.#awaitedCopies, earliestMs);
   }
 
-  /** `group` is the id of the group that the copy belongs to. */
-  onCopy(from: ReplicaId, copy: Ranked, group: string): void {
-    if (this.#member.state !== "comparing") return;
-    this.#reported!.onCopy(from, copy);
-    const [ownGroup] = this.#member.identity.name;
-    // A log that ends in term 0 has never had a leader, and so has no write.
-    if (group !== ownGroup && copy.term > 0) this.#strangers.add(from);
-    else this.#strangers.delete(from);
+  onCopy(from: ReplicaId, copy: Reported): void {
+    if (this.#member.state === "comparing") this.#reported!.onCopy(from, copy);
   }
 
   /** Reports the local copy, and returns whether the group is to go on from it. Requires: the state is `comparing`. */
   compare({ log }: Raft<Command>): boolean {
     const { selfId } = this.#options.core;
-    const { rank, nowMs } = this.#member;
+    const { rank, nowMs, identity: { name: [group] } } = this.#member;
     const reported = this.#reported!;
-    reported.onCopy(selfId, rank);
+    reported.onCopy(selfId, { ...rank, group });
     if (reported.takeReport(nowMs)) this.#report(rank);
     // Members that were added after this copy was made need time to dial it.
     if (nowMs < reported.earliestMs) return false;
     // A later configuration may name more replicas to wait for.
     if (!this.#options.directory.isInformed) return false;
     // Only one copy goes on, and only if nothing is lost by that.
-    if (reported.best !== selfId || this.#objection(log) !== undefined) return false;
+    if (reported.best !== selfId || reported.objection(log) !== undefined) return false;
     mark("group: the most recent of the restored copies continues");
     return true;
   }
@@ -101,17 +93,10 @@ export class Restore {
     return best === selfId ? this.#contradiction(raft) : undefined;
   }
 
-  /** The terms and indexes of two groups say nothing about each other, so only an operator can choose between them. */
-  #objection(log: Raft<Command>["log"]): string | undefined {
-    const strangers = this.#awaitedCopies.filter((id) => this.#strangers.has(id));
-    if (strangers.length === 0) return this.#reported!.objection(log);
-    return `belongs to another group than that of ${strangers.sort().join(" ")}`;
-  }
-
   #contradiction({ log }: Raft<Command>): Problem | undefined {
     const { name } = this.#member.keyspace;
     const { selfId } = this.#options.core;
-    const objection = this.#objection(log);
+    const objection = this.#reported!.objection(log);
     const reason =
       `the restored copies of ${name} contradict each other: that of ${selfId} is the most recent, but ${objection}. ` +
       `Start the replica whose copy you want to keep once with --accept-loss ${name}`;

@@ -20,12 +20,15 @@ const REPORT_MS = 200;
 export type Ranked = Omit<RestoredCopy, "kind"> & { readonly generation: number };
 
 /** The copy of a replica that belongs to no group, or has only a part of a snapshot. */
-export const NO_COPY: Ranked = { generation: 0, term: 0, index: 0 };
+export const NO_COPY: Ranked = { generation: 0, term: 0, index: 0, stamp: 0 };
+
+/** A copy, and the id of the group that it belongs to. */
+export type Reported = Ranked & { readonly group: string };
 
 /** The copies that one restored member has heard of. */
 export class RestoredCopies {
   readonly #replicas: () => readonly ReplicaId[];
-  readonly #copies = new Map<ReplicaId, Ranked>();
+  readonly #copies = new Map<ReplicaId, Reported>();
   #reportedMs = -Infinity;
   /** No copy continues before this time, by which members that it does not know have dialled this replica. */
   readonly earliestMs: number;
@@ -35,7 +38,7 @@ export class RestoredCopies {
     this.#replicas = replicas;
   }
 
-  onCopy(id: ReplicaId, copy: Ranked): void {
+  onCopy(id: ReplicaId, copy: Reported): void {
     this.#copies.set(id, copy);
   }
 
@@ -55,9 +58,8 @@ export class RestoredCopies {
   get best(): ReplicaId | undefined {
     if (this.missing.length > 0) return undefined;
     const intact = [...this.#copies].filter(([, { damaged, index }]) => !damaged && index > 0);
-    return (intact.length > 0 ? intact : [...this.#copies]).reduce((one, other) =>
-      isAfter(other, one) ? other : one
-    )[0];
+    const candidates = ofLastWrittenGroup(intact.length > 0 ? intact : [...this.#copies]);
+    return candidates.reduce((one, other) => isAfter(other, one) ? other : one)[0];
   }
 
   /**
@@ -66,6 +68,12 @@ export class RestoredCopies {
    */
   objection(log: RaftLog<unknown>): string | undefined {
     const best = this.#copies.get(this.best!)!;
+    // A log that ends in term 0 has never had a leader, and so has no write.
+    const strangers = this.#replicas().filter((id) => {
+      const { group, term } = this.#copies.get(id)!;
+      return group !== best.group && term > 0;
+    });
+    if (strangers.length > 0) return `belongs to another group than that of ${strangers.sort().join(" ")}`;
     if (best.damaged) return "is damaged";
     const isContained = ({ generation, term, index }: Ranked): boolean =>
       generation !== best.generation
@@ -100,6 +108,20 @@ export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: 
   return base !== undefined && copy.term < base.term && copy.commit <= base.index;
 }
 
-function isAfter([id, a]: readonly [ReplicaId, Ranked], [otherId, b]: readonly [ReplicaId, Ranked]): boolean {
+type Report = readonly [ReplicaId, Reported];
+
+/**
+ * A keyspace that began again, empty, has a new group. The terms and indexes of two groups say nothing about each
+ * other, so the time of their last writes decides. All members must choose alike, also those that report no stamp.
+ */
+function ofLastWrittenGroup(reports: readonly Report[]): readonly Report[] {
+  const copies = reports.map(([, copy]) => copy);
+  if (copies.some(({ stamp }) => stamp === undefined)) return reports;
+  const latest = Math.max(...copies.map(({ stamp }) => stamp!));
+  const groups = copies.filter(({ stamp }) => stamp === latest).map(({ group }) => group);
+  return reports.filter(([, { group }]) => groups.includes(group));
+}
+
+function isAfter([id, a]: Report, [otherId, b]: Report): boolean {
   return (a.generation - b.generation || a.term - b.term || a.index - b.index || (id < otherId ? 1 : -1)) > 0;
 }

@@ -223,7 +223,10 @@ Deno.test("A restore does not choose between a keyspace that began again and a c
   story.restart(["r3"], { isRestored: false });
   story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^no_leader/);
-  assertMatch(story.cluster.stage("r3").status().reason!, /contradict each other.*another group than .* r1/);
+  const advice = ALL.flatMap((id) => story.cluster.stage(id).status().remedies ?? [])
+    .filter(({ loses }) => loses !== undefined);
+  assertEquals(advice.map(({ on }) => on), [["r1"]], "the advice keeps the copy that was written last");
+  assertMatch(story.cluster.stage("r1").status().reason!, /contradict each other.*another group than .* r3/);
   story.cluster.restart("r1", { acceptLoss: ["locks"] });
   story.cluster.tick(10_000);
   assertMatch(story.get(), /^value new/);

@@ -11,7 +11,7 @@ function choose(
 ): string {
   const restoring = new RestoredCopies(() => Object.keys(copies), 0);
   for (const [id, terms] of Object.entries(copies)) {
-    const end = { generation: 0, term: terms.at(-1) ?? 0, index: terms.length };
+    const end = { group: "g", generation: 0, term: terms.at(-1) ?? 0, index: terms.length };
     restoring.onCopy(id, damaged.includes(id) ? { ...end, damaged: true } : end);
   }
   const best = restoring.best!;

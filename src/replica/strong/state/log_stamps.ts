@@ -40,7 +40,8 @@ export function trustedWallMs(
   return peers.leadMs() <= config.settings.clockSkewMaxMs ? queue.now.wallMs : undefined;
 }
 
-function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "index" | "stamp">): Stamp {
+/** The stamp of the last write in a log. */
+export function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "index" | "stamp">): Stamp {
   for (let index = log.lastIndex; index > applied.index; index--) {
     const { command } = log.entryAt(index);
     if (command !== undefined && "stamp" in command) return command.stamp;
