@@ -93,15 +93,27 @@ function generalRemedies(asked: readonly string[], statuses: readonly Status[]):
     );
   if (foreign.length > 0) return [stopForeign([...new Set(foreign)])];
   if (strays.length > 0) return [...unasked, ...withFile(strays), ...strays.map(rebuild)];
+  const open = withoutComparedGroups(statuses, own);
   const all = [
     ...unasked,
     ...own.filter(({ if_lost }) => if_lost === undefined),
     ...forksAmong(statuses).map(({ id }) => rebuild(id)),
-    ...[...splitGroups(statuses).values()].flatMap((sides) => sides.slice(1).flat().map(rebuild)),
-    ...lostMajorities(statuses),
+    ...[...splitGroups(open).values()].flatMap((sides) => sides.slice(1).flat().map(rebuild)),
+    ...lostMajorities(open),
   ];
   const distinct = [...new Map(all.map((remedy) => [`${remedy.command} ${remedy.on}`, remedy])).values()];
   return [...distinct.filter(({ loses }) => !loses), ...distinct.filter(({ loses }) => loses)];
+}
+
+/** Leaves out the groups whose members have compared their copies, and name one. They know more than a status shows. */
+function withoutComparedGroups(statuses: readonly Status[], own: readonly Remedy[]): Status[] {
+  const isCompared = (keyspace: string): boolean =>
+    statuses.some(({ id }) => own.some(({ text }) => text === acceptLoss(id, keyspace).text));
+  const compared = new Set([...groupsOf(statuses).keys()].filter(isCompared));
+  return statuses.map((status) => ({
+    ...status,
+    groups: status.groups?.filter(({ keyspace }) => !compared.has(keyspace)),
+  }));
 }
 
 /** What the replicas advise. A restore of all comes before the rebuilds that it spares, and includes that of a few. */

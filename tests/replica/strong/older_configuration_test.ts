@@ -5,6 +5,7 @@ import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
 import { restoreAll } from "../../../src/protocol/only_copies.ts";
 import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
+import { remediesOf } from "../../../src/view/remedies.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 
 const ALL = ["r1", "r2", "r3"];
@@ -223,9 +224,12 @@ Deno.test("A restore does not choose between a keyspace that began again and a c
   story.restart(["r3"], { isRestored: false });
   story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^no_leader/);
-  const advice = ALL.flatMap((id) => story.cluster.stage(id).status().remedies ?? [])
-    .filter(({ loses }) => loses !== undefined);
-  assertEquals(advice.map(({ on }) => on), [["r1"]], "the advice keeps the copy that was written last");
+  const advice = remediesOf(ALL, ALL.map((id) => story.cluster.stage(id).status()));
+  assertEquals(
+    advice.filter(({ loses }) => loses !== undefined).map(({ text }) => text),
+    ["locks goes on from the copy of r1"],
+    "the advice keeps the copy that was written last, and no other",
+  );
   assertMatch(story.cluster.stage("r1").status().reason!, /contradict each other.*another group than .* r3/);
   story.cluster.restart("r1", { acceptLoss: ["locks"] });
   story.cluster.tick(10_000);
