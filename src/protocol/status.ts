@@ -152,6 +152,7 @@ const GROUP = record({
   applied: count("the index of the last entry that this replica applied", "quartet_group_applied_index"),
   last: count("the index of the last entry in the log"),
   "last_term?": count("the term of that entry"),
+  "last_stamp?": count("the stamp of the last write in the log, or 0; absent before version 0.8.0"),
   "generation?": count("grows with each `--accept-loss` or `--restore`; absent before the first"),
   log: count("entries in the log of this replica", "quartet_group_log_entries"),
   members: list(record({

@@ -43,20 +43,32 @@ export function groupsOf(statuses: readonly Status[]): Map<string, MemberView[]>
   return Map.groupBy(members, ({ group }) => group.keyspace);
 }
 
-/**
- * For each keyspace whose replicas belong to different groups: their ids by group. Such groups share no history, so none
- * is more recent than another. The one with the longest log comes first, because it has the most to lose.
- */
+/** For each keyspace whose replicas belong to different groups: their ids by group, in the order of `sidesOf`. */
 export function splitGroups(statuses: readonly Status[]): Map<string, string[][]> {
   return new Map([...groupsOf(statuses)].flatMap(([keyspace, members]) => {
-    const named = members.filter(({ group }) => group.group !== undefined).sort((a, b) =>
-      b.group.last - a.group.last
-    );
-    const sides = [...Map.groupBy(named, ({ group }) => group.group).values()].map((side) =>
-      side.map(({ id }) => id)
-    );
+    const sides = sidesOf(members).map((side) => side.map(({ id }) => id));
     return sides.length > 1 ? [[keyspace, sides] as const] : [];
   }));
+}
+
+/**
+ * The members by group, the group to be kept first. A keyspace that began again, empty, has a new group, which shares no
+ * history with a copy from before. The loss of that copy has been accepted, so the group that was written last is kept.
+ * Beside replicas that report no stamp, it is the group with the longest log, which has the most to lose.
+ */
+export function sidesOf(members: readonly MemberView[]): MemberView[][] {
+  const named = members.filter(({ group }) => group.group !== undefined);
+  const hasStamps = named.every(({ group }) => group.last_stamp !== undefined);
+  named.sort(({ group: a }, { group: b }) =>
+    (hasStamps ? b.last_stamp! - a.last_stamp! : 0) || b.last - a.last
+  );
+  return [...Map.groupBy(named, ({ group }) => group.group).values()];
+}
+
+/** Leaves out the members of all groups but the one to be kept. */
+export function withoutStrangers(members: readonly MemberView[]): MemberView[] {
+  const strangers = sidesOf(members).slice(1).flat();
+  return members.filter((member) => !strangers.includes(member));
 }
 
 /** Rows of the table, the header first; empty if no replica reports a group. */
@@ -139,11 +151,13 @@ export function isMajorityLost(
 
 /**
  * The member with the most recent log (Raft thesis 3.6.1). That need not be the longest one: a leader that is cut off
- * goes on appending entries, which nobody acknowledges. Terms can be compared only within one generation.
+ * goes on appending entries, which nobody acknowledges. Terms can be compared only within one generation
+ * of one group.
  *
  * Beside a log of unknown age this is a guess. The commit index then comes first, because such entries do not raise it.
  */
-export function latestLog(members: readonly MemberView[]): MemberView {
+export function latestLog(all: readonly MemberView[]): MemberView {
+  const members = withoutStrangers(all);
   const isGuess = members.some(isOfUnknownAge);
   const compare = (a: GroupStatus, b: GroupStatus): number => {
     if (a.last === 0 || b.last === 0) return a.last - b.last;

@@ -24,7 +24,8 @@ import {
   isOfUnknownAge,
   latestLog,
   type MemberView,
-  splitGroups,
+  sidesOf,
+  withoutStrangers,
 } from "./groups.ts";
 import { isRestoreOfAll, withWiderView } from "./wider_view.ts";
 
@@ -93,27 +94,15 @@ function generalRemedies(asked: readonly string[], statuses: readonly Status[]):
     );
   if (foreign.length > 0) return [stopForeign([...new Set(foreign)])];
   if (strays.length > 0) return [...unasked, ...withFile(strays), ...strays.map(rebuild)];
-  const open = withoutComparedGroups(statuses, own);
   const all = [
     ...unasked,
     ...own.filter(({ if_lost }) => if_lost === undefined),
     ...forksAmong(statuses).map(({ id }) => rebuild(id)),
-    ...[...splitGroups(open).values()].flatMap((sides) => sides.slice(1).flat().map(rebuild)),
-    ...lostMajorities(open),
+    ...separateGroups(statuses),
+    ...lostMajorities(statuses),
   ];
   const distinct = [...new Map(all.map((remedy) => [`${remedy.command} ${remedy.on}`, remedy])).values()];
   return [...distinct.filter(({ loses }) => !loses), ...distinct.filter(({ loses }) => loses)];
-}
-
-/** Leaves out the groups whose members have compared their copies, and name one. They know more than a status shows. */
-function withoutComparedGroups(statuses: readonly Status[], own: readonly Remedy[]): Status[] {
-  const isCompared = (keyspace: string): boolean =>
-    statuses.some(({ id }) => own.some(({ text }) => text === acceptLoss(id, keyspace).text));
-  const compared = new Set([...groupsOf(statuses).keys()].filter(isCompared));
-  return statuses.map((status) => ({
-    ...status,
-    groups: status.groups?.filter(({ keyspace }) => !compared.has(keyspace)),
-  }));
 }
 
 /** What the replicas advise. A restore of all comes before the rebuilds that it spares, and includes that of a few. */
@@ -220,14 +209,28 @@ export function operatorStep(
   }
 }
 
+/** Gives up all groups of a keyspace but one. If that one needs `--accept-loss`, the flag replaces the others too. */
+function separateGroups(statuses: readonly Status[]): Remedy[] {
+  return [...groupsOf(statuses).values()].flatMap((members) =>
+    cannotElect(members) ? [] : sidesOf(members).slice(1).flat().map(({ id }) => rebuild(id))
+  );
+}
+
 function lostMajorities(statuses: readonly Status[]): Remedy[] {
-  return [...groupsOf(statuses)].flatMap(([keyspace, members]) => {
-    const joined = members.filter(({ group }) => group.role !== "outside");
-    const hasNoVoter = joined.length > 0 &&
-      joined.every(({ group }) => !group.voter && group.role !== "leader");
-    if (!hasNoVoter && !isMajorityLost(members, (voter) => members.some(({ id }) => id === voter))) return [];
-    return goOnFromLatest(joined, keyspace);
-  });
+  return [...groupsOf(statuses)].flatMap(([keyspace, members]) =>
+    cannotElect(members)
+      ? goOnFromLatest(members.filter(({ group }) => group.role !== "outside"), keyspace)
+      : []
+  );
+}
+
+/** Whether the group that is to be kept will never have a leader. Requires: all replicas have answered. */
+function cannotElect(all: readonly MemberView[]): boolean {
+  const members = withoutStrangers(all);
+  const joined = members.filter(({ group }) => group.role !== "outside");
+  const hasNoVoter = joined.length > 0 &&
+    joined.every(({ group }) => !group.voter && group.role !== "leader");
+  return hasNoVoter || isMajorityLost(members, (voter) => members.some(({ id }) => id === voter));
 }
 
 /** The remedy for a strong keyspace without a majority. Requires: `joined` is not empty. */

@@ -361,6 +361,7 @@ export class Group {
     const status = memberStatus(this.keyspace.name, raft, {
       identity: this.#member.identity,
       applied: this.appliedIndex,
+      stamp: this.#member.rank.stamp,
       election: this.#member.logger.election,
       needOf: (name) => this.#member.full.needOf(name),
       nowMs: this.#member.nowMs,

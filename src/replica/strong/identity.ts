@@ -19,6 +19,7 @@ const SKIPPED_GENERATIONS_MAX = 10_000;
 
 /** A group that was restored without entries of the local copy. */
 interface MissedRestore {
+  readonly group: string;
   readonly generation: number;
   readonly bases: Bases | undefined;
 }

@@ -55,13 +55,17 @@ export class Restore {
    * Whether this copy may be deleted in favour of a group that has gone on without it. If not, the member is excluded,
    * so that late copies form no second group.
    */
-  yieldTo([, generation, bases]: GroupName): boolean {
+  yieldTo([group, generation, bases]: GroupName): boolean {
     const member = this.#member;
     const { raft, identity } = member;
     if (raft === undefined || generation <= identity.generation) return true;
-    if (!exceedsBases(member.rank, bases)) return true;
+    // The bases of another group say nothing about this log. A log that ends in term 0 has no write.
+    const isNeeded = group === identity.name[0]
+      ? exceedsBases(member.rank, bases)
+      : bases !== undefined && member.rank.term > 0;
+    if (!isNeeded) return true;
     mark("group: a copy that was late for a restore is kept");
-    identity.onMissedRestore({ generation, bases });
+    identity.onMissedRestore({ group, generation, bases });
     if (member.state === "comparing") member.enter("joined");
     const writes = identity.isExcluded ? [] : member.onWentBack();
     if (writes.length > 0) this.#options.core.queue.apply(writes, () => {});
@@ -106,7 +110,14 @@ export class Restore {
   #lateness({ log, commit }: Raft<Command>): Problem {
     const { keyspace: { name }, identity, rank } = this.#member;
     const { selfId } = this.#options.core;
-    if (isOnlyLonger({ ...rank, commit }, identity.missedRestore!.bases)) {
+    const { group, bases } = identity.missedRestore!;
+    if (group !== identity.name[0]) {
+      // Only `status` sees which of the two groups was written last, so the remedy comes from there.
+      const reason = `${name} was restored without the copy of ${selfId}, which belongs to another group. ` +
+        `Start ${selfId} once with --accept-loss ${name} to keep only its copy, or with --rebuild to give its copy up`;
+      return { reason, remedy: undefined };
+    }
+    if (isOnlyLonger({ ...rank, commit }, bases)) {
       const reason = `${name} was restored without the copy of ${selfId}, whose log is longer but older. ` +
         `Start ${selfId} once with --rebuild to give its copy up`;
       return { reason, remedy: rebuild(selfId) };

@@ -57,9 +57,11 @@ export class RestoredCopies {
   /** The replica with the most recent log, among the intact ones if there are any. Undefined while reports are missing. */
   get best(): ReplicaId | undefined {
     if (this.missing.length > 0) return undefined;
-    const intact = [...this.#copies].filter(([, { damaged, index }]) => !damaged && index > 0);
-    const candidates = ofLastWrittenGroup(intact.length > 0 ? intact : [...this.#copies]);
-    return candidates.reduce((one, other) => isAfter(other, one) ? other : one)[0];
+    const reports = ofLastWrittenGroup([...this.#copies]);
+    const intact = reports.filter(([, { damaged, index }]) => !damaged && index > 0);
+    return (intact.length > 0 ? intact : reports).reduce((one, other) =>
+      isAfter(other, one) ? other : one
+    )[0];
   }
 
   /**

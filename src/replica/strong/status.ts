@@ -37,9 +37,10 @@ export function outsideStatus(keyspace: string, waitsFor: readonly ReplicaId[]):
 export function memberStatus(
   keyspace: string,
   raft: Raft<Command>,
-  { identity: { self, isExcluded, name: [group, generation] }, applied, election, needOf, nowMs }: {
+  { identity: { self, isExcluded, name: [group, generation] }, applied, stamp, election, needOf, nowMs }: {
     readonly identity: { readonly self: MemberName; readonly isExcluded: boolean; readonly name: GroupName };
     readonly applied: number;
+    readonly stamp: number | undefined;
     readonly election: SeenElection | undefined;
     readonly needOf: (name: MemberName) => MemberNeed | undefined;
     readonly nowMs: number;
@@ -58,6 +59,7 @@ export function memberStatus(
     applied,
     last: log.lastIndex,
     last_term: log.lastTerm,
+    last_stamp: stamp,
     generation: generation || undefined,
     log: log.lastIndex - log.begin.index,
     members: [...voters, ...learners].map((name) => {

@@ -2,8 +2,10 @@
 import { assertEquals, assertFalse, assertMatch } from "@std/assert";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
+import type { GroupMessage } from "../../../src/messages/group.ts";
 import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
 import { restoreAll } from "../../../src/protocol/only_copies.ts";
+import { rebuild } from "../../../src/protocol/remedy.ts";
 import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
 import { remediesOf } from "../../../src/view/remedies.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
@@ -206,11 +208,11 @@ Deno.test("H32: copies from before a restore elect no leader beside a replica th
   assertMatch(story.get(), /^value new/);
 });
 
-Deno.test("A restore does not choose between a keyspace that began again and a copy from before", () => {
-  const story = new Story(table(3));
-  // The old log ends in a higher term than the new one will.
+/** `locks` loses its only replica, and begins again, empty. Returns what puts a copy from before back on r3. */
+function beginAgain(story: Story): () => void {
+  // The old log is longer than the new one will be, and ends in a higher term.
   for (let count = 0; count < 4; count++) story.restart(ALL, { isRestored: false });
-  story.put("old");
+  for (let count = 0; count < 20; count++) story.put("old");
   const putBack = story.copy("r3");
   story.change(table(1));
   story.cluster.tick(3000);
@@ -220,21 +222,44 @@ Deno.test("A restore does not choose between a keyspace that began again and a c
   story.cluster.restart("r1", { acceptLoss: ["locks"] });
   story.cluster.tick(8000);
   story.put("new");
-  putBack();
+  return putBack;
+}
+
+/** The advice of `status` that gives up data. */
+function lossyAdvice({ cluster }: Story): string[] {
+  return remediesOf(ALL, ALL.map((id) => cluster.stage(id).status()))
+    .filter(({ loses }) => loses !== undefined).map(({ text }) => text);
+}
+
+Deno.test("A restore does not choose between a keyspace that began again and a copy from before", () => {
+  const story = new Story(table(3));
+  beginAgain(story)();
   story.restart(["r3"], { isRestored: false });
   story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^no_leader/);
-  const advice = remediesOf(ALL, ALL.map((id) => story.cluster.stage(id).status()));
-  assertEquals(
-    advice.filter(({ loses }) => loses !== undefined).map(({ text }) => text),
-    ["locks goes on from the copy of r1"],
-    "the advice keeps the copy that was written last, and no other",
-  );
   assertMatch(story.cluster.stage("r1").status().reason!, /contradict each other.*another group than .* r3/);
+  assertEquals(lossyAdvice(story), ["locks goes on from the copy of r1"]);
   story.cluster.restart("r1", { acceptLoss: ["locks"] });
   story.cluster.tick(10_000);
   assertMatch(story.get(), /^value new/);
   assertEquals(story.cluster.stage("r3").status().groups ?? [], []);
+});
+
+Deno.test("The advice gives up a copy from before a keyspace began again, and not the later writes", () => {
+  const story = new Story(table(3));
+  const putBack = beginAgain(story);
+  story.change(table(3));
+  story.cluster.tick(3000);
+  for (const isRestored of [false, true]) {
+    if (isRestored) story.restart(ALL, { isRestored });
+    const putBackPresent = story.copy("r3");
+    putBack();
+    story.restart(["r3"], { isRestored });
+    assertMatch(story.get(), /^value new/);
+    assertEquals(lossyAdvice(story).filter((text) => text !== rebuild("r3").text), []);
+    putBackPresent();
+    story.restart(["r3"], { isRestored: false });
+  }
 });
 
 Deno.test("After a restore and a purge, a keyspace begins by itself, also on replicas that it had left", () => {
@@ -266,4 +291,27 @@ Deno.test("If logs contradict each other, and --rebuild would give up a dropped 
   const r1 = story.cluster.stage("r1");
   story.until(() => r1.status().warnings?.some(({ kind }) => kind === "log_contradicted") === true);
   assertEquals(r1.status().remedies, [restoreAll(ALL)]);
+});
+
+Deno.test("A copy that comes late for a restore is kept if the restored group is another one", () => {
+  const story = new Story(table(3));
+  let append: { from: string; to: string; message: GroupMessage } | undefined;
+  story.isCarried = ({ from, to, message }) => {
+    if (message.type === "group" && message.body.kind === "append") append = { from, to, message };
+    return true;
+  };
+  story.put("new");
+  const { from, to, message } = append!;
+  const late = story.cluster.stage(to);
+  const [before] = late.status().groups!;
+  // Within one group, such a base would prove that the restore has every entry of the copy.
+  const bases = [{ generation: 0, term: 99, index: 999 }];
+  late.deliver(from, { ...message, group: "other", generation: 1, bases });
+  late.tick();
+  const { groups, reason } = late.status();
+  assertEquals(groups!.map(({ group, last }) => ({ group, last })), [{
+    group: before!.group,
+    last: before!.last,
+  }]);
+  assertMatch(reason!, /restored without the copy of r., which belongs to another group/);
 });

@@ -42,3 +42,10 @@ Deno.test("restoring: a late copy is compared with the base of its own generatio
   assert(!exceeds(0, 9, 99), "a person has accepted its loss");
   assertEquals([exceeds(15, 1, 1), exceeds(15, 0, 0)], [true, false], "a separate recovery");
 });
+
+Deno.test("restoring: of two groups, the one that was written last is offered, even if it is damaged", () => {
+  const restoring = new RestoredCopies(() => ["r1", "r2"], 0);
+  restoring.onCopy("r1", { group: "old", generation: 0, term: 9, index: 90, stamp: 100 });
+  restoring.onCopy("r2", { group: "new", generation: 0, term: 1, index: 2, stamp: 200, damaged: true });
+  assertEquals(restoring.best, "r2");
+});
