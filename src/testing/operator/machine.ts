@@ -98,6 +98,7 @@ export class Machine implements Supervisor {
       isAbsent: () => false,
       onVote: (vote) => {
         const { chosen, abstains } = vote;
+        const wasCounted = lab.directories().has(id);
         if (chosen.number > 0) this.directory.foundedBeside = undefined;
         else if (!abstains && !this.directory.hasJoined) {
           this.directory.foundedBeside = lab.newest.value.identity;
@@ -106,6 +107,7 @@ export class Machine implements Supervisor {
         this.directory.chosen = chosen;
         if (chosen.value.forced?.number === chosen.number) lab.spans.onFork("a change was forced");
         lab.onChosen("product");
+        if (wasCounted) this.#noteOtherCluster();
         // A disk that returns after another one has run is as old as a copy.
         const ordinal = this.#directories.indexOf(this.directory) + 1;
         const isOld = this.directory.isCopy || ordinal < this.#directories.length;
@@ -162,6 +164,15 @@ export class Machine implements Supervisor {
     this.#closeConsents(() => true);
     this.#lab.onChosen("operator");
     return before;
+  }
+
+  /** Until its first change, a disk on which the machine once founded another cluster passes for one of this cluster. */
+  #noteOtherCluster(): void {
+    const { judge, newest } = this.#lab;
+    const { chosen, values } = this.directory;
+    const { identity = newest.value.identity } = chosen!.value;
+    if (this.#directories.length === 1 || identity === newest.value.identity) return;
+    judge.onTaken(values, `${this.id} has the disk of another cluster`);
   }
 
   /** The replica to which the directory belongs. */
