@@ -1,7 +1,7 @@
 /** Planted leaks of memory. @module */
 import type { Bug } from "./bug.ts";
 
-const LEAKS_TEST = "tests/cluster/leaks_test.ts";
+const LEAKS_TEST = "tests/cluster/limits/leaks_test.ts";
 
 export const LEAK_BUGS = {
   http_socket_destroyed_while_reading: {

@@ -1,6 +1,7 @@
 /**
  * The way out of a failure or a problem, as data. The simulated operator follows nothing else, and so tests it.
- * Every kind is made here, so that `tests/cluster/remedies_test.ts` can demand a run of each in a real shell.
+ * Every kind is made here, so that `tests/cluster/manual/remedies_test.ts` can demand a run of each in a
+ * real shell.
  * @module
  */
 import { list, record, type Shape, text, word } from "./shape.ts";

@@ -31,7 +31,7 @@ export const WELL: ReportData = {
       kind: "simulation",
     } as const)),
     {
-      file: "tests/cluster/disk_full_test.ts",
+      file: "tests/cluster/disks/disk_full_test.ts",
       name: "H5: a full disk is reported (ignored: only root may mount)",
       outcome: "ignored",
       seconds: 1,
@@ -102,7 +102,7 @@ export const WELL: ReportData = {
         seconds: 1,
       },
       {
-        file: "tests/cluster/disk_full_test.ts",
+        file: "tests/cluster/disks/disk_full_test.ts",
         name: "H5: a full disk is reported",
         outcome: "ignored",
         seconds: 1,

@@ -93,7 +93,7 @@ Deno.test("The tests of a hazard are those with its number in their names", () =
 });
 
 Deno.test("The kind of a test file follows from its path and text", () => {
-  assertEquals(testKindOf("tests/cluster/upgrade_test.ts", ""), "cluster");
+  assertEquals(testKindOf("tests/cluster/changes/upgrade_test.ts", ""), "cluster");
   assertEquals(testKindOf("tests/storage/engine_property_test.ts", ""), "property");
   assertEquals(
     testKindOf("tests/replica/eventual/rounds_test.ts", 'from "../harness/transcript.ts"'),

@@ -1,6 +1,6 @@
 /**
- * Tests of `src/config/file/secret.ts`: which addresses need a secret. `tests/cluster/secret_test.ts` tests
- * where it is read from.
+ * Tests of `src/config/file/secret.ts`: which addresses need a secret. `tests/cluster/network/secret_test.ts`
+ * tests where it is read from.
  * @module
  */
 import { assertEquals } from "@std/assert";

@@ -1,0 +1,62 @@
+/** The verdict on real replicas, in `status` and in the metrics, and the files for Prometheus. @module */
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { unless, whyNoProgram } from "../../harness/abilities.ts";
+import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
+import { clusterTest, runCommand } from "../../harness/processes.ts";
+
+const OPTIONS = { inProcess: true, replicas: 3, http: true, top: { faults: true }, settings: PATIENT_PEERS };
+
+clusterTest(
+  "health: status --check and the metrics agree on a cut and on a slow peer",
+  OPTIONS,
+  async (cluster) => {
+    const metricsOf = async (index: number): Promise<string> => {
+      const { host, httpPort } = cluster.places[index]!;
+      return await (await fetch(`http://${host}:${httpPort}/metrics`)).text();
+    };
+    const until = (text: string, code: number) =>
+      eventually(async () => {
+        const checked = await cluster.client("status", "--check");
+        return checked.code === code && checked.stdout.includes(text) && checked.stdout;
+      }, { withinMs: 40_000, what: `status says ${text}` });
+    await until("healthy: 3 of 3", 0);
+    const rules = await Deno.readTextFile(new URL("../../../scripts/lab/alerts.yml", import.meta.url));
+    const metrics = await metricsOf(0);
+    // This cluster has no certificates.
+    for (const [name] of rules.matchAll(/\bquartet_(?!certificate_)\w+/g)) {
+      assert(metrics.includes(`\n${name}`), name);
+    }
+    assertMatch(metrics, /^quartet_sync_duration_seconds_count [1-9]/m);
+
+    await cluster.client("fault", "isolate", "r3");
+    await until(
+      "; 1 problem\nr3 is cut off from r1 and r2 by an injected fault",
+      5,
+    );
+    assertMatch(
+      await until("requests at the default level fail in main", 5),
+      /^failing: some requests fail through .*r3/m,
+    );
+    assertEquals((await cluster.client("status")).code, 0);
+    assertStringIncludes(await metricsOf(0), "\nquartet_health 1\n");
+    assertStringIncludes(await metricsOf(2), "\nquartet_health 2\n");
+    assertStringIncludes(await metricsOf(2), 'quartet_level_unserved{keyspace="main",level="QUORUM"} 1');
+
+    await cluster.client("fault", "heal");
+    await cluster.client("fault", "delay", "r2", "150ms");
+    await until("requests are slower", 5);
+  },
+);
+
+Deno.test(
+  unless(await whyNoProgram("promtool"), "health: promtool accepts the job and the alert rules"),
+  async () => {
+    const { code, stdout, stderr } = await runCommand("promtool", [
+      "check",
+      "config",
+      "scripts/lab/prometheus.yml",
+    ]);
+    assertEquals(code, 0, stdout + stderr);
+  },
+);

@@ -1,0 +1,83 @@
+/** Runs the requests and the Python client of the manual's page on the protocol, on a local cluster. @module */
+import { assert, assertEquals } from "@std/assert";
+import { join } from "@std/path";
+import { manualPage } from "../../../src/manual/manual.ts";
+import { quartetCommand } from "../../../src/testing/quartet_command.ts";
+import { RealCluster } from "../../../src/testing/real_cluster.ts";
+import { unless, whyNoProgram } from "../../harness/abilities.ts";
+import { LoneMachine } from "../../harness/lone_machine.ts";
+import { whyNoNamespaces } from "../../harness/namespaces.ts";
+import { binaryUnderTest } from "../../harness/processes.ts";
+
+/** Sends its arguments as lines, one after the other, and prints the answers without the hello. */
+const TYPIST = `
+import socket, sys
+lines = socket.create_connection(("127.0.0.1", 7411), timeout=30).makefile("rw")
+lines.readline()
+for request in sys.argv[1:]:
+    print(request, file=lines, flush=True)
+    print(lines.readline(), end="")
+`;
+
+function blocksIn(language: string): string[] {
+  const blocks = manualPage("protocol")!.matchAll(new RegExp("^```" + language + "\n([^]*?)^```$", "gm"));
+  return [...blocks].map(([, code]) => code!);
+}
+
+Deno.test(
+  unless(
+    await whyNoNamespaces() ?? await whyNoProgram("python3"),
+    "manual: the requests and the Python client of the protocol page work on a local cluster",
+  ),
+  async (t) => {
+    await using machine = await LoneMachine.make();
+    const here = machine.folder("here");
+    const quartet = (line: string): string[] => quartetCommand(binaryUnderTest(), line.split(" ")).flat();
+    const run = async (...command: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await machine.run(here, ...command);
+      assertEquals(code, 0, stdout + stderr);
+      return stdout;
+    };
+    const answersTo = async (...requests: string[]): Promise<Record<string, unknown>[]> =>
+      (await run("python3", "-c", TYPIST, ...requests)).trim().split("\n").map((line) => JSON.parse(line));
+    await run(...quartet("replica --local --detach"));
+    await run(...quartet("client wait up --timeout 30s"));
+
+    await t.step("the requests succeed as they are printed", async () => {
+      const requests = blocksIn("json request").join("").trim().split("\n");
+      const answers = await answersTo(...requests);
+      for (const [index, request] of requests.entries()) {
+        assert(answers[index]!["ok"], `${request} is answered ${JSON.stringify(answers[index])}`);
+      }
+      assertEquals(answers[1]!["value"], "hello");
+    });
+    await t.step("an unknown field is accepted and has no effect", async () => {
+      const [answer] = await answersTo('{"id":1,"op":"put","key":"k","value":"v","consistency":"ALL"}');
+      assertEquals([answer!["ok"], answer!["level"]], [true, "QUORUM"]);
+    });
+    await t.step("the client fails over when its replica is killed, and repeats no write", async () => {
+      Deno.writeTextFileSync(join(here, "kv.py"), blocksIn("python")[0]!);
+      assertEquals(await run("python3", "kv.py"), "hello\n1\n");
+      Deno.copyFileSync(new URL("testdata/kill_under_client.py", import.meta.url), join(here, "kill.py"));
+      const printed = await run("python3", "kill.py", ...quartet("replica --local kill r1"));
+      assertEquals(printed, "no write happened twice\n");
+      assertEquals(await run("python3", "kv.py"), "hello\n2\n");
+    });
+  },
+);
+
+Deno.test(
+  unless(
+    await whyNoProgram("python3", "sh"),
+    "manual: the Python client works with interrupts, threads, processes, copies, idle connections and many files",
+  ),
+  async () => {
+    await using cluster = await RealCluster.start({ replicas: 1, keyspace: { items: { keys: "text" } } });
+    const cwd = cluster.directory;
+    Deno.writeTextFileSync(join(cwd, "kv.py"), blocksIn("python")[0]!);
+    Deno.copyFileSync(new URL("testdata/share_client.py", import.meta.url), join(cwd, "share.py"));
+    const args = ["share.py", cluster.addresses[0]!];
+    const { code, stderr } = await new Deno.Command("python3", { args, cwd }).output();
+    assertEquals(code, 0, new TextDecoder().decode(stderr));
+  },
+);
