@@ -2,7 +2,6 @@
 import { isEpoch, isName, isNameList, isWireKey } from "../protocol/fields.ts";
 import { count, guarded, oneOf, type Shape, text, where } from "../protocol/shape.ts";
 import { isStamp } from "../versions/stamp.ts";
-import { isOrigin } from "../versions/version.ts";
 import { type Entry, parseEntries } from "./entry.ts";
 
 export const key = guarded(isWireKey);
@@ -10,7 +9,6 @@ export const name = guarded(isName);
 export const ids = guarded(isNameList);
 export const stamp = guarded(isStamp);
 export const epoch = guarded(isEpoch);
-export const origin = guarded(isOrigin);
 
 /** A hash of members or placements. */
 export const view = where(text(), (hash) => /^[0-9a-f]{16}$/.test(hash));

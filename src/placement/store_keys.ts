@@ -252,9 +252,6 @@ export function memberKey(id: ReplicaId): ByteString {
   return `m${id}` as ByteString;
 }
 
-/** The range of the known epochs of all members. */
-export const MEMBER_RANGE: KeyRange = rangeOf("m");
-
 /** Encodes a stamp in the format that is stored at `CEILING_KEY`. */
 export function encodeStamp(stamp: Stamp): Uint8Array {
   return bytesOf(utf8ByteString(String(stamp)));

@@ -37,11 +37,6 @@ export class GroupWatch<C> implements RaftWitness<C> {
     return this.#lastCommitted;
   }
 
-  /** The number of terms that had a leader. */
-  get termCount(): number {
-    return this.#leaders.size;
-  }
-
   /** Checks election safety, and leader completeness for entries that were committed in earlier terms. */
   onLeader(name: MemberName, term: number, log: RaftLog<C>): void {
     const other = this.#leaders.get(term);
