@@ -1,21 +1,16 @@
 /** Records the operations and faults of a cluster of real processes, for the judges. @module */
 import { performance } from "../base/real_time.ts";
-import type {
-  DiskLoss,
-  FinalState,
-  History,
-  HistoryFault,
-  Operation,
-  Snapshot,
+import {
+  type DiskLoss,
+  type FinalState,
+  type History,
+  type HistoryFault,
+  type Operation,
+  RESTART_SPREAD_MS,
+  type Snapshot,
 } from "../checker/history/history.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import { describeFault, type RealFault } from "./real_fault.ts";
-
-/**
- * The clock difference that a restart may add. After a restart, stamps begin up to a second ahead, so that
- * none is used twice.
- */
-const RESTART_SPREAD_MS = 1100;
 
 /** The record of one cluster. Times are in milliseconds since the record was created. */
 export class RealRecord {

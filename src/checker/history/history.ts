@@ -4,6 +4,12 @@
  * @module
  */
 
+/**
+ * The most that one restart adds to the `clockSpreadMs` of a history. A restarted replica begins its timestamps
+ * up to a second ahead, so that it uses none twice (`replica/core/clock.ts`).
+ */
+export const RESTART_SPREAD_MS = 1100;
+
 /** Identifies a version of a key. */
 export interface HistoryVersion {
   readonly stamp: number;

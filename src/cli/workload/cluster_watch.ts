@@ -5,6 +5,7 @@
  */
 import { causeOf } from "../../base/problem.ts";
 import { encodeDiskLoss, encodeFault } from "../../checker/history/encoder.ts";
+import { RESTART_SPREAD_MS } from "../../checker/history/history.ts";
 import { ask, silenceMs } from "../../client/ask.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -26,12 +27,6 @@ const SILENCE_MS = 1000;
 
 /** If a round trip takes longer than this, the clock reading in the answer is too imprecise. */
 const ROUND_TRIP_MS_MAX = 250;
-
-/**
- * A restart may add this much to the clock skew. Why: a restarted replica begins its timestamps up to a
- * second ahead, so that no timestamp is reused.
- */
-const RESTART_SPREAD_MS = 1100;
 
 interface Watched {
   /** Time of the last answer, or else of the first request. */

@@ -1,12 +1,11 @@
 /** The history of a test, and its verdict, which leaves out what the checkers would misjudge. @module */
 import { counted, listed } from "../../base/counted.ts";
 import { groupBy } from "../../base/group_by.ts";
-import type { History, Operation } from "../../checker/history/history.ts";
+import { type History, type Operation, RESTART_SPREAD_MS } from "../../checker/history/history.ts";
 import { judgeHistory, type Model } from "../../checker/judge.ts";
 import { judgeLinearizability } from "../../checker/register/linearizability.ts";
 import type { Verdict } from "../../checker/verdict.ts";
 import { CLIENT_STRIDE } from "../clients/record.ts";
-import { RESTART_SPREAD_MS } from "../faults/accidents.ts";
 import type { SimRun } from "../sim_run.ts";
 import type { LoggedCall } from "./call_log.ts";
 import { Expiries } from "./expiries.ts";

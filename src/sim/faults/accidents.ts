@@ -1,14 +1,11 @@
 /** Starts and ends the faults that need no operator: those of processes, links, clocks and disks. @module */
-import type { HistoryFault } from "../../checker/history/history.ts";
+import { type HistoryFault, RESTART_SPREAD_MS } from "../../checker/history/history.ts";
 import type { Fault, FaultKind } from "../scenario/scenario.ts";
 import type { SimNetwork } from "../world/sim_network.ts";
 import type { Death, SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import type { Disturbances } from "./disturbances.ts";
 import { isRole, resolveRoles } from "./roles.ts";
-
-/** Limit on the time by which one restart can advance a replica's clock (`replica/core/clock.ts`). */
-export const RESTART_SPREAD_MS = 1100;
 
 /** Interval between two checks while a fault waits, for example for a leader to be elected. */
 export const LOOK_MS = 25;
