@@ -1,12 +1,4 @@
-/**
- * The client library for applications: `connect` returns a client for one keyspace.
- *
- * ```ts
- * const kv = await connect({ addresses: "127.0.0.1:7411", keyspace: "items" });
- * await kv.put("greeting", "hello");
- * ```
- * @module
- */
+/** The client library for applications: `connect` returns a client for one keyspace. @module */
 import { isAddress, splitAddress } from "../../base/address.ts";
 import { type Credentials, credentialsOf, withAuthority } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
@@ -95,6 +87,14 @@ interface Cluster {
  * fails with `wrong_cluster` if none is left. It recognizes a cluster by its name and, after the first change
  * of the configuration, by a random identity. So give each cluster its own name, and connect again after you
  * have replaced a cluster. A local cluster stays the same when its owner wipes and restarts it.
+ *
+ * @example
+ * ```ts
+ * const kv = await connect({ addresses: ["127.0.0.1:7411", "127.0.0.1:7412"], keyspace: "ledger" });
+ * await kv.put("greeting", "hello");
+ * console.log(await kv.get("greeting")); // => hello
+ * kv.close();
+ * ```
  */
 export async function connect(options: ConnectOptions): Promise<KvClient> {
   const problem = checkOptions("connect", options);

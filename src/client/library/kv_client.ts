@@ -195,7 +195,16 @@ export class KvClient implements AsyncDisposable {
     this.#source = { level: defaults.level, session };
   }
 
-  /** Reads a value; undefined if the key does not exist. */
+  /**
+   * Reads a value; undefined if the key does not exist.
+   *
+   * @example
+   * ```ts
+   * await kv.put("greeting", "hello");
+   * console.log(await kv.get("greeting")); // => hello
+   * console.log(await kv.get("farewell")); // => undefined
+   * ```
+   */
   get(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
     return this.#read("get", key, options, "value", textOf);
   }
@@ -215,12 +224,31 @@ export class KvClient implements AsyncDisposable {
     return this.#reading("read", key, options);
   }
 
-  /** Writes a value. */
+  /**
+   * Writes a value.
+   *
+   * @example
+   * ```ts
+   * await kv.put("user/ada", "Ada Lovelace");
+   * // This key expires after half an hour.
+   * await kv.put("login/ada", "active", { ttl: "30m" });
+   * console.log(await kv.get("login/ada")); // => active
+   * ```
+   */
   put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
     return this.#put("put", key, value, options);
   }
 
-  /** Deletes a key. The key does not have to exist. With siblings and no `context`, deletes those that a get shows. */
+  /**
+   * Deletes a key. The key does not have to exist. With siblings and no `context`, deletes those that a get shows.
+   *
+   * @example
+   * ```ts
+   * await kv.put("draft", "Dear Ada");
+   * await kv.delete("draft");
+   * console.log(await kv.get("draft")); // => undefined
+   * ```
+   */
   async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
     return await this.#delete(key, this.#checked("delete", options));
   }
@@ -284,6 +312,15 @@ export class KvClient implements AsyncDisposable {
    * `expected`, or meets the condition `expected`. If `expected` is undefined, the key must not exist. If it is what
    * `entry` or `read` has returned, the key must not have changed since.
    * Resolves to undefined if the key does not meet the condition. Needs a strong keyspace.
+   *
+   * @example
+   * ```ts
+   * // Books the seat only if nobody has it.
+   * const first = await kv.cas("seat/12A", undefined, "Ann");
+   * const second = await kv.cas("seat/12A", undefined, "Bob");
+   * console.log(first ? "booked" : "taken"); // => booked
+   * console.log(second ? "booked" : "taken"); // => taken
+   * ```
    */
   async cas(
     key: WireKey,
@@ -306,6 +343,13 @@ export class KvClient implements AsyncDisposable {
    * written meanwhile, but never after an unknown outcome. The key keeps its expiry time, unless a time to live is
    * given. Updates of one key in one client take turns. The time limit includes `change` and all retries, and restarts
    * only while the update waits behind other calls. Needs a strong keyspace.
+   *
+   * @example
+   * ```ts
+   * const addTag = (tag: string) => kv.update("tags", (tags) => tags === undefined ? tag : `${tags},${tag}`);
+   * console.log(await addTag("red")); // => red
+   * console.log(await addTag("blue")); // => red,blue
+   * ```
    */
   async update(
     key: WireKey,
@@ -339,6 +383,13 @@ export class KvClient implements AsyncDisposable {
    * even if the client retries. Calling again after an error that is not `definite` may count twice. Needs a
    * strong keyspace. Throws `RangeError` if the increment was applied, but its sum is not a safe integer;
    * `batch` and `transaction` return any sum, as text.
+   *
+   * @example
+   * ```ts
+   * // A missing key counts as 0.
+   * console.log(await kv.increment("visits")); // => 1
+   * console.log(await kv.increment("visits", 10)); // => 11
+   * ```
    */
   async increment(key: WireKey, by = 1, options: IncrementOptions = NO_OPTIONS): Promise<number> {
     const sum = await this.#increment(key, by, this.#checked("increment", options));
@@ -353,6 +404,21 @@ export class KvClient implements AsyncDisposable {
    * Checks the conditions of `if`, and then carries out all operations of `then`, or else those of `else`, in
    * one atomic step. Needs a strong keyspace. Conditions and operations may be instances of classes, with fields or
    * getters. Their `toJSON` is used only if those make no valid condition or operation.
+   *
+   * @example
+   * ```ts
+   * await kv.put("balance/ann", "100");
+   * // Moves 30 from Ann to Bob, unless Ann's balance has changed.
+   * const { succeeded } = await kv.transaction({
+   *   if: [{ key: "balance/ann", value: "100" }],
+   *   then: [
+   *     { op: "put", key: "balance/ann", value: "70" },
+   *     { op: "increment", key: "balance/bob", by: 30 },
+   *   ],
+   * });
+   * console.log(succeeded); // => true
+   * console.log(await kv.get("balance/bob")); // => 30
+   * ```
    */
   async transaction(
     transaction: TransactionInput,
@@ -397,6 +463,21 @@ export class KvClient implements AsyncDisposable {
    * in the order of their calls. Needs a strong keyspace with text keys, in which it uses keys that start
    * with `lock/`. The client renews its key after each third of the time to live. A new leader whose clock is
    * ahead lets the key expire early.
+   *
+   * @example
+   * ```ts
+   * const lock = await kv.lock("report", { ttl: "30s" });
+   * try {
+   *   // The lock can be lost during a long pause, so the write checks that it is still held.
+   *   const { succeeded } = await kv.transaction({
+   *     if: [lock.condition],
+   *     then: [{ op: "put", key: "report", value: "done" }],
+   *   });
+   *   console.log(succeeded); // => true
+   * } finally {
+   *   await lock.release();
+   * }
+   * ```
    */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
     return this.#acquire(name, options, { isTry: false });
@@ -442,7 +523,19 @@ export class KvClient implements AsyncDisposable {
     for await (const { key } of this.#pages("keys", prefix, options)) yield key;
   }
 
-  /** Yields keys and values in key order. A scan is not a snapshot: each page is read at a different time. */
+  /**
+   * Yields keys and values in key order. A scan is not a snapshot: each page is read at a different time.
+   *
+   * @example
+   * ```ts
+   * await kv.put("user/bob", "Bob");
+   * await kv.put("user/ann", "Ann");
+   * await kv.put("team/red", "Red");
+   * for await (const { key, value } of kv.scan("user/")) console.log(key, value);
+   * // => user/ann Ann
+   * // => user/bob Bob
+   * ```
+   */
   scan(prefix: "", options?: ScanOptions): AsyncGenerator<Entry, void, void>;
   scan(
     prefix: string | ScanOptions & Prefixed,
@@ -496,6 +589,18 @@ export class KvClient implements AsyncDisposable {
    * Yields the changes to one key, to all keys with a prefix, or to all keys. The watch starts with the next
    * change, or with the current state if `after` is "0". The watch survives lost connections, and ends when
    * its signal is aborted or the client is closed.
+   *
+   * @example
+   * ```ts
+   * await kv.put("job/1", "waiting");
+   * for await (const { key, value } of kv.watch("job/", { after: "0" })) {
+   *   console.log(key, value);
+   *   if (value === "done") break; // Leaving the loop ends the watch.
+   *   await kv.put(key, "done");
+   * }
+   * // => job/1 waiting
+   * // => job/1 done
+   * ```
    */
   watch(prefix: "", options?: WatchOptions): AsyncGenerator<Change, void, void>;
   watch(
