@@ -14,6 +14,7 @@ const PAGES = [
   "src/TERMS.md",
   "tests/README.md",
   "tests/EXEMPTIONS.md",
+  "scripts/README.md",
   "scripts/bench/README.md",
   ...manualPaths(),
 ];
@@ -84,6 +85,17 @@ Deno.test("src/README.md has a row for every folder of src, and names only files
     const isThere = sources.some((source) => source.endsWith(`/${path}`)) || path === "scripts/tidy.ts";
     assert(isThere, `src/README.md names ${path}, and there is no such file`);
   }
+});
+
+Deno.test("scripts/README.md names every file and folder of scripts, and every file of scripts/lab", async () => {
+  const page = await pageOf("scripts/README.md");
+  const namesIn = (folder: string): string[] =>
+    Array.from(
+      Deno.readDirSync(join(ROOT, folder)),
+      ({ name, isDirectory }) => isDirectory ? `${name}/` : name,
+    );
+  const names = [...namesIn("scripts"), ...namesIn("scripts/lab")].filter((name) => name !== "README.md");
+  assertEquals(names.filter((name) => !name.startsWith(".") && !page.includes(`\`${name}\``)), []);
 });
 
 Deno.test("The table of hazards has exactly the numbers that tests carry in their names", async () => {
