@@ -53,39 +53,56 @@ Deno.test("The holders of an entry are the voters that have it on disk, and a co
   member.isDiskStalled = true;
   member.propose("a");
   member.appended("r3", { match: 2 });
-  assertEquals([raft.leading!.holders(1), raft.leading!.holders(2), raft.commit], [TRIO.voters, ["r3"], 1]);
+  assertEquals(raft.leading!.holders(1), TRIO.voters);
+  assertEquals(raft.leading!.holders(2), ["r3"], "the leader's own copy is not on disk yet");
+  assertEquals(raft.commit, 1, "one holder does not commit entry 2");
   member.isDiskStalled = false;
   member.flush();
-  assertEquals([raft.leading!.holders(2), raft.commit], [["r1", "r3"], 2]);
+  assertEquals(raft.leading!.holders(2), ["r1", "r3"]);
+  assertEquals(raft.commit, 2, "two holders of three commit it");
 });
 
 Deno.test("H29: a new learner gets nothing until its entry is committed, and a removed one gets nothing more", () => {
   const member = LoneMember.serving();
   member.raft.changeMembership({ ...TRIO, learners: ["r4"] });
-  assertEquals(sentTo("r4", member.tick(100)), []);
-  assertEquals(sentTo("r4", member.appended("r2", { match: 2 })).length, 1);
+  assertEquals(sentTo("r4", member.tick(100)), [], "the entry that adds r4 is not committed");
+  assertEquals(sentTo("r4", member.appended("r2", { match: 2 })).length, 1, "r2 has committed it");
   member.raft.changeMembership(TRIO);
+  // Late news of r4 must not bring it back.
   member.raft.leading!.onSnapshot("r4", 2, { isStored: true });
   member.raft.leading!.onHeard("r4", member.nowMs);
   member.raft.leading!.hurryHeartbeat("r4");
-  assertEquals(sentTo("r4", member.tick(100)), []);
+  assertEquals(sentTo("r4", member.tick(100)), [], "r4 is removed");
   assertEquals(member.raft.leading!.holders(2), ["r1", "r2"], "the others keep their progress");
 });
 
 Deno.test("H29: an append calls its previous entry known only if every receiver has acknowledged it", () => {
-  const known = (...holders: string[]): unknown[] => {
+  // The leader sends entry 2 to r2 and r3 in one message. Its previous entry is entry 1.
+  const cases = [
+    // r3 may never have got entry 1, and must not take that for a loss.
+    { name: "only r2 has acknowledged entry 1", holders: ["r2"], known: undefined },
+    { name: "both have acknowledged entry 1", holders: ["r2", "r3"], known: true },
+  ];
+  for (const { name, holders, known } of cases) {
     const member = new LoneMember().elect();
-    for (const name of holders) member.appended(name, { match: 1 });
-    return sentTo("r3", member.propose("a")).map((message) => message.kind === "append" && message.known);
-  };
-  assertEquals([known("r2"), known("r2", "r3")], [[undefined], [true]]);
+    for (const holder of holders) member.appended(holder, { match: 1 });
+    const sent = sentTo("r3", member.propose("a"));
+    assertEquals(sent.map((message) => message.kind === "append" && message.known), [known], name);
+  }
 });
 
 Deno.test("A message is filled up to its limits, and an entry beyond them travels alone", () => {
-  const counts = (...sizes: number[]): unknown[] =>
-    sentTo("r2", LoneMember.serving().propose(...sizes.map((size) => "x".repeat(size))))
-      .map((message) => message.kind === "append" && message.entries.length);
-  assertEquals([counts(1, 1, 1, 1), counts(5, 5, 1), counts(11, 1)], [[3, 1], [2, 1], [1, 1]]);
+  const cases = [
+    { name: "three entries fill a message", messages: [["a", "b", "c"], ["d"]] },
+    { name: "ten bytes fill a message", messages: [["12345", "67890"], ["a"]] },
+    // If the limit held for this entry too, it could never be sent.
+    { name: "an entry of eleven bytes", messages: [["12345678901"], ["a"]] },
+  ];
+  for (const { name, messages } of cases) {
+    const sent = sentTo("r2", LoneMember.serving().propose(...messages.flat()))
+      .map((message) => message.kind === "append" && message.entries.map(({ command }) => command));
+    assertEquals(sent, messages, name);
+  }
 });
 
 Deno.test("A follower whose overdue entry was compacted gets one snapshot, and another if that one fails", () => {
@@ -94,11 +111,12 @@ Deno.test("A follower whose overdue entry was compacted gets one snapshot, and a
   const one = [{ kind: "send_snapshot", to: "r3" }];
   member.appended("r2", { match: 1 });
   member.raft.compact(1);
-  assertEquals([snapshots(), snapshots()], [one, []]);
+  assertEquals(snapshots(), one, "r3 has not acknowledged entry 1, which the log has dropped");
+  assertEquals(snapshots(), [], "the snapshot is under way");
   member.raft.leading!.onSnapshot("r3", undefined, { isStored: false });
-  assertEquals(snapshots(), one);
+  assertEquals(snapshots(), one, "r3 did not answer the first snapshot");
   member.raft.leading!.onSnapshot("r3", 1, { isStored: true });
-  assertEquals(member.raft.leading!.holders(1), TRIO.voters);
+  assertEquals(member.raft.leading!.holders(1), TRIO.voters, "a stored snapshot makes r3 a holder");
 });
 
 Deno.test("A spare follower whose next entry was compacted gets a snapshot", () => {
@@ -112,12 +130,18 @@ Deno.test("A spare follower whose next entry was compacted gets a snapshot", () 
 
 Deno.test("A leader hands over only to another voter, and asks it once, when it has the whole log", () => {
   const member = new LoneMember().elect();
-  assertEquals(["r1", "r9", "r3"].map((name) => member.raft.transfer(name)), [false, false, true]);
-  assertEquals([0, 1, 1].map((match) => sentTo("r3", member.appended("r3", { match }))), [
-    [],
-    [{ kind: "timeout_now", term: 3 }],
-    [],
-  ]);
+  assert(!member.raft.transfer("r1"), "r1 is the leader itself");
+  assert(!member.raft.transfer("r9"), "r9 is not a member");
+  assert(member.raft.transfer("r3"), "r3 is another voter");
+  const steps = [
+    // With a shorter log, r3 could lose the election.
+    { name: "r3 lacks the leader's entry", match: 0, sent: [] },
+    { name: "r3 has the whole log", match: 1, sent: [{ kind: "timeout_now", term: 3 }] },
+    { name: "r3 repeats its acknowledgement", match: 1, sent: [] },
+  ];
+  for (const { name, match, sent } of steps) {
+    assertEquals<unknown>(sentTo("r3", member.appended("r3", { match })), sent, name);
+  }
 });
 
 Deno.test("A heartbeat is skipped only in an idle group, for a member that has confirmed the latest round", () => {
@@ -128,14 +152,16 @@ Deno.test("A heartbeat is skipped only in an idle group, for a member that has c
   member.tick(300);
   assertEquals(skipped(), [], "they have not answered");
   for (const name of ["r2", "r3"]) leading.onHeard(name, member.nowMs);
-  assertEquals(skipped(), ["r2", "r3"]);
+  assertEquals(skipped(), ["r2", "r3"], "both have answered, and r9 is not a member");
   member.raft.read(1);
   member.flush();
-  assertEquals([leading.isIdle, member.raft.deadlineMs], [false, 0]);
+  assert(!leading.isIdle, "a read waits for its round");
+  assertEquals(member.raft.deadlineMs, 0, "the leader needs every tick while a read waits");
   member.appended("r2", { match: 1, round: 1 });
-  assertEquals(skipped(), ["r2"]);
+  assertEquals(skipped(), ["r2"], "r3 has not confirmed the round");
   member.raft.propose("a");
-  assertEquals([skipped(), member.raft.deadlineMs], [[], 0]);
+  assertEquals(skipped(), [], "both lack the new entry");
+  assertEquals(member.raft.deadlineMs, 0, "the leader needs every tick while a member lacks an entry");
 });
 
 Deno.test("A silent follower gets entries again as soon as it no longer counts as down", () => {
@@ -145,9 +171,9 @@ Deno.test("A silent follower gets entries again as soon as it no longer counts a
     member.tick(300);
     member.appended("r2", { match: 1 });
   }
-  assertEquals(sentTo("r3", member.propose("a")), []);
+  assertEquals(sentTo("r3", member.propose("a")), [], "r3 is down, and silent for ten election timeouts");
   member.down.clear();
-  assertEquals(sentTo("r3", member.flush()).length, 1);
+  assertEquals(sentTo("r3", member.flush()).length, 1, "r3 gets the entry although it is still silent");
 });
 
 Deno.test("After a failed transfer a leader serves for a while before it may try again", () => {
@@ -155,9 +181,10 @@ Deno.test("After a failed transfer a leader serves for a while before it may try
   const leading = member.raft.leading!;
   member.raft.transfer("r3");
   for (let i = 0; i < 5; i++) {
-    assert(!leading.mayHandOver);
+    assert(!leading.mayHandOver, `${i} election timeouts after the transfer began`);
     member.tick(300);
     member.appended("r2", { match: 1 });
   }
-  assertEquals([leading.mayHandOver, leading.lastedMs], [true, 1500]);
+  assert(leading.mayHandOver, "five election timeouts after the transfer began");
+  assertEquals(leading.lastedMs, 5 * 300, "the failed transfer has not interrupted the leadership");
 });

@@ -41,12 +41,10 @@ class Stage {
 
 Deno.test("a replica without faults has no obstacles and no timer", () => {
   const { faults, timerCount } = new Stage();
-  assertEquals([faults.obstacleTo("r2"), faults.isPaused, faults.skewMs, faults.list()], [
-    undefined,
-    false,
-    0,
-    [],
-  ]);
+  assertEquals(faults.obstacleTo("r2"), undefined);
+  assert(!faults.isPaused);
+  assertEquals(faults.skewMs, 0);
+  assertEquals(faults.list(), []);
   assertEquals(timerCount, 0);
 });
 
@@ -60,13 +58,20 @@ Deno.test("each fault ends at its own time, and reports the time left", () => {
     { kind: "skew", skew_ms: -5000, left_ms: 200 },
     { kind: "pause", left_ms: 100 },
   ]);
-  assertEquals([faults.isPaused, faults.skewMs], [true, -5000]);
-  stage.pass(99);
-  assertEquals([faults.isPaused, faults.skewMs], [true, -5000]);
-  stage.pass(1);
-  assertEquals([faults.isPaused, faults.skewMs], [false, -5000]);
-  stage.pass(100);
-  assertEquals([faults.skewMs, faults.list(), stage.timerCount, stage.changeCount], [0, [], 0, 4]);
+  const steps = [
+    { name: "both have begun", passMs: 0, isPaused: true, skewMs: -5000 },
+    { name: "the last millisecond of the pause", passMs: 99, isPaused: true, skewMs: -5000 },
+    // The pause began later than the skew, but ends first.
+    { name: "the end of the pause", passMs: 1, isPaused: false, skewMs: -5000 },
+    { name: "the end of the skew", passMs: 100, isPaused: false, skewMs: 0 },
+  ];
+  for (const { name, passMs, ...expected } of steps) {
+    stage.pass(passMs);
+    assertEquals({ isPaused: faults.isPaused, skewMs: faults.skewMs }, expected, name);
+  }
+  assertEquals(faults.list(), []);
+  assertEquals(stage.timerCount, 0, "no timer is left");
+  assertEquals(stage.changeCount, 4, "each fault was reported when it began and when it ended");
 });
 
 Deno.test("several cuts can be active, and any other fault replaces one of the same kind", () => {
@@ -81,10 +86,17 @@ Deno.test("several cuts can be active, and any other fault replaces one of the s
     "delay 100",
     "cut 500",
   ]);
-  const [to2, to3] = [faults.obstacleTo("r2")!, faults.obstacleTo("r3")!];
-  assertEquals([to2.cutsIn, to2.cutsOut, to2.delayMs], [true, true, 70]);
-  assertEquals([to3.cutsIn, to3.cutsOut, to3.delayMs], [true, false, 70]);
-  assert(isSilent(to2) && isSilent(to3));
+  // The second delay has replaced the first on both links.
+  const cases = [
+    { name: "two cuts add up", peer: "r2", expected: { cutsIn: true, cutsOut: true, delayMs: 70 } },
+    { name: "only one cut names r3", peer: "r3", expected: { cutsIn: true, cutsOut: false, delayMs: 70 } },
+  ];
+  for (const { name, peer, expected } of cases) {
+    const obstacle = faults.obstacleTo(peer)!;
+    const { cutsIn, cutsOut, delayMs } = obstacle;
+    assertEquals({ cutsIn, cutsOut, delayMs }, expected, name);
+    assert(isSilent(obstacle), `the link to ${peer} is silent`);
+  }
 });
 
 Deno.test("a clock skew does not affect links, but a pause and a loss of messages do", () => {
@@ -94,14 +106,20 @@ Deno.test("a clock skew does not affect links, but a pause and a loss of message
   assertEquals(faults.obstacleTo("r2"), undefined);
   faults.set({ kind: "drop", percent: 20 }, 100);
   const obstacle = faults.obstacleTo("r2")!;
-  const lost = [0, 0.19, 0.2, 0.99].map((drawn) => {
+  // For each message a number from 0 to 1 is drawn, and the lowest 20 % lose it.
+  const cases = [
+    { name: "the lowest number", drawn: 0, isLost: true },
+    { name: "just below 20 %", drawn: 0.19, isLost: true },
+    { name: "exactly 20 %", drawn: 0.2, isLost: false },
+    { name: "a high number", drawn: 0.99, isLost: false },
+  ];
+  for (const { name, drawn, isLost } of cases) {
     stage.drawn = drawn;
-    return obstacle.isLost!();
-  });
-  assertEquals(lost, [true, true, false, false]);
-  assert(!isSilent(obstacle));
+    assertEquals(obstacle.isLost!(), isLost, name);
+  }
+  assert(!isSilent(obstacle), "most messages still pass");
   faults.set({ kind: "pause" }, 100);
-  assert(faults.obstacleTo("r3")!.holds);
+  assert(faults.obstacleTo("r3")!.holds, "messages wait until the pause ends");
 });
 
 Deno.test("heal ends all faults at once", () => {
@@ -110,18 +128,19 @@ Deno.test("heal ends all faults at once", () => {
   assertEquals(stage.faults.list(), [{ kind: "pause", left_ms: FAULT_MS_DEFAULT }]);
   const healed = stage.faults.answer({ op: "fault", action: "heal" });
   assertEquals(healed, { ok: true, value: { kind: "faults", replica: "r1", faults: [] } });
-  assertEquals([stage.faults.isPaused, stage.timerCount, stage.changeCount], [false, 0, 2]);
+  assert(!stage.faults.isPaused);
+  assertEquals(stage.timerCount, 0, "the timer of the pause is cancelled");
+  assertEquals(stage.changeCount, 2, "the pause and the healing were both reported");
 });
 
 Deno.test("a cut from an unknown replica or from itself, and a fault beyond the limit, are refused with what to do", () => {
   const { faults } = new Stage();
   for (const peer of ["r1", "r9"]) {
     const refusal = faults.set({ kind: "cut", peers: ["r2", peer], way: "both" }, 100);
-    assertEquals([refusal?.code, refusal?.message], [
-      "malformed_request",
-      `"${peer}" is not a peer of r1; peers: r2, r3`,
-    ]);
+    assertEquals(refusal?.code, "malformed_request", `a cut from ${peer}`);
+    assertEquals(refusal?.message, `"${peer}" is not a peer of r1; peers: r2, r3`);
   }
+  // An equal cut would replace the earlier one, so each cut has another way or a longer list of peers.
   const ways = ["both", "to", "from"] as const;
   for (let count = 0; count < FAULTS_MAX; count++) {
     const peers = new Array<string>(1 + Math.floor(count / 3)).fill("r2");

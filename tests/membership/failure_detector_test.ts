@@ -16,27 +16,28 @@ function detector(): FailureDetector {
 
 Deno.test("A peer is not alive before its link is up", () => {
   const peers = detector();
-  assertEquals([peers.isAlive("r2", 0), peers.isLinked("r2"), peers.heardMsAgo("r2", 0)], [
-    false,
-    false,
-    undefined,
-  ]);
+  assert(!peers.isAlive("r2", 0), "nothing is known of r2");
+  assert(!peers.isLinked("r2"));
+  assertEquals(peers.heardMsAgo("r2", 0), undefined, "r2 was never heard");
+
   peers.onHeard("r2", 10);
-  assertEquals(
-    [peers.isAlive("r2", 10), peers.heardMsAgo("r2", 15)],
-    [false, 5],
-    "heard, but cannot be asked",
-  );
+  assertEquals(peers.heardMsAgo("r2", 15), 5, "bytes from r2 are noted without a link");
+  assert(!peers.isAlive("r2", 10), "r2 is heard, but cannot be asked");
+
   peers.onLink("r2", { isUp: true }, 20);
-  assertEquals([peers.isAlive("r2", 20), peers.isAlive("r3", 20)], [true, false]);
+  assert(peers.isAlive("r2", 20), "the link to r2 is up");
+  assert(!peers.isAlive("r3", 20), "the link to r2 says nothing about r3");
 });
 
 Deno.test("A silent peer is dead exactly at the timeout, and alive again when bytes arrive", () => {
   const peers = detector();
   peers.onLink("r2", { isUp: true }, 0);
-  assertEquals([peers.isAlive("r2", 999), peers.isAlive("r2", 1000)], [true, false]);
+  assert(peers.isAlive("r2", 999), "1 ms before the timeout");
+  assert(!peers.isAlive("r2", 1000), "at the timeout");
+  // The timeout counts anew from these bytes.
   peers.onHeard("r2", 1500);
-  assertEquals([peers.isAlive("r2", 2499), peers.isAlive("r2", 2500)], [true, false]);
+  assert(peers.isAlive("r2", 2499), "1 ms before the second timeout");
+  assert(!peers.isAlive("r2", 2500), "at the second timeout");
 });
 
 Deno.test("A peer is dead as soon as its link breaks, even if bytes still arrive", () => {
@@ -44,14 +45,16 @@ Deno.test("A peer is dead as soon as its link breaks, even if bytes still arrive
   peers.onLink("r2", { isUp: true }, 0);
   peers.onLink("r2", { isUp: false }, 10);
   peers.onHeard("r2", 11);
-  assertEquals([peers.isAlive("r2", 11), peers.isLinked("r2")], [false, false]);
+  assert(!peers.isAlive("r2", 11), "r2 is heard, but cannot be asked");
+  assert(!peers.isLinked("r2"), "bytes on another connection do not restore the link");
 });
 
 Deno.test("An unknown peer is never alive", () => {
   const peers = detector();
   peers.onLink("r9", { isUp: true }, 0);
   peers.onHeard("r9", 0);
-  assertEquals([peers.isAlive("r9", 0), peers.heardMsAgo("r9", 0)], [false, undefined]);
+  assert(!peers.isAlive("r9", 0), "a link does not make r9 a peer");
+  assertEquals(peers.heardMsAgo("r9", 0), undefined, "bytes from r9 are not noted");
 });
 
 /** The members that did not notice the death of `dead` within the time, or changed their mind afterwards. */
@@ -96,12 +99,16 @@ Deno.test("A peer that owes an answer is dead after the timeout, even if others 
   cluster.cut("r1", "r3");
   cluster.await("r1", "r3");
   cluster.advance(TIMEOUT_MS - 50);
-  assert(cluster.sees("r1", "r3"));
+  assert(cluster.sees("r1", "r3"), "50 ms before the timeout");
   cluster.advance(100);
-  assertEquals([cluster.sees("r1", "r3"), cluster.sees("r2", "r3")], [false, true]);
+  assert(
+    !cluster.sees("r1", "r3"),
+    "50 ms after the timeout, gossip does not make up for the missing answer",
+  );
+  assert(cluster.sees("r2", "r3"), "r2 still reaches r3");
   cluster.mend();
   cluster.advance(1500);
-  assert(cluster.sees("r1", "r3"));
+  assert(cluster.sees("r1", "r3"), "the path works again");
 });
 
 Deno.test("A broken path is found without requests too", () => {

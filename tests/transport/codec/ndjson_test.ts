@@ -5,7 +5,12 @@ import { encodeText } from "../../../src/base/bytes.ts";
 import { type Line, LineSplitter } from "../../../src/transport/codec/ndjson.ts";
 import { cpuMs } from "../../harness/cpu_time.ts";
 
-function split(bytes: Uint8Array, cuts: readonly number[], lineBytesMax = 1000): [Line[], boolean] {
+/** Feeds `bytes` to a splitter in pieces that end at the offsets in `cuts`, and then ends the stream. */
+function split(
+  bytes: Uint8Array,
+  cuts: readonly number[],
+  lineBytesMax = 1000,
+): { lines: Line[]; isTooLong: boolean } {
   const splitter = new LineSplitter(lineBytesMax);
   const lines: Line[] = [];
   let isTooLong = false;
@@ -17,7 +22,7 @@ function split(bytes: Uint8Array, cuts: readonly number[], lineBytesMax = 1000):
     begin = end;
   }
   lines.push(...splitter.end());
-  return [lines, isTooLong];
+  return { lines, isTooLong };
 }
 
 Deno.test("Splitter returns the same lines however the bytes are split", () => {
@@ -45,23 +50,45 @@ Deno.test("Splitter returns the same lines however the bytes are split", () => {
 });
 
 Deno.test("Splitter accepts both kinds of line ends and skips empty lines", () => {
-  assertEquals(split(encodeText("a\r\n\n\r\nb\n"), []), [["a", "b"], false]);
+  assertEquals(split(encodeText("a\r\n\n\r\nb\n"), []), { lines: ["a", "b"], isTooLong: false });
 });
 
 Deno.test("Splitter accepts a last line without a newline", () => {
-  assertEquals(split(encodeText("a\nb"), []), [["a", "b"], false]);
+  assertEquals(split(encodeText("a\nb"), []), { lines: ["a", "b"], isTooLong: false });
 });
 
 Deno.test("Splitter returns null for a line that is not UTF-8, and keeps the lines around it", () => {
   const bytes = new Uint8Array([0x61, 10, 0xff, 0xfe, 10, 0x62, 10]);
-  assertEquals(split(bytes, []), [["a", null, "b"], false]);
-  assertEquals(split(bytes, [3]), [["a", null, "b"], false]);
+  const expected = { lines: ["a", null, "b"], isTooLong: false };
+  assertEquals(split(bytes, []), expected, "in one piece");
+  assertEquals(split(bytes, [3]), expected, "cut between the two invalid bytes");
 });
 
 Deno.test("Splitter stops at a line over the limit and returns the lines before it", () => {
-  assertEquals(split(encodeText("abc\nabcde\nx\n"), [], 4), [["abc"], true]);
-  assertEquals(split(encodeText("abc\nabcde"), [6], 4), [["abc"], true]);
-  assertEquals(split(encodeText("abcd\nabcd\n"), [2], 4), [["abcd", "abcd"], false]);
+  const lineBytesMax = 4;
+  const cases = [
+    // The line after the long one is dropped too, although it is short.
+    {
+      name: "a complete line of five bytes",
+      text: "abc\nabcde\nx\n",
+      cuts: [],
+      lines: ["abc"],
+      isTooLong: true,
+    },
+    // The splitter must not wait for the newline, or a sender could fill the memory.
+    { name: "five bytes without a newline", text: "abc\nabcde", cuts: [6], lines: ["abc"], isTooLong: true },
+    // The newline does not count, and each line is counted from 0.
+    {
+      name: "two lines at the limit",
+      text: "abcd\nabcd\n",
+      cuts: [2],
+      lines: ["abcd", "abcd"],
+      isTooLong: false,
+    },
+  ];
+  for (const { name, text, cuts, ...expected } of cases) {
+    assertEquals(split(encodeText(text), cuts, lineBytesMax), expected, name);
+  }
 });
 
 Deno.test("Splitter scans each byte of a long line once, even in small pieces", () => {
