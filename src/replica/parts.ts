@@ -50,7 +50,7 @@ import { Repairs } from "./repair/repairs.ts";
 import { Requests } from "./requests.ts";
 import { Coverage } from "./sessions/coverage.ts";
 import { Groups } from "./strong/groups.ts";
-import { StrongRequests } from "./strong/requests.ts";
+import { StrongRequests } from "./strong/requests/requests.ts";
 import { Collecting } from "./tombstones/collecting.ts";
 import { HistoryMemory } from "./watch/history.ts";
 import { REST_MS_MAX } from "./ticker.ts";

@@ -50,7 +50,7 @@ import type { Repairs } from "./repair/repairs.ts";
 import { BLIND, type Causal, parseTokens, UNTOLD } from "./sessions/tokens.ts";
 import { valueChars } from "./strong/asked.ts";
 import type { Groups } from "./strong/groups.ts";
-import type { StrongRequests } from "./strong/requests.ts";
+import type { StrongRequests } from "./strong/requests/requests.ts";
 import { needsLog, transactionProblem } from "./strong/transactions.ts";
 import { compacted } from "./watch/refusals.ts";
 import type { Watches } from "./watch/watches.ts";

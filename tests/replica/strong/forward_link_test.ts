@@ -1,4 +1,4 @@
-/** Tests of large requests on slow links: `src/replica/strong/forward_link.ts`. @module */
+/** Tests of large requests on slow links: `src/replica/strong/requests/forward_link.ts`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { type Carried, StagedCluster } from "../../harness/staged_cluster.ts";

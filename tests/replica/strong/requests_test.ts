@@ -1,4 +1,4 @@
-/** Tests of client requests to strong keyspaces: `src/replica/strong/requests.ts`. @module */
+/** Tests of client requests to strong keyspaces: `src/replica/strong/requests/`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import { isDefinite } from "../../../src/protocol/failure.ts";

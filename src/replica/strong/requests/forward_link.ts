@@ -7,13 +7,13 @@
  * connection: another forward, or a probe (`core/link_probe.ts`).
  * @module
  */
-import { mark } from "../../base/mark.ts";
-import type { ReplicaId } from "../../membership/replica_id.ts";
-import { READ_MANY_VERSION } from "../../protocol/limits.ts";
-import type { Reply } from "../../protocol/reply.ts";
-import { isWrite } from "../../protocol/request.ts";
-import type { Core } from "../core/core.ts";
-import { sendProbe } from "../core/link_probe.ts";
+import { mark } from "../../../base/mark.ts";
+import type { ReplicaId } from "../../../membership/replica_id.ts";
+import { READ_MANY_VERSION } from "../../../protocol/limits.ts";
+import type { Reply } from "../../../protocol/reply.ts";
+import { isWrite } from "../../../protocol/request.ts";
+import type { Core } from "../../core/core.ts";
+import { sendProbe } from "../../core/link_probe.ts";
 import { type Flight, LARGE_CHARS, type Pending } from "./pending.ts";
 
 /** A shorter forward costs the link little more than a probe would, so it is neither counted nor held back. */

@@ -2,10 +2,10 @@
  * Assigns ids to the writes that a replica forwards, so that a repeated write is applied only once.
  * @module
  */
-import { retainKeys } from "../../base/retain_keys.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
-import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
-import { OnceWindow } from "../../protocol/once_window.ts";
+import { retainKeys } from "../../../base/retain_keys.ts";
+import type { Keyspace } from "../../../placement/keyspace.ts";
+import { ONCE_OUTCOMES_MAX } from "../../../protocol/limits.ts";
+import { OnceWindow } from "../../../protocol/once_window.ts";
 
 /** The id of one write. The id includes the window. Why: the next window reuses the sequence numbers. */
 export interface WriteName {

@@ -5,7 +5,7 @@
  * first one, because its copies would delay the votes on a slow link. A small read asks in its place.
  * @module
  */
-import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { ReplicaId } from "../../../membership/replica_id.ts";
 import { LARGE_CHARS, type Pending } from "./pending.ts";
 
 /** What one replica has learned about one keyspace's leader from the requests that it forwarded. */

@@ -1,0 +1,203 @@
+/** A request to a strong keyspace, from its arrival to its answer. README.md in this folder has the reasons. @module */
+import { assert } from "../../../base/assert.ts";
+import type { ReplicaId } from "../../../membership/replica_id.ts";
+import { isWrite, type Once } from "../../../protocol/request.ts";
+import { carriedChars, type StrongAsked } from "../asked.ts";
+import type { Backoff } from "./backoff.ts";
+import type { WriteName } from "./write_names.ts";
+
+/** Less than this does not delay a slow link for long. */
+export const LARGE_CHARS = 32 * 1024;
+
+export type PendingState =
+  /** It waits for a leader, for an id, or for the end of a pause. */
+  | "waiting"
+  /** It waits for room on the link to a replica. */
+  | "queued"
+  /** It waits for the answer of another replica. */
+  | "forwarded"
+  /** This replica handles it. A write may be in the log. */
+  | "local"
+  /** The client has its answer. */
+  | "ended";
+
+const NEXT: Readonly<Record<PendingState, readonly PendingState[]>> = {
+  waiting: ["queued", "forwarded", "local", "ended"],
+  queued: ["waiting", "ended"],
+  forwarded: ["waiting", "queued", "forwarded", "local", "ended"],
+  local: ["waiting", "forwarded", "ended"],
+  ended: [],
+};
+
+/** One attempt to forward a request. */
+export interface Sent {
+  readonly to: ReplicaId;
+  readonly round: number;
+  readonly atMs: number;
+  /** The leader that this replica knew when forwarding the request. */
+  readonly leader: ReplicaId | undefined;
+}
+
+/** One copy of a forward that is large, or may get a large answer, as its `ForwardLink` sees it. */
+export interface Flight {
+  /** The link's count of characters after this copy. */
+  readonly end: number;
+  /** Until then the copy must not be repeated. It is infinite while the copy is part of a backlog. */
+  patientUntilMs: number;
+}
+
+/** An attempt that is too large to be repeated while it is under way. */
+export interface LargeCopy {
+  readonly sent: Sent;
+  readonly flight: Flight;
+}
+
+const NONE: readonly never[] = [];
+
+export class Pending {
+  readonly asked: StrongAsked;
+  readonly deadlineMs: number;
+  /** The length of the values that a forward carries. */
+  readonly chars: number;
+  readonly backoff: Backoff;
+  /** The leader, according to a replica that refused the request. */
+  hint: ReplicaId | undefined;
+  /** Cancels the wait for a majority or for an entry to be applied. The group sets it. */
+  stopWaiting: (() => void) | undefined;
+  #state: PendingState = "waiting";
+  #sent: Sent | undefined;
+  #queuedFor: ReplicaId | undefined;
+  #open: readonly Sent[] = NONE;
+  #copies: readonly LargeCopy[] = NONE;
+  #name: WriteName | undefined;
+
+  constructor(asked: StrongAsked, deadlineMs: number, backoff: Backoff) {
+    this.asked = asked;
+    this.deadlineMs = deadlineMs;
+    this.chars = carriedChars(asked.request);
+    this.backoff = backoff;
+  }
+
+  get state(): PendingState {
+    return this.#state;
+  }
+
+  /** Whether no replica is working on the request, as far as this one knows. */
+  get isIdle(): boolean {
+    return this.#state === "waiting" || this.#state === "queued";
+  }
+
+  /** The last attempt, until it fails. A `local` or `ended` request keeps it, because its answer may still come. */
+  get sent(): Sent | undefined {
+    return this.#sent;
+  }
+
+  /** The replica whose link has no room, while the request is `queued`. */
+  get queuedFor(): ReplicaId | undefined {
+    return this.#queuedFor;
+  }
+
+  /** The last attempt that may have applied the write. Without one, no other replica has applied it, or ever will. */
+  get lastOpen(): Sent | undefined {
+    return this.#open.at(-1);
+  }
+
+  /** Whether the request is a write that has been applied, or may still be, for all that this replica knows. */
+  get mayHaveHappened(): boolean {
+    return this.#open.length > 0 || this.#state === "local" && isWrite(this.asked.request);
+  }
+
+  /** The id that this replica gave to a forwarded write, if any. */
+  get name(): WriteName | undefined {
+    return this.#name;
+  }
+
+  /** The id of the write, which the client or this replica gave to it. */
+  get once(): Once | undefined {
+    const { request } = this.asked;
+    return ("once" in request ? request.once : undefined) ?? this.#name?.window.once(this.#name.sequence);
+  }
+
+  /** The last large copy that was sent to a replica, and has neither an answer nor a broken connection. */
+  copyTo(id: ReplicaId): LargeCopy | undefined {
+    return this.#copies.findLast(({ sent }) => sent.to === id);
+  }
+
+  /** Gives the write an id, or takes it away. With an open attempt, the write could then be applied twice. */
+  rename(name: WriteName | undefined): void {
+    assert(this.#open.length === 0, "a write that may have happened got another id");
+    this.#name = name;
+  }
+
+  /** Each attempt begins here. It may find no replica to ask, and then changes nothing else. */
+  beginAttempt(): void {
+    assert(
+      this.#state !== "local" && this.#state !== "ended",
+      "a request that is taken care of was tried again",
+    );
+    if (this.#state === "queued") this.#enter("waiting");
+  }
+
+  onQueued(target: ReplicaId): void {
+    this.#sent = undefined;
+    this.#enter("queued");
+    this.#queuedFor = target;
+  }
+
+  /** The request waits for the answer to this attempt, which is new or still under way. */
+  onForwarded(sent: Sent): void {
+    this.#sent = sent;
+    this.#enter("forwarded");
+  }
+
+  /** A new attempt has left. `flight` is defined if it is large. */
+  onSent(sent: Sent, flight: Flight | undefined): void {
+    if (flight !== undefined) this.#copies = [...this.#copies, { sent, flight }];
+    if (!isWrite(this.asked.request)) return;
+    assert(this.once !== undefined, "a write was forwarded without an id");
+    this.#open = [...this.#open, sent];
+  }
+
+  /** An attempt has left the link: it has an answer, or none will come. It may still have applied the write. */
+  onLanded(round: number): void {
+    if (this.#copies.length > 0) this.#copies = this.#copies.filter(({ sent }) => sent.round !== round);
+  }
+
+  /** The answer to an attempt says that it has not applied the write. */
+  closeAttempt(round: number): void {
+    this.#open = this.#open.filter((sent) => sent.round !== round);
+  }
+
+  /** Stops waiting for the last attempt. A write stays open. */
+  abandonAttempt(): void {
+    this.#sent = undefined;
+    if (this.#state === "forwarded") this.#enter("waiting");
+  }
+
+  enterLocal(): void {
+    this.#enter("local");
+  }
+
+  /** This replica cannot handle the request after all. Requires: it has not applied the write, and never will. */
+  leaveLocal(): void {
+    assert(this.#state === "local", "a request was given back twice");
+    this.#enter(this.#sent === undefined ? "waiting" : "forwarded");
+  }
+
+  end(): void {
+    this.#enter("ended");
+    this.stopWaiting?.();
+    this.#name?.window.end(this.#name.sequence);
+  }
+
+  #enter(state: PendingState): void {
+    assert(NEXT[this.#state].includes(state), () => `a request went from ${this.#state} to ${state}`);
+    this.#state = state;
+    this.#queuedFor = undefined;
+  }
+}
+
+/** Whether `leader` was the target of the forwarding attempt, or was already the known leader at that time. */
+export function isSameLeader(sent: Sent, leader: ReplicaId): boolean {
+  return leader === sent.to || leader === sent.leader;
+}

@@ -1,0 +1,204 @@
+/**
+ * Decides where a request to a strong keyspace goes: the leader answers it, and voters may also answer reads at level
+ * ONE. Other replicas forward it, and try again until its deadline. Start with README.md in this folder.
+ * @module
+ */
+import type { ByteString } from "../../../base/bytes.ts";
+import { ok, type Result } from "../../../base/failure.ts";
+import { mark } from "../../../base/mark.ts";
+import type { ReplicaId } from "../../../membership/replica_id.ts";
+import type { Keyspace } from "../../../placement/keyspace.ts";
+import type { Failure } from "../../../protocol/failure.ts";
+import { FORWARD_ROOM_MS, largeWriteMs } from "../../../protocol/limits.ts";
+import type { Reply } from "../../../protocol/reply.ts";
+import type { StrongRequest } from "../../../protocol/request.ts";
+import type { Core } from "../../core/core.ts";
+import * as failures from "../../core/failures.ts";
+import type { ExpiryIndex } from "../../expiry/expiry_index.ts";
+import { seenIndex, type StrongAsked, valueChars } from "../asked.ts";
+import type { Group } from "../group.ts";
+import type { Groups } from "../groups.ts";
+import { Backoff } from "./backoff.ts";
+import { Forwarding } from "./forwarding.ts";
+import { overdueFailure } from "./overdue.ts";
+import { isSameLeader, Pending } from "./pending.ts";
+import { PendingRequests } from "./pending_requests.ts";
+import type { Router } from "./router.ts";
+import { Serving } from "./serving.ts";
+import { Targets } from "./targets.ts";
+
+/** All requests to strong keyspaces on one replica. */
+export class StrongRequests {
+  readonly #core: Core;
+  readonly #groups: Groups;
+  readonly #requests: PendingRequests;
+  readonly #targets: Targets;
+  readonly #serving: Serving;
+  readonly #forwarding: Forwarding;
+
+  constructor(
+    { core, groups, expiries }: {
+      readonly core: Core;
+      readonly groups: Groups;
+      readonly expiries: ExpiryIndex;
+    },
+  ) {
+    this.#core = core;
+    this.#groups = groups;
+    const router: Router = {
+      attempt: (pending) => this.#attempt(pending),
+      release: (keyspace) => this.#release(keyspace),
+      startOwn: (keyspace, request, then) => this.#startOwn(keyspace, request, then),
+    };
+    const targets = this.#targets = new Targets({ core, groups, router });
+    const requests = this.#requests = new PendingRequests(
+      core.queue,
+      (pending) => targets.stopWaiting(pending),
+    );
+    this.#serving = new Serving({
+      core,
+      groups,
+      expiries,
+      requests,
+      router,
+      onForgotten: (pending) => this.#forwarding.onForgotten(pending, core.selfId),
+    });
+    this.#forwarding = new Forwarding({ core, groups, requests, targets, router });
+  }
+
+  /** The number of pending requests, and the length of their values. */
+  get load(): { readonly count: number; readonly bytes: number } {
+    return this.#requests.load;
+  }
+
+  configure(): void {
+    this.#targets.configure();
+    this.#forwarding.configure();
+  }
+
+  onDied(id: ReplicaId): void {
+    this.#forwarding.onDied(id);
+  }
+
+  start(asked: StrongAsked): void {
+    const { queue, config: { settings } } = this.#core;
+    const roomMs = asked.mayForward ? FORWARD_ROOM_MS : 0;
+    const deadlineMs = queue.now.monotonicMs + settings.requestTimeoutMs + roomMs +
+      largeWriteMs(valueChars(asked.request));
+    const pending = new Pending(asked, deadlineMs, new Backoff(settings.electionTimeoutMs));
+    // A new request must not overtake those that have waited for the leader.
+    this.#release(asked.keyspace);
+    this.#requests.add(pending);
+    this.#attempt(pending);
+  }
+
+  /** Retries requests, and ends requests past their deadline. */
+  tick(): void {
+    const { monotonicMs: nowMs } = this.#core.queue.now;
+    this.#serving.tick();
+    this.#forwarding.tick();
+    for (const pending of this.#requests.values()) {
+      if (pending.deadlineMs <= nowMs) this.#giveUp(pending);
+      else if (pending.asked.request.op === "transfer" && !pending.isIdle) this.#checkTransfer(pending);
+      else {
+        this.#release(pending.asked.keyspace);
+        if (pending.state !== "local" && pending.state !== "ended") this.#forwarding.retryIfDue(pending);
+      }
+    }
+  }
+
+  #startOwn(
+    keyspace: Keyspace,
+    request: StrongRequest,
+    then: (result: Result<Reply, Failure>) => void,
+  ): void {
+    this.start({
+      id: this.#core.queue.internalId(then),
+      keyspace,
+      request,
+      key: "" as ByteString,
+      causal: {},
+      trace: undefined,
+      mayForward: true,
+      level: "LINEARIZABLE",
+    });
+  }
+
+  #attempt(pending: Pending): void {
+    const { keyspace, level, mayForward } = pending.asked;
+    pending.beginAttempt();
+    if (this.#serving.hasSnapshotFor(pending)) return this.#serving.answerFromSnapshot(pending, undefined);
+    const group = this.#groups.get(keyspace.name);
+    const seen = level === "ONE" ? seenIndex(pending.asked) : undefined;
+    if (seen !== undefined && group !== undefined && this.#willApply(group, seen)) {
+      return this.#serving.answerFromCopy(pending, group, seen);
+    }
+    if (group?.isServing) {
+      this.#targets.stopWaiting(pending);
+      return this.#serving.serve(pending, group);
+    }
+    if (mayForward) return this.#forwarding.attempt(pending, group?.leaderId);
+    mark("strong requests: a forwarded request refused by a replica that is not the leader");
+    this.#requests.refuse(pending, failures.notLeading(this.#core.selfId, keyspace, group?.leaderId));
+  }
+
+  /** Whether a read can wait for the local copy to reach an index. A full disk may have no room to apply entries. */
+  #willApply(group: Group, index: number): boolean {
+    return group.hasState && (index <= group.appliedIndex || !this.#core.queue.lacksSpace);
+  }
+
+  #release(keyspace: Keyspace): void {
+    const search = this.#targets.awaitedSearchOf(keyspace);
+    if (search === undefined) return;
+    const { selfId, peers, queue: { now: { monotonicMs: nowMs } } } = this.#core;
+    const group = this.#groups.get(keyspace.name);
+    const leader = group?.leaderId ?? search.leader;
+    if (leader === undefined || !(leader === selfId ? group?.isServing : peers.isAlive(leader))) return;
+    const released = [...this.#requests.values()].filter((pending) => search.waiting.delete(pending));
+    for (const pending of released) {
+      const isTakenCareOf = pending.state === "local" || pending.state === "ended" ||
+        pending.sent?.to === leader;
+      if (isTakenCareOf || pending.deadlineMs <= nowMs) continue;
+      pending.abandonAttempt();
+      pending.hint = group?.leaderId === undefined ? leader : undefined;
+      pending.backoff.shortenPause(nowMs);
+      this.#attempt(pending);
+    }
+  }
+
+  /**
+   * Ends a transfer once the leader that handles it has been replaced. It goes to the new leader only if the client
+   * wants yet another one, because a repeated transfer would move the leadership again.
+   */
+  #checkTransfer(pending: Pending): void {
+    const { asked: { keyspace, request }, state, sent } = pending;
+    const { leader, term = 0 } = this.#groups.get(keyspace.name)?.status() ?? {};
+    if (leader === undefined) return;
+    // If no leader was known, the current leader may be the replica that handles the transfer.
+    const hasChanged = state === "local"
+      ? leader !== this.#core.selfId
+      : sent?.leader !== undefined && !isSameLeader(sent, leader);
+    if (!hasChanged) return;
+    if (request.op !== "transfer" || request.to === undefined || request.to === leader) {
+      return this.#requests.answer(pending, ok({ kind: "led", keyspace: keyspace.name, leader, term }));
+    }
+    pending.abandonAttempt();
+    if (state === "local") pending.leaveLocal();
+    pending.hint = undefined;
+    this.#attempt(pending);
+  }
+
+  /** Ends a request at its deadline. */
+  #giveUp(pending: Pending): void {
+    const { keyspace, request, level } = pending.asked;
+    const group = this.#groups.get(keyspace.name);
+    // While a snapshot replaces the state, there is no old state to read.
+    const hasOldState = group !== undefined && group.appliedIndex > 0 &&
+      (pending.state === "local" || group.hasState);
+    if (request.op === "get" && level === "ONE" && hasOldState) {
+      mark("strong requests: a session's get at ONE answered with an older state");
+      return this.#serving.answerGet(pending, group, { maybeStale: true });
+    }
+    this.#requests.refuse(pending, overdueFailure(this.#core, pending, group));
+  }
+}

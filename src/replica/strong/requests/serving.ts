@@ -1,0 +1,230 @@
+/** Answers requests from this replica's own copy: all of them as the leader, and reads at level ONE as any voter. @module */
+import { fail, ok } from "../../../base/failure.ts";
+import { mark } from "../../../base/mark.ts";
+import type { Decision, TransactionCommand } from "../../../messages/command.ts";
+import { isWrite, type LoggedRequest, type WireKey } from "../../../protocol/request.ts";
+import { hasExpiredValue } from "../../../versions/expiry.ts";
+import type { Core } from "../../core/core.ts";
+import * as failures from "../../core/failures.ts";
+import { type HeldEntry, pageBounds, pageEntry, parseScanRange, readPage } from "../../core/pages.ts";
+import type { ExpiryIndex } from "../../expiry/expiry_index.ts";
+import { greatestOf } from "../../sessions/tokens.ts";
+import { pageAnswer, type ReadKind, valueAnswer, writeAnswer } from "../answers.ts";
+import { Expirations } from "../expirations.ts";
+import type { Group } from "../group.ts";
+import type { Groups } from "../groups.ts";
+import { PageSnapshots } from "../page_snapshots.ts";
+import { keysIn, proposalOf } from "../transactions.ts";
+import type { Pending } from "./pending.ts";
+import type { PendingRequests } from "./pending_requests.ts";
+import type { Router } from "./router.ts";
+
+const BY_LEASE = "by its lease";
+
+interface ServingOptions {
+  readonly core: Core;
+  readonly groups: Groups;
+  readonly expiries: ExpiryIndex;
+  readonly requests: PendingRequests;
+  readonly router: Router;
+  /** Called for a write that this replica has forwarded before, under an id that the group no longer knows. */
+  onForgotten(pending: Pending): void;
+}
+
+export class Serving {
+  readonly #core: Core;
+  readonly #requests: PendingRequests;
+  readonly #router: Router;
+  readonly #onForgotten: (pending: Pending) => void;
+  readonly #expirations: Expirations;
+  readonly #snapshots: PageSnapshots;
+
+  constructor({ core, groups, expiries, requests, router, onForgotten }: ServingOptions) {
+    this.#core = core;
+    this.#requests = requests;
+    this.#router = router;
+    this.#onForgotten = onForgotten;
+    this.#expirations = new Expirations({ core, groups, expiries });
+    this.#snapshots = new PageSnapshots(core);
+  }
+
+  tick(): void {
+    this.#expirations.tick();
+    this.#snapshots.tick();
+  }
+
+  /** Answers a get or scan from the local state, once the state has the entries that the session has seen. */
+  answerFromCopy(pending: Pending, group: Group, seen: number): void {
+    pending.enterLocal();
+    group.onceApplied(seen, () => {
+      if (pending.asked.request.op === "scan") this.#answerScan(pending, group);
+      else this.answerGet(pending, group, {});
+    }, pending);
+  }
+
+  /** Handles a request as the leader. */
+  serve(pending: Pending, group: Group): void {
+    const { keyspace, request } = pending.asked;
+    pending.enterLocal();
+    switch (request.op) {
+      case "get":
+      case "scan":
+        return this.#read(pending, group);
+      case "transfer":
+        if (!group.transfer(request.to)) {
+          this.#requests.refuse(pending, failures.noSuccessor(keyspace, request.to));
+        }
+        return;
+      case "register":
+        return group.propose({ op: "register", client: request.client }, 0, ({ kind }) => {
+          if (kind !== "applied") return this.#onNotApplied(pending, kind);
+          this.#requests.answer(pending, ok({ kind: "registered", client: request.client }));
+        });
+      default:
+        return this.#write(pending, group, request);
+    }
+  }
+
+  answerGet(pending: Pending, group: Group, how: ReadKind): void {
+    const asked = this.#answeredRequest(pending);
+    this.#requests.answer(pending, valueAnswer(asked, group.state.get(asked.key), group.appliedIndex, how));
+  }
+
+  /** Whether the request is a scan whose snapshot this replica has. */
+  hasSnapshotFor({ asked: { keyspace, request } }: Pending): boolean {
+    return request.op === "scan" && request.snapshot !== undefined &&
+      this.#snapshots.has(keyspace, request.snapshot);
+  }
+
+  /** Answers a scan from its snapshot. The first page takes it from `group`. */
+  answerFromSnapshot(pending: Pending, group: Group | undefined): void {
+    const { keyspace, request, level } = pending.asked;
+    if (request.op !== "scan" || request.snapshot === undefined) return;
+    const range = parseScanRange(keyspace, request);
+    if (!range.ok) return this.#requests.answer(pending, range);
+    const refusal = group && request.after === undefined
+      ? this.#snapshots.take(group, request.snapshot)
+      : undefined;
+    const page = refusal ? fail(refusal) : this.#snapshots.page(keyspace, request.snapshot, range.value);
+    this.#requests.answer(
+      pending,
+      page.ok ? pageAnswer({ keyspace, level, selfId: this.#core.selfId }, page.value) : page,
+    );
+  }
+
+  #read(pending: Pending, group: Group): void {
+    const { keyspace, key, request, trace } = pending.asked;
+    group.read((proof) => {
+      if (proof === "lost") return this.#onLeadershipLost(pending);
+      const isLeased = proof === "lease";
+      trace?.step("confirmed", isLeased ? { message: BY_LEASE } : {});
+      if (request.op === "scan") return this.#answerScan(pending, group);
+      this.#expirations.settle(group, [keyspace.wireKey(key)], (unsettled) => {
+        if (unsettled === undefined) this.answerGet(pending, group, { isLeased });
+        else this.#onNotApplied(pending, unsettled);
+      });
+    }, pending);
+  }
+
+  #write(pending: Pending, group: Group, request: LoggedRequest): void {
+    const { asked } = pending;
+    const proposal = proposalOf(asked, request, {
+      // A write that was forwarded before may already be in the log under its id.
+      once: pending.once,
+      valueBytesMax: this.#core.config.settings.valueBytesMax,
+      ttlStartMs: () => this.#core.peers.ttlStart().wallMs,
+    });
+    const refusal = this.#expirations.refusalOf(proposal, { isOpen: pending.lastOpen !== undefined });
+    if (refusal !== undefined) return this.#requests.refuse(pending, refusal);
+    // The stamp of a transaction without writes has no effect.
+    if (proposal.op === "txn" && !isWrite(request)) {
+      return this.#evaluate(pending, group, { ...proposal, stamp: 0 });
+    }
+    // Expired values are removed first, because a write to their keys must find no value.
+    this.#expirations.settle(group, keysIn(proposal), () => {});
+    asked.trace?.step("logged");
+    group.propose(proposal, greatestOf(asked.causal), (decision) => {
+      if (decision.kind !== "applied") return this.#onNotApplied(pending, decision.kind);
+      const { outcome } = decision;
+      if (outcome.kind === "expired" && pending.name !== undefined) return this.#onForgotten(pending);
+      this.#requests.answer(pending, writeAnswer(this.#answeredRequest(pending), request, outcome, decision));
+    });
+  }
+
+  /** Answers a transaction that only reads, without adding an entry to the log. */
+  #evaluate(pending: Pending, group: Group, transaction: TransactionCommand): void {
+    const { selfId } = this.#core;
+    group.read((proof) => {
+      if (proof === "lost") return this.#onLeadershipLost(pending);
+      this.#expirations.settle(group, keysIn(transaction), (unsettled) => {
+        if (unsettled !== undefined) return this.#onNotApplied(pending, unsettled);
+        const { outcome } = group.state.evaluate(transaction);
+        const place = { index: group.appliedIndex, acked: [selfId], owed: [], isLeased: proof === "lease" };
+        const { request } = pending.asked;
+        if (request.op === "txn") {
+          this.#requests.answer(
+            pending,
+            writeAnswer(this.#answeredRequest(pending), request, outcome, place),
+          );
+        }
+      });
+    }, pending);
+  }
+
+  #answerScan(pending: Pending, group: Group): void {
+    const { asked: { keyspace, request, level } } = pending;
+    const { config, selfId, peers } = this.#core;
+    if (request.op !== "scan") return;
+    if (request.snapshot !== undefined) return this.answerFromSnapshot(pending, group);
+    const range = parseScanRange(keyspace, request);
+    if (!range.ok) return this.#requests.answer(pending, range);
+    const bounds = pageBounds(range.value, config.settings.valueBytesMax);
+    const { entries: found, more } = readPage(group.state, keyspace, range.value, bounds);
+    const expiring = level === "ONE" ? [] : found.filter(({ held }) => held[0]!.expires !== undefined);
+    const keyOf = ({ key }: HeldEntry): WireKey => keyspace.wireKey(key);
+    this.#expirations.settle(group, expiring.map(keyOf), (unsettled) => {
+      if (unsettled !== undefined) return this.#onNotApplied(pending, unsettled);
+      const nowMs = expiring.length === 0 ? 0 : peers.agreedWallMs();
+      // Other requests may have removed expired values since the page was read, so the current state decides.
+      const isGone = (entry: HeldEntry): boolean =>
+        hasExpiredValue(entry.held[0]!, nowMs) && group.state.get(keyOf(entry)) === undefined;
+      const entries = found.filter((entry) => !isGone(entry))
+        .map((entry) => pageEntry(keyspace, entry, range.value));
+      const last = more ? found.at(-1) : undefined;
+      const index = request.watch === undefined ? undefined : group.appliedIndex;
+      const page = { entries, more, ...(last !== undefined && { last: keyOf(last) }), index };
+      this.#requests.answer(pending, pageAnswer({ keyspace, level, selfId }, page));
+    });
+  }
+
+  #onNotApplied(pending: Pending, kind: Exclude<Decision["kind"], "applied">): void {
+    const { asked: { request }, lastOpen } = pending;
+    switch (kind) {
+      case "lost":
+        return this.#onLeadershipLost(pending);
+      case "unknown":
+        // Requests other than writes are safe to retry.
+        if (!isWrite(request)) return this.#onLeadershipLost(pending);
+        return this.#requests.refuse(
+          pending,
+          failures.strongTimeout(this.#core.selfId, request, "lost leadership"),
+        );
+      case "full":
+      case "short":
+      case "no_space":
+        return this.#requests.refuse(pending, failures.notLogged(kind, this.#core, lastOpen !== undefined));
+    }
+  }
+
+  /** Retries a request that changed no value, after this replica has stopped serving as the leader. */
+  #onLeadershipLost(pending: Pending): void {
+    mark("strong requests: a leader was replaced before it answered");
+    if (pending.state === "ended") return;
+    pending.leaveLocal();
+    this.#router.attempt(pending);
+  }
+
+  #answeredRequest({ asked: { keyspace, key, level, causal } }: Pending): Parameters<typeof valueAnswer>[0] {
+    return { keyspace, key: keyspace.wireKey(key), level, causal, selfId: this.#core.selfId };
+  }
+}
