@@ -2,7 +2,7 @@
 import { groupRange } from "../placement/store_keys.ts";
 import { entriesOf } from "../placement/store_pages.ts";
 import { decodeLogRecord, type LogRecord } from "../replica/strong/state/log_record.ts";
-import { indexOf, logKey } from "../replica/strong/state/raft_store.ts";
+import { indexOf, logKey } from "../replica/strong/state/stored_log.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import type { DrawnEntry } from "../view/pictures/raft.ts";
 

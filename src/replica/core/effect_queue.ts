@@ -110,6 +110,12 @@ export class EffectQueue {
     this.#effects.push({ kind: "store", ticket, writes });
   }
 
+  /** Counts bytes as waiting for the disk that a part has yet to pass to `apply`. A negative number takes them back. */
+  announce(bytes: number): void {
+    this.#waitingBytes += bytes;
+    assert(this.#waitingBytes >= 0, "more bytes were taken back than announced");
+  }
+
   /** Stores records from other replicas. Fails at once with `disk_full` if there is no room for them. */
   applyCopies(writes: readonly StoreWrite[], then: (result: StoreResult) => void): void {
     const need = writes.some(({ value }) => hasValue(value)) ? "copy" : "delete";

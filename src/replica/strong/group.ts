@@ -214,6 +214,7 @@ export class Group {
 
   tick(): void {
     const member = this.#member;
+    member.store.tick();
     member.applied.tick();
     const { raft } = member;
     const hasListened = member.nowMs >= this.#listenedMs;

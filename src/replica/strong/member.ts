@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import { writeBytesMax } from "../../config/cluster.ts";
+import { recordBytesMax, writeBytesMax } from "../../config/cluster.ts";
 import type { RaftEffect } from "../../consensus/effect.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
@@ -76,7 +76,7 @@ export class Member {
     this.space = new MemberSpace(core, options.followerDisks);
     this.proposals = new Proposals(options.followerDisks);
     this.quiet = new Quiet(this, options.slot);
-    this.store = new GroupStore(core, keyspace, writeBytesMax(settings));
+    this.store = new GroupStore(core, keyspace, writeBytesMax(settings), recordBytesMax(settings) / 2);
     this.#kept = new KeptLog(options.logBudget, {
       isCatchingUp: () => this.#sender.isCatchingUp(this.nowMs),
       lastDroppable: (need) => this.#lastDroppable(need),

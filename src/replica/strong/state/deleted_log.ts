@@ -13,7 +13,8 @@ import { entriesOf } from "../../../placement/store_pages.ts";
 import type { StoreReader, StoreWrite } from "../../../ports.ts";
 import { type AppliedRecord, type GroupMessage, NOTHING_APPLIED } from "../../../messages/group.ts";
 import { decodeLogRecord } from "./log_record.ts";
-import { indexOf, type MemberRecord } from "./raft_store.ts";
+import type { MemberRecord } from "./raft_store.ts";
+import { indexOf } from "./stored_log.ts";
 
 /** The last entry of a log, and the group that the log belongs to. */
 interface LogEnd {

@@ -1,20 +1,21 @@
 /** Tests of `src/replica/strong/state/raft_store.ts`, with the log of a real member. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertFalse } from "@std/assert";
+import { type ByteString, encodeText } from "../../../../src/base/bytes.ts";
 import { Random } from "../../../../src/base/random.ts";
 import type { Entry, Membership } from "../../../../src/consensus/messages.ts";
 import { RaftLog } from "../../../../src/consensus/raft_log.ts";
 import { Saves } from "../../../../src/consensus/saves.ts";
+import { groupKey } from "../../../../src/placement/store_keys.ts";
+import type { StoreWrite } from "../../../../src/ports.ts";
 import { EffectQueue } from "../../../../src/replica/core/effect_queue.ts";
 import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
+import { encodeLogRecord } from "../../../../src/replica/strong/state/log_record.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import {
-  type FoundGroup,
-  GroupStore,
-  hasCopy,
-  logKey,
-} from "../../../../src/replica/strong/state/raft_store.ts";
+import { type FoundGroup, GroupStore, hasCopy } from "../../../../src/replica/strong/state/raft_store.ts";
+import { indexOf, logKey } from "../../../../src/replica/strong/state/stored_log.ts";
+import { ReplicaStage } from "../../../harness/replica_stage.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_CONFIG, STRONG_KEYSPACE, valuesOf } from "../../../harness/strong_state.ts";
 
@@ -65,6 +66,28 @@ class Stage {
     this.appliedIndex = index;
     this.run();
     return found;
+  }
+
+  get waitingBytes(): number {
+    return this.#queue.waitingBytes;
+  }
+
+  /** The first indexes of the log records on the disk. */
+  get storedRecords(): number[] {
+    return this.disk.keys("rmain\0l").map((key) => indexOf(key as ByteString));
+  }
+
+  tick(afterMs: number): void {
+    this.#queue.now = { monotonicMs: this.#queue.now.monotonicMs + afterMs, wallMs: 0 };
+    this.store.tick();
+    this.run();
+  }
+
+  /** Stores this many values, as parts of a snapshot do. */
+  addValues(count: number, prefix = "k"): void {
+    const values = Array.from({ length: count }, (_, at) => [`${prefix}${at}`, "v", 1, "r1.e1"] as const);
+    this.store.savePart({ values, clients: [] }, () => {});
+    this.run();
   }
 
   /** Carries out the effects on the disk. */
@@ -348,6 +371,114 @@ Deno.test("H17: a log that is dropped during a truncation does not take later en
   }
 });
 
+Deno.test("A refused write fails every save behind it, although the disk has room for those", () => {
+  const stage = new Stage();
+  const reports: string[] = [];
+  stage.disk.isHeld = true;
+  stage.add(1);
+  stage.add(1);
+  stage.store.saveMember({ ...MEMBER, term: 2 }, (isStored) => reports.push(isStored ? "stored" : "refused"));
+  stage.step(FULL_BYTES);
+  for (let i = 0; i < 3; i++) stage.step();
+  assertEquals(reports, ["refused"]);
+  assertEquals(stage.storedRecords, []);
+  assertEquals(stage.restart()!.member.term, 1);
+});
+
+Deno.test("A refused entry is not repeated, and so does not block a vote", () => {
+  const stage = new Stage();
+  stage.disk.roomBytes = 500;
+  stage.append(1000);
+  stage.save();
+  stage.store.saveMember({ ...MEMBER, vote: "r2" }, () => {});
+  stage.run();
+  assertEquals(stage.restart()!.member.vote, "r2");
+});
+
+Deno.test("Refused deletions of log records are repeated without a new write, but not at every tick", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 4; i++) stage.add(1);
+  stage.isFullAfterState = true;
+  stage.apply(3, 3);
+  stage.disk.roomBytes = Infinity;
+  stage.tick(20);
+  assertEquals(stage.storedRecords, [1, 2, 3, 4]);
+  stage.tick(200);
+  assertEquals(stage.storedRecords, [4]);
+});
+
+Deno.test("An entry that does not fit keeps no old log record on the disk", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 4; i++) stage.add(1);
+  stage.isFullAfterState = true;
+  stage.apply(3, 3);
+  stage.disk.roomBytes = 500;
+  stage.append(1000);
+  stage.save();
+  assertEquals(stage.storedRecords, [4]);
+});
+
+Deno.test("Saves that wait for their turn count as bytes that wait for the disk, until they end", () => {
+  const ends: Record<string, (stage: Stage) => void> = {
+    stored: (stage) => stage.step(),
+    refused: (stage) => stage.step(FULL_BYTES),
+    closed: (stage) => stage.store.close(),
+  };
+  for (const [name, end] of Object.entries(ends)) {
+    const stage = new Stage();
+    stage.disk.isHeld = true;
+    stage.add(1);
+    stage.append(1000);
+    stage.save();
+    assert(stage.waitingBytes > 1000, name);
+    end(stage);
+    stage.step();
+    assertEquals(stage.waitingBytes, 0, name);
+  }
+});
+
+/** What a full disk could leave in version 0.7.0, beside a record with the entries 1 to 3 of term 1. */
+const STRAYS = [
+  { name: "a record after a gap", first: 5, previousTerm: 1 },
+  { name: "a record that overlaps the one before it", first: 3, previousTerm: 1 },
+  { name: "a record that was to follow an entry of another term", first: 4, previousTerm: 2 },
+];
+
+function strayWrite({ first, previousTerm }: typeof STRAYS[number]): StoreWrite {
+  return {
+    key: logKey("main", first),
+    value: encodeLogRecord({ previousTerm, entries: [{ term: 2 }, { term: 2 }] }),
+  };
+}
+
+for (const stray of STRAYS) {
+  Deno.test(`H17: ${stray.name} is no part of the log, and is deleted before it can hide new entries`, () => {
+    const stage = new Stage();
+    stage.add(3);
+    stage.disk.apply([strayWrite(stray)], () => {});
+    stage.restart(0);
+    assertEquals(stage.log.lastIndex, 3);
+    stage.disk.roomBytes = Infinity;
+    stage.add(3);
+    assertEquals(stage.storedRecords, [1, 4]);
+    stage.expectDurable();
+  });
+}
+
+Deno.test("An idle replica deletes a needless log record when its disk has room again", () => {
+  const stage = new ReplicaStage({ memberCount: 2, main: { mode: "strong" } });
+  const stray = strayWrite(STRAYS[0]!);
+  const member = { key: groupKey("main", "m"), value: encodeText(JSON.stringify({ ...MEMBER, life: 1 })) };
+  stage.disk.apply([member, stray], () => {});
+  stage.disk.roomBytes = 0;
+  stage.restart();
+  stage.tick(1000);
+  assert(stage.disk.entries.has(stray.key), "the full disk refuses the deletion");
+  stage.disk.roomBytes = Infinity;
+  stage.tick(1000);
+  assertFalse(stage.disk.entries.has(stray.key));
+});
+
 Deno.test("A save that waits for a truncation does not overwrite a later record of the member", () => {
   const member = { ...MEMBER, isDamaged: true } as const;
   const writes: ((stage: Stage) => void)[] = [
@@ -472,12 +603,14 @@ Deno.test("Each write reports whether it was stored, and a closed store neither 
     const reports: boolean[] = [];
     const begin = (): void => write(stage, (isStored) => reports.push(isStored));
     stage.add(2);
+    stage.addValues(1);
     for (const roomBytes of [0, Infinity]) {
       stage.disk.roomBytes = roomBytes;
       begin();
       stage.run();
     }
     stage.add(1);
+    stage.addValues(1);
     const { length } = stage.disk.batchSizes;
     begin();
     stage.store.close();
@@ -500,24 +633,30 @@ Deno.test("A member has a copy if it has an entry or a state, unless the state i
   assert(!hasCopy(stage.restart()));
 });
 
-Deno.test("Clearing deletes more records than one scan finds", () => {
+Deno.test("A snapshot begins by deleting the log, and more values than one scan finds", () => {
   const stage = new Stage();
   for (let i = 0; i < 600; i++) stage.add(1);
+  stage.addValues(600);
   let isCleared = false;
+  stage.store.markIncomplete({ member: MEMBER, applied: NOTHING_APPLIED }, () => {});
+  stage.run();
   stage.store.clear((isStored) => isCleared = isStored);
   stage.run();
-  assertEquals([isCleared, stage.disk.keys("rmain\0")], [true, ["rmain\0m"]]);
+  assert(isCleared);
+  assertEquals(stage.disk.keys("rmain\0"), ["rmain\0a", "rmain\0m"]);
+  assertEquals(stage.disk.keys("dmain\0"), []);
   assert(stage.largestBatchBytes <= BATCH_BYTES);
 });
 
 Deno.test("Clearing stops when the next snapshot begins, and spares what is stored afterwards", () => {
   const stage = new Stage();
-  for (let i = 0; i < 600; i++) stage.add(1);
+  stage.addValues(600);
   let isCleared = false;
   stage.store.clear(() => isCleared = true);
   stage.store.markIncomplete({ member: MEMBER, applied: NOTHING_APPLIED }, () => {});
-  stage.add(1);
-  assertEquals([isCleared, stage.disk.entries.has(logKey("main", 601))], [false, true]);
+  stage.addValues(1, "later");
+  assertFalse(isCleared);
+  assertEquals(stage.disk.keys("dmain\0later").length, 1);
 });
 
 Deno.test("H19: an outcome stays on disk until a state without it is stored", () => {
