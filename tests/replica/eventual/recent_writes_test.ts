@@ -1,16 +1,14 @@
 /** A client that keeps to one replica reads its own writes, whichever replicas coordinate its requests. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { ByteString } from "../../../src/base/bytes.ts";
-import { type Keyspace, keyspacesOf } from "../../../src/placement/keyspace.ts";
+import type { ClusterTable } from "../../../src/config/agreed.ts";
+import type { ForwardedMessage, ForwardMessage } from "../../../src/messages/copies.ts";
+import type { Agreed } from "../../../src/protocol/agreed.ts";
 import type { Level } from "../../../src/protocol/level.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
 import type { KeyRequest, Request } from "../../../src/protocol/request.ts";
 import { reaches } from "../../../src/replica/eventual/read_round.ts";
-import { mayBeReadElsewhere, RecentWrites } from "../../../src/replica/eventual/recent_writes.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { encodeRecord } from "../../../src/versions/record.ts";
 import { known, MemberStage, table } from "../../harness/member_stage.ts";
-import { configOf, type StageOptions } from "../../harness/replica_stage.ts";
 
 /** r4 has no copies. */
 function start(coordination: string, settings = {}): Promise<SimCluster> {
@@ -107,11 +105,9 @@ Deno.test("Without spread the writes of a key meet one coordinator, and the keys
 
 Deno.test("A write with the same stamp stands in for a recent write only if it wins over it", () => {
   const held = [{ stamp: 7, origin: "r2.aa", value: "v" }];
-  assertEquals(["r1.aa", "r2.aa", "r3.aa"].map((origin) => reaches(held, { stamp: 7, origin })), [
-    true,
-    true,
-    false,
-  ]);
+  assert(reaches(held, { stamp: 7, origin: "r1.aa" }), "it wins over a lower origin");
+  assert(reaches(held, { stamp: 7, origin: "r2.aa" }), "it is the same write");
+  assert(!reaches(held, { stamp: 7, origin: "r3.aa" }), "it loses to a higher origin");
 });
 
 Deno.test("A coordinator that loses a key right after its write waits for a replica that has the write", () => {
@@ -129,107 +125,204 @@ Deno.test("A coordinator that loses a key right after its write waits for a repl
   assertEquals(r3.outcome(get), "value a answered=r1,r2");
 });
 
-/** The recent writes of r1 alone. Each of its local copies has the stamp 5. r3 is dead, and r4 is silent. */
-class Memory {
-  readonly #core = {
-    selfId: "r1",
-    config: configOf({}),
-    queue: { now: { monotonicMs: 60_000 } },
-    peers: { isAlive: (id: string) => id === "r2" || id === "r4", isSilent: (id: string) => id === "r4" },
-    store: { get: () => encodeRecord([{ stamp: 5, origin: "r1.e1", value: "v" }]) },
-  };
-  readonly #recent: RecentWrites;
+const ASKED = table("r1 r2 r3 r4");
+const SPREAD = table("r1 r2 r3 r4", { coordination: "spread" });
+const MOVE = { former: table("r1 r2 r3", { coordination: "spread" }), step: "hand over" } as const;
 
-  constructor(options: StageOptions = {}) {
-    this.#core.config = configOf(options);
-    this.#recent = new RecentWrites(this.#core as never);
+/** The test plays the coordinators to which r1 forwards requests for key 7. All four replicas have a copy. */
+class Forwarder {
+  readonly r1: MemberStage;
+
+  constructor(file = SPREAD) {
+    this.r1 = MemberStage.founder(file);
+    // The key has a local copy with the stamp 5.
+    this.r1.plant(7, [{ stamp: 5, origin: "r1.e1", value: "v" }]);
   }
 
-  get main(): Keyspace {
-    return keyspacesOf(this.#core.config).get("main")!;
-  }
-
-  configure(options: StageOptions): this {
-    this.#core.config = configOf(options);
-    this.#recent.configure();
+  change(content: ClusterTable, more: Partial<Agreed> = {}): this {
+    this.r1.learn(known(this.r1.chosen.number + 1, content, more)).hear("r2 r3 r4");
     return this;
   }
 
   after(passMs: number): this {
-    this.#core.queue.now.monotonicMs += passMs;
-    this.#recent.tick();
+    this.r1.tick(passMs);
     return this;
   }
 
-  write(stamp: number, { acked = "r2", key = "k", keyspace = this.main } = {}): this {
-    const receipt = { version: { stamp, origin: "r2.e2" }, acked: acked.split(" ") } as never;
-    this.#recent.onAnswer(keyspace, key as ByteString, { ok: true, value: { kind: "written", receipt } });
+  /** Forwards a put, and returns the function with which its coordinator answers. */
+  beginPut(key = 7): (reply: ForwardedMessage["reply"]) => void {
+    const { to, message: { round } } = this.#forward({ op: "put", key, value: "v", level: "ONE" });
+    return (reply) => this.r1.deliver(to, { type: "forwarded", round, reply });
+  }
+
+  /** Forwards a put, which gets this stamp. */
+  put(stamp: number, { acked = "r2", key = 7 } = {}): this {
+    this.beginPut(key)(written(stamp, acked));
     return this;
   }
 
-  fail(): this {
-    this.#recent.onAnswer(this.main, "k" as ByteString, {
-      ok: false,
-      failure: { code: "timeout", message: "" },
-    });
-    return this;
+  /** A request as its coordinator gets it. */
+  forwarded(request: KeyRequest): { readonly after_stamp?: number; readonly after_origin?: string } {
+    const { to, message } = this.#forward(request);
+    this.r1.deliver(to, { type: "forwarded", round: message.round, reply: failed("malformed_request") });
+    return message.request as KeyRequest;
   }
 
-  /** The stamp that the next request for the key k must not miss, or 0. */
-  awaited(level: Level = "ONE", request: KeyRequest = { op: "get", key: "k" }): number {
-    return this.stamped(request, level).after_stamp ?? 0;
+  /** The stamp of the write that a get must not miss. */
+  awaited(level: Level = "ONE"): number | undefined {
+    return this.forwarded({ op: "get", key: 7, level }).after_stamp;
   }
 
-  stamped(request: KeyRequest, level: Level): KeyRequest {
-    return this.#recent.addStamp(request, this.main, "k" as ByteString, level);
+  #forward(request: KeyRequest): { to: string; message: ForwardMessage } {
+    // Gets of another key use up the turns until r1 has had its own, so that a peer is next.
+    do this.r1.get(0); while (this.r1.takeSent("forward").length > 0);
+    this.r1.request(request);
+    return this.r1.takeSent("forward")[0]!;
   }
 }
 
-const SPREAD = { main: { coordination: "spread" } };
-const MOVING = { moving: { from: { memberCount: 3 }, step: "hand over" } } as const;
+function written(stamp: number, acked: string): ForwardedMessage["reply"] {
+  const receipt = {
+    coordinator: "r2",
+    keyspace: "main",
+    level: "ONE",
+    required: 1,
+    copies: 4,
+    version: { stamp, origin: "r2.e2", wall_ms: 0 },
+    acked: acked.split(" "),
+    owed: [],
+    repaired: [],
+  } as const;
+  return { ok: true, value: { kind: "written", receipt } };
+}
 
-Deno.test("A get awaits the latest write unless its level must meet it or no holder answers; a delete always follows it", () => {
-  const memory = new Memory().write(7).write(9).write(8);
-  assertEquals([memory.awaited("THREE"), memory.awaited("ALL")], [9, 0]);
-  const get = { op: "get", key: "k" } as const;
-  assertEquals(memory.stamped(get, "ONE"), { ...get, after_stamp: 9, after_origin: "r2.e2" });
-  assertEquals([8, 10].map((after_stamp) => memory.awaited("ONE", { op: "get", key: "k", after_stamp })), [
-    9,
-    10,
-  ]);
-  assertEquals(["r1", "r2 r3", "r3 r4"].map((acked) => memory.write(9, { acked }).awaited()), [9, 9, 0]);
-  assertEquals(memory.awaited("ALL", { op: "delete", key: "k" }), 9);
-});
+function failed(code: "timeout" | "malformed_request"): ForwardedMessage["reply"] {
+  return { ok: false, failure: { code, message: "failed" } };
+}
 
-Deno.test("A write is remembered for two generations, whether or not other keys are written", () => {
-  const memory = new Memory().write(9);
-  assertEquals([1, 1, 4998, 4999, 1].map((passMs) => memory.after(passMs).awaited()), [9, 9, 9, 9, 0]);
-  for (const key of "kabc") memory.write(9, { key });
-  assertEquals(memory.awaited(), 9);
-});
-
-Deno.test("A write that began or ended during a move is remembered although all replicas have acknowledged it", () => {
-  const awaited = [[{}, {}], [MOVING, {}], [{}, MOVING]].map(([before, after]) => {
-    const memory = new Memory(before);
-    const keyspace = memory.main;
-    return memory.configure(after!).write(9, { acked: "r1 r2 r3 r4", keyspace }).awaited();
+Deno.test("A get awaits the latest write of its key, in whichever order the writes are answered", () => {
+  const { after_stamp, after_origin } = new Forwarder().put(7).put(9).put(8).forwarded({
+    op: "get",
+    key: 7,
+    level: "ONE",
   });
-  assertEquals(awaited, [0, 9, 9]);
-  assertEquals([{}, SPREAD, MOVING].map((options) => mayBeReadElsewhere(new Memory(options).main)), [
-    false,
-    true,
-    true,
-  ]);
+  assertEquals({ after_stamp, after_origin }, { after_stamp: 9, after_origin: "r2.e2" });
 });
 
-Deno.test("After each change to spread, the local copy stands in for earlier writes for one generation", () => {
-  for (const memory of [new Memory(), new Memory(SPREAD).configure({})]) {
-    assertEquals(memory.configure(SPREAD).after(4999).awaited(), 5);
-    assertEquals(memory.after(1).awaited(), 0);
-  }
-  assertEquals([4, 6].map((stamp) => new Memory().configure(SPREAD).write(stamp).awaited()), [5, 6]);
+Deno.test("A get awaits no write that its level must meet, but a delete follows the write at any level", () => {
+  const forwarder = new Forwarder().put(9, { acked: "r2" });
+  assertEquals(forwarder.awaited("THREE"), 9, "three of four replicas may all lack the write");
+  assertEquals(forwarder.awaited("ALL"), undefined);
+  assertEquals(forwarder.forwarded({ op: "delete", key: 7, level: "ALL" }).after_stamp, 9);
 });
 
-Deno.test("A failed write is not remembered, and a write of another key is not awaited", () => {
-  assertEquals(new Memory().fail().write(9, { key: "other" }).awaited(), 0);
+Deno.test("A get awaits the later of the recent write and the client's own after_stamp", () => {
+  const forwarder = new Forwarder().put(9);
+  const get = { op: "get", key: 7, level: "ONE" } as const;
+  assertEquals(forwarder.forwarded({ ...get, after_stamp: 8 }).after_stamp, 9);
+  assertEquals(forwarder.forwarded({ ...get, after_stamp: 10 }).after_stamp, 10);
+});
+
+for (
+  const { name, acked, awaited } of [
+    { name: "awaits a write that only this replica has", acked: "r1", awaited: 9 },
+    { name: "awaits a write that a live and a dead replica have", acked: "r2 r3", awaited: 9 },
+    {
+      name: "awaits no write that only a dead and a silent replica have",
+      acked: "r3 r4",
+      awaited: undefined,
+    },
+  ]
+) {
+  Deno.test(`A get ${name}`, () => {
+    const forwarder = new Forwarder().put(9, { acked });
+    forwarder.r1.lose("r3");
+    forwarder.r1.silence("r4");
+    assertEquals(forwarder.after(650).awaited(), awaited);
+  });
+}
+
+Deno.test("A write is remembered for two generations of 5 s", () => {
+  const forwarder = new Forwarder().after(6000).put(9);
+  assertEquals(forwarder.after(5000).awaited(), 9);
+  assertEquals(forwarder.after(4999).awaited(), 9);
+  assertEquals(forwarder.after(1).awaited(), undefined);
+});
+
+Deno.test("Writes of other keys do not make a replica forget a write", () => {
+  const forwarder = new Forwarder();
+  for (const key of [7, 1, 2, 3]) forwarder.put(9, { key });
+  assertEquals(forwarder.awaited(), 9);
+});
+
+Deno.test("A write that all replicas have acknowledged is not remembered", () => {
+  assertEquals(new Forwarder().put(9, { acked: "r1 r2 r3 r4" }).awaited(), undefined);
+});
+
+Deno.test("A write that began during a move is remembered although all replicas have acknowledged it", () => {
+  const forwarder = new Forwarder().change(SPREAD, MOVE);
+  const answer = forwarder.beginPut();
+  forwarder.change(SPREAD);
+  answer(written(9, "r1 r2 r3 r4"));
+  assertEquals(forwarder.awaited(), 9);
+});
+
+Deno.test("A write that ended during a move is remembered although all replicas have acknowledged it", () => {
+  const forwarder = new Forwarder();
+  const answer = forwarder.beginPut();
+  forwarder.change(SPREAD, MOVE);
+  answer(written(9, "r1 r2 r3 r4"));
+  assertEquals(forwarder.awaited(), 9);
+});
+
+for (
+  const { name, file, more, isRemembered } of [
+    {
+      name: "does not remember its own write if it gets all requests for the key",
+      file: ASKED,
+      isRemembered: false,
+    },
+    { name: "remembers its own write with spread", file: SPREAD, isRemembered: true },
+    { name: "remembers its own write during a move", file: ASKED, more: MOVE, isRemembered: true },
+  ]
+) {
+  Deno.test(`A coordinator ${name}`, () => {
+    const forwarder = new Forwarder(file).change(file, more);
+    const { r1 } = forwarder;
+    const put = r1.put(8, "v");
+    assert(r1.reply(put)?.ok, "r1 has the first turn");
+    // Only with spread is a get forwarded. The older copy cannot stand in for the write after that change.
+    const { stamp } = r1.held(8)[0]!;
+    r1.plant(8, [{ stamp: 5, origin: "r1.e1", value: "v" }]);
+    const { after_stamp } = forwarder.change(SPREAD).forwarded({ op: "get", key: 8, level: "ONE" });
+    assertEquals(after_stamp === stamp, isRemembered);
+  });
+}
+
+for (
+  const [name, start] of [
+    ["the first", () => new Forwarder(ASKED)],
+    ["a later", () => new Forwarder(SPREAD).change(ASKED)],
+  ] as const
+) {
+  Deno.test(`After ${name} change to spread, the local copy stands in for earlier writes for one generation`, () => {
+    const forwarder = start().after(100).change(SPREAD);
+    assertEquals(forwarder.after(4999).awaited(), 5);
+    assertEquals(forwarder.after(1).awaited(), undefined);
+  });
+}
+
+Deno.test("After a change to spread, a get awaits the later of the local copy and the recent write", () => {
+  assertEquals(new Forwarder(ASKED).change(SPREAD).put(4).awaited(), 5);
+  assertEquals(new Forwarder(ASKED).change(SPREAD).put(6).awaited(), 6);
+});
+
+Deno.test("A failed write is not remembered", () => {
+  const forwarder = new Forwarder();
+  forwarder.beginPut()(failed("timeout"));
+  assertEquals(forwarder.awaited(), undefined);
+});
+
+Deno.test("A get does not await a write of another key", () => {
+  assertEquals(new Forwarder().put(9, { key: 8 }).awaited(), undefined);
 });

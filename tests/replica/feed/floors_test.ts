@@ -1,14 +1,25 @@
 /** Tests of how floors rise, on real replicas: `src/replica/feed/floors.ts` (H14). @module */
 import { assert, assertEquals } from "@std/assert";
+import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { FLOORS_KEY } from "../../../src/placement/store_keys.ts";
 import type { WriteMessage } from "../../../src/messages/copies.ts";
 import { decodeFloors, encodeFloors, type KeyspaceFloors } from "../../../src/replica/feed/floor_record.ts";
 import { parseSession } from "../../../src/protocol/tokens.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
+import { known, LOST, table, WENT_BACK } from "../../harness/member_stage.ts";
 import { type ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { type Carried, StagedCluster } from "../../harness/staged_cluster.ts";
-import { FloorParts } from "./floor_parts.ts";
+import {
+  at,
+  FloorStage,
+  msOf,
+  RING,
+  type Said,
+  valueAt,
+  WITHOUT_COLLECTION,
+  ZERO_MS,
+} from "./floor_stage.ts";
 
 /** Long enough for a grace period of 5 s and the passes after it. */
 const LONG_MS = 15_000;
@@ -346,102 +357,232 @@ Deno.test("H14: floors wait for a member with another view, and status names it"
   assertEquals(cluster.stage("r1").status().tombstones![0]!.held_back_by, ["r3"]);
 });
 
-const READY = { own: { main: 90 }, wants: true } as const;
+/** A peer whose feed is complete up to 100, and whose floor is 90. */
+const READY = { feed: { until: at(100) }, report: { own: { main: at(90) }, wants: true } } as const;
 
-/** r1, whose peers have its view and the floor 90. The first heartbeats change the view. */
-function ready(parts = new FloorParts()): FloorParts {
-  return parts.hear("r2 r3").hear("r2 r3", READY);
+/** r1 has a tombstone, and has compared its keys up to 10. Then its peers are `READY`, but for one obstacle. */
+interface Obstacle {
+  readonly name: string;
+  readonly file?: ClusterTable;
+  readonly before?: (r1: FloorStage) => unknown;
+  /** What r3 says differently. */
+  readonly r3?: Said;
+  readonly expected: { readonly lowest: number; readonly own: number; readonly kept: number };
 }
 
-function compare(parts: FloorParts, until: number): FloorParts {
-  for (const peer of ["r2", "r3"]) parts.floors.onCompared(peer, { ...parts.floors.closing, until });
-  return parts;
+const ALL_RISE = { lowest: 100, own: 100, kept: 90 };
+const ONLY_POSITION_RISES = { lowest: 100, own: 0, kept: 0 };
+const NOTHING_RISES = { lowest: 0, own: 0, kept: 0 };
+
+/** Makes r1 learn that r4 was removed at this time while it was silent. */
+function removeAbsent(r1: FloorStage, atMs: number): void {
+  const member = { id: "r4", address: "stage:4" };
+  r1.change(table(), { absent: { r4: { at_ms: atMs, member } } });
 }
 
-function removeAbsent(parts: FloorParts, absentMs: number): void {
-  Object.assign(parts.config, { agreement: { absentMs } });
-}
-
-/** An event, and the lowest position, the own floor and the kept floor after it. */
-const OBSTACLES: readonly (readonly [string, (parts: FloorParts) => unknown, readonly number[]])[] = [
-  ["none", () => {}, [100, 100, 90]],
-  ["a gap in the own feed", (r1) => r1.gaps.r1 = 30, [100, 30, 30]],
-  ["a gap in a peer's feed", (r1) => r1.gaps.r3 = 30, [100, 30, 30]],
-  ["r1 recovers", (r1) => r1.isRecovering = true, [0, 0, 0]],
-  ["r1 has lost its floors", (r1) => r1.kept.forget(), [0, 0, 0]],
-  ["r3 recovers", (r1) => r1.hear("r3", READY, { recovering: true }), [0, 0, 0]],
-  ["r3 has another view", (r1) => r1.hear("r3", { ...READY, layout: "other" }), [0, 0, 0]],
-  ["r3 has another directory", (r1) => r1.hear("r3", READY, { epoch: "e9" }), [0, 0, 0]],
-  ["r3 has no floor here", (r1) => r1.hear("r3", { own: { other: 90 } }), [100, 100, 0]],
-  ["r3 has foreign keys", (r1) => r1.hear("r3", { ...READY, foreign: ["main"] }), [100, 0, 0]],
-  ["r1 has foreign keys", (r1) => r1.hasForeignKeys = true, [100, 0, 0]],
-  ["they missed a collection", (r1) => r1.hear("r3", { floors: { main: 1 } }).hasForeignKeys = true, [
-    0,
-    0,
-    0,
-  ]],
-  ["passes end below a doubt", (r1) => compare(r1, 39).hear("r3", { ...READY, doubt: 40 }), [100, 39, 39]],
-  ["passes reach a doubt", (r1) => compare(r1, 40).hear("r3", { ...READY, doubt: 40 }), [100, 100, 90]],
-  ["the view changes after passes", (r1) => {
-    compare(r1, 40).clock.observe(40);
-    ready(r1.configure({ main: { replication: 2 } }));
-  }, [100, 0, 0]],
-  ["keys move", (r1) => ready(r1.configure({ moving: { from: { memberCount: 2 }, step: "copy" } })), [
-    100,
-    0,
-    0,
-  ]],
-  ["a removed member may return", (r1) => removeAbsent(r1, STAGE_WALL_MS), [0, 0, 0]],
-  ["its hints are too old", (r1) => removeAbsent(r1, STAGE_WALL_MS - r1.config.settings.hintAgeMaxMs), [
-    100,
-    100,
-    90,
-  ]],
+const OBSTACLES: readonly Obstacle[] = [
+  {
+    name: "without an obstacle, the kept floor rises to the lowest floor of all members",
+    expected: ALL_RISE,
+  },
+  {
+    name: "the floors stop before a write that the own disk has missed",
+    file: table("r1 r2 r3", { hinted_handoff: false }),
+    before: (r1) => {
+      // The first put renews the ceiling of the clock, for which the second one would wait.
+      r1.after(ZERO_MS + 20 - STAGE_WALL_MS).put(6, "x");
+      r1.after(10).disk.isHeld = true;
+      r1.put(7, "x");
+      for (const { to, message } of r1.takeSent("write")) r1.ack(to, message.round);
+      r1.disk.roomBytes = 0;
+      r1.disk.sync();
+      r1.mended();
+    },
+    expected: { lowest: 100, own: 29, kept: 29 },
+  },
+  {
+    name: "the floors stop at a gap in the feed of a peer",
+    before: (r1) => r1.told("r3", { feed: { until: at(30) } }),
+    r3: { feed: { after: at(40), until: at(100) } },
+    expected: { lowest: 100, own: 30, kept: 30 },
+  },
+  {
+    name: "nothing rises while the replica does not count",
+    before: (r1) => r1.told("r2", { report: { floors: { main: at(1) } } }),
+    expected: NOTHING_RISES,
+  },
+  { name: "nothing rises while a peer recovers", r3: { recovering: true }, expected: NOTHING_RISES },
+  {
+    name: "nothing rises while a peer has another view",
+    r3: { report: { layout: "f".repeat(16) } },
+    expected: NOTHING_RISES,
+  },
+  {
+    name: "nothing rises in the old view when a peer has a new directory",
+    r3: { epoch: "e9" },
+    expected: NOTHING_RISES,
+  },
+  {
+    name: "the kept floor waits for a peer that has a floor only in another keyspace",
+    r3: { report: { own: { other: at(90) } } },
+    expected: { lowest: 100, own: 100, kept: 0 },
+  },
+  {
+    name: "no floor rises while a peer has keys of other replicas",
+    r3: { report: { foreign: ["main"] } },
+    expected: ONLY_POSITION_RISES,
+  },
+  {
+    name: "no floor rises while the replica has keys of other replicas",
+    file: RING,
+    before: (r1) => r1.plant(100, [valueAt(1)]),
+    expected: ONLY_POSITION_RISES,
+  },
+  {
+    name: "the floors do not follow the feeds if the passes end below the doubt of a peer",
+    before: (r1) => r1.compared(39),
+    r3: { report: { doubt: at(40) } },
+    expected: { lowest: 100, own: 39, kept: 39 },
+  },
+  {
+    name: "the floors follow the feeds once the passes reach the doubt of a peer",
+    before: (r1) => r1.compared(40),
+    r3: { report: { doubt: at(40) } },
+    expected: ALL_RISE,
+  },
+  {
+    name: "passes from before a change of the view raise no floor",
+    before: (r1) => r1.compared(40).change(RING).agree(),
+    expected: ONLY_POSITION_RISES,
+  },
+  {
+    name: "no floor rises while keys move",
+    before: (r1) => r1.change(RING, { former: table(), step: "copy" }).agree().compared(40),
+    expected: ONLY_POSITION_RISES,
+  },
+  {
+    name: "nothing rises while a removed member may return with writes",
+    before: (r1) => removeAbsent(r1, STAGE_WALL_MS),
+    expected: NOTHING_RISES,
+  },
+  {
+    name: "the floors rise once the hints of a removed member are too old",
+    before: (r1) => removeAbsent(r1, STAGE_WALL_MS - r1.config.settings.hintAgeMaxMs),
+    expected: ALL_RISE,
+  },
 ];
 
-Deno.test("H14: each obstacle alone stops the floors that it makes unsafe", () => {
-  for (const [name, happen, expected] of OBSTACLES) {
-    const r1 = ready();
-    happen(r1);
-    const { kept } = r1.settle();
-    assertEquals([kept.lowest, kept.of("main").own, kept.removableUntil("main")], expected, name);
-  }
-});
+for (const { name, file, before, r3, expected } of OBSTACLES) {
+  Deno.test(`H14: ${name}`, () => {
+    const r1 = FloorStage.founded(file).withTombstone();
+    before?.(r1);
+    r1.told("r2", READY).told("r3", { ...READY, ...r3, report: { ...READY.report, ...r3?.report } });
+    const { lowest, own, kept } = r1.settle().floors;
+    assertEquals({ lowest, own, kept }, expected);
+  });
+}
 
-Deno.test("H14: a report has the doubt and the foreign keys at once after a restart or a change", () => {
-  for (const isRestart of [true, false]) {
-    const r1 = new FloorParts().raise().sync();
-    r1.clock.observe(100);
-    r1.hasForeignKeys = true;
-    const { floors } = isRestart ? r1.restart() : r1.configure({ memberCount: 2 });
-    const { doubt, foreign } = floors.report()!;
-    assertEquals([doubt, foreign], [100, ["main"]]);
-  }
-});
-
-Deno.test("H14: a replica claims no own floor while it recovers or after a change, but always reports its position", () => {
-  const r1 = new FloorParts().raise().sync();
-  const claims = (): unknown[] => {
-    const { promise, floors, own } = r1.floors.report()!;
-    return [promise, floors?.main, own?.main, r1.floors.ownOf("main")];
+Deno.test("H14: the lowest position stays while a replica has keys of others that have missed a collection", () => {
+  const lowestAfter = (floors: Record<string, number>): number => {
+    const r4 = FloorStage.withoutCopies().agree();
+    r4.plant(7, [valueAt(1)]);
+    return r4.told("r2 r3", { ...READY, report: { ...READY.report, floors } }).settle().floors.lowest;
   };
-  r1.isRecovering = true;
-  assertEquals(claims(), [100, 50, undefined, 0]);
-  r1.isRecovering = false;
-  assertEquals(claims(), [100, 50, 60, 60]);
-  r1.configure({ memberCount: 4 });
-  assertEquals(claims(), [100, 50, undefined, 0]);
-  r1.configure({ main: { anti_entropy: false } });
-  assertEquals(r1.floors.report()?.promise, 100);
+  assertEquals(lowestAfter({}), 100, "without a collection");
+  assertEquals(lowestAfter({ main: at(1) }), 0);
 });
 
-Deno.test("H14: only the latest directory of a present member is current", () => {
-  const { floors } = ready().hear("r2", {}, { epoch: "e9" }).configure({ memberCount: 2 });
-  assertEquals([floors.isCurrent("r2", "e9"), floors.isCurrent("r2", "e2"), floors.isCurrent("r3", "e3")], [
-    true,
-    false,
-    false,
-  ]);
+Deno.test("H14: nothing rises while a directory that has joined another cluster waits for the floors", () => {
+  const r1 = FloorStage.founded().change(table());
+  r1.hear("r2", LOST, { identity: "other" }).learn(known(2, table(), { identity: "other" }));
+  r1.withTombstone().told("r2 r3", { ...READY, known_epochs: ["e0"] }).settle();
+  assertEquals(r1.state, "filling");
+  assertEquals(r1.floors, { ...NOTHING_RISES, most: 0 });
+});
+
+for (
+  const [event, happen] of [
+    ["a restart", (r1: FloorStage) => r1.restarted()],
+    [
+      "a change",
+      (r1: FloorStage) => r1.change(table("r1 r2 r3", { partitioner: "byte-ordered", replication: 1 })),
+    ],
+  ] as const
+) {
+  Deno.test(`H14: the first report after ${event} has the doubt and the keys of other replicas`, () => {
+    const r1 = FloorStage.raised(RING);
+    r1.plant(100, [valueAt(1)]);
+    happen(r1).lose("r2");
+    r1.takeAll();
+    r1.linkUp("r2");
+    const { doubt, foreign } = r1.takeSent("heartbeat")[0]!.message.collection!;
+    assert(doubt! >= at(100), "the doubt covers all that the replica has received");
+    assertEquals(foreign, ["main"]);
+  });
+}
+
+/** The floors that r1 reports in heartbeats, and the floor that it claims in a pass. */
+function claimsOf(r1: FloorStage): Record<string, number> {
+  const { promise, floors, own } = r1.report()!;
+  const listed = r1.answerTo({ type: "list", round: 5, keyspace: "main", spans: [0, 256], digests: [] });
+  const inPass = listed.type === "listed" ? listed.floor : undefined;
+  return { lowest: msOf(promise), kept: msOf(floors?.main), own: msOf(own?.main), inPass: msOf(inPass) };
+}
+
+/** A replica with floors, whose peers have the same lowest position and wait for higher floors. */
+function claiming(): FloorStage {
+  return FloorStage.raised().told("r2 r3", { report: { promise: at(100), wants: true } });
+}
+
+Deno.test("H14: a replica claims its own floor in heartbeats and in passes", () => {
+  assertEquals(claimsOf(claiming()), { lowest: 100, kept: 50, own: 60, inPass: 60 });
+});
+
+Deno.test("H14: a replica claims no own floor while it recovers", () => {
+  const r1 = claiming().told("r3", WENT_BACK);
+  assertEquals(r1.state, "filling");
+  assertEquals(claimsOf(r1), { lowest: 100, kept: 50, own: 0, inPass: 0 });
+});
+
+Deno.test("H14: a replica claims no own floor after a change of the members", () => {
+  const r1 = claiming().change(table("r1 r2"));
+  assertEquals(r1.state, "complete");
+  assertEquals(claimsOf(r1), { lowest: 100, kept: 50, own: 0, inPass: 0 });
+});
+
+Deno.test("H14: a replica reports its lowest position although no keyspace collects any more", () => {
+  assertEquals(claiming().change(WITHOUT_COLLECTION).report()?.promise, at(100));
+});
+
+for (const [epoch, closes] of [["e9", true], ["e2", false]] as const) {
+  const name = closes ? "the latest directory of a member closes gaps" : "a replaced directory closes no gap";
+  Deno.test(`H14: a pass with ${name}`, () => {
+    const r1 = claiming().told("r2", { epoch: "e9", report: { promise: at(100) } });
+    r1.lose("r3");
+    r1.takeAll();
+    const passes = [];
+    for (let step = 0; step < 200 && passes.length === 0; step++) {
+      for (const { message } of r1.after(50).takeSent("compare")) {
+        r1.deliver("r2", {
+          type: "compared",
+          round: message.round,
+          differ: [],
+          lacking: [],
+          epoch,
+          promise: at(100),
+        });
+        passes.push(...r1.takeSent("passed"));
+      }
+    }
+    assertEquals(passes[0]!.message.until, closes ? at(100) : undefined);
+  });
+}
+
+Deno.test("H14: the last report of a removed member holds nothing back", () => {
+  const r1 = FloorStage.founded().withTombstone().told("r3", { report: { foreign: ["main"] } });
+  r1.change(table("r1 r2")).agree().compared(10);
+  r1.told("r2", { feed: READY.feed, report: { own: READY.report.own } }).settle();
+  assertEquals(r1.floors.kept, 90);
 });
 
 Deno.test("A tombstone from clocks that were ahead causes no writes until the clocks reach it", () => {

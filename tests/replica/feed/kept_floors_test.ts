@@ -5,11 +5,14 @@
 import { assert, assertEquals } from "@std/assert";
 import type { FloorReport } from "../../../src/messages/heartbeat.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
+import { FLOORS_KEY } from "../../../src/placement/store_keys.ts";
+import { encodeFloors } from "../../../src/replica/feed/floor_record.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
-import { known, MemberStage, table } from "../../harness/member_stage.ts";
+import type { Version } from "../../../src/versions/version.ts";
+import { known, LOST, MemberStage, table } from "../../harness/member_stage.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
-import { FloorParts } from "./floor_parts.ts";
+import { at, FloorStage, msOf, RING, valueAt, WITHOUT_COLLECTION, ZERO_MS } from "./floor_stage.ts";
 
 const LONG_MS = 15_000;
 
@@ -357,89 +360,191 @@ Deno.test("H14: the view changes with the placement, so that earlier passes clos
   assert(toldBy(r1)!.layout !== first);
 });
 
-/** A placement in which r1 has only some of the keys. */
-const RING = { main: { partitioner: "byte-ordered", replication: 2 } };
+/** What becomes of a version of a new key: it is stored, only acknowledged because it is known, or refused. */
+function fateOf(r1: FloorStage, cause: "put" | "hint" | "repair", stamp: number): string {
+  const key = 10 + r1.disk.keys("d").length;
+  const entries = [{ keyspace: "main", key, versions: [{ ...OLD, stamp }] }];
+  const { type } = r1.answerTo({ type: "write", round: 77, cause, entries });
+  if (type === "refused") return "refused";
+  return r1.held(key).length > 0 ? "stored" : "known";
+}
 
-Deno.test("H14: a version exactly at a limit is not stored, and is acknowledged only if the replica has had it", () => {
-  const r1 = new FloorParts().raise().sync();
-  r1.kept.hear(r1.main, 70);
-  const fates = (cause: "put" | "hint" | "repair"): string =>
-    [60, 61, 70, 71, 100, 101].map((stamp) => {
-      const { kind } = r1.kept.sift(r1.main, [{ ...OLD, stamp }], cause);
-      assertEquals(r1.kept.mayStore(r1.main, [{ ...OLD, stamp }], cause), kind === "store");
-      return kind;
-    }).join(" ");
-  assertEquals(fates("put"), "refused refused refused refused refused store");
-  assertEquals(fates("hint"), "known known known store store store");
-  assertEquals(fates("repair"), "known refused refused store store store");
-  r1.configure({ main: { anti_entropy: false } });
-  assertEquals(fates("put"), "refused refused refused store store store");
+/** The own floor is 60, a peer has removed tombstones up to 70, and the lowest position is 100. */
+function withThreeLimits(): FloorStage {
+  return FloorStage.raised().told("r2", { report: { floors: { main: at(70) } } });
+}
+
+Deno.test("H14: a put is refused up to the lowest position", () => {
+  const r1 = withThreeLimits();
+  for (const stamp of [at(60), at(60) + 1, at(70), at(70) + 1, at(100)]) {
+    assertEquals(fateOf(r1, "put", stamp), "refused", `at ${msOf(stamp)}`);
+  }
+  assertEquals(fateOf(r1, "put", at(100) + 1), "stored");
+});
+
+Deno.test("H14: without anti-entropy, a put is refused only up to the greatest kept floor", () => {
+  const r1 = withThreeLimits().change(WITHOUT_COLLECTION);
+  for (const stamp of [at(60), at(60) + 1, at(70)]) assertEquals(fateOf(r1, "put", stamp), "refused");
+  for (const stamp of [at(70) + 1, at(100), at(100) + 1]) assertEquals(fateOf(r1, "put", stamp), "stored");
+});
+
+Deno.test("H14: a hint up to the greatest kept floor is acknowledged, and not stored", () => {
+  const r1 = withThreeLimits();
+  for (const stamp of [at(60), at(60) + 1, at(70)]) assertEquals(fateOf(r1, "hint", stamp), "known");
+  for (const stamp of [at(70) + 1, at(100), at(100) + 1]) assertEquals(fateOf(r1, "hint", stamp), "stored");
+});
+
+Deno.test("H14: a repair that is too old to be stored is acknowledged only if the replica has had it", () => {
+  const r1 = withThreeLimits();
+  assertEquals(fateOf(r1, "repair", at(60)), "known", "at the own floor");
+  assertEquals(fateOf(r1, "repair", at(60) + 1), "refused", "above the own floor");
+  assertEquals(fateOf(r1, "repair", at(70)), "refused", "at the greatest kept floor");
+  for (const stamp of [at(70) + 1, at(100), at(100) + 1]) assertEquals(fateOf(r1, "repair", stamp), "stored");
 });
 
 Deno.test("H14: up to the kept floor, a pass brings only live values from a sender that has reached it", () => {
-  const { kept, main } = new FloorParts();
-  const floor = stampOf(5);
-  kept.raise(main, { own: floor, proven: floor, isRemoving: true });
-  const at = { ...OLD, stamp: floor };
-  const versions = [{ ...at, stamp: floor + 1 }, at, { ...at, expires: 6 }, { ...at, expires: 5 }, {
-    ...at,
-    value: undefined,
-  }];
-  assertEquals(kept.siftPassed(main, versions, floor - 1), versions.slice(0, 1));
-  assertEquals(kept.siftPassed(main, versions, floor), versions.slice(0, 3));
-});
-
-Deno.test("H14: floors that the disk has refused are not used, and are stored later", () => {
-  const r1 = new FloorParts().raise().sync("disk_full");
-  const stored = (): number[] => [r1.kept.lowest, r1.kept.removableUntil("main")];
-  assertEquals(stored(), [0, 0]);
-  r1.kept.tick();
-  r1.sync().restart();
-  assertEquals([stored(), r1.clock.last], [[100, 50], 100]);
-});
-
-Deno.test("H14: a write that ends after a reset of the floors does not bring them back", () => {
-  for (const reset of [(r1: FloorParts) => r1.configure(RING), (r1: FloorParts) => r1.kept.forget()]) {
-    const r1 = new FloorParts().raise().sync();
-    const floors: number[] = [];
-    r1.kept.raiseLowest(101, () => floors.push(r1.kept.removableUntil("main"), r1.kept.of("main").own));
-    reset(r1);
-    r1.sync();
-    assertEquals(floors, [0, 0]);
+  const r1 = FloorStage.raised();
+  let key = 10;
+  const takes = (version: Version, senderFloor: number): boolean => {
+    const entries = [{ key: ++key, versions: [version] }];
+    r1.deliver("r2", {
+      type: "give",
+      round: key,
+      keyspace: "main",
+      entries,
+      epoch: "e1",
+      floor: senderFloor,
+    });
+    return r1.held(key).length > 0;
+  };
+  const floor = at(50);
+  const value = valueAt(50);
+  const cases = [
+    { name: "a value above the floor", version: { ...value, stamp: floor + 1 }, takenFrom: "any sender" },
+    { name: "a value at the floor", version: value, takenFrom: "a sender at the floor" },
+    {
+      name: "a value that expires above the floor",
+      version: { ...value, expires: ZERO_MS + 51 },
+      takenFrom: "a sender at the floor",
+    },
+    {
+      name: "a value that expires at the floor",
+      version: { ...value, expires: ZERO_MS + 50 },
+      takenFrom: "nobody",
+    },
+    { name: "a tombstone at the floor", version: { ...value, value: undefined }, takenFrom: "nobody" },
+  ];
+  for (const { name, version, takenFrom } of cases) {
+    assertEquals(
+      takes(version, floor - 1),
+      takenFrom === "any sender",
+      `${name}, from a sender below the floor`,
+    );
+    assertEquals(takes(version, floor), takenFrom !== "nobody", `${name}, from a sender at the floor`);
   }
 });
 
-Deno.test("H14: floors that a change has reset stay reset if a restart undoes the change", () => {
-  const changes = [[{}, 60, 50], [{ memberCount: 2 }, 0, 50], [RING, 0, 0]] as const;
-  for (const [change, ...expected] of changes) {
-    const r1 = new FloorParts().raise().sync().configure(change).sync().configure({}).restart();
-    const { own, floor, most } = r1.kept.of("main");
-    assertEquals([own, floor, most], [...expected, 50]);
-  }
+Deno.test("H14: a lowest position that the disk has refused is not reported, and is stored later", () => {
+  const r1 = FloorStage.raised();
+  r1.disk.isHeld = true;
+  r1.told("r2 r3", { feed: { after: at(70), until: at(200) }, report: { wants: true } }).settle();
+  r1.disk.roomBytes = 0;
+  r1.disk.sync();
+  assertEquals(r1.report()!.promise, at(100));
+  assertEquals(r1.mended().settle().restarted().report()!.promise, at(200));
 });
 
-Deno.test("H14: the kept floor of a peer is adopted only up to the lowest position, and never falls", () => {
-  const { kept, main } = new FloorParts().raise();
-  const adopted = [40, 101, 100].map((floor) => {
-    kept.hear(main, floor);
-    return kept.of("main").most;
+Deno.test("H14: a kept floor that the disk has refused is not used, and is stored later", () => {
+  const r1 = FloorStage.founded().withTombstone().told("r2 r3", { feed: { until: at(100) } }).settle();
+  r1.told("r2", { report: { own: { main: at(50) } } });
+  r1.disk.roomBytes = 0;
+  r1.told("r3", { report: { own: { main: at(50) } } }).after(100);
+  assertEquals(r1.deletedUntil(7), 0);
+  r1.mended().settle().restarted().told("r2 r3");
+  assertEquals(r1.deletedUntil(7), 50);
+});
+
+Deno.test("H14: after a restart the clock is not below the stored lowest position", () => {
+  const r1 = FloorStage.founded();
+  const promise = at(600);
+  // A crash can leave the ceiling of the clock below a position that was adopted from a peer.
+  r1.disk.plant(FLOORS_KEY, encodeFloors({ promise, keyspaces: {} }));
+  assert(r1.restarted().report()!.doubt! >= promise);
+});
+
+Deno.test("H14: a write that ends after a change of the placement does not bring the floors back", () => {
+  const r1 = FloorStage.raised();
+  r1.disk.isHeld = true;
+  r1.change(RING).disk.sync(1);
+  // The replica takes the configuration when its earlier writes have ended. Behind those, it stores the old floors.
+  r1.told("r2 r3", { feed: { after: at(70), until: at(200) }, report: { wants: true } }).settle();
+  for (let count = 0; count < 20 && r1.state === "complete"; count++) r1.after(0).disk.sync(1);
+  assertEquals(r1.floors.lowest, 100, "the write has not ended yet");
+  r1.withTombstone();
+  for (let count = 0; count < 40; count++) r1.after(200).disk.sync(1);
+  assertEquals(r1.values(1), ["deleted"], "the old floor would remove this tombstone");
+  assertEquals(r1.floors, { lowest: 200, own: 0, kept: 0, most: 50 });
+});
+
+Deno.test("H14: a directory that joins another cluster forgets its floors, also those that it is still writing", () => {
+  const r1 = FloorStage.raised().change(table());
+  r1.disk.isHeld = true;
+  r1.told("r2 r3", { feed: { after: at(70), until: at(200) }, report: { wants: true } }).settle();
+  r1.hear("r2", LOST, { identity: "other" }).learn(known(2, table(), { identity: "other" }));
+  r1.mended().settle();
+  assertEquals(r1.chosen.value.identity, "other");
+  assertEquals(r1.floors, { lowest: 0, own: 0, kept: 0, most: 0 });
+  assertEquals(fateOf(r1, "hint", at(300)), "refused", "it waits for the floors of its new peers");
+});
+
+for (
+  const { name, content, own, kept } of [
+    { name: "a change that moves nothing keeps the floors", content: table(), own: 60, kept: 50 },
+    { name: "other members reset the own floor for good", content: table("r1 r2"), own: 0, kept: 50 },
+    { name: "other keys reset the own and the kept floor for good", content: RING, own: 0, kept: 0 },
+  ]
+) {
+  Deno.test(`H14: ${name}, even if a restart undoes the change`, () => {
+    const r1 = FloorStage.raised().change(content);
+    // Only the next configuration reaches the disk before the crash.
+    r1.disk.isHeld = true;
+    r1.change(table()).disk.sync(1);
+    assertEquals(r1.restarted().chosen.number, 2);
+    assertEquals(r1.floors, { lowest: 100, own, kept, most: 50 });
   });
-  assertEquals(adopted, [50, 50, 100]);
-});
+}
+
+for (
+  const { name, heard, most } of [
+    { name: "is ignored if it is below the own one", heard: at(40), most: 50 },
+    { name: "is adopted up to the lowest position", heard: at(100), most: 100 },
+    { name: "is not adopted above the lowest position", heard: at(100) + 1, most: 50 },
+  ]
+) {
+  Deno.test(`H14: the kept floor of a peer ${name}`, () => {
+    const r1 = FloorStage.raised().told("r2", { report: { floors: { main: heard } } });
+    assertEquals(r1.report()!.floors, { main: at(most) });
+  });
+}
+
+/** A peer that has known an earlier directory of r1, and has a floor in a keyspace that r1 does not know. */
+const WITH_FLOORS = { ...LOST, report: { promise: at(100), floors: { gone: at(9), main: at(50) } } };
 
 Deno.test("H14: a new directory stores the adopted position and floors in one write, and adopts only once", () => {
-  const r1 = new FloorParts({ isNew: true });
-  const results: string[] = [];
-  const adopt = (lowest: number): void =>
-    r1.kept.adopt(lowest, new Map([["gone", 9], ["main", 50]]), (begun) => results.push(begun));
-  adopt(100);
-  r1.sync("disk_full").settle();
-  assertEquals([r1.clock.last, r1.kept.isKnown, r1.restart().kept.isKnown], [100, false, false]);
-  adopt(100);
-  r1.sync().restart();
-  adopt(200);
-  r1.sync();
-  assertEquals([results, r1.kept.lowest, r1.kept.of("main").most], [["open", "kept", "kept"], 100, 50]);
-  r1.kept.forget();
-  assertEquals(r1.kept.sift(r1.main, [OLD], "hint").kind, "refused");
+  const r1 = new FloorStage();
+  r1.disk.isHeld = true;
+  r1.told("r2 r3", WITH_FLOORS);
+  for (let count = 0; count < 20 && r1.floors.lowest === 0; count++) r1.disk.sync(1);
+  assertEquals(r1.floors, { lowest: 100, own: 0, kept: 0, most: 50 });
+  r1.restarted().told("r2 r3", { ...LOST, report: { promise: at(200) } }).fill();
+  assertEquals(r1.report()!.promise, at(100));
+});
+
+Deno.test("H14: floors that a new directory could not store do not count as adopted", () => {
+  const r1 = new FloorStage().told("r2", WITH_FLOORS);
+  r1.disk.roomBytes = 0;
+  r1.told("r3", WITH_FLOORS).mended().settle();
+  assertEquals(fateOf(r1, "hint", at(300)), "refused");
+  assertEquals(r1.restarted().report(), undefined);
+  assertEquals(r1.told("r3", WITH_FLOORS).report()!.promise, at(100));
 });

@@ -1,13 +1,12 @@
 /** Tests of tombstone collection on real replicas: `src/replica/tombstones/collecting.ts` (H14). @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { ByteString } from "../../../src/base/bytes.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import { type Stamp, stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
-import { table } from "../../harness/member_stage.ts";
+import { LOST, table, WENT_BACK } from "../../harness/member_stage.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
-import { FloorParts } from "../feed/floor_parts.ts";
+import { at, FloorStage, msOf, RING, type Said, valueAt, WITHOUT_COLLECTION } from "../feed/floor_stage.ts";
 
 /** Long enough for a grace period of 5 s and the passes after it. */
 const LONG_MS = 15_000;
@@ -489,87 +488,162 @@ Deno.test("Thousands of tombstones are removed in batches", () => {
 });
 
 Deno.test("H14: a directory has missed a collection only if a floor of its keyspaces is above its position", () => {
-  for (const [floors, until] of [[{ main: 100, unknown: 200 }, 0], [{ main: 101 }, 101]] as const) {
-    const { collecting } = new FloorParts().raise().sync().hear("r2", { floors });
-    assertEquals([collecting.hasMissedCollection, collecting.missedUntil("main")], [until > 0, until]);
-    assert(!new FloorParts({ isNew: true }).hear("r2", { floors }).collecting.hasMissedCollection);
-  }
+  const r1 = FloorStage.raised();
+  r1.told("r2", { report: { floors: { main: at(100), unknown: at(200) } } });
+  assertEquals(r1.state, "complete");
+  r1.told("r2", { report: { floors: { main: at(100) + 1 } } });
+  assertEquals(r1.state, "left out");
 });
 
-Deno.test("H14: after a restart a peer with copies is left out until its directory reports a position at the floor", () => {
-  const r1 = new FloorParts({ main: { replication: 2 } }).raise().sync().restart();
-  const isLeftOut = (promise: number, fields = {}): boolean =>
-    r1.hear("r2", { promise, floors: { unknown: 200 } }, fields).collecting.isPeerLeftOut("r2");
-  assertEquals(["r2", "r3"].map((id) => r1.collecting.isPeerLeftOut(id)), [true, false]);
-  assertEquals([isLeftOut(49, { recovering: true }), isLeftOut(50), isLeftOut(49)], [true, false, false]);
-  assert(isLeftOut(49, { epoch: "e8" }));
-  assert(!isLeftOut(0, { epoch: "e9", collection: undefined, recovering: true }), "a new directory");
-  assert(!isLeftOut(50));
-  assert(
-    r1.configure({ memberCount: 1 }).configure({}).collecting.isPeerLeftOut("r2"),
-    "a member that returns",
-  );
+Deno.test("H14: a new directory has missed no collection", () => {
+  const r1 = new FloorStage().told("r2", {
+    ...LOST,
+    report: { promise: at(200), floors: { main: at(101) } },
+  });
+  assertEquals(r1.state, "filling");
 });
 
-Deno.test("H30: a missing key counts as deleted only on a replica that stores it, is complete and collects", () => {
-  const main = { partitioner: "byte-ordered", replication: 1 };
-  const r1 = new FloorParts({ main }).raise().sync();
-  const deletedUntil = (key?: string): number => r1.collecting.deletedUntil(r1.main, key as ByteString);
-  assertEquals([undefined, "\x00", "\xff"].map(deletedUntil), [50, 50, 0]);
-  r1.isRecovering = true;
-  assertEquals(deletedUntil(), 0);
-  r1.configure({ main: { ...main, anti_entropy: false } }).isRecovering = false;
-  assertEquals(deletedUntil(), 0);
+/** What peers say so that the lowest position rises to 100. */
+const UP_TO_100: Said = { feed: { until: at(100) }, report: { wants: true } };
+
+for (
+  const { name, floor, handed } of [
+    { name: "all its versions if it has missed no collection", floor: 100, handed: [100, 101, 102] },
+    { name: "only the versions above a collection that it has missed", floor: 101, handed: [102] },
+  ]
+) {
+  Deno.test(`H14: a former replica hands over ${name}`, () => {
+    const r4 = FloorStage.withoutCopies().agree().told("r2 r3", UP_TO_100).settle();
+    r4.change(r4.file!, { moved: ["main"] });
+    const keys = [100, 101, 102];
+    for (const key of keys) r4.plant(key, [valueAt(key)]);
+    r4.restarted().told("r2 r3", { report: { promise: at(200), floors: { main: at(floor) } } }).after(500);
+    const { to, message: { round } } = r4.takeSent("list")[0]!;
+    r4.deliver(to, { type: "listed", round, entries: [], wants: keys });
+    const { entries } = r4.after(50).takeSent("give")[0]!.message;
+    assertEquals(entries.map(({ key }) => key), handed);
+  });
+}
+
+/** r1 after a restart, with the kept floor 50. Only r1 and r2 have copies. */
+function restartedWithFloor(): FloorStage {
+  return FloorStage.raised(table("r1 r2 r3", { replication: 2 })).restarted();
+}
+
+/** Whether r1 refuses to compare its keys with a peer because that has missed a collection. */
+function leavesOut(r1: FloorStage, peer: string): boolean {
+  const hashes = { width: 256, parts: 1, ranges: [0], hashes: "AAAAAAAAAAA" };
+  const answer = r1.answerTo({ type: "compare", round: 6, keyspace: "main", ...hashes }, peer);
+  return answer.type === "refused" && answer.message.includes("missed");
+}
+
+/** A heartbeat with this lowest position. A floor of a keyspace that r1 does not know leaves nobody out. */
+function positionAt(promise: Stamp): Said {
+  return { report: { promise, floors: { unknown: at(200) } } };
+}
+
+Deno.test("H14: after a restart a peer with copies is left out until it reports a position at the floor", () => {
+  const r1 = restartedWithFloor().told("r2 r3");
+  assert(leavesOut(r1, "r2"), "without a position");
+  assert(!leavesOut(r1, "r3"), "a peer without copies");
+  assert(leavesOut(r1.told("r2", { ...positionAt(at(50) - 1), recovering: true }), "r2"), "below the floor");
+  assert(!leavesOut(r1.told("r2", positionAt(at(50))), "r2"), "at the floor");
+  assert(!leavesOut(r1.told("r2", positionAt(at(50) - 1)), "r2"), "after a late heartbeat");
+});
+
+Deno.test("H14: the position of a peer does not count for its next directory", () => {
+  const r1 = restartedWithFloor().told("r2", positionAt(at(50)));
+  assert(leavesOut(r1.told("r2", { ...positionAt(at(50) - 1), epoch: "e8" }), "r2"));
+});
+
+Deno.test("H14: a peer whose new directory has no floors yet is not left out", () => {
+  const r1 = restartedWithFloor().told("r2", { epoch: "e9", collection: undefined, recovering: true });
+  assert(!leavesOut(r1, "r2"));
+});
+
+Deno.test("H14: a member that was removed and returns must report its position again", () => {
+  const r1 = FloorStage.raised().told("r3", positionAt(at(50)));
+  assert(!leavesOut(r1, "r3"));
+  assert(leavesOut(r1.change(table("r1 r2")).change(table()), "r3"));
+});
+
+Deno.test("H30: a missing key counts as deleted only on a replica that stores it", () => {
+  const r1 = FloorStage.raised(RING);
+  assertEquals(r1.deletedUntil(7), 50);
+  assertEquals(r1.deletedUntil(100), 0);
+  const page = r1.answerTo({ type: "scan", round: 6, keyspace: "main", limit: 10 });
+  assertEquals("floor" in page && msOf(page.floor), 50, "a scan covers only keys that the replica stores");
+});
+
+Deno.test("H30: no missing key counts as deleted while the replica recovers", () => {
+  assertEquals(FloorStage.raised().told("r3", WENT_BACK).deletedUntil(7), 0);
+});
+
+Deno.test("H30: no missing key counts as deleted in a keyspace that no longer collects", () => {
+  const r1 = FloorStage.raised().change(WITHOUT_COLLECTION);
+  assertEquals(r1.state, "complete");
+  assertEquals(r1.deletedUntil(7), 0);
 });
 
 Deno.test("H14: each new floor of a peer limits hints as soon as the lowest position has reached it", () => {
-  const r1 = new FloorParts().hear("r2", { floors: { main: 70 } }).raise().sync().hear("r3");
-  assertEquals(r1.kept.of("main").most, 70);
-  assertEquals(r1.hear("r3", { floors: { main: 80 } }).kept.of("main").most, 80);
+  const r4 = FloorStage.withoutCopies().agree().told("r2", { report: { floors: { main: at(70) } } });
+  assertEquals(r4.floors.most, 0);
+  r4.told("r2 r3", UP_TO_100).settle();
+  assertEquals(r4.told("r3").floors.most, 70);
+  assertEquals(r4.told("r3", { report: { floors: { main: at(80) } } }).floors.most, 80);
 });
 
 Deno.test("H14: a filled directory knows its floors only when all holders have met it and the write has ended", () => {
-  const r1 = new FloorParts({ isNew: true });
-  const results: string[] = [];
-  const ask = (): void => r1.collecting.adoptFloors({ isFilled: true }, (begun) => results.push(begun));
+  const r1 = new FloorStage().told("r2", LOST);
   // The directory of r2 that has met r1 is replaced.
   const stranger = { epoch: "e9", known_epochs: [] };
-  r1.hear("r2").hear("r2 r2", {}, stranger).hear("r3", { promise: 70 });
-  ask();
-  assert(!r1.sync().kept.isKnown);
-  r1.hear("r2", { promise: 80 }, { epoch: "e9" });
-  ask();
-  r1.sync();
-  ask();
-  assertEquals([results, r1.kept.lowest], [["open", "open", "kept"], 80]);
+  r1.told("r2 r2", stranger).told("r3", { ...LOST, report: { promise: at(70) } });
+  r1.fill().fill().after(500);
+  assertEquals(r1.report(), undefined);
+  assert(r1.status().recovering);
+  r1.disk.isHeld = true;
+  r1.told("r2", { epoch: "e9", report: { promise: at(80) } }).after(500);
+  assertEquals(r1.report(), undefined);
+  assert(r1.status().recovering);
+  r1.mended().after(500);
+  assertEquals(r1.report()!.promise, at(80));
+  assertEquals(r1.state, "complete");
 });
 
 Deno.test("H14: a new directory without copies waits for one holder that has met it and knows its floors", () => {
-  const r1 = new FloorParts({ isNew: true, file: table("r2 r3") });
-  r1.hear("r2", {}, { known_epochs: [] }).hear("r3", {}, { collection: undefined, recovering: true });
-  assert(!r1.sync().kept.isKnown);
-  assertEquals(r1.hear("r2", { promise: 70 }).sync().kept.lowest, 70);
+  const r4 = FloorStage.withoutCopies();
+  r4.told("r2", { known_epochs: ["e0"] }).told("r3", { ...LOST, collection: undefined, recovering: true });
+  assertEquals(r4.report(), undefined);
+  assertEquals(r4.told("r2", { ...LOST, report: { promise: at(70) } }).report()!.promise, at(70));
 });
 
 Deno.test("H14: while no keyspace collects, a new directory still adopts a position that only its last peer has", () => {
-  for (const promise of [0, 70]) {
-    const r1 = new FloorParts({ isNew: true, main: { anti_entropy: false } });
-    assert(!r1.hear("r2").sync().kept.isKnown);
-    const { kept } = r1.hear("r3", { promise }).sync();
-    assertEquals([kept.isKnown, kept.lowest], [true, promise]);
-  }
+  const r1 = new FloorStage(WITHOUT_COLLECTION).told("r2").told("r3", { report: { promise: at(70) } });
+  assertEquals(r1.report()!.promise, at(70));
 });
 
-Deno.test("H14: a keyspace that returns keeps its floors, unless it was purged", () => {
-  for (const purged of [{}, { items: 1 }]) {
-    const floors = { items: 70 };
-    const r1 = new FloorParts({ others: { items: {} } }).hear("r2", { floors });
-    Object.assign(r1.configure({}).config, { agreement: { purged } });
-    r1.collecting.configure();
-    assertEquals(
-      r1.configure({ others: { items: {} } }).collecting.hasMissedCollection,
-      !("items" in purged),
-    );
-    assert(r1.hear("r2", { floors }).collecting.hasMissedCollection, "a peer still reports the floor");
-  }
+Deno.test("H14: while no keyspace collects, a new directory knows its floors once all peers have reported none", () => {
+  const knowsFloors = (peers: string): boolean => {
+    const r1 = new FloorStage(WITHOUT_COLLECTION).told(peers, LOST).change(table());
+    return r1.report() !== undefined;
+  };
+  assert(!knowsFloors("r2"));
+  assert(knowsFloors("r2 r3"));
+});
+
+/** r1, which hears of a collection in `items` while it lacks that keyspace, and then gets the keyspace. */
+function withReturnedKeyspace(floors: Record<string, Stamp>, purged: Record<string, number>): FloorStage {
+  const r1 = FloorStage.founded().told("r2", { report: { floors } });
+  return r1.change(table(), { purged }).change(table("r1 r2 r3", {}, { items: {} }), { purged }).told("r3");
+}
+
+Deno.test("H14: a keyspace that returns keeps its floors", () => {
+  assertEquals(withReturnedKeyspace({ items: at(70) }, {}).state, "left out");
+});
+
+Deno.test("H14: a keyspace that was purged returns without floors, unless a peer still reports them", () => {
+  const floors = { items: at(70) };
+  const r1 = withReturnedKeyspace(floors, { items: 1 });
+  assert(r1.state !== "left out");
+  assertEquals(r1.told("r2", { report: { floors } }).state, "left out");
 });
