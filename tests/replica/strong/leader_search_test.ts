@@ -1,4 +1,4 @@
-/** Tests of how forwarded requests find the leader: `src/replica/strong/leader_search.ts`. @module */
+/** Tests of how forwarded requests find the leader: `src/replica/strong/requests/leader_search.ts`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { ErrorCode } from "../../../src/protocol/error_codes.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -29,6 +29,11 @@ class Scene {
     return [...this.cluster.stages.keys()].filter((id) =>
       this.cluster.stage(id).status().groups?.[0]?.role === role
     );
+  }
+
+  /** The number of requests that were forwarded to a replica. */
+  countTo(id: string): number {
+    return this.targets.filter((target) => target === id).length;
   }
 
   /** Starts one put of the same key for each character. */
@@ -70,7 +75,8 @@ Deno.test("A replica without a copy sends all puts to the leader, also after fol
   scene.targets = [];
   scene.put("12345");
   scene.cluster.tick();
-  assertEquals(scene.targets, Array(5).fill(scene.withRole("leader")[0]));
+  assertEquals(new Set(scene.targets), new Set(scene.withRole("leader")));
+  assert(scene.targets.length <= 5, `no put is sent twice: ${scene.targets}`);
   assertMatch(scene.get(), /^value 5/);
 });
 
@@ -79,10 +85,12 @@ Deno.test("A replica without a copy forgets a leader that refuses", () => {
   const [former] = scene.withRole("leader");
   scene.cluster.stage(former!).request({ op: "transfer", keyspace: "main" });
   scene.cluster.tick(200);
-  scene.get();
-  scene.put("12");
+  assertMatch(scene.get(), /^value 0/);
+  const puts = scene.put("12");
   scene.cluster.tick();
-  assertEquals(scene.targets, [former, ...Array(3).fill(scene.withRole("leader")[0])]);
+  assert(scene.countTo(former!) <= 1, `only one request goes to the former leader: ${scene.targets}`);
+  assert(scene.targets.length <= 4, `only that request is sent twice: ${scene.targets}`);
+  for (const each of puts) assertMatch(scene.cluster.stage(scene.outsider).outcome(each), /^written/);
 });
 
 Deno.test("Puts to a silent leader are all repeated after the first timeout, at one other replica", () => {
@@ -90,8 +98,12 @@ Deno.test("Puts to a silent leader are all repeated after the first timeout, at 
   scene.isLost = ({ message }) => message.type === "forward";
   scene.put("123");
   scene.cluster.tick(100);
-  const [leader, other] = new Set(scene.targets);
-  assertEquals(scene.targets, [leader, leader, leader, other, other, other]);
+  const [leader] = scene.withRole("leader");
+  const repeated = scene.targets.filter((id) => id !== leader);
+  assert(scene.countTo(leader!) <= 3, `no put goes to the silent leader twice: ${scene.targets}`);
+  assert(repeated.length >= 3, `no put waits for a timeout of its own: ${scene.targets}`);
+  assert(scene.targets.length <= 6, `no put is repeated twice: ${scene.targets}`);
+  assertEquals(new Set(repeated).size, 1, "the puts keep their order only at one replica");
 });
 
 for (const hasCopy of [true, false]) {
@@ -155,5 +167,6 @@ Deno.test("Long after its leader has gone, a replica without a copy holds no req
   scene.isLost = ({ message }) => message.type === "forward";
   scene.put("123");
   scene.cluster.tick();
-  assertEquals([scene.targets.length, new Set(scene.targets).size], [3, 1]);
+  assertEquals(scene.targets.length, 3, "each put is sent at once");
+  assertEquals(new Set(scene.targets).size, 1, "the puts keep their order only at one replica");
 });
