@@ -454,6 +454,14 @@ Deno.test("H14: a lowest position that the disk has refused is not reported, and
   assertEquals(r1.mended().settle().restarted().report()!.promise, at(200));
 });
 
+Deno.test("The own floor follows at once when a higher lowest position is on disk", () => {
+  const r1 = FloorStage.raised().compared(150);
+  r1.disk.isHeld = true;
+  r1.told("r2 r3", { feed: { after: at(170), until: at(200) }, report: { wants: true } }).settle();
+  assertEquals(r1.mended().floors.own, 100);
+  assertEquals(r1.after(200).floors.own, 150);
+});
+
 Deno.test("H14: a kept floor that the disk has refused is not used, and is stored later", () => {
   const r1 = FloorStage.founded().withTombstone().told("r2 r3", { feed: { until: at(100) } }).settle();
   r1.told("r2", { report: { own: { main: at(50) } } });
@@ -495,6 +503,8 @@ Deno.test("H14: a directory that joins another cluster forgets its floors, also 
   assertEquals(r1.chosen.value.identity, "other");
   assertEquals(r1.floors, { lowest: 0, own: 0, kept: 0, most: 0 });
   assertEquals(fateOf(r1, "hint", at(300)), "refused", "it waits for the floors of its new peers");
+  const { lowest, own, kept } = r1.told("r2 r3", { ...LOST, report: { promise: at(300) } }).floors;
+  assertEquals({ lowest, own, kept }, { lowest: 300, own: 0, kept: 0 }, "after it has adopted theirs");
 });
 
 for (
