@@ -214,8 +214,8 @@ export class Group {
 
   tick(): void {
     const member = this.#member;
-    member.store.tick();
     member.applied.tick();
+    member.store.tick();
     const { raft } = member;
     const hasListened = member.nowMs >= this.#listenedMs;
     if (raft === undefined) return this.#joining.tick({ hasListened });

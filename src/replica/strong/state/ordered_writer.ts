@@ -8,7 +8,7 @@
  * The writer does not repeat a save, because a large entry would then block a vote for as long as the disk is full. The
  * caller knows what is still needed. There are two exceptions to the order and to this rule:
  *
- * - The exclusion of a member is part of another write, and overtakes the saves that wait (`onOvertaken`).
+ * - The exclusion of a member must not fail with an entry before it, so it overtakes the saves that wait (`onOvertaken`).
  * - Refused deletions are repeated, because they free the disk (`tick`).
  * @module
  */
@@ -23,12 +23,23 @@ import { type EncodedRecord, logKey, type RecordRange, shortened } from "./store
 /** Refused deletions are repeated after this time. */
 const AGAIN_MS = 200;
 
+/** One commit deletes at most so many strays, and as many compacted records, so that a nearly full disk can take it. */
+const DELETIONS_MAX = 512;
+
 const NOTHING = new Uint8Array(0);
 
-/** What is left of a save. It may take several batches. */
-interface Save {
+/** What a save stores. */
+export interface Change {
+  /** These are stored together, and with the first change of the log. */
   writes: readonly StoreWrite[];
+  /** These replace the log from the first of them on. */
   readonly records: EncodedRecord[];
+  /** Whether all strays must be deleted first. */
+  readonly needsCleanLog: boolean;
+}
+
+/** What is left of a save. It may take several batches. */
+interface Save extends Change {
   readonly then: (isStored: boolean) => void;
   /** Its size at the beginning. The replica counts it as waiting until the store has got the last batch. */
   readonly bytes: number;
@@ -36,8 +47,9 @@ interface Save {
 
 /** A batch, and what holds once it is stored. */
 class Commit extends Batch {
-  /** The first so many of the garbage are deleted. */
-  garbageCount = 0;
+  /** The first so many of the strays, and of the compacted records, are deleted. */
+  strayCount = 0;
+  compactedCount = 0;
   /** The last so many records are gone. */
   cutCount = 0;
   /** These follow the remaining records. */
@@ -53,11 +65,13 @@ export class OrderedWriter {
   readonly #batchBytesMax: number;
   /** The records of the log that are on disk, in ascending order. They change only between two commits. */
   #records: RecordRange[] = [];
-  /** The first indexes of the other records on disk. At a start they could hide new ones, so they are deleted first. */
-  #garbage: number[] = [];
+  /** The first indexes of the records that lie before the log. They only take space. */
+  readonly #compacted: number[] = [];
+  /** Those of all other records on disk. A start could take them for the log, so they go before it changes. */
+  #strays: number[] = [];
   /** What waits for the next commit, oldest first. */
   #waiting: (Save | "drop")[] = [];
-  /** Before the next commit, the records up to this index become garbage. */
+  /** Before the next commit, the records up to this index leave the log. */
   #compactedIndex = 0;
   #state: "idle" | "writing" | "closed" = "idle";
   #refusedMs = -Infinity;
@@ -70,19 +84,18 @@ export class OrderedWriter {
   }
 
   /** Takes the records that a start has found. */
-  recover(records: RecordRange[], garbage: number[]): void {
+  recover(records: RecordRange[], strays: number[]): void {
     assert(this.#state !== "writing", "a log was read while it was being written");
     this.#records = records;
-    this.#garbage = garbage;
+    this.#strays = strays;
     this.#write();
   }
 
-  /** `records` replace the log from the first of them on. `writes` are stored together, with the first such change. */
-  save(writes: readonly StoreWrite[], records: EncodedRecord[], then: (isStored: boolean) => void): void {
+  save({ writes, records, needsCleanLog }: Change, then: (isStored: boolean) => void): void {
     if (this.#state === "closed") return;
     const bytes = records.reduce((sum, { value }) => sum + value.length, bytesOf(writes));
     this.#queue.announce(bytes);
-    this.#waiting.push({ writes, records, then, bytes });
+    this.#waiting.push({ writes, records, needsCleanLog, then, bytes });
     this.#write();
   }
 
@@ -106,7 +119,7 @@ export class OrderedWriter {
   }
 
   tick(): void {
-    if (this.#garbage.length > 0 && this.#queue.now.monotonicMs - this.#refusedMs >= AGAIN_MS) this.#write();
+    if (this.#hasGarbage && this.#queue.now.monotonicMs - this.#refusedMs >= AGAIN_MS) this.#write();
   }
 
   /** Ends all writing, as a crash would. */
@@ -115,12 +128,15 @@ export class OrderedWriter {
     this.#takeWaiting();
   }
 
+  get #hasGarbage(): boolean {
+    return this.#strays.length > 0 || this.#compacted.length > 0;
+  }
+
   #write(): void {
     if (this.#state !== "idle") return;
-    this.#retire(this.#compactedIndex);
-    this.#compactedIndex = 0;
-    for (; this.#waiting[0] === "drop"; this.#waiting.shift()) this.#retire(Infinity);
-    if (this.#waiting.length === 0 && this.#garbage.length === 0) return;
+    this.#takeCompacted();
+    for (; this.#waiting[0] === "drop"; this.#waiting.shift()) this.#dropRecords();
+    if (this.#waiting.length === 0 && !this.#hasGarbage) return;
     const commit = this.#nextCommit();
     this.#state = "writing";
     this.#queue.apply(commit.writes, ({ kind }) => {
@@ -129,18 +145,27 @@ export class OrderedWriter {
     });
   }
 
-  /** Makes garbage of the records that contain no entry after `index`. */
-  #retire(index: number): void {
-    if ((this.#records[0]?.last ?? Infinity) > index) return;
-    const keptAt = this.#records.findIndex(({ last }) => last > index);
-    for (const { first } of this.#records.splice(0, keptAt < 0 ? Infinity : keptAt)) {
-      this.#garbage.push(first);
-    }
+  #takeCompacted(): void {
+    let count = 0;
+    while ((this.#records[count]?.last ?? Infinity) <= this.#compactedIndex) count++;
+    for (const { first } of this.#records.splice(0, count)) this.#compacted.push(first);
+    this.#compactedIndex = 0;
+  }
+
+  /** The next log may begin at any index, so even the compacted records become strays. */
+  #dropRecords(): void {
+    this.#strays = this.#strays.concat(this.#compacted.splice(0), this.#records.map(({ first }) => first));
+    this.#records = [];
   }
 
   #nextCommit(): Commit {
     const commit = new Commit(this.#batchBytesMax);
-    if (this.#waiting.length === 0) this.#addGarbage(commit);
+    const isIdle = this.#waiting.length === 0;
+    if (isIdle) this.#addStrays(commit);
+    // On a full disk these deletions could make it refuse a save that would fit.
+    if (isIdle || !this.#queue.isDiskFull) {
+      commit.compactedCount = this.#addDeletions(commit, this.#compacted);
+    }
     for (const save of this.#waiting) {
       if (save === "drop" || !this.#addSave(commit, save)) break;
       this.#queue.announce(-save.bytes);
@@ -152,25 +177,34 @@ export class OrderedWriter {
 
   /** Moves as much of a save into the commit as fits. Returns whether that is all of it. */
   #addSave(commit: Commit, save: Save): boolean {
-    const first = save.records[0]?.first;
-    if (first === undefined) return this.#add(commit, save, []);
+    const { records } = save;
+    if (save.needsCleanLog && !this.#addStrays(commit)) return false;
+    if (records.length === 0) return this.#add(commit, save, []);
+    const { first } = records[0]!;
     // Only records that are on disk can be cut.
     if ((commit.added.at(-1)?.last ?? 0) >= first) return false;
-    if (!this.#addGarbage(commit) || !this.#addCut(commit, save, first)) return false;
-    for (; save.records.length > 0; save.records.shift()) {
-      const { first, last, value } = save.records[0]!;
+    if (!this.#addCut(commit, save, first)) return false;
+    for (; records.length > 0; records.shift()) {
+      const { first, last, value } = records[0]!;
       if (!this.#add(commit, save, [{ key: logKey(this.#keyspace, first), value }])) return false;
       commit.added.push({ first, last });
     }
     return true;
   }
 
-  #addGarbage(commit: Commit): boolean {
-    for (; commit.garbageCount < this.#garbage.length; commit.garbageCount++) {
-      const key = logKey(this.#keyspace, this.#garbage[commit.garbageCount]!);
-      if (!commit.add([{ key, value: NOTHING }])) return false;
+  /** Returns whether no stray will be left. */
+  #addStrays(commit: Commit): boolean {
+    commit.strayCount ||= this.#addDeletions(commit, this.#strays);
+    return commit.strayCount === this.#strays.length;
+  }
+
+  /** Deletes the first few of these records, and returns their number. */
+  #addDeletions(commit: Commit, firsts: readonly number[]): number {
+    let count = 0;
+    for (; count < Math.min(firsts.length, DELETIONS_MAX); count++) {
+      if (!commit.add([{ key: logKey(this.#keyspace, firsts[count]!), value: NOTHING }])) break;
     }
-    return true;
+    return count;
   }
 
   /** Removes the entries from `index` on, the last record first, so that what remains is always a log. */
@@ -193,11 +227,12 @@ export class OrderedWriter {
     return true;
   }
 
-  #onStored({ garbageCount, cutCount, added, saves }: Commit): void {
-    this.#garbage.splice(0, garbageCount);
+  #onStored({ strayCount, compactedCount, cutCount, added, saves }: Commit): void {
+    this.#strays.splice(0, strayCount);
+    this.#compacted.splice(0, compactedCount);
     this.#records.length -= cutCount;
     for (const record of added) {
-      assert(this.#garbage.length === 0, "a log record was stored beside an old one that may hide it");
+      assert(this.#strays.length === 0, "a log record was stored beside an old one that may hide it");
       assert(record.first > (this.#records.at(-1)?.last ?? 0), "two log records overlap");
       this.#records.push(record);
     }
@@ -207,7 +242,7 @@ export class OrderedWriter {
 
   #onRefused({ saves }: Commit): void {
     this.#refusedMs = this.#queue.now.monotonicMs;
-    if (this.#waiting.includes("drop")) this.#retire(Infinity);
+    if (this.#waiting.includes("drop")) this.#dropRecords();
     const failed = [...saves, ...this.#takeWaiting()];
     this.#end(failed, { isStored: false });
     // The deletions may have been refused only because of these saves.

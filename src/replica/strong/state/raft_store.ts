@@ -178,7 +178,8 @@ export class GroupStore {
     const records = entries.length === 0
       ? []
       : encodeRecords({ first, previousTerm: log.termAt(first - 1)!, entries }, this.#batchBytesMax / 2);
-    this.#writer.save(member === undefined ? [] : [this.#memberWrite(member)], records, then);
+    const writes = member === undefined ? [] : [this.#memberWrite(member)];
+    this.#writer.save({ writes, records, needsCleanLog: records.length > 0 }, then);
   }
 
   /** Deletes log records that contain no entry after `index`. */
@@ -217,9 +218,9 @@ export class GroupStore {
     });
   }
 
-  /** Stores the member record. */
+  /** Stores the member record at once, as `memberWrite` describes. */
   saveMember(member: MemberRecord, then: (isStored: boolean) => void): void {
-    this.#save([this.#memberWrite(member)], then);
+    this.#applyAll([this.memberWrite(member)], then);
   }
 
   /** Marks the state as incomplete until a whole snapshot is stored, and drops the log. `clear` deletes the rest. */
@@ -269,9 +270,9 @@ export class GroupStore {
     this.#applyAll(writes, then);
   }
 
-  /** Marks the stored state as complete. */
+  /** Marks the stored state as complete, once the old log is deleted. A start could take that for the new state's. */
   saveApplied(applied: AppliedRecord, then: (isStored: boolean) => void): void {
-    this.#save([this.#appliedWrite(applied)], then);
+    this.#writer.save({ writes: [this.#appliedWrite(applied)], records: [], needsCleanLog: true }, then);
   }
 
   /**
@@ -285,7 +286,7 @@ export class GroupStore {
   }
 
   #save(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {
-    this.#writer.save(writes, [], then);
+    this.#writer.save({ writes, records: [], needsCleanLog: false }, then);
   }
 
   #memberWrite(member: MemberRecord): StoreWrite {

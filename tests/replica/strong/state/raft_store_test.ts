@@ -13,7 +13,12 @@ import type { Command } from "../../../../src/messages/command.ts";
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { encodeLogRecord } from "../../../../src/replica/strong/state/log_record.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import { type FoundGroup, GroupStore, hasCopy } from "../../../../src/replica/strong/state/raft_store.ts";
+import {
+  type FoundGroup,
+  GroupStore,
+  hasCopy,
+  type MemberRecord,
+} from "../../../../src/replica/strong/state/raft_store.ts";
 import { indexOf, logKey } from "../../../../src/replica/strong/state/stored_log.ts";
 import { ReplicaStage } from "../../../harness/replica_stage.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
@@ -80,6 +85,12 @@ class Stage {
   tick(afterMs: number): void {
     this.#queue.now = { monotonicMs: this.#queue.now.monotonicMs + afterMs, wallMs: 0 };
     this.store.tick();
+    this.run();
+  }
+
+  /** Saves a term and a vote without entries, as Raft does. */
+  saveVote(member: MemberRecord, then: (isStored: boolean) => void = () => {}): void {
+    this.store.saveLog({ member, log: this.log, first: this.log.lastIndex + 1, entries: [] }, then);
     this.run();
   }
 
@@ -377,7 +388,7 @@ Deno.test("A refused write fails every save behind it, although the disk has roo
   stage.disk.isHeld = true;
   stage.add(1);
   stage.add(1);
-  stage.store.saveMember({ ...MEMBER, term: 2 }, (isStored) => reports.push(isStored ? "stored" : "refused"));
+  stage.saveVote({ ...MEMBER, term: 2 }, (isStored) => reports.push(isStored ? "stored" : "refused"));
   stage.step(FULL_BYTES);
   for (let i = 0; i < 3; i++) stage.step();
   assertEquals(reports, ["refused"]);
@@ -390,8 +401,7 @@ Deno.test("A refused entry is not repeated, and so does not block a vote", () =>
   stage.disk.roomBytes = 500;
   stage.append(1000);
   stage.save();
-  stage.store.saveMember({ ...MEMBER, vote: "r2" }, () => {});
-  stage.run();
+  stage.saveVote({ ...MEMBER, vote: "r2" });
   assertEquals(stage.restart()!.member.vote, "r2");
 });
 
@@ -416,6 +426,44 @@ Deno.test("An entry that does not fit keeps no old log record on the disk", () =
   stage.append(1000);
   stage.save();
   assertEquals(stage.storedRecords, [4]);
+});
+
+Deno.test("Deletions that do not fit keep no small entry from the disk", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 40; i++) stage.add(1);
+  stage.isFullAfterState = true;
+  stage.apply(39, 39);
+  stage.disk.roomBytes = 400;
+  stage.add(1);
+  assertEquals(stage.saves.index, 41);
+});
+
+Deno.test("H32: an exclusion is stored although an entry before it is refused, or the member is closed", () => {
+  for (const isClosed of [false, true]) {
+    const stage = new Stage();
+    stage.disk.isHeld = true;
+    stage.append(1000);
+    stage.save();
+    stage.store.saveMember({ ...MEMBER, isDamaged: true }, () => {});
+    if (isClosed) stage.store.close();
+    stage.run();
+    for (let i = 0; i < 3; i++) stage.step(500);
+    assert(stage.restart()!.member.isDamaged, isClosed ? "closed" : "refused");
+  }
+});
+
+Deno.test("H17: a snapshot is not complete while the log that it replaces is on the disk", () => {
+  const stage = new Stage();
+  for (let i = 0; i < 40; i++) stage.add(1);
+  // In another generation, the same index and term belong to another entry.
+  const member = { ...MEMBER, generation: 7 };
+  const applied = { ...NOTHING_APPLIED, index: 5, term: 1 };
+  stage.disk.roomBytes = 400;
+  stage.store.markIncomplete({ member, applied }, () => {});
+  stage.run();
+  stage.store.saveApplied(applied, () => {});
+  stage.run();
+  assert(stage.restart()!.applied.isTorn);
 });
 
 Deno.test("Saves that wait for their turn count as bytes that wait for the disk, until they end", () => {
@@ -502,7 +550,6 @@ Deno.test("A save that waits for a truncation does not overwrite a later record 
 Deno.test("H32: a stored exclusion survives a crash after any of the saves that it has overtaken", () => {
   const overtaken: ((stage: Stage) => void)[] = [
     ({ store, log }) => store.saveLog({ member: MEMBER, log, first: 3, entries: [] }, () => {}),
-    ({ store }) => store.saveMember(MEMBER, () => {}),
     ({ store }) => store.markIncomplete({ member: MEMBER, applied: NOTHING_APPLIED }, () => {}),
   ];
   for (const save of overtaken) {
@@ -523,8 +570,7 @@ Deno.test("H32: a stored exclusion survives a crash after any of the saves that 
 Deno.test("A save that begins after an exclusion can end it", () => {
   const stage = new Stage();
   stage.disk.apply([stage.store.memberWrite({ ...MEMBER, isDamaged: true })], () => {});
-  stage.store.saveMember(MEMBER, () => {});
-  stage.run();
+  stage.saveVote(MEMBER);
   assertEquals(stage.restart()!.member.isDamaged, undefined);
 });
 
