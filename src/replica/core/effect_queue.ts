@@ -69,6 +69,7 @@ export class EffectQueue {
   /** The callbacks passed to `compact`. These calls have their own tickets. */
   readonly #compactions = new Map<Ticket, (result: CompactResult) => void>();
   #compactionCount = 0;
+  readonly #atEndOfTurn: (() => void)[] = [];
   #onKept: ((isKept: boolean) => void) | undefined;
 
   /** Sends one message to each of `to`. */
@@ -189,8 +190,15 @@ export class EffectQueue {
     return firstKey !== undefined && firstKey < this.#turnTicket;
   }
 
+  /** Runs `action` at the end of this turn, just in time for its writes to join the next commit. */
+  atEndOfTurn(action: () => void): void {
+    this.#atEndOfTurn.push(action);
+  }
+
   /** Ends a batch of events. The host then commits all queued writes, after any running commit. */
   endTurn(): void {
+    for (const action of this.#atEndOfTurn) action();
+    this.#atEndOfTurn.length = 0;
     this.#turnTicket = this.#nextTicket;
   }
 

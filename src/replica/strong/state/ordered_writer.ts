@@ -73,7 +73,8 @@ export class OrderedWriter {
   #waiting: (Save | "drop")[] = [];
   /** Before the next commit, the records up to this index leave the log. */
   #compactedIndex = 0;
-  #state: "idle" | "writing" | "closed" = "idle";
+  /** `gathering`: the next commit begins at the end of this turn. */
+  #state: "idle" | "gathering" | "writing" | "closed" = "idle";
   #refusedMs = -Infinity;
 
   constructor({ queue, store }: Pick<Core, "queue" | "store">, keyspace: string, batchBytesMax: number) {
@@ -88,7 +89,7 @@ export class OrderedWriter {
     assert(this.#state !== "writing", "a log was read while it was being written");
     this.#records = records;
     this.#strays = strays;
-    this.#write();
+    this.#writeSoon();
   }
 
   save({ writes, records, needsCleanLog }: Change, then: (isStored: boolean) => void): void {
@@ -96,19 +97,19 @@ export class OrderedWriter {
     const bytes = records.reduce((sum, { value }) => sum + value.length, bytesOf(writes));
     this.#queue.announce(bytes);
     this.#waiting.push({ writes, records, needsCleanLog, then, bytes });
-    this.#write();
+    this.#writeSoon();
   }
 
   /** Deletes the records that contain no entry after `index`. */
   compact(index: number): void {
     this.#compactedIndex = index;
-    this.#write();
+    this.#writeSoon();
   }
 
   /** Deletes all records, also those of the saves that wait. */
   drop(): void {
     this.#waiting.push("drop");
-    this.#write();
+    this.#writeSoon();
   }
 
   /** Another part stores this write at once. The saves that wait must not undo it, so they store it too. */
@@ -119,7 +120,7 @@ export class OrderedWriter {
   }
 
   tick(): void {
-    if (this.#hasGarbage && this.#queue.now.monotonicMs - this.#refusedMs >= AGAIN_MS) this.#write();
+    if (this.#hasGarbage && this.#queue.now.monotonicMs - this.#refusedMs >= AGAIN_MS) this.#writeSoon();
   }
 
   /** Ends all writing, as a crash would. */
@@ -132,8 +133,17 @@ export class OrderedWriter {
     return this.#strays.length > 0 || this.#compacted.length > 0;
   }
 
-  #write(): void {
+  /** The store would wait for the end of the turn anyway, and until then more saves can share the sync. */
+  #writeSoon(): void {
     if (this.#state !== "idle") return;
+    this.#state = "gathering";
+    this.#queue.atEndOfTurn(() => this.#write());
+  }
+
+  #write(): void {
+    if (this.#state === "closed") return;
+    assert(this.#state !== "writing", "two commits of one keyspace overlap");
+    this.#state = "idle";
     this.#takeCompacted();
     for (; this.#waiting[0] === "drop"; this.#waiting.shift()) this.#dropRecords();
     if (this.#waiting.length === 0 && !this.#hasGarbage) return;

@@ -8,6 +8,7 @@ import { type ByteString, decodeText, encodeText } from "../../../../src/base/by
 import { Warnings } from "../../../../src/base/warnings.ts";
 import { RaftLog } from "../../../../src/consensus/raft_log.ts";
 import { EffectQueue } from "../../../../src/replica/core/effect_queue.ts";
+import type { Effect } from "../../../../src/replica/core/event.ts";
 import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import { type AppliedRecord, NOTHING_APPLIED, type SnapshotPart } from "../../../../src/messages/group.ts";
@@ -81,9 +82,14 @@ class Member {
     this.run();
   }
 
+  #endTurn(): readonly Effect[] {
+    this.#queue.endTurn();
+    return this.#queue.take();
+  }
+
   /** Carries out the effects on the disk. */
   run(): void {
-    for (let effects = this.#queue.take(); effects.length > 0; effects = this.#queue.take()) {
+    for (let effects = this.#endTurn(); effects.length > 0; effects = this.#endTurn()) {
       for (const effect of effects) {
         assert(effect.kind === "store");
         if (this.writesLeft-- <= 0) return;

@@ -8,6 +8,7 @@ import { Saves } from "../../../../src/consensus/saves.ts";
 import { groupKey } from "../../../../src/placement/store_keys.ts";
 import type { StoreWrite } from "../../../../src/ports.ts";
 import { EffectQueue } from "../../../../src/replica/core/effect_queue.ts";
+import type { Effect } from "../../../../src/replica/core/event.ts";
 import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
@@ -101,9 +102,14 @@ class Stage {
     this.run();
   }
 
+  #endTurn(): readonly Effect[] {
+    this.#queue.endTurn();
+    return this.#queue.take();
+  }
+
   /** Carries out the effects on the disk. */
   run(): void {
-    for (let effects = this.#queue.take(); effects.length > 0; effects = this.#queue.take()) {
+    for (let effects = this.#endTurn(); effects.length > 0; effects = this.#endTurn()) {
       for (const effect of effects) {
         assert(effect.kind === "store");
         const bytes = effect.writes.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
@@ -396,6 +402,15 @@ Deno.test("A refused write fails every save behind it, although the disk has roo
   assertEquals(stage.restart()!.member.term, 1);
 });
 
+Deno.test("The saves of one turn share a batch, and so wait for one sync", () => {
+  const stage = new Stage();
+  stage.disk.isHeld = true;
+  stage.store.saveState(stage.store.stateWrites(stage.state, NOTHING_APPLIED), () => {});
+  stage.add(1);
+  stage.step();
+  assertEquals(stage.saves.index, 1);
+});
+
 Deno.test("A refused entry is not repeated, and so does not block a vote", () => {
   const stage = new Stage();
   stage.disk.roomBytes = 500;
@@ -658,10 +673,12 @@ Deno.test("Each write reports whether it was stored, and a closed store neither 
     stage.add(1);
     stage.addValues(1);
     const { length } = stage.disk.batchSizes;
-    begin();
-    stage.store.close();
+    stage.disk.isHeld = true;
     begin();
     stage.run();
+    stage.store.close();
+    begin();
+    for (let i = 0; i < 2; i++) stage.step();
     assertEquals([reports, stage.disk.batchSizes.length], [[false, true], length + 1], String(write));
   }
 });
