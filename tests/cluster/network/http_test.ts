@@ -4,6 +4,7 @@ import { PATIENT, type Place } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster, runQuartet } from "../../harness/processes.ts";
 import { parsePrometheus } from "../../http/prometheus_text.ts";
+import { pickPort } from "../../harness/ports.ts";
 import { RawHttp } from "../../http/raw_http.ts";
 
 const KEYSPACES = { main: { keys: "byte" }, items: { keys: "text", replication: 2, default_level: "ONE" } };
@@ -184,14 +185,16 @@ Deno.test("Only named origins get CORS, and a change of the configuration alters
     http: true,
     top: { secret, http_origins: [origin] },
   });
-  await cluster.start("r1", "--listen-http", "0.0.0.0");
-  const { host, httpPort } = cluster.places[0]!;
+  // Other clusters use the usual port, each on its own loopback address.
+  const httpPort = pickPort("0.0.0.0");
+  await cluster.start("r1", "--listen-http", `0.0.0.0:${httpPort}`);
+  const { host } = cluster.places[0]!;
   const send = async (
     method: string,
     from: string,
     header: string,
   ): Promise<[number, string | undefined]> => {
-    using client = await RawHttp.open(httpPort!, host);
+    using client = await RawHttp.open(httpPort, host);
     await client.send(
       `${method} /items/a HTTP/1.1\r\nHost: kv.example\r\nOrigin: ${from}\r\n${header}\r\n\r\n`,
     );
