@@ -250,7 +250,12 @@ export class Member {
   onWentBack(): StoreWrite[] {
     const raft = this.#raft;
     this.#hasGoneBack = true;
-    if (raft === undefined || this.isReplacing) return [];
+    if (raft === undefined) return [];
+    if (this.isReplacing) {
+      // The alarm may pass the record of the next member, and a crash would then bring this one back.
+      const isOld = this.identity.copy !== "damaged" || undefined;
+      return this.store.interimWrites({ ...this.identity.record(raft.state), isDamaged: true, isOld });
+    }
     // With --accept-loss an operator has chosen this copy, whatever its age.
     if (this.#state === "chosen" && this.#options.acceptsLoss) return [];
     this.identity.onWentBack();

@@ -1,14 +1,16 @@
 /** Old copies of directories, beside strong keyspaces that were created, dropped or purged meanwhile. @module */
-import { assertEquals, assertFalse, assertMatch } from "@std/assert";
-import { decodeText, encodeText } from "../../../src/base/bytes.ts";
+import { assert, assertEquals, assertFalse, assertMatch } from "@std/assert";
+import { type ByteString, decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import type { GroupMessage } from "../../../src/messages/group.ts";
 import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
 import { restoreAll } from "../../../src/protocol/only_copies.ts";
 import { rebuild } from "../../../src/protocol/remedy.ts";
 import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
+import type { MemberRecord } from "../../../src/replica/strong/state/raft_store.ts";
 import { remediesOf } from "../../../src/view/remedies.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
+import { STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
 const ALL = ["r1", "r2", "r3"];
 
@@ -293,15 +295,20 @@ Deno.test("If logs contradict each other, and --rebuild would give up a dropped 
   assertEquals(r1.status().remedies, [restoreAll(ALL)]);
 });
 
-Deno.test("A copy that comes late for a restore is kept if the restored group is another one", () => {
-  const story = new Story(table(3));
+/** Puts a value, and returns the last append that the leader has sent. */
+function appendOfPut(story: Story): { from: string; to: string; message: GroupMessage } {
   let append: { from: string; to: string; message: GroupMessage } | undefined;
   story.isCarried = ({ from, to, message }) => {
     if (message.type === "group" && message.body.kind === "append") append = { from, to, message };
     return true;
   };
   story.put("new");
-  const { from, to, message } = append!;
+  return append!;
+}
+
+Deno.test("A copy that comes late for a restore is kept if the restored group is another one", () => {
+  const story = new Story(table(3));
+  const { from, to, message } = appendOfPut(story);
   const late = story.cluster.stage(to);
   const [before] = late.status().groups!;
   // Within one group, such a base would prove that the restore has every entry of the copy.
@@ -314,4 +321,30 @@ Deno.test("A copy that comes late for a restore is kept if the restored group is
     last: before!.last,
   }]);
   assertMatch(reason!, /restored without the copy of r., which belongs to another group/);
+});
+
+Deno.test("H32: an alarm excludes the stored member while the record that replaces it waits for the disk", () => {
+  const story = new Story(table(3));
+  const { from, to, message } = appendOfPut(story);
+  const stage = story.cluster.stage(to);
+  stage.disk.isHeld = true;
+  // The new term is being stored, so the record of the next generation waits behind it.
+  stage.deliver(from, { ...message, body: { ...message.body, term: 9 } as GroupMessage["body"] });
+  stage.deliver(from, { ...message, generation: 1 });
+  const known_start = { epoch: stage.epoch, number: 2 ** 50, token: 1, ceiling: 0 };
+  const { epoch } = story.cluster.stage(from);
+  stage.deliver(from, {
+    type: "heartbeat_ack",
+    epoch,
+    known_epochs: [stage.epoch],
+    wall_ms: STAGE_WALL_MS + stage.nowMs,
+    recovering: false,
+    known_start,
+  });
+  stage.tick();
+  const stored = <T>(key: ByteString): T => JSON.parse(decodeText(stage.disk.entries.get(key)!));
+  for (let count = 0; count < 10 && !stored<LineageRecord>(LINEAGE_KEY).wentBack; count++) stage.disk.sync(1);
+  assert(stored<LineageRecord>(LINEAGE_KEY).wentBack, "the alarm is stored");
+  const { generation, isDamaged } = stored<MemberRecord>(groupKey("locks", "m"));
+  assertEquals({ generation, isDamaged }, { generation: undefined, isDamaged: true });
 });

@@ -285,6 +285,15 @@ export class GroupStore {
     return write;
   }
 
+  /**
+   * Returns the writes that store `member` at once, for the time until the record that replaces it is on disk. There are
+   * none if the store has that record already. Requires: that record is the last one that was saved.
+   */
+  interimWrites(member: MemberRecord): StoreWrite[] {
+    const write = this.#memberWrite(member);
+    return this.#writer.isWaiting(write.key) ? [write] : [];
+  }
+
   #save(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {
     this.#writer.save({ writes, records: [], needsCleanLog: false }, then);
   }
