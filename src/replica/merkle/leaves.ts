@@ -148,6 +148,8 @@ export class KeyspaceLeaves extends LeafTable {
    * tombstones.
    */
   #tombstonesFrom: Stamp = 0;
+  /** Whether a tombstone has that very stamp. Each heartbeat asks for the oldest one, and must not read the disk. */
+  #isOldestKnown = false;
   /** The prefix of the store keys of this keyspace's records. */
   readonly prefix: ByteString;
   /** Whether the index of cells still has the cells of another partitioner. */
@@ -228,7 +230,9 @@ export class KeyspaceLeaves extends LeafTable {
 
   /** The stamp at which the first tombstone becomes removable; undefined if there is no tombstone. */
   oldestTombstone(): Stamp | undefined {
+    if (this.#isOldestKnown) return this.#tombstonesFrom;
     const [first] = this.tombstonesUntil(Infinity, { countMax: 1 });
+    this.#isOldestKnown = first !== undefined;
     if (first !== undefined) this.#tombstonesFrom = first.stamp;
     return first?.stamp;
   }
@@ -276,6 +280,7 @@ export class KeyspaceLeaves extends LeafTable {
     if (before !== undefined) {
       put(tombstoneKey(name, before, key), undefined);
       this.tombstoneCount--;
+      if (before === this.#tombstonesFrom) this.#isOldestKnown = false;
     }
     if (after === undefined) return;
     put(tombstoneKey(name, after, key), NOTHING);
@@ -288,6 +293,7 @@ export class KeyspaceLeaves extends LeafTable {
     super.clear();
     this.tombstoneCount = 0;
     this.#tombstonesFrom = 0;
+    this.#isOldestKnown = false;
   }
 
   #toggle(cell: number, key: ByteString, record: Uint8Array): void {

@@ -616,3 +616,16 @@ Deno.test("A tombstone causes no writes while the clock of another member is far
   cluster.tick(LONG_MS);
   assertEquals(cluster.values(2), NONE);
 });
+
+Deno.test("A replica whose tombstones wait answers heartbeats without reading its index of them", () => {
+  const r1 = FloorStage.founded().withTombstone().settle();
+  const { reader } = r1.disk;
+  const scan = reader.scan;
+  let scanCount = 0;
+  reader.scan = (range) => {
+    scanCount++;
+    return scan(range);
+  };
+  for (let count = 0; count < 20; count++) assert(r1.report("r2")!.wants);
+  assertEquals(scanCount, 0);
+});
