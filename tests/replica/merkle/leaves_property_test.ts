@@ -102,6 +102,22 @@ Deno.test("Leaves match the records after any writes and power cuts, and no rest
   for (let seed = 0; seed < sized(15, 60); seed++) await check(seed);
 });
 
+Deno.test("H14: the oldest tombstone follows deletes, and the puts that replace them", async () => {
+  const stand = new Stand(1, 4096);
+  await stand.store.open();
+  const oldestAfter = async (key: string, stamp: number, value?: string): Promise<number | undefined> => {
+    const record = encodeRecord([{ origin: "r1.ab", stamp, ...(value !== undefined && { value }) }]);
+    await stand.store.apply({ key: dataKey("items", key as ByteString), value: record });
+    return stand.leaves.of("items").oldestTombstone();
+  };
+  assertEquals(await oldestAfter("a", 20), 20);
+  assertEquals(await oldestAfter("b", 30), 20, "a later delete");
+  assertEquals(await oldestAfter("c", 10), 10, "an earlier delete");
+  assertEquals(await oldestAfter("c", 40, "v"), 20, "the oldest one is replaced");
+  assertEquals(await oldestAfter("b", 50, "v"), 20, "a later one is replaced");
+  assertEquals(await oldestAfter("a", 60, "v"), undefined, "the last one is replaced");
+});
+
 async function filled(options = {}): Promise<Stand> {
   const stand = new Stand(1, 4096);
   await stand.store.open();
