@@ -92,6 +92,14 @@ Deno.test("In a healthy cluster a call fails only if its program has hurried it"
   assertEquals([timedOut(), timedOut({ limitMs: 5 }), timedOut({ abortedMs: 9 })], ["failed", "", ""]);
 });
 
+Deno.test("A healthy cluster may be unavailable only while its replicas still connect", () => {
+  const judge = (invokedMs: number, code: "unavailable" | "timeout"): string =>
+    kinds(judgeHealthyCalls([unknown("put", invokedMs, invokedMs + 9, { code })], 1000));
+  assertEquals(judge(999, "unavailable"), "");
+  assertEquals(judge(1000, "unavailable"), "failed");
+  assertEquals(judge(999, "timeout"), "failed");
+});
+
 Deno.test("In an outage a call is answered promptly if it can be served, and otherwise ends within its limit", () => {
   const outage = { beginMs: 1000, endMs: 20_000, requestTimeoutMs: 2000, sides: [["r1"], ["r2", "r3"]] };
   const judge = (...given: Partial<StreamCall>[]): string => {

@@ -20,12 +20,16 @@ export interface BacklogOutcome {
   readonly found?: ReadonlyMap<string, string> | undefined;
 }
 
+/** Replicas that start together may need a second dial, and so this long, until each reaches all others. */
+const CONNECTED_MS = 1000;
+
 /** A call may fail if its program has aborted it, or has given it less than the usual limit. */
 export function judgeHealthyCalls(calls: readonly Call[], usualLimitMs: number): BrokenPromise[] {
   return calls.flatMap((call) => {
-    const { outcome, code } = call.operation;
+    const { outcome, code, invokedMs } = call.operation;
     const isHurried = call.abortedMs !== undefined || call.limitMs < usualLimitMs;
-    if (outcome === "ok" || code === "conflict" || isHurried) return [];
+    const isEarly = code === "unavailable" && invokedMs < CONNECTED_MS;
+    if (outcome === "ok" || code === "conflict" || isHurried || isEarly) return [];
     return accuse("failed", call, "although the cluster was healthy");
   });
 }

@@ -89,13 +89,9 @@ function judgeOutage({ streams, scenario }: JudgedCalls): BrokenPromise[] {
   ];
 }
 
-/** Replicas that start together may need a second dial, and so this long, until each reaches all others. */
-const CONNECTED_MS = 1000;
-
 function judgeHealth({ calls, backlogs, scenario: { phases, clients } }: JudgedCalls): BrokenPromise[] {
   if (!phases.healthy) return [];
-  const judged = calls.filter(({ operation }) => operation.invokedMs >= CONNECTED_MS);
-  return [...backlogs.flatMap(judgeBacklog), ...judgeHealthyCalls(judged, clients.timeoutMs)];
+  return [...backlogs.flatMap(judgeBacklog), ...judgeHealthyCalls(calls, clients.timeoutMs)];
 }
 
 function judgeKey(calls: readonly Call[], run: JudgedCalls): Finding[] {
