@@ -131,12 +131,12 @@ export class CopyWatch {
 
   /** Excludes this member. The next acknowledgement reports the exclusion to the leader. */
   #exclude(raft: Raft<Command>, copy: "old" | "damaged"): void {
-    const { identity, store } = this.#options;
+    const { identity, store, group: { core: { queue } } } = this.#options;
     identity.exclude(copy);
     raft.isComplete = false;
     // The exclusion is stored. Why: after a restart this member still must not vote, because its copy is
     // wrong or lacks acknowledged entries.
-    store.saveMember(identity.record(raft.state), () => {});
+    queue.apply([store.exclusionWrite(identity.record(raft.state))], () => {});
   }
 
   /**

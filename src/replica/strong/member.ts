@@ -213,10 +213,11 @@ export class Member {
     this.proposals.abandon();
     this.#hasGoneBack = false;
     this.space.promised.clear();
-    this.applied.forget(record, () => {
+    // The new name may have been used in a time that the directory has meanwhile found to have forgotten.
+    const next = (): MemberRecord => this.#hasGoneBack ? { ...record, isDamaged: true } : record;
+    this.applied.forget(next, () => {
       this.enter("joined");
-      // The new name may have been used in a time that the directory has meanwhile found to have forgotten.
-      this.begin(this.#hasGoneBack ? { ...record, isDamaged: true } : record);
+      this.begin(next());
     });
   }
 
@@ -246,22 +247,21 @@ export class Member {
     this.proposals.abandon();
   }
 
-  /** Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. */
+  /**
+   * Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. It does
+   * so even while the member is being replaced, because the disk may yet refuse the record of the next one.
+   */
   onWentBack(): StoreWrite[] {
     const raft = this.#raft;
     this.#hasGoneBack = true;
     if (raft === undefined) return [];
-    if (this.isReplacing) {
-      // The alarm may pass the record of the next member, and a crash would then bring this one back.
-      const isOld = this.identity.copy !== "damaged" || undefined;
-      return this.store.interimWrites({ ...this.identity.record(raft.state), isDamaged: true, isOld });
-    }
     // With --accept-loss an operator has chosen this copy, whatever its age.
-    if (this.#state === "chosen" && this.#options.acceptsLoss) return [];
+    const isChosen = this.#state === "chosen" || this.#state === "recovering";
+    if (isChosen && this.#options.acceptsLoss) return [];
     this.identity.onWentBack();
     raft.isComplete = false;
     this.act(() => raft.stepDown());
-    return [this.store.memberWrite(this.identity.record(raft.state))];
+    return [this.store.exclusionWrite(this.identity.record(raft.state))];
   }
 
   /** Requires: the replica belongs to a group. */

@@ -10,7 +10,7 @@ import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
 import type { MemberRecord } from "../../../src/replica/strong/state/raft_store.ts";
 import { remediesOf } from "../../../src/view/remedies.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
-import { STAGE_WALL_MS } from "../../harness/replica_stage.ts";
+import { type ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
 const ALL = ["r1", "r2", "r3"];
 
@@ -323,28 +323,101 @@ Deno.test("A copy that comes late for a restore is kept if the restored group is
   assertMatch(reason!, /restored without the copy of r., which belongs to another group/);
 });
 
-Deno.test("H32: an alarm excludes the stored member while the record that replaces it waits for the disk", () => {
-  const story = new Story(table(3));
-  const { from, to, message } = appendOfPut(story);
-  const stage = story.cluster.stage(to);
-  stage.disk.isHeld = true;
-  // The new term is being stored, so the record of the next generation waits behind it.
-  stage.deliver(from, { ...message, body: { ...message.body, term: 9 } as GroupMessage["body"] });
-  stage.deliver(from, { ...message, generation: 1 });
-  const known_start = { epoch: stage.epoch, number: 2 ** 50, token: 1, ceiling: 0 };
-  const { epoch } = story.cluster.stage(from);
-  stage.deliver(from, {
-    type: "heartbeat_ack",
-    epoch,
-    known_epochs: [stage.epoch],
-    wall_ms: STAGE_WALL_MS + stage.nowMs,
-    recovering: false,
-    known_start,
+/** A follower that is about to hear of a later generation, and that its directory has gone back. */
+class Superseded {
+  readonly stage: ReplicaStage;
+  readonly #leader: ReplicaStage;
+  readonly #message: GroupMessage;
+
+  constructor() {
+    const story = new Story(table(3));
+    const { from, to, message } = appendOfPut(story);
+    this.stage = story.cluster.stage(to);
+    this.#leader = story.cluster.stage(from);
+    this.#message = message;
+  }
+
+  /** The first entry of a new term, which replaces that of an earlier call. */
+  hearTerm(term: number): void {
+    const { body, from: leader } = this.#message;
+    assert(body.kind === "append");
+    const previous_index = body.previous_index + body.entries.length;
+    const append = { ...body, term, previous_index, previous_term: body.term, entries: [{ term, leader }] };
+    this.stage.deliver(this.#leader.id, { ...this.#message, body: append });
+  }
+
+  hearGeneration(): void {
+    this.stage.deliver(this.#leader.id, { ...this.#message, generation: 1 });
+  }
+
+  hearAlarm(): void {
+    const { stage } = this;
+    stage.deliver(this.#leader.id, {
+      type: "heartbeat_ack",
+      epoch: this.#leader.epoch,
+      known_epochs: [stage.epoch],
+      wall_ms: STAGE_WALL_MS + stage.nowMs,
+      recovering: false,
+      known_start: { epoch: stage.epoch, number: 2 ** 50, token: 1, ceiling: 0 },
+    });
+    stage.tick();
+  }
+
+  /** Calls `action` while the disk has no room. */
+  withFullDisk(action: () => void): void {
+    this.stage.disk.roomBytes = 20;
+    action();
+    this.stage.disk.roomBytes = Infinity;
+  }
+
+  /** Syncs the batches one by one. A crash may come after any of them. */
+  assertAlarmComesWithExclusion(): void {
+    const { stage, stage: { disk } } = this;
+    const stored = <T>(key: ByteString): T => JSON.parse(decodeText(disk.entries.get(key)!));
+    const isAlarmStored = (): boolean => Boolean(stored<LineageRecord>(LINEAGE_KEY).wentBack);
+    for (let count = 0; count < 10; count++) {
+      const { isDamaged } = stored<MemberRecord>(groupKey("locks", "m"));
+      assert(isDamaged || !isAlarmStored(), `after ${count} batches the stored member has its vote`);
+      disk.sync(1);
+      stage.tick(50);
+    }
+    assert(isAlarmStored());
+  }
+}
+
+/** What happens on a slow disk. The record of the next member is its first write in the later generation. */
+const ALARMS: Record<string, (member: Superseded) => void> = {
+  "waits behind another save": (member) => {
+    member.hearTerm(9);
+    member.hearGeneration();
+    member.hearAlarm();
+  },
+  "waits behind saves that take several commits": (member) => {
+    for (const term of [9, 10, 11]) member.hearTerm(term);
+    member.hearGeneration();
+    member.hearAlarm();
+  },
+  "is being stored": (member) => {
+    member.hearGeneration();
+    member.hearAlarm();
+  },
+  "was refused, and is repeated later": (member) => {
+    member.hearGeneration();
+    member.withFullDisk(() => member.stage.disk.sync());
+    member.hearAlarm();
+  },
+  "is about to be refused": (member) => {
+    member.hearGeneration();
+    member.hearAlarm();
+    member.withFullDisk(() => member.stage.disk.sync(1));
+  },
+};
+
+for (const [name, happen] of Object.entries(ALARMS)) {
+  Deno.test(`H32: an alarm excludes the stored member while the record of the next one ${name}`, () => {
+    const member = new Superseded();
+    member.stage.disk.isHeld = true;
+    happen(member);
+    member.assertAlarmComesWithExclusion();
   });
-  stage.tick();
-  const stored = <T>(key: ByteString): T => JSON.parse(decodeText(stage.disk.entries.get(key)!));
-  for (let count = 0; count < 10 && !stored<LineageRecord>(LINEAGE_KEY).wentBack; count++) stage.disk.sync(1);
-  assert(stored<LineageRecord>(LINEAGE_KEY).wentBack, "the alarm is stored");
-  const { generation, isDamaged } = stored<MemberRecord>(groupKey("locks", "m"));
-  assertEquals({ generation, isDamaged }, { generation: undefined, isDamaged: true });
-});
+}

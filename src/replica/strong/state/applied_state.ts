@@ -324,9 +324,10 @@ export class AppliedState {
   }
 
   /** Drops the state, because this replica is rejoining the group as a new member. */
-  forget(member: MemberRecord, done: () => void): void {
-    this.#drop(NOTHING_APPLIED);
-    this.#untilTaken((then) => this.#store.markIncomplete({ member, applied: NOTHING_APPLIED }, then), done);
+  forget(member: () => MemberRecord, done: () => void): void {
+    const applied = NOTHING_APPLIED;
+    this.#drop(applied);
+    this.#untilTaken((then) => this.#store.markIncomplete({ member: member(), applied }, then), done);
   }
 
   /** Drops the state in memory. `applied` describes the snapshot that has arrived to replace it, if any. */

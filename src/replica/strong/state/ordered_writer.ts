@@ -119,11 +119,6 @@ export class OrderedWriter {
     }
   }
 
-  /** Whether a save of this key has yet to reach the store. */
-  isWaiting(key: StoreWrite["key"]): boolean {
-    return this.#waiting.some((save) => save !== "drop" && save.writes.some((write) => write.key === key));
-  }
-
   tick(): void {
     if (this.#hasGarbage && this.#queue.now.monotonicMs - this.#refusedMs >= AGAIN_MS) this.#writeSoon();
   }

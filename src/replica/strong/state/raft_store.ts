@@ -18,6 +18,7 @@
  * the state is marked as incomplete while they are stored.
  * @module
  */
+import { assert } from "../../../base/assert.ts";
 import { type ByteString, decodeText, encodeText, utf8ByteString } from "../../../base/bytes.ts";
 import type { Entry } from "../../../consensus/messages.ts";
 import type { RaftLog } from "../../../consensus/raft_log.ts";
@@ -125,7 +126,7 @@ export class GroupStore {
     { queue, store }: Pick<Core, "queue" | "store">,
     keyspace: Keyspace,
     batchBytesMax: number,
-    mergedBytesMax = batchBytesMax,
+    mergedBytesMax: number,
   ) {
     this.#writer = new OrderedWriter({ queue, store }, keyspace.name, mergedBytesMax);
     this.#queue = queue;
@@ -218,11 +219,6 @@ export class GroupStore {
     });
   }
 
-  /** Stores the member record at once, as `memberWrite` describes. */
-  saveMember(member: MemberRecord, then: (isStored: boolean) => void): void {
-    this.#applyAll([this.memberWrite(member)], then);
-  }
-
   /** Marks the state as incomplete until a whole snapshot is stored, and drops the log. `clear` deletes the rest. */
   markIncomplete({ member, applied }: IncompleteState, then: (isStored: boolean) => void): void {
     this.#incompleteCount++;
@@ -277,21 +273,13 @@ export class GroupStore {
 
   /**
    * Returns a write that the caller stores at once. Waiting saves then store this record instead of their own.
-   * Requires: none of them changes the name or the generation of the member.
+   * Even a later name or generation may be undone in this way, because an excluded member is harmless with any log.
    */
-  memberWrite(member: MemberRecord): StoreWrite {
+  exclusionWrite(member: MemberRecord): StoreWrite {
+    assert(member.isDamaged === true, "a record that is no exclusion overtook the saves that wait");
     const write = this.#memberWrite(member);
     this.#writer.onOvertaken(write);
     return write;
-  }
-
-  /**
-   * Returns the writes that store `member` at once, for the time until the record that replaces it is on disk. There are
-   * none if the store has that record already. Requires: that record is the last one that was saved.
-   */
-  interimWrites(member: MemberRecord): StoreWrite[] {
-    const write = this.#memberWrite(member);
-    return this.#writer.isWaiting(write.key) ? [write] : [];
   }
 
   #save(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {

@@ -47,10 +47,10 @@ class Member {
       { queue: this.#queue, store: this.disk.reader },
       STRONG_KEYSPACE,
       BATCH_BYTES,
+      BATCH_BYTES,
     );
-    store.saveMember(MEMBER, () => {});
     const entries = Array.from({ length: OLD_INDEX }, (_, at) => log.entryAt(at + 1));
-    store.saveLog({ member: undefined, log, first: 1, entries }, () => {});
+    store.saveLog({ member: MEMBER, log, first: 1, entries }, () => {});
     this.applied.apply(log, OLD_INDEX, () => {});
     this.applied.storeNow();
     this.run();
@@ -65,7 +65,7 @@ class Member {
     this.applied = new AppliedState({
       history: new History(new HistoryMemory(1000)),
       queue,
-      store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES),
+      store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES, BATCH_BYTES),
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),
       batchBytesMax: () => BATCH_BYTES,
       isUrgent: () => false,

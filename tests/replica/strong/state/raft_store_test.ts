@@ -47,8 +47,7 @@ class Stage {
 
   constructor() {
     assertEquals(this.restart(), undefined);
-    this.store.saveMember(MEMBER, () => {});
-    this.run();
+    this.saveVote(MEMBER);
   }
 
   /** Restarts with what is on the disk. */
@@ -60,6 +59,7 @@ class Stage {
     this.store = new GroupStore(
       { queue: this.#queue, store: this.disk.reader },
       STRONG_KEYSPACE,
+      BATCH_BYTES,
       BATCH_BYTES,
     );
     this.state = new StateMachine(STRONG_KEYSPACE, this.disk.reader);
@@ -459,7 +459,7 @@ Deno.test("H32: an exclusion is stored although an entry before it is refused, o
     stage.disk.isHeld = true;
     stage.append(1000);
     stage.save();
-    stage.store.saveMember({ ...MEMBER, isDamaged: true }, () => {});
+    stage.disk.apply([stage.store.exclusionWrite({ ...MEMBER, isDamaged: true })], () => {});
     if (isClosed) stage.store.close();
     stage.run();
     for (let i = 0; i < 3; i++) stage.step(500);
@@ -545,8 +545,7 @@ Deno.test("An idle replica deletes a needless log record when its disk has room 
 Deno.test("A save that waits for a truncation does not overwrite a later record of the member", () => {
   const member = { ...MEMBER, isDamaged: true } as const;
   const writes: ((stage: Stage) => void)[] = [
-    ({ store, disk }) => disk.apply([store.memberWrite(member)], () => {}),
-    ({ store }) => store.saveMember(member, () => {}),
+    ({ store, disk }) => disk.apply([store.exclusionWrite(member)], () => {}),
     ({ store }) => store.markIncomplete({ member, applied: NOTHING_APPLIED }, () => {}),
   ];
   for (const write of writes) {
@@ -575,7 +574,7 @@ Deno.test("H32: a stored exclusion survives a crash after any of the saves that 
       stage.replace(2);
       stage.save();
       save(stage);
-      stage.disk.apply([stage.store.memberWrite({ ...MEMBER, isDamaged: true })], () => {});
+      stage.disk.apply([stage.store.exclusionWrite({ ...MEMBER, isDamaged: true })], () => {});
       for (let i = 0; i < steps; i++) stage.step();
       assert(stage.restart()!.member.isDamaged, `${save}, after ${steps} batches`);
     }
@@ -584,7 +583,7 @@ Deno.test("H32: a stored exclusion survives a crash after any of the saves that 
 
 Deno.test("A save that begins after an exclusion can end it", () => {
   const stage = new Stage();
-  stage.disk.apply([stage.store.memberWrite({ ...MEMBER, isDamaged: true })], () => {});
+  stage.disk.apply([stage.store.exclusionWrite({ ...MEMBER, isDamaged: true })], () => {});
   stage.saveVote(MEMBER);
   assertEquals(stage.restart()!.member.isDamaged, undefined);
 });
@@ -652,7 +651,6 @@ Deno.test("A save without entries stores the vote, and does not change the log",
 Deno.test("Each write reports whether it was stored, and a closed store neither writes nor reports", () => {
   const applied = { ...NOTHING_APPLIED, index: 1, term: 1 };
   const writes: ((stage: Stage, then: (isStored: boolean) => void) => void)[] = [
-    ({ store }, then) => store.saveMember(MEMBER, then),
     ({ store }, then) => store.saveApplied(applied, then),
     ({ store }, then) => store.markIncomplete({ member: MEMBER, applied }, then),
     ({ store }, then) => store.clear(then),
