@@ -34,12 +34,16 @@ async function statusOf(cluster: SimCluster, through: string): Promise<Status | 
   return result.ok && result.value.kind === "status" ? result.value.status : undefined;
 }
 
+/** Like `wait up`, this also asks whether the replica has heard that its peers count. It refuses reads until then. */
+function isUp({ recovering, reason, groups = [], peers }: Status): boolean {
+  return !recovering && reason === undefined && groups.every(({ voter }) => voter) &&
+    peers.every((peer) => peer.alive && !peer.recovering);
+}
+
 async function untilUp(cluster: SimCluster, ids: readonly string[]): Promise<void> {
   await cluster.until(async () => {
     const statuses = await Promise.all(ids.map((id) => statusOf(cluster, id)));
-    return statuses.every((each) =>
-      each && !each.recovering && !each.reason && (each.groups ?? []).every(({ voter }) => voter)
-    );
+    return statuses.every((status) => status !== undefined && isUp(status));
   }, { withinMs: 20_000, what: "all replicas count and vote" });
 }
 
