@@ -323,6 +323,23 @@ Deno.test("A copy that comes late for a restore is kept if the restored group is
   assertMatch(reason!, /restored without the copy of r., which belongs to another group/);
 });
 
+function stored<T>({ disk }: ReplicaStage, key: ByteString): T {
+  return JSON.parse(decodeText(disk.entries.get(key)!));
+}
+
+/** Lets `peer` tell a replica of a start that its directory has forgotten. */
+function raiseAlarm(stage: ReplicaStage, peer: ReplicaStage): void {
+  stage.deliver(peer.id, {
+    type: "heartbeat_ack",
+    epoch: peer.epoch,
+    known_epochs: [stage.epoch],
+    wall_ms: STAGE_WALL_MS + stage.nowMs,
+    recovering: false,
+    known_start: { epoch: stage.epoch, number: 2 ** 50, token: 1, ceiling: 0 },
+  });
+  stage.tick();
+}
+
 /** A follower that is about to hear of a later generation, and that its directory has gone back. */
 class Superseded {
   readonly stage: ReplicaStage;
@@ -351,16 +368,7 @@ class Superseded {
   }
 
   hearAlarm(): void {
-    const { stage } = this;
-    stage.deliver(this.#leader.id, {
-      type: "heartbeat_ack",
-      epoch: this.#leader.epoch,
-      known_epochs: [stage.epoch],
-      wall_ms: STAGE_WALL_MS + stage.nowMs,
-      recovering: false,
-      known_start: { epoch: stage.epoch, number: 2 ** 50, token: 1, ceiling: 0 },
-    });
-    stage.tick();
+    raiseAlarm(this.stage, this.#leader);
   }
 
   /** Calls `action` while the disk has no room. */
@@ -373,10 +381,9 @@ class Superseded {
   /** Syncs the batches one by one. A crash may come after any of them. */
   assertAlarmComesWithExclusion(): void {
     const { stage, stage: { disk } } = this;
-    const stored = <T>(key: ByteString): T => JSON.parse(decodeText(disk.entries.get(key)!));
-    const isAlarmStored = (): boolean => Boolean(stored<LineageRecord>(LINEAGE_KEY).wentBack);
+    const isAlarmStored = (): boolean => Boolean(stored<LineageRecord>(stage, LINEAGE_KEY).wentBack);
     for (let count = 0; count < 10; count++) {
-      const { isDamaged } = stored<MemberRecord>(groupKey("locks", "m"));
+      const { isDamaged } = stored<MemberRecord>(stage, groupKey("locks", "m"));
       assert(isDamaged || !isAlarmStored(), `after ${count} batches the stored member has its vote`);
       disk.sync(1);
       stage.tick(50);
@@ -421,3 +428,30 @@ for (const [name, happen] of Object.entries(ALARMS)) {
     member.assertAlarmComesWithExclusion();
   });
 }
+
+Deno.test("H32: an alarm does not exclude the copy that --accept-loss has chosen, while the recovery is being stored", () => {
+  const story = new Story(table(3));
+  const { cluster } = story;
+  story.put("kept");
+  cluster.tick(1500);
+  for (const id of ALL) cluster.crash(id);
+  const stage = cluster.stage("r1");
+  // The full disk delays the recovery until the test can hold its write.
+  stage.disk.roomBytes = 20;
+  stage.restart({ acceptLoss: ["locks"] });
+  cluster.start("r1");
+  cluster.tick(4000);
+  stage.disk.roomBytes = Infinity;
+  stage.disk.isHeld = true;
+  cluster.tick(1000);
+  raiseAlarm(stage, cluster.stage("r2"));
+  for (let count = 1; !stored<LineageRecord>(stage, LINEAGE_KEY).wentBack; count++) {
+    assert(count < 100, "the alarm is never stored");
+    stage.disk.sync(1);
+    const { isDamaged } = stored<MemberRecord>(stage, groupKey("locks", "m"));
+    assertFalse(isDamaged, `a crash after ${count} batches would leave the only voter without its vote`);
+  }
+  stage.disk.isHeld = false;
+  cluster.tick(3000);
+  assertMatch(story.get(), /^value kept/);
+});
