@@ -249,15 +249,16 @@ export class Member {
 
   /**
    * Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. It does
-   * so even while the member is being replaced, because the disk may yet refuse the record of the next one.
+   * so even while the member is rejoining, because the disk may yet refuse the record of the next one.
    */
   onWentBack(): StoreWrite[] {
     const raft = this.#raft;
     this.#hasGoneBack = true;
     if (raft === undefined) return [];
+    // The exclusion would undo the new generation, whose first entry would then pass for a write of the old one.
+    if (this.#state === "recovering") return [];
     // With --accept-loss an operator has chosen this copy, whatever its age.
-    const isChosen = this.#state === "chosen" || this.#state === "recovering";
-    if (isChosen && this.#options.acceptsLoss) return [];
+    if (this.#state === "chosen" && this.#options.acceptsLoss) return [];
     this.identity.onWentBack();
     raft.isComplete = false;
     this.act(() => raft.stepDown());

@@ -13,6 +13,10 @@ import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { type ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
 const ALL = ["r1", "r2", "r3"];
+const MEMBER_KEY = groupKey("locks", "m");
+
+/** The number of a start that no directory has had. */
+const FORGOTTEN_START = 2 ** 50;
 
 /** The cluster file, with this many copies of the strong keyspace `locks`. */
 function table(replication: number): ClusterTable {
@@ -51,12 +55,17 @@ class Story extends ChangingCluster {
   }
 
   restart(ids: readonly string[], flags: { readonly isRestored: boolean }): void {
+    this.start(ids, flags);
+    this.cluster.tick(5000);
+  }
+
+  /** Like `restart`, but no time passes. */
+  start(ids: readonly string[], flags: { readonly isRestored: boolean }): void {
     for (const id of ids) if (this.cluster.isUp(id)) this.cluster.crash(id);
     for (const id of ids) {
       this.cluster.stage(id).restart(flags);
       this.cluster.start(id);
     }
-    this.cluster.tick(5000);
   }
 
   /** Loses the messages of Raft to and from a replica. */
@@ -179,7 +188,7 @@ Deno.test("H32: an old copy has no vote in a keyspace that returns before the ex
 Deno.test("H32: a member that 0.7.0 has noted as old, while its keyspace was dropped, is excluded", () => {
   const story = oldCopyOfDroppedKeyspace();
   const { entries } = story.cluster.stage("r3").disk;
-  const sound = entries.get(groupKey("locks", "m"))!;
+  const sound = entries.get(MEMBER_KEY)!;
   story.restart(["r3"], { isRestored: false });
   story.cluster.crash("r3");
   // 0.7.0 left the member as it was, and named it in the lineage.
@@ -189,7 +198,7 @@ Deno.test("H32: a member that 0.7.0 has noted as old, while its keyspace was dro
     LINEAGE_KEY,
     encodeText(JSON.stringify({ ...record, doubted: { ...record.doubted, members } })),
   );
-  entries.set(groupKey("locks", "m"), sound);
+  entries.set(MEMBER_KEY, sound);
   story.restart(["r3"], { isRestored: false });
   story.restart(["r3"], { isRestored: false });
   assertMatch(readAfterReturn(story), /^value new/);
@@ -335,7 +344,7 @@ function raiseAlarm(stage: ReplicaStage, peer: ReplicaStage): void {
     known_epochs: [stage.epoch],
     wall_ms: STAGE_WALL_MS + stage.nowMs,
     recovering: false,
-    known_start: { epoch: stage.epoch, number: 2 ** 50, token: 1, ceiling: 0 },
+    known_start: { epoch: stage.epoch, number: FORGOTTEN_START, token: 1, ceiling: 0 },
   });
   stage.tick();
 }
@@ -383,7 +392,7 @@ class Superseded {
     const { stage, stage: { disk } } = this;
     const isAlarmStored = (): boolean => Boolean(stored<LineageRecord>(stage, LINEAGE_KEY).wentBack);
     for (let count = 0; count < 10; count++) {
-      const { isDamaged } = stored<MemberRecord>(stage, groupKey("locks", "m"));
+      const { isDamaged } = stored<MemberRecord>(stage, MEMBER_KEY);
       assert(isDamaged || !isAlarmStored(), `after ${count} batches the stored member has its vote`);
       disk.sync(1);
       stage.tick(50);
@@ -429,29 +438,93 @@ for (const [name, happen] of Object.entries(ALARMS)) {
   });
 }
 
-Deno.test("H32: an alarm does not exclude the copy that --accept-loss has chosen, while the recovery is being stored", () => {
-  const story = new Story(table(3));
-  const { cluster } = story;
-  story.put("kept");
-  cluster.tick(1500);
-  for (const id of ALL) cluster.crash(id);
+/** Runs until r1 gives its disk the record of a new generation. From then on the disk is held. */
+function holdAtRecovery(story: Story): ReplicaStage {
+  const stage = story.cluster.stage("r1");
+  const { disk } = stage;
+  const apply = disk.apply.bind(disk);
+  disk.apply = (writes, done) => {
+    const member = writes.find(({ key }) => key === MEMBER_KEY);
+    if (member !== undefined && decodeText(member.value).includes('"generation"')) disk.isHeld = true;
+    return apply(writes, done);
+  };
+  story.until(() => disk.isHeld);
+  disk.apply = apply;
+  return stage;
+}
+
+/** Lets r1 hear an alarm, and syncs its batches one by one until that alarm is stored. */
+function storeAlarm({ cluster }: Story): void {
   const stage = cluster.stage("r1");
-  // The full disk delays the recovery until the test can hold its write.
-  stage.disk.roomBytes = 20;
-  stage.restart({ acceptLoss: ["locks"] });
-  cluster.start("r1");
-  cluster.tick(4000);
-  stage.disk.roomBytes = Infinity;
-  stage.disk.isHeld = true;
-  cluster.tick(1000);
   raiseAlarm(stage, cluster.stage("r2"));
-  for (let count = 1; !stored<LineageRecord>(stage, LINEAGE_KEY).wentBack; count++) {
+  for (let count = 0; (stored<LineageRecord>(stage, LINEAGE_KEY).wentBack ?? 0) < FORGOTTEN_START; count++) {
     assert(count < 100, "the alarm is never stored");
     stage.disk.sync(1);
-    const { isDamaged } = stored<MemberRecord>(stage, groupKey("locks", "m"));
-    assertFalse(isDamaged, `a crash after ${count} batches would leave the only voter without its vote`);
   }
-  stage.disk.isHeld = false;
-  cluster.tick(3000);
+}
+
+/** A cluster that has the value "kept". */
+function storyWithValue(): Story {
+  const story = new Story(table(3));
+  story.put("kept");
+  story.cluster.tick(1500);
+  return story;
+}
+
+Deno.test("H32: a copy that --accept-loss has chosen keeps its vote if an alarm and a crash come during the recovery", () => {
+  const story = storyWithValue();
+  for (const id of ALL) story.cluster.crash(id);
+  story.cluster.restart("r1", { acceptLoss: ["locks"] });
+  const { disk } = holdAtRecovery(story);
+  storeAlarm(story);
+  story.cluster.crash("r1");
+  disk.isHeld = false;
+  story.restart(["r1"], { isRestored: false });
   assertMatch(story.get(), /^value kept/);
+});
+
+Deno.test("H32: a restore that an alarm and a crash have interrupted does not make a later one delete a newer copy", () => {
+  const story = storyWithValue();
+  const copies = ALL.map((id) => story.cluster.stage(id).copyDirectory());
+  story.put("newer");
+  story.cluster.tick(1000);
+  const putBackNewer = story.cluster.stage("r3").copyDirectory();
+  for (const id of ALL) story.cluster.crash(id);
+  for (const putBack of copies) putBack();
+  story.start(ALL, { isRestored: true });
+  const { disk } = holdAtRecovery(story);
+  storeAlarm(story);
+  for (const id of ALL) story.cluster.crash(id);
+  disk.isHeld = false;
+  putBackNewer();
+  story.restart(ALL, { isRestored: true });
+  assertMatch(story.cluster.stage("r3").status().reason ?? "", /has later entries/);
+});
+
+Deno.test("H32: a restore ends although an alarm comes during its write, which the disk refuses", () => {
+  const story = storyWithValue();
+  story.start(ALL, { isRestored: true });
+  const stage = holdAtRecovery(story);
+  raiseAlarm(stage, story.cluster.stage("r2"));
+  stage.disk.roomBytes = 20;
+  stage.disk.sync(1);
+  stage.disk.roomBytes = Infinity;
+  stage.disk.isHeld = false;
+  stage.disk.sync();
+  story.cluster.tick(5000);
+  assertMatch(story.get(), /^value kept/);
+});
+
+Deno.test("H32: a restore that begins on a full disk ends when there is room", () => {
+  // The refused writes are repeated at different intervals, so either may be the first to find room.
+  for (const fullMs of [5000, 5150, 5300, 5450]) {
+    const story = storyWithValue();
+    const { disk } = story.cluster.stage("r1");
+    disk.roomBytes = 20;
+    story.start(ALL, { isRestored: true });
+    story.cluster.tick(fullMs);
+    disk.roomBytes = Infinity;
+    story.cluster.tick(5000);
+    assertMatch(story.get(), /^value kept/, `full for ${fullMs} ms`);
+  }
 });

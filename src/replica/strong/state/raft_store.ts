@@ -273,7 +273,7 @@ export class GroupStore {
 
   /**
    * Returns a write that the caller stores at once. Waiting saves then store this record instead of their own.
-   * Even a later name or generation may be undone in this way, because an excluded member is harmless with any log.
+   * That may undo a rejoining, whose state is incomplete and counts in no restore. Requires: no forced recovery waits.
    */
   exclusionWrite(member: MemberRecord): StoreWrite {
     assert(member.isDamaged === true, "a record that is no exclusion overtook the saves that wait");
