@@ -188,7 +188,7 @@ export class Group {
     this.#joining.resume(found);
     // It may have left before, and its record then lacks a later exclusion.
     if (member.isBlank) return this.#joining.leave();
-    if (this.#options.directory.lineage.isMemberOld(this.keyspace.name)) member.onWentBack();
+    if (member.awaitsExclusion) member.onWentBack();
     // The flags apply to the stored copy only: one that comes later from other members must not replace their state.
     if (acceptsLoss && hasCopy(found)) member.enter("listening");
     if (isRestored && !acceptsLoss) this.#restore.begin();

@@ -130,6 +130,7 @@ export class Joining {
 
   /** Rejoins as a new member, because the group was recovered without this member or has excluded it. */
   rejoin({ group, generation = 0, bases }: GroupMessage, life: number): void {
+    if (this.#member.awaitsExclusion) return;
     mark("group: a member starts again in a group that continued without it");
     const { identity } = this.#member;
     // If the member stays excluded, the leader gives it the next name.
@@ -146,6 +147,7 @@ export class Joining {
 
   #found(others: readonly MemberName[]): void {
     const member = this.#member;
+    if (member.awaitsExclusion) return;
     const { self } = member.identity;
     const record = { group: newGroupId(this.#options), ...NEW_STATE };
     const entries = [{ term: 0, membership: firstMembership(self, others, member.replicas) }];

@@ -143,6 +143,14 @@ export class Member {
     return this.#state === "recovering" || this.#state === "rejoining";
   }
 
+  /**
+   * Whether the exclusion after an alarm has yet to reach the disk. Until then it is repeated, so the member must not
+   * get a vote: it would lose it again, when the group may already depend on it.
+   */
+  get awaitsExclusion(): boolean {
+    return this.#options.directory.lineage.isMemberOld(this.keyspace.name);
+  }
+
   get stamps(): LogStamps {
     return this.#stamps;
   }

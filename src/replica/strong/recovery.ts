@@ -30,6 +30,7 @@ export class Recovery {
   }
 
   choose(): void {
+    if (this.#member.awaitsExclusion) return;
     this.#member.enter("chosen");
     this.#member.identity.onChosen();
   }

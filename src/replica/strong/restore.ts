@@ -36,7 +36,7 @@ export class Restore {
 
   /** Reports the local copy, and returns whether the group is to go on from it. Requires: the state is `comparing`. */
   compare({ log }: Raft<Command>): boolean {
-    const { core: { selfId }, directory } = this.#options;
+    const { selfId } = this.#options.core;
     const { rank, nowMs, identity: { name: [group] } } = this.#member;
     const reported = this.#reported!;
     reported.onCopy(selfId, { ...rank, group });
@@ -44,9 +44,7 @@ export class Restore {
     // Members that were added after this copy was made need time to dial it.
     if (nowMs < reported.earliestMs) return false;
     // A later configuration may name more replicas to wait for.
-    if (!directory.isInformed) return false;
-    // The exclusion is repeated until it is stored, and would take the vote from the chosen copy.
-    if (directory.lineage.isMemberOld(this.#member.keyspace.name)) return false;
+    if (!this.#options.directory.isInformed) return false;
     // Only one copy goes on, and only if nothing is lost by that.
     if (reported.best !== selfId || reported.objection(log) !== undefined) return false;
     mark("group: the most recent of the restored copies continues");

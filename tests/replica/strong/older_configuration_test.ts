@@ -515,16 +515,56 @@ Deno.test("H32: a restore ends although an alarm comes during its write, which t
   assertMatch(story.get(), /^value kept/);
 });
 
-Deno.test("H32: a restore that begins on a full disk ends when there is room", () => {
-  // The refused writes are repeated at different intervals, so either may be the first to find room.
-  for (const fullMs of [5000, 5150, 5300, 5450]) {
-    const story = storyWithValue();
-    const { disk } = story.cluster.stage("r1");
-    disk.roomBytes = 20;
-    story.start(ALL, { isRestored: true });
-    story.cluster.tick(fullMs);
-    disk.roomBytes = Infinity;
-    story.cluster.tick(5000);
-    assertMatch(story.get(), /^value kept/, `full for ${fullMs} ms`);
+/** Starts with `--restore` while the disks of `full` have no room. */
+const ON_FULL_DISKS: Record<string, { full: string[]; start: (story: Story) => void }> = {
+  "the chosen copy": {
+    full: ["r1"],
+    start: (story) => story.start(ALL, { isRestored: true }),
+  },
+  "the copies that rejoin": {
+    full: ["r2", "r3"],
+    start: (story) => story.start(ALL, { isRestored: true }),
+  },
+  "a copy that has --accept-loss too": {
+    full: ["r1"],
+    start: ({ cluster }) => {
+      for (const id of ALL) cluster.crash(id);
+      cluster.restart("r1", { isRestored: true, acceptLoss: ["locks"] });
+    },
+  },
+};
+
+for (const [name, { full, start }] of Object.entries(ON_FULL_DISKS)) {
+  Deno.test(`H32: a restore that begins without room for ${name} ends when there is room`, () => {
+    // The refused writes are repeated at different intervals, so either may be the first to find room.
+    for (const fullMs of [6000, 6150, 6300]) {
+      const story = storyWithValue();
+      const disks = full.map((id) => story.cluster.stage(id).disk);
+      for (const disk of disks) disk.roomBytes = 20;
+      start(story);
+      story.cluster.tick(fullMs);
+      for (const disk of disks) disk.roomBytes = Infinity;
+      story.cluster.tick(5000);
+      assertMatch(story.get(), /^value kept/, `full for ${fullMs} ms`);
+    }
+  });
+}
+
+Deno.test("H32: a keyspace that --restore and --accept-loss begin again on a full disk gets a leader when there is room", () => {
+  for (const fullMs of [6000, 6150, 6300]) {
+    const story = new Story(table(0));
+    const putBack = story.copy("r1");
+    story.change(table(1));
+    story.put("lost");
+    putBack();
+    story.restart(["r1"], { isRestored: false });
+    const { cluster } = story;
+    cluster.crash("r1");
+    cluster.stage("r1").disk.roomBytes = 20;
+    cluster.restart("r1", { isRestored: true, acceptLoss: ["locks"] });
+    cluster.tick(fullMs);
+    cluster.stage("r1").disk.roomBytes = Infinity;
+    cluster.tick(5000);
+    assertMatch(story.get(), /^not_found/, `full for ${fullMs} ms`);
   }
 });
