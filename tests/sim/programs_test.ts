@@ -2,8 +2,9 @@
 import { assert, assertEquals } from "@std/assert";
 import type { AttemptEnd } from "../../src/client/client.ts";
 import { parseScenario, scenarioDocument } from "../../src/sim/scenario/document.ts";
+import { outageOf } from "../../src/sim/programs/stream.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
-import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import { NO_FAULT, type Scenario } from "../../src/sim/scenario/scenario.ts";
 import { SimRun } from "../../src/sim/sim_run.ts";
 import { runScenario } from "../../src/sim/simulation.ts";
 import { BALANCER, SimBalancer } from "../../src/sim/world/sim_balancer.ts";
@@ -287,4 +288,11 @@ Deno.test("Programs that count with update and then drain lose no count while re
     fault: [{ kind: "pause", at_ms: 4000, for_ms: 1500, replicas: ["r1", "r2"] }],
   }));
   assertEquals(findings.filter(({ kind }) => kind !== "proves_nothing"), []);
+});
+
+Deno.test("However many partitions a run has, its outage has at most one side for each replica", () => {
+  const drawn = drawScenario(1);
+  const cut = { ...NO_FAULT, kind: "partition", replicas: ["r1"] } as const;
+  const scenario = { ...drawn, cluster: { ...drawn.cluster, replicas: 3 }, faults: Array(30).fill(cut) };
+  assertEquals(outageOf(scenario).sides, [["r2", "r3"], ["r1"]]);
 });

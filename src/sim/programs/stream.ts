@@ -75,8 +75,9 @@ export function outageOf(scenario: Scenario): Outage {
   let sides = [Array.from({ length: cluster.replicas }, (_, index) => replicaName(index))];
   for (const { kind, replicas } of faults) {
     const struck = sides.map((side) => side.filter((id) => replicas.includes(id)));
-    sides = sides.map((side) => side.filter((id) => !replicas.includes(id)));
-    if (kind === "partition") sides.push(...struck);
+    const spared = sides.map((side) => side.filter((id) => !replicas.includes(id)));
+    // With the empty sides, each partition would double the list.
+    sides = [...spared, ...kind === "partition" ? struck : []].filter((side) => side.length > 0);
   }
   return {
     beginMs: Math.max(0, ...faults.map(({ atMs }) => atMs)),
