@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { parseScenario, scenarioDocument } from "../../src/sim/scenario/document.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
+import { drawLasting } from "../../src/sim/scenario/draw_room.ts";
 import { runScenario, simulate } from "../../src/sim/simulation.ts";
 
 Deno.test("A cluster comes to rest beside a follower that has no room for a strong keyspace", async () => {
@@ -50,4 +51,13 @@ Deno.test("A cluster comes to rest beside a replica that has no room for eventua
   const { findings, judgedCounts } = await simulate(0, { lasting: "full_replica" });
   assertEquals(findings, []);
   assertEquals(judgedCounts.get("rest"), 1);
+});
+
+Deno.test("A lasting partition cuts off less than half of the clients, so that the run proves something", () => {
+  for (let seed = 0; seed < 10; seed++) {
+    const { steps } = drawLasting(seed, "partition");
+    for (const [coordinator, { length }] of Map.groupBy(steps, (step) => step.coordinator)) {
+      assert(2 * length < steps.length, `seed ${seed} sends ${length} requests to "${coordinator}"`);
+    }
+  }
 });

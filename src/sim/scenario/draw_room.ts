@@ -45,7 +45,10 @@ export function drawLasting(seed: number, given?: LastingFault): Scenario {
   const steps = Array.from({ length: 160 }, (_, index): Step => {
     const name = random.pick(names);
     const level = name === "ledger" ? "LINEARIZABLE" : "QUORUM";
-    const step = { atMs: FIRST_STEP_MS + 50 * index, client: index % 8, keyspace: name, level } as const;
+    const client = index % 8;
+    // A client stays with a replica that is cut off, because it still answers. By chance that could be most clients.
+    const coordinator = kind === "partition" ? replicaName(client % replicas) : "";
+    const step = { atMs: FIRST_STEP_MS + 50 * index, client, coordinator, keyspace: name, level } as const;
     if (random.chance(deletePerMille)) {
       return stepOf({ ...step, op: "delete", key: `key ${random.below(index + 1)}` });
     }
