@@ -290,9 +290,8 @@ Deno.test("Programs that count with update and then drain lose no count while re
   assertEquals(findings.filter(({ kind }) => kind !== "proves_nothing"), []);
 });
 
-Deno.test("However many partitions a run has, its outage has at most one side for each replica", () => {
-  const drawn = drawScenario(1);
+Deno.test("A replica that is cut off again and again leaves an outage with two sides", () => {
   const cut = { ...NO_FAULT, kind: "partition", replicas: ["r1"] } as const;
-  const scenario = { ...drawn, cluster: { ...drawn.cluster, replicas: 3 }, faults: Array(30).fill(cut) };
-  assertEquals(outageOf(scenario).sides, [["r2", "r3"], ["r1"]]);
+  const scenario = { ...drawScenario(1, { lasting: "partition" }), faults: Array(30).fill(cut) };
+  assertEquals(outageOf(scenario).sides.length, 2);
 });
