@@ -23,6 +23,7 @@ function call(op: Operation["op"], invokedMs: number, endedMs: number, fields: F
     pausedMs: 0,
     standstills: [],
     isQueued: false,
+    releasedMs: invokedMs,
     sentMs: invokedMs,
     sentTo: ["r1"],
     hasFallenBack: false,
@@ -302,14 +303,14 @@ Deno.test("A program behind a balancer leaves a replica without a majority", () 
 });
 
 Deno.test("A write waits only for writes of its own keyspace", () => {
-  const judge = (keyspace: string, sentMs: number): string =>
+  const judge = (keyspace: string, releasedMs: number): string =>
     kinds(judgeProgress([
       unknown("put", 0, 900, { keyspace }),
-      call("put", 10, 950, { sentMs }),
+      call("put", 10, 950, { releasedMs, sentMs: 900 }),
       call("put", 20, 30, { key: "other" }),
     ]));
   assertEquals([judge("items", 11), judge("main", 900), judge("items", 900)], ["", "", "other_keyspace"]);
   const brief = call("put", 0, 100, { keyspace: "items" });
-  const late = [brief, call("put", 10, 950, { sentMs: 900 }), call("put", 20, 30, { key: "other" })];
+  const late = [brief, call("put", 10, 950, { releasedMs: 900 }), call("put", 20, 30, { key: "other" })];
   assertEquals(kinds(judgeProgress(late)), "");
 });

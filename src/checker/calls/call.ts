@@ -20,6 +20,8 @@ export interface Call {
   readonly abortedMs?: number | undefined;
   /** Whether the call may have waited in the library's queue. */
   readonly isQueued: boolean;
+  /** When the library first handed the call to a connection, which may have held it; Infinity if it never did. */
+  readonly releasedMs: number;
   /** When the first request of the call left; Infinity if none did. */
   readonly sentMs: number;
   /** The replicas that got a request for the key during the call. */

@@ -16,7 +16,7 @@ const CUT_OFF_CALLS_MAX = 3;
 /** Calls with a shorter limit may end before the library has tried another connection. */
 const LIMIT_MS_MIN = 1000;
 
-/** A write that is sent this much later than a later call has waited for something. */
+/** A write that is released this much later than a later call has waited for something. */
 const HELD_MS_MAX = 300;
 
 /** A write with an unknown outcome may hold back later writes of its key for this long after its end. */
@@ -46,7 +46,7 @@ function callsAtCutOffReplica(own: readonly Call[]): BrokenPromise[] {
 
 function waitForOtherKeyspace(call: Call, own: readonly Call[]): BrokenPromise[] {
   const { keyspace, operation: { key, invokedMs } } = call;
-  const heldUntilMs = Math.min(call.sentMs, endOf(call));
+  const heldUntilMs = Math.min(call.releasedMs, endOf(call));
   if (!isWriting(call) || call.isQueued || heldUntilMs - invokedMs - call.pausedMs <= HELD_MS_MAX) return [];
   const open = own.filter((other) => other.operation.key === key && mayHoldBack(other, invokedMs));
   // A call that is late although those writes ended soon has waited for something else, such as its registration.

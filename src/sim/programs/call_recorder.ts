@@ -5,6 +5,7 @@ import type { Operation } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
+import type { Request } from "../../protocol/request.ts";
 import { ClientContexts } from "../clients/contexts.ts";
 import {
   type Asked,
@@ -96,8 +97,8 @@ export class CallRecorder {
   /** See `SocketsOptions`. */
   onSend(sent: Sent): (answer: Answer) => void {
     const { request, replica: coordinator } = sent;
-    const { defaultKeyspace, keyspaces } = this.#options.config();
-    const keyspace = ("keyspace" in request ? request.keyspace : undefined) ?? defaultKeyspace;
+    const { keyspaces } = this.#options.config();
+    const keyspace = this.#keyspaceOf(request);
     for (const open of this.#open) {
       if (open.request.keyspace === keyspace) open.onSend(this.#options.nowMs(), sent);
     }
@@ -111,9 +112,20 @@ export class CallRecorder {
     });
   }
 
+  onRelease(request: Request): void {
+    const keyspace = this.#keyspaceOf(request);
+    for (const open of this.#open) {
+      if (open.request.keyspace === keyspace) open.onRelease(this.#options.nowMs(), request);
+    }
+  }
+
   /** Ends what is still in progress, with an unknown outcome. */
   finish(): void {
     for (const end of this.#ends.values()) end(UNANSWERED);
+  }
+
+  #keyspaceOf(request: Request): string {
+    return ("keyspace" in request ? request.keyspace : undefined) ?? this.#options.config().defaultKeyspace;
   }
 
   #beginOperation(

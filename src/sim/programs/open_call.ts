@@ -4,11 +4,12 @@ import type { Request } from "../../protocol/request.ts";
 import type { KeyRequest } from "../clients/record.ts";
 import type { Sent } from "../world/sim_sockets.ts";
 
-type Observed = Pick<Call, "sentMs" | "sentTo" | "hasFallenBack">;
+type Observed = Pick<Call, "releasedMs" | "sentMs" | "sentTo" | "hasFallenBack">;
 
 export class OpenCall {
   readonly request: KeyRequest;
   readonly #sentTo = new Set<string>();
+  #releasedMs = Infinity;
   #sentMs = Infinity;
   #isRaised = false;
   #hasFallenBack = false;
@@ -19,22 +20,31 @@ export class OpenCall {
 
   get observed(): Observed {
     return {
+      releasedMs: this.#releasedMs,
       sentMs: this.#sentMs,
       sentTo: [...this.#sentTo],
       hasFallenBack: this.#hasFallenBack,
     };
   }
 
-  /** Requires: the request is for the keyspace of this call. Equal calls cannot be told apart, and share it. */
+  onRelease(nowMs: number, request: Request): void {
+    if (this.#isIn(request)) this.#releasedMs = Math.min(this.#releasedMs, nowMs);
+  }
+
   onSend(nowMs: number, { request, replica }: Sent): void {
-    const { op, key, level } = this.request;
-    const value = this.request.op === "put" ? this.request.value : undefined;
-    if (!partsOf(request).some((part) => part.op === op && part.key === key && part.value === value)) return;
+    if (!this.#isIn(request)) return;
     this.#sentMs = Math.min(this.#sentMs, nowMs);
     this.#sentTo.add(replica);
-    const isOwnLevel = "level" in request && request.level === level;
+    const isOwnLevel = "level" in request && request.level === this.request.level;
     this.#hasFallenBack ||= this.#isRaised && isOwnLevel;
     this.#isRaised ||= !isOwnLevel;
+  }
+
+  /** Requires: the request is for the keyspace of this call. Equal calls cannot be told apart, and share it. */
+  #isIn(request: Request): boolean {
+    const { op, key } = this.request;
+    const value = this.request.op === "put" ? this.request.value : undefined;
+    return partsOf(request).some((part) => part.op === op && part.key === key && part.value === value);
   }
 }
 

@@ -55,6 +55,7 @@ export class Program {
       random: world.draw(`link of ${name}`),
       receive: (action) => this.#application.receive(action),
       pausedMs: () => this.#application.pausedMs,
+      onRelease: (request) => this.recorder.onRelease(request),
       onSend: (sent) => this.recorder.onSend(sent),
     });
     this.#application = new Application(world, { name, link: this.#sockets, attemptMs, onBusy(): void {} });

@@ -39,7 +39,9 @@ export interface SocketsOptions extends LinkOptions {
   /** The total time for which the application has been paused. */
   readonly pausedMs: () => number;
   readonly balancer?: SimBalancer | undefined;
-  /** Sees each request. The function that it returns gets the result, if there is one. */
+  /** Sees each request that the library hands over. It may yet wait for a connection, or for the check of one. */
+  readonly onRelease?: (request: Request) => void;
+  /** Sees each request that leaves. The function that it returns gets the result, if there is one. */
   readonly onSend?: (sent: Sent) => (result: Result<Reply, Failure>) => void;
 }
 
@@ -232,7 +234,8 @@ export class SimSockets implements Link {
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
-    const { world: { queue }, receive } = this.#options;
+    const { world: { queue }, receive, onRelease } = this.#options;
+    onRelease?.(attempt.request);
     const send = (): void => {
       const socket = this.#sockets.get(attempt.replica)!;
       this.#carriers.set(attempt, socket);
