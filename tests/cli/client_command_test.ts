@@ -5,6 +5,7 @@ import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, clusterTest, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
+import { typedDeno } from "../../src/cli/local/program.ts";
 
 Deno.test("an invalid command line exits with 2 and a message with the fix, before any connection is opened", async () => {
   const cases: [string[], string][] = [
@@ -147,7 +148,7 @@ Deno.test("a refused connection fails a put as unavailable, and the message says
 Deno.test("if all replicas of a local cluster are down, the message shows how to start it", async () => {
   await using cluster = await LocalCluster.create({ replicas: 2 });
   const way = binaryUnderTest() === undefined
-    ? `deno task cluster -d --config ${cluster.config} starts it`
+    ? `${typedDeno()} task cluster -d --config ${cluster.config} starts it`
     : "";
   const put = await cluster.client("put", "7", "x");
   assertEquals(put.code, 5);
