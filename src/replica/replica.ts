@@ -14,7 +14,7 @@ import { keysWrite } from "../placement/key_kinds.ts";
 import { CEILING_KEY, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
 import type { Now } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
-import type { DirectoryState, Status } from "../protocol/status.ts";
+import type { DirectoryState, GroupStatus, Status } from "../protocol/status.ts";
 import type { ElectionView } from "../consensus/ballot.ts";
 import type { Version } from "../versions/version.ts";
 import type { Taking } from "./configuration/adoption.ts";
@@ -84,6 +84,19 @@ export class Replica {
 
   get directoryState(): DirectoryState {
     return this.#parts.directory.state;
+  }
+
+  /** Whether the directory counts towards levels. This and the next two are parts of `status` that are cheap to poll. */
+  get counts(): boolean {
+    return this.#parts.directory.counts;
+  }
+
+  get peers(): Pick<Parts["peers"], "ids" | "isAlive" | "isCounted"> {
+    return this.#parts.peers;
+  }
+
+  get groups(): readonly GroupStatus[] {
+    return this.#parts.groups.status().groups ?? [];
   }
 
   /** Whether this replica leads a strong keyspace. */

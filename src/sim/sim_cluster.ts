@@ -508,14 +508,18 @@ export class SimCluster implements AsyncDisposable {
       // The caller may go on to make further calls at the same virtual time.
       if (this.#hasApplications) await settle();
       while (this.#waiters.size > 0) {
-        const over = [...this.#waiters].filter(({ isOver, endMs }) => this.nowMs >= endMs || isOver());
-        for (const waiter of over) {
+        let hasReturned = false;
+        let nextEndMs = Infinity;
+        for (const waiter of this.#waiters) {
+          nextEndMs = Math.min(nextEndMs, waiter.endMs);
+          if (this.nowMs < waiter.endMs && !waiter.isOver()) continue;
           this.#waiters.delete(waiter);
           waiter.resolve();
+          hasReturned = true;
         }
         // When a call has returned, the test gets a chance to make its next call.
-        if (over.length > 0) await settle();
-        else await this.#run.world.runNext(Math.min(...[...this.#waiters].map(({ endMs }) => endMs)));
+        if (hasReturned) await settle();
+        else await this.#run.world.runNext(nextEndMs);
       }
     } catch (cause) {
       for (const { reject } of this.#waiters) reject(cause);

@@ -23,15 +23,10 @@ export class SimBalancer {
 
   /** Whether this replica runs without a majority, while a new connection would reach one with a majority. */
   wouldAvoid(replica: SimReplica): boolean {
-    return replica.isReady && !hasMajority(replica) && this.#replicas.some(isHealthy);
+    return replica.isReady && !replica.seesMajority && this.#replicas.some(isHealthy);
   }
 }
 
 function isHealthy(replica: SimReplica): boolean {
-  return replica.isReady && !replica.isPaused && !replica.status!.recovering && hasMajority(replica);
-}
-
-function hasMajority({ status }: SimReplica): boolean {
-  const { peers } = status!;
-  return 2 * (1 + peers.filter(({ alive }) => alive).length) > 1 + peers.length;
+  return replica.isReady && !replica.isPaused && replica.counts && replica.seesMajority;
 }

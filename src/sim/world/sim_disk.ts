@@ -316,7 +316,7 @@ export class SimDisk implements Disk {
     return new Promise((resolve, reject) => {
       const fails = this.#takeFailure();
       const captured = inode.capture();
-      if (captured.sectors.size > 0) this.#onSync();
+      if (captured.sectors.length > 0) this.#onSync();
       this.#later(() => {
         if (fails) {
           inode.failSync(captured, this.#random);

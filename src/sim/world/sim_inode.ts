@@ -1,5 +1,6 @@
 /** The contents of a simulated file, in the page cache and on disk. @module */
 import type { Random } from "../../base/random.ts";
+import { SparseBytes } from "./sparse_bytes.ts";
 
 /** Size of a sector. The disk writes a sector completely or not at all. */
 export const SECTOR_BYTES = 512;
@@ -16,34 +17,55 @@ const KEPT_PER_MILLE = [900, 500, 500, 100];
  */
 const OLD_SYNCS = 3;
 
-/**
- * The sectors that a sync writes, with their contents when the sync started. The contents are undefined for a
- * sector that has not changed since. Why: few sectors change, so most sectors need not be copied and
- * compared.
- */
+/** A sync in progress. It writes the sectors that were unsynced when it started, with their contents at that time. */
 export interface Captured {
   /** The sequence number of the sync, so that a sync that completes late does not overwrite newer data. */
   readonly number: number;
   readonly size: number;
-  readonly sectors: Map<number, Uint8Array<ArrayBuffer> | undefined>;
+  readonly sectors: readonly number[];
+  /** The contents at the start, of the few sectors that have changed since. The cache has those of the others. */
+  readonly overwritten: Map<number, Uint8Array>;
+}
+
+/** A number for each sector, 0 at first. A segment of the log has too many sectors for a `Map`. */
+class SectorNumbers {
+  #numbers = new Int32Array(16);
+
+  get(sector: number): number {
+    return sector < this.#numbers.length ? this.#numbers[sector]! : 0;
+  }
+
+  set(sector: number, number: number): void {
+    if (sector >= this.#numbers.length) {
+      const longer = new Int32Array(4 * sector);
+      longer.set(this.#numbers);
+      this.#numbers = longer;
+    }
+    this.#numbers[sector] = number;
+  }
 }
 
 /** The contents of one file. */
 export class SimInode {
-  #cache: Uint8Array<ArrayBuffer> = new Uint8Array();
+  readonly #cache = new SparseBytes();
   #size = 0;
-  #durable: Uint8Array<ArrayBuffer> = new Uint8Array();
+  readonly #durable = new SparseBytes();
   #durableSize = 0;
-  /** Unsynced sectors, each with its earlier contents since the last sync. */
-  readonly #dirty = new Map<number, Uint8Array<ArrayBuffer>[]>();
+  /** The unsynced sectors, in the order of their first writes. `#isDirty` is 1 for each of them. */
+  #dirty: number[] = [];
+  #isDirty = new SectorNumbers();
+  /** The earlier contents of the sectors that were written more than once since their last sync. */
+  readonly #older = new Map<number, Uint8Array[]>();
   #captureCount = 0;
   /** The syncs in progress. */
   #syncs: Captured[] = [];
   /** For each sector, the number of the last sync that wrote it to disk. */
-  readonly #durableSync = new Map<number, number>();
+  readonly #durableSync = new SectorNumbers();
   #settledCount = 0;
+  /** The sectors that were ever synced, in the order of their first syncs. */
+  readonly #settled: number[] = [];
   /** For each sector, the count of completed syncs when the sector was last synced. */
-  readonly #settledAt = new Map<number, number>();
+  readonly #settledAt = new SectorNumbers();
 
   /** The size of the cached file. */
   get size(): number {
@@ -58,21 +80,21 @@ export class SimInode {
   /** Copies cached bytes into `buffer`, and returns how many were copied. */
   readInto(buffer: Uint8Array, offset: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.#size - offset));
-    buffer.set(this.#cache.subarray(offset, offset + count));
+    this.#cache.readInto(buffer.subarray(0, count), offset);
     return count;
   }
 
   /** Whether all sectors of [begin, end) are unsynced. */
   isDirty(begin: number, end: number): boolean {
     for (let sector = Math.floor(begin / SECTOR_BYTES); sector * SECTOR_BYTES < end; sector++) {
-      if (!this.#dirty.has(sector)) return false;
+      if (!this.#isDirty.get(sector)) return false;
     }
     return true;
   }
 
   /** The cached byte at an offset. */
   byteAt(offset: number): number {
-    return this.#cache[offset]!;
+    return this.#cache.at(offset);
   }
 
   /**
@@ -81,56 +103,45 @@ export class SimInode {
    * that was synced only once, all synced sectors count as old.
    */
   oldSectors(): number[] {
-    const settled = [...this.#settledAt].filter(([sector]) => !this.#dirty.has(sector));
-    if (this.#settledCount === 1) return settled.map(([sector]) => sector);
-    return settled.filter(([, at]) => at <= this.#settledCount - OLD_SYNCS).map(([sector]) => sector);
+    const settled = this.#settled.filter((sector) => !this.#isDirty.get(sector));
+    if (this.#settledCount === 1) return settled;
+    return settled.filter((sector) => this.#settledAt.get(sector) <= this.#settledCount - OLD_SYNCS);
   }
 
   /** Writes to the cache. */
   write(bytes: Uint8Array, offset: number): void {
     const end = offset + bytes.length;
-    this.#cache = grown(this.#cache, end);
     for (let sector = Math.floor(offset / SECTOR_BYTES); sector * SECTOR_BYTES < end; sector++) {
-      const kept = this.#keep(sector);
-      const older = this.#dirty.get(sector);
-      if (older) older.push(kept ?? sectorOf(this.#cache, sector));
-      else this.#dirty.set(sector, []);
+      if (this.#syncs.length > 0) this.#keepForSyncs(sector);
+      if (this.#isDirty.get(sector)) this.#keepOlder(sector);
+      else this.#markDirty(sector);
     }
-    this.#cache.set(bytes, offset);
+    this.#cache.write(bytes, offset);
     this.#size = Math.max(this.#size, end);
   }
 
   /** Starts a sync: captures the unsynced sectors. */
   capture(): Captured {
-    const sectors = new Map<number, undefined>();
-    for (const sector of this.#dirty.keys()) sectors.set(sector, undefined);
-    const captured = { number: ++this.#captureCount, size: this.#size, sectors };
+    const sectors = this.#dirty.slice();
+    const captured = { number: ++this.#captureCount, size: this.#size, sectors, overwritten: new Map() };
     this.#syncs.push(captured);
     return captured;
   }
 
   /** Completes a sync. */
   settle(captured: Captured): void {
-    this.#syncs = this.#syncs.filter((other) => other !== captured);
     this.#durableSize = Math.max(this.#durableSize, captured.size);
-    this.#durable = grown(this.#durable, captured.size);
     this.#settledCount++;
-    for (const [sector, bytes] of captured.sectors) {
+    for (const sector of captured.sectors) {
+      if (this.#settledAt.get(sector) === 0) this.#settled.push(sector);
       this.#settledAt.set(sector, this.#settledCount);
-      if (this.#isReplaced(sector, captured)) continue;
-      this.#bring(sector, bytes, captured);
-      this.#clean(sector, bytes);
     }
+    this.#endSync(captured, () => true);
   }
 
   /** Fails a sync: any part of the data may be on disk, and the cache marks all of it as clean. */
   failSync(captured: Captured, random: Random): void {
-    this.#syncs = this.#syncs.filter((other) => other !== captured);
-    for (const [sector, bytes] of captured.sectors) {
-      if (this.#isReplaced(sector, captured)) continue;
-      if (random.chance(500)) this.#bring(sector, bytes, captured);
-      this.#clean(sector, bytes);
-    }
+    this.#endSync(captured, () => random.chance(500));
   }
 
   /** Drops all syncs in progress, which then never complete. */
@@ -151,34 +162,37 @@ export class SimInode {
     // The chance is picked for each file. Why: with a fixed 50% chance and many sectors, a power cut would
     // hardly ever keep or lose just one sector.
     const keptPerMille = random.pick(KEPT_PER_MILLE);
-    for (const [sector, older] of this.#dirty) {
+    for (const sector of this.#dirty) {
       if (!random.chance(keptPerMille)) continue;
-      this.#putDurable(sector, older[random.below(older.length + 1)] ?? sectorOf(this.#cache, sector));
+      const older = this.#older.get(sector) ?? [];
+      this.#putDurable(sector, older[random.below(older.length + 1)]);
     }
-    this.#dirty.clear();
+    this.#dirty = [];
+    this.#isDirty = new SectorNumbers();
+    this.#older.clear();
     this.#syncs = [];
-    this.#durable = grown(this.#durable, size);
     // Data past the end of the file must not reappear when the file grows.
-    this.#durable.fill(0, size);
+    this.#durable.clear(size);
     this.#durableSize = size;
-    this.#cache = this.#durable.slice();
+    this.#cache.copyFrom(this.#durable, 0, size);
+    this.#cache.clear(size);
     this.#size = size;
   }
 
   /** Flips one bit, in the cache and on disk. */
   flipBit(offset: number, bit: number): void {
-    this.#keep(Math.floor(offset / SECTOR_BYTES));
-    this.#cache[offset]! ^= 1 << bit;
-    if (offset < this.#durable.length) this.#durable[offset]! ^= 1 << bit;
+    this.#keepForSyncs(Math.floor(offset / SECTOR_BYTES));
+    this.#cache.flipBit(offset, bit);
+    this.#durable.flipBit(offset, bit);
   }
 
   /** Truncates the file, in the cache and on disk. */
   truncate(bytes: number): void {
-    for (const { sectors } of this.#syncs) for (const sector of sectors.keys()) this.#keep(sector);
+    for (const { sectors } of this.#syncs) for (const sector of sectors) this.#keepForSyncs(sector);
     this.#size = Math.min(this.#size, bytes);
     this.#durableSize = Math.min(this.#durableSize, bytes);
-    this.#cache.fill(0, this.#size);
-    this.#durable.fill(0, this.#durableSize);
+    this.#cache.clear(this.#size);
+    this.#durable.clear(this.#durableSize);
   }
 
   /** Overwrites the file with zeros from `begin` on, in the cache and on disk. */
@@ -189,59 +203,56 @@ export class SimInode {
     this.#durableSize = size;
   }
 
-  /** Whether a later sync has already written this sector to disk. */
-  #isReplaced(sector: number, { number }: Captured): boolean {
-    return (this.#durableSync.get(sector) ?? 0) > number;
-  }
-
-  #bring(sector: number, bytes: Uint8Array<ArrayBuffer> | undefined, { number }: Captured): void {
-    this.#durableSync.set(sector, number);
-    this.#putDurable(sector, bytes ?? sectorIn(this.#cache, sector));
-  }
-
-  /** Copies a sector before a change, for syncs in progress that must write the old contents. */
-  #keep(sector: number): Uint8Array<ArrayBuffer> | undefined {
-    let kept: Uint8Array<ArrayBuffer> | undefined;
-    for (const { sectors } of this.#syncs) {
-      if (!sectors.has(sector) || sectors.get(sector) !== undefined) continue;
-      kept ??= sectorOf(this.#cache, sector);
-      sectors.set(sector, kept);
+  /** Writes the sectors for which `reachesDisk` says so. A sector stays unsynced only if it has changed meanwhile. */
+  #endSync(captured: Captured, reachesDisk: () => boolean): void {
+    const { number, sectors, overwritten } = captured;
+    this.#syncs = this.#syncs.filter((other) => other !== captured);
+    for (const sector of sectors) {
+      // A later sync has already written this sector.
+      if (this.#durableSync.get(sector) > number) continue;
+      const contents = overwritten.size > 0 ? overwritten.get(sector) : undefined;
+      if (reachesDisk()) {
+        this.#durableSync.set(sector, number);
+        this.#putDurable(sector, contents);
+      }
+      if (this.#older.size > 0) this.#older.delete(sector);
+      if (contents === undefined || this.#isCached(sector, contents)) this.#isDirty.set(sector, 0);
+      else if (!this.#isDirty.get(sector)) this.#markDirty(sector);
     }
-    return kept;
+    this.#dirty = this.#dirty.filter((sector) => this.#isDirty.get(sector));
   }
 
-  #putDurable(sector: number, bytes: Uint8Array<ArrayBuffer>): void {
-    this.#durable = grown(this.#durable, (sector + 1) * SECTOR_BYTES);
-    this.#durable.set(bytes, sector * SECTOR_BYTES);
+  #markDirty(sector: number): void {
+    this.#isDirty.set(sector, 1);
+    this.#dirty.push(sector);
   }
 
-  #clean(sector: number, bytes: Uint8Array<ArrayBuffer> | undefined): void {
-    if (bytes === undefined || isSector(this.#cache, sector, bytes)) this.#dirty.delete(sector);
-    else this.#dirty.set(sector, []);
+  /** Copies a sector before a change, for the syncs in progress, which must write the old contents. */
+  #keepForSyncs(sector: number): void {
+    for (const { overwritten } of this.#syncs) {
+      if (!overwritten.has(sector)) overwritten.set(sector, this.#copyOf(sector));
+    }
   }
-}
 
-/** A view of one sector. */
-function sectorIn(bytes: Uint8Array<ArrayBuffer>, sector: number): Uint8Array<ArrayBuffer> {
-  return bytes.subarray(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES);
-}
+  /** Copies an unsynced sector before a change, because a power cut may leave these contents. */
+  #keepOlder(sector: number): void {
+    const older = this.#older.get(sector) ?? [];
+    older.push(this.#copyOf(sector));
+    this.#older.set(sector, older);
+  }
 
-/** A copy of one sector. */
-function sectorOf(bytes: Uint8Array<ArrayBuffer>, sector: number): Uint8Array<ArrayBuffer> {
-  return bytes.slice(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES);
-}
+  /** Writes a sector to the disk: `contents`, or else what the cache has. */
+  #putDurable(sector: number, contents: Uint8Array | undefined): void {
+    const begin = sector * SECTOR_BYTES;
+    if (contents === undefined) this.#durable.copyFrom(this.#cache, begin, begin + SECTOR_BYTES);
+    else this.#durable.write(contents, begin);
+  }
 
-function isSector(bytes: Uint8Array, sector: number, expected: Uint8Array): boolean {
-  const begin = sector * SECTOR_BYTES;
-  for (let i = 0; i < SECTOR_BYTES; i++) if (bytes[begin + i] !== expected[i]) return false;
-  return true;
-}
+  #copyOf(sector: number): Uint8Array {
+    return this.#cache.slice(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES);
+  }
 
-/** Grows a buffer, in whole sectors, to hold at least `length` bytes. New bytes are zero. */
-function grown(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> {
-  if (length <= bytes.length) return bytes;
-  const whole = Math.ceil(length / SECTOR_BYTES) * SECTOR_BYTES;
-  const larger = new Uint8Array(Math.max(whole, 2 * bytes.length, 8 * SECTOR_BYTES));
-  larger.set(bytes);
-  return larger;
+  #isCached(sector: number, contents: Uint8Array): boolean {
+    return contents.every((byte, index) => this.#cache.at(sector * SECTOR_BYTES + index) === byte);
+  }
 }

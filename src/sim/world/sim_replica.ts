@@ -270,23 +270,35 @@ export class SimReplica implements SimEndpoint {
     return this.#isUp && (this.#machine?.isReady ?? false);
   }
 
+  /** Whether the process runs, and its directory counts towards levels. */
+  get counts(): boolean {
+    return this.#machine?.counts ?? false;
+  }
+
   /** Whether the process is down, is recovering, or is not a voter in one of its Raft groups. */
   get isRecovering(): boolean {
-    const status = this.#machine?.status();
-    if (status === undefined || status.recovering || this.#isUnaware) return true;
+    if (!this.counts || this.#isUnaware) return true;
     // After losing its data directory, a replica is not a voter until the Raft group adds it again.
-    return status.groups?.some(({ voter }) => !voter) ?? false;
+    return this.groups.some(({ voter }) => !voter);
   }
 
   /** The status of each Raft group on this replica. */
   get groups(): readonly GroupStatus[] {
-    return this.#machine?.status().groups ?? [];
+    return this.#machine?.groups ?? [];
   }
 
   /** Whether this process sees all other replicas as alive and not recovering. */
   get seesAll(): boolean {
-    const peers = this.#machine?.status({ isBrief: true }).peers;
-    return peers?.every(({ alive, recovering }) => alive && !recovering) ?? false;
+    const peers = this.#machine?.peers;
+    return peers?.ids().every((id) => peers.isCounted(id)) ?? false;
+  }
+
+  /** Whether this process and the replicas that it sees as alive are a majority. */
+  get seesMajority(): boolean {
+    const peers = this.#machine?.peers;
+    if (peers === undefined) return false;
+    const aliveCount = 1 + peers.ids().filter((id) => peers.isAlive(id)).length;
+    return 2 * aliveCount > 1 + peers.ids().length;
   }
 
   start(): void {
