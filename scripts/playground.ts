@@ -4,6 +4,7 @@ import { join } from "@std/path";
 import licence from "../LICENSE" with { type: "text" };
 import { htmlResponse, type Page } from "../src/http/pages/html.ts";
 import { MARKDOWN_STYLE, markdownToHtml } from "../src/http/pages/markdown.ts";
+import { builtPlaygroundUrl } from "../src/http/routes/playground.ts";
 import { manualPage } from "../src/manual/manual.ts";
 import { CHALLENGES } from "../src/playground/challenges.ts";
 import { runBundler } from "./compile/bundler.ts";
@@ -70,5 +71,7 @@ async function bundled(): Promise<string> {
 if (import.meta.main) {
   const answered = answerWords(Deno.args, HELP);
   if (answered !== undefined) Deno.exit(answered);
-  print(`made ${await writePlayground(join(ROOT, "dist"))}; open it in a browser`);
+  const path = await writePlayground(join(ROOT, "dist"));
+  await Deno.writeTextFile(builtPlaygroundUrl(), await packPlayground());
+  print(`made ${path}; open it in a browser, or at /playground of a replica that runs from these sources`);
 }

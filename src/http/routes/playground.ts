@@ -9,9 +9,16 @@ const FROM_SOURCES = `<h1>The playground</h1>
 <p>The playground is a simulated cluster in one web page. The binary and the npm package serve it here, but this
 replica runs from the sources. In their directory, run:</p>
 <pre>deno task playground</pre>
-<p>Then open <code>dist/playground.html</code> in your browser.</p>`;
+<p>With only Node, begin that command with <code>npx -y deno@2.8.3</code> in place of <code>deno</code>.</p>
+<p>Then reload this page.</p>`;
 
-let response: Promise<HttpResponse> | undefined;
+/** Where `deno task playground` leaves the packed page for replicas that run from the sources. */
+export function builtPlaygroundUrl(): URL {
+  return new URL("../../../dist/.playground", import.meta.url);
+}
+
+/** The last response, and the time of the file that it came from, if any. */
+let cached: { readonly builtMs?: number; readonly response: Promise<HttpResponse> } | undefined;
 
 /** The route of the playground. No secret is needed: the page is the same for every cluster. */
 export function playgroundRoutes(): Route[] {
@@ -21,17 +28,32 @@ export function playgroundRoutes(): Route[] {
     isOpen: true,
     described: {
       summary: "Open the playground, a simulated cluster in a web page",
-      description: "A replica that runs from the sources tells how to make the page instead.",
+      description: "A replica that runs from the sources serves it after `deno task playground`.",
       responses: textResponse("a page that also works from disk", "text/html"),
     },
-    answer: () => response ??= load(),
+    answer,
   }];
 }
 
-async function load(): Promise<HttpResponse> {
+async function answer(): Promise<HttpResponse> {
   const { PACKED_PLAYGROUND: packed } = await import("../pages/packed_playground.ts");
-  if (packed === "") return htmlResponse({ title: "quartet playground", body: FROM_SOURCES });
-  return await unpackPlayground(packed);
+  if (packed === "") return await builtPlayground(builtPlaygroundUrl());
+  cached ??= { response: unpackPlayground(packed) };
+  return await cached.response;
+}
+
+/** The page that is packed in `file` now. If that is missing or incomplete, the page says how to make it. */
+export async function builtPlayground(file: URL | string): Promise<HttpResponse> {
+  try {
+    const builtMs = (await Deno.stat(file)).mtime?.getTime();
+    if (cached === undefined || cached.builtMs !== builtMs) {
+      cached = { builtMs, response: Deno.readTextFile(file).then(unpackPlayground) };
+    }
+    return await cached.response;
+  } catch {
+    cached = undefined;
+    return htmlResponse({ title: "quartet playground", body: FROM_SOURCES });
+  }
 }
 
 /** The response for a packed page. Its body is in bytes, so it is encoded only once for all requests. */
