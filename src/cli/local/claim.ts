@@ -14,7 +14,7 @@ import { replicasOfFile } from "./by_hand.ts";
 import {
   clusterFilePath,
   type ClusterSetup,
-  createDirectory,
+  createDataDirectory,
   elsewhereText,
   findCluster,
   isInUse,
@@ -80,7 +80,7 @@ async function claimDirectory(setup: ClusterSetup, report: (line: string) => voi
   }
   if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
   refuse(await elsewhereText(cluster, setup));
-  await createDirectory(dataDirectory);
+  await createDataDirectory(dataDirectory);
   const lock = await lockDirectory(setup);
   for (const directory of replicaDirectories(setup)) {
     if (!await isInUse(directory)) continue;

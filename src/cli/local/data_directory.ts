@@ -3,7 +3,7 @@
  * removes the data.
  * @module
  */
-import { join } from "@std/path";
+import { basename, join } from "@std/path";
 import { printable } from "../../base/printable.ts";
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
@@ -23,6 +23,11 @@ export const SUPERVISOR_LOCK = "supervisor.lock";
 
 /** The supervisor touches `cluster.json` in this interval. */
 export const TOUCH_MS = 3000;
+
+const IGNORE_FILE = ".gitignore";
+
+/** The first line tells our file from one that a user has written. */
+const IGNORE_TEXT = "# Written by quartet, to keep the data of a local cluster out of git.\n*\n";
 
 /** A cluster that can be started on this machine. */
 export interface ClusterSetup extends Launch {
@@ -206,6 +211,24 @@ export async function createDirectory(directory: string): Promise<void> {
   });
 }
 
+/** Creates the data directory, and hides it from git. One that exists is left alone: it may hold a user's files. */
+export async function createDataDirectory(directory: string): Promise<void> {
+  const isNew = attempt(() => Deno.statSync(directory)) === undefined;
+  await createDirectory(directory);
+  if (!isNew) return;
+  // Another start may have written the file. If the disk is at fault, the next steps of the start say so.
+  attempt(() => Deno.writeTextFileSync(join(directory, IGNORE_FILE), IGNORE_TEXT, { createNew: true }));
+}
+
+/** Removes a data directory that is empty, or has only our `.gitignore`. */
+function removeIfUnused(directory: string): void {
+  const paths = [...Deno.readDirSync(directory)].map(({ name }) => join(directory, name));
+  const isOurIgnoreFile = (path: string): boolean =>
+    basename(path) === IGNORE_FILE && attempt(() => Deno.readTextFileSync(path)) === IGNORE_TEXT;
+  if (!paths.every(isOurIgnoreFile)) return;
+  for (const path of [...paths, directory]) retryIfBusySync(() => Deno.removeSync(path));
+}
+
 /**
  * Removes the data directories of the `named` replicas, or else the data and logs of all. Returns a report for the
  * user. Throws if the data is in use.
@@ -239,9 +262,7 @@ export async function clean(
     join(dataDirectory, name)
   );
   for (const path of paths) await retryIfBusy(() => Deno.remove(path, { recursive: true }));
-  if (paths.length === names.length) {
-    ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(dataDirectory)));
-  }
+  ignoreMissing(() => removeIfUnused(dataDirectory));
   return paths.map((path) => `removed ${shortPath(path)}`).join("\n") ||
     `nothing to remove in ${shortPath(dataDirectory)}`;
 }
