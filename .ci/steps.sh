@@ -13,6 +13,7 @@ if [ -n "${UPDATE:-}" ]; then
   exit 2
 fi
 
+readonly USERS_PATH=$PATH
 # The official Deno, also for the first line of the shipped script.
 PATH=$(dirname "$(npx -y deno@2.8.3 eval 'console.log(Deno.execPath())')"):$PATH
 

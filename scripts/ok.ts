@@ -6,6 +6,8 @@ import { GATE_FOLDERS } from "./test/selection.ts";
 
 const REPEAT = "each failure above ends with the command that repeats it";
 
+const QUICK_TESTS = { name: "quick tests", args: ["task", "--quiet", "test"], advice: REPEAT };
+
 const STEPS = [
   {
     name: "format",
@@ -28,7 +30,7 @@ const STEPS = [
     args: ["run", "-A", "scripts/tidy.ts"],
     advice: "each line above names a problem and its fix",
   },
-  { name: "quick tests", args: ["task", "--quiet", "test"], advice: REPEAT },
+  QUICK_TESTS,
   { name: "simulated and smoke tests", args: ["task", "--quiet", "test", ...GATE_FOLDERS], advice: REPEAT },
   {
     name: "20 simulated clusters",
@@ -46,18 +48,20 @@ const HELP = `deno task ok: runs all checks before a change is pushed, in this o
 
 ${STEPS.map(({ name, args }) => `  ${name.padEnd(25)}  deno ${args.join(" ")}`).join("\n")}
 
-It stops at the first check that fails, and says how to continue.`;
+It stops at the first check that fails, and says how to continue. --no-quick leaves out the quick tests, for
+when they have just run.`;
 
 if (import.meta.main) {
-  const answered = answerWords(Deno.args, HELP);
+  const answered = answerWords(Deno.args.filter((word) => word !== "--no-quick"), HELP);
   if (answered !== undefined) Deno.exit(answered);
   const begin = performance.now();
-  for (const [index, step] of STEPS.entries()) {
-    print(`ok ${index + 1}/${STEPS.length}  ${step.name}`);
+  const steps = STEPS.filter((step) => step !== QUICK_TESTS || !Deno.args.includes("--no-quick"));
+  for (const [index, step] of steps.entries()) {
+    print(`ok ${index + 1}/${steps.length}  ${step.name}`);
     const code = await runDeno(step.args);
     if (code === 0) continue;
     printError(`\nnot ok: ${step.name} ended with exit code ${code}; ${step.advice}`);
     Deno.exit(1);
   }
-  print(`ok: all ${STEPS.length} steps passed in ${Math.round((performance.now() - begin) / 1000)} s`);
+  print(`ok: all ${steps.length} steps passed in ${Math.round((performance.now() - begin) / 1000)} s`);
 }

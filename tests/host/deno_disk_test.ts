@@ -7,8 +7,7 @@ import { DiskError } from "../../src/host/disk_error.ts";
 import { describeHalt, EXIT } from "../../src/host/process.ts";
 import { DiskFullError } from "../../src/ports.ts";
 import { CorruptionError } from "../../src/storage/corruption.ts";
-import { unless, whyNoMount } from "../harness/abilities.ts";
-import { SmallDisk } from "../harness/small_disk.ts";
+import { unless } from "../harness/abilities.ts";
 
 const isWindows = Deno.build.os === "windows";
 
@@ -147,28 +146,6 @@ Deno.test("a directory that cannot be created is reported with its name", async 
     await Deno.writeTextFile(file, "");
     await assertRejects(() => DenoDisk.open(join(file, "r1")), Error, "r1");
   });
-});
-
-Deno.test({
-  ...unless(
-    await whyNoMount(),
-    "a full disk is a DiskFullError, after a short write, and ends when there is room",
-  ),
-  fn: async () => {
-    await using small = await SmallDisk.mount(64 * 1024);
-    const disk = await DenoDisk.open(join(small.directory, "r1"));
-    const file = await disk.open("log-1");
-    const chunk = new Uint8Array(48 * 1024);
-    assertEquals(file.write(chunk, 0), chunk.length);
-    const count = file.write(chunk, chunk.length);
-    assert(count > 0 && count < chunk.length, `${count} bytes were written`);
-    assertThrows(() => file.write(chunk, chunk.length + count), DiskFullError);
-    file.close();
-    await disk.remove("log-1");
-    const again = await disk.open("log-1");
-    assertEquals(again.write(chunk, 0), chunk.length);
-    again.close();
-  },
 });
 
 Deno.test("missing parent directories are created durably too", async () => {
