@@ -11,7 +11,7 @@ import { PlantedCopy } from "./planted/planted_copy.ts";
 import { print } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { runTask } from "./task.ts";
-import { readTestFiles, runOf } from "./test/selection.ts";
+import { readTestFiles, runOf, SIMULATED_FOLDER } from "./test/selection.ts";
 
 const FLAGS: Flags = {
   sample: { value: "N", help: "try only N of the mutants" },
@@ -19,7 +19,7 @@ const FLAGS: Flags = {
   budget: { value: "SECONDS", help: "the CPU time of the tests for one mutant (default 6)" },
   tests: {
     value: "PART,…",
-    help: "use the test files with one of these in their path (default: the quick tests)",
+    help: "use the test files with one of these in their path (default: the quick and the simulated tests)",
   },
   help: { help: "show this text", short: "h" },
 };
@@ -63,8 +63,9 @@ function select(all: readonly Mutant[], targets: readonly string[]): Mutant[] {
 }
 
 function testPaths(parts?: readonly string[]): string[] {
+  const isDefault = (path: string): boolean => runOf(path) === "quick" || path.startsWith(SIMULATED_FOLDER);
   const paths = [...readTestFiles().keys()]
-    .filter((path) => parts?.some((part) => path.includes(part)) ?? runOf(path) === "quick");
+    .filter((path) => parts?.some((part) => path.includes(part)) ?? isDefault(path));
   if (paths.length === 0) throw new UsageError(`--tests ${parts}: matches no test file`);
   return paths;
 }

@@ -10,9 +10,9 @@ const FRAMES = "replica/eventual/frames.ts";
 const KEPT = "replica/feed/kept_floors.ts";
 const POSITIONS = "replica/feed/positions.ts";
 
-/** A test in `tests/replica`, by its file and a part of its name. */
+/** A test in `tests`, by its file and a part of its name. */
 function foundBy(file: string, testName: string): Pick<Bug, "test" | "testName"> {
-  return { test: `tests/replica/${file}_test.ts`, testName };
+  return { test: `tests/${file}_test.ts`, testName };
 }
 
 /** The bugs, by name. */
@@ -25,7 +25,7 @@ export const FEED_BUGS = {
       find: "this.#clock.observe(greatestOf(request.causal));",
       put: ";",
     }],
-    ...foundBy("sessions/session", "has a greater stamp than its session"),
+    ...foundBy("replica/sessions/session", "has a greater stamp than its session"),
   },
   /** A new directory gives stamps that its peers have already passed. */
   new_directory_stamps_low: {
@@ -34,7 +34,7 @@ export const FEED_BUGS = {
       find: "clock.observe(lowest);",
       put: "",
     }],
-    ...foundBy("feed/floors", "a new directory stamps above"),
+    ...foundBy("replica/feed/floors", "a new directory stamps above"),
   },
 
   // Positions
@@ -45,7 +45,7 @@ export const FEED_BUGS = {
       find: "clock.observe(lowest);",
       put: "",
     }],
-    ...foundBy("feed/floors", "a member that sees no writes"),
+    ...foundBy("replica/feed/floors", "a member that sees no writes"),
   },
   /** A writer reports a position that its next process may give as a stamp. */
   position_above_ceiling: {
@@ -54,7 +54,7 @@ export const FEED_BUGS = {
       find: "const latest = clock.latest(queue.now.wallMs);",
       put: "const latest = queue.now.wallMs * 2048;",
     }],
-    ...foundBy("feed/positions", "no stamp above the clock"),
+    ...foundBy("replica/feed/positions", "no stamp above the clock"),
   },
   /** A frame advances its reader before the frame is on disk. */
   position_before_sync: {
@@ -64,29 +64,29 @@ export const FEED_BUGS = {
       put:
         "let isFull = false;\nif (message.after !== undefined) this.#positions.onStored(entries[0].versions[0].origin, { after: message.after, until: entries.at(-1).versions[0].stamp });",
     }],
-    ...foundBy("feed/positions", "only after the sync"),
+    ...foundBy("replica/feed/positions", "only after the sync"),
   },
   /** An acknowledgement does not name the writes that had already lost. */
   superseded_not_reported: {
     changes: [{ file: COPIES, find: "superseded.push({ index, ...firstDot(held) });", put: "" }],
-    ...foundBy("eventual/copies", "stored in order"),
+    ...foundBy("replica/eventual/copies", "stored in order"),
   },
   /** The acknowledgement of a lost directory still counts. */
   lost_directory_acknowledged: {
     changes: [{ file: FRAMES, find: "frame.onLost(id);", put: ";" }],
-    ...foundBy("eventual/write", "a disk that was lost afterwards"),
+    ...foundBy("replica/eventual/write", "a disk that was lost afterwards"),
   },
 
   // Gaps
   /** The log drops a key, and the reader is not told. */
   drop_without_gap: {
     changes: [{ file: FEED_LOG, find: "this.#onGap(id);", put: "" }],
-    ...foundBy("feed/floors", "a gap stops the floor"),
+    ...foundBy("replica/feed/floors", "a gap stops the floor"),
   },
   /** Without hinted handoff, a missed frame leaves no gap. */
   miss_without_gap: {
     changes: [{ file: FRAMES, find: "this.#positions.onGap(id);", put: ";" }],
-    ...foundBy("feed/floors", "a gap stops the floor"),
+    ...foundBy("replica/feed/floors", "a gap stops the floor"),
   },
   /** A write that the reader can never store stays in its backlog. */
   refused_write_blocks: {
@@ -95,7 +95,7 @@ export const FEED_BUGS = {
       find: "of sent) this.#log.drop(id, name, record);",
       put: "of sent);",
     }],
-    ...foundBy("feed/floors", "can never store"),
+    ...foundBy("replica/feed/floors", "can never store"),
   },
   /** A record keeps all its keys while one of them is needed. */
   log_never_shortened: {
@@ -104,7 +104,7 @@ export const FEED_BUGS = {
       find: "2 * record.neededBytes <= record.storedBytes",
       put: "record.neededBytes === 0",
     }],
-    ...foundBy("feed/feed_log", "at most twice the missed keys"),
+    ...foundBy("replica/feed/feed_log", "at most twice the missed keys"),
   },
   /** A restart leaves no gap. */
   restart_without_gap: {
@@ -113,12 +113,12 @@ export const FEED_BUGS = {
       find: "      this.#openGap(member);\n    }\n    log.load(",
       put: "    }\n    log.load(",
     }],
-    ...foundBy("sessions/coverage", "lost a write in a crash"),
+    ...foundBy("replica/sessions/coverage", "lost a write in a crash"),
   },
   /** A floor follows the positions over the gaps. */
   floor_over_gap: {
     changes: [{ file: FLOORS, find: "positions.reach(id, own)", put: "Infinity" }],
-    ...foundBy("feed/floors", "a gap stops the floor"),
+    ...foundBy("replica/feed/floors", "a gap stops the floor"),
   },
   /** A writer takes its own write for present before the sync. */
   own_write_complete_unsynced: {
@@ -127,7 +127,7 @@ export const FEED_BUGS = {
       find: "Math.min(latest, oldestMissing(id) - 1)",
       put: "id === this.#options.selfId ? latest : Math.min(latest, oldestMissing(id) - 1)",
     }],
-    ...foundBy("sessions/coverage", "while a local write is being stored"),
+    ...foundBy("replica/sessions/coverage", "while a local write is being stored"),
   },
   /** A pass with one replica closes a gap. */
   one_pass_closes_gap: {
@@ -136,7 +136,7 @@ export const FEED_BUGS = {
       find: "Math.min(limit, ...sharers.map((id) => this.#compared.get(id) ?? 0))",
       put: "Math.min(limit, Math.max(0, ...this.#compared.values()))",
     }],
-    ...foundBy("feed/floors", "passes with all other replicas"),
+    ...foundBy("replica/feed/floors", "passes with all other replicas"),
   },
   /** A pass closes a gap although the peer has not reached its end. */
   pass_with_lagging_peer: {
@@ -145,7 +145,7 @@ export const FEED_BUGS = {
       find: "until: Math.min(this.#closing.until, theirs)",
       put: "until: this.#closing.until",
     }],
-    ...foundBy("feed/kept_floors", "up to the lower position"),
+    ...foundBy("replica/feed/kept_floors", "up to the lower position"),
   },
   /** A pass ends, and may close a gap, before its pages are on disk. */
   pass_ends_before_sync: {
@@ -154,24 +154,24 @@ export const FEED_BUGS = {
       find: " || this.#storingBytes > 0) return",
       put: ") return",
     }],
-    ...foundBy("repair/repairs", "before its pages are on disk"),
+    ...foundBy("replica/repair/repairs", "before its pages are on disk"),
   },
 
   // Floors and tombstones
   /** A floor no longer waits for the feed of a lost directory. */
   ended_feed_forgotten: {
     changes: [{ file: FLOORS, find: "if (own >= doubt) {", put: "{" }],
-    ...foundBy("feed/floors", "the end of a lost directory"),
+    ...foundBy("replica/feed/floors", "the end of a lost directory"),
   },
   /** A late frame of a replaced directory is stored. */
   ended_feed_continues: {
     changes: [{ file: COPIES, find: "peers.hasReplaced(from, epoch)", put: "false" }],
-    ...foundBy("feed/floors", "hint of a replaced directory"),
+    ...foundBy("replica/feed/floors", "hint of a replaced directory"),
   },
   /** The lowest position is reported before it is on disk. */
   lowest_reported_unsynced: {
     changes: [{ file: KEPT, find: "return this.#keptLowest;", put: "return this.#lowest;" }],
-    ...foundBy("tombstones/collecting", "is on disk before it is reported"),
+    ...foundBy("replica/tombstones/collecting", "is on disk before it is reported"),
   },
   /** A tombstone is removed before the kept floor is on disk. */
   removed_before_floor_kept: {
@@ -180,12 +180,12 @@ export const FEED_BUGS = {
       find: "this.#keptFloors.get(keyspace)?.floor",
       put: "this.#floors.get(keyspace)?.floor",
     }],
-    ...foundBy("feed/floors", "only after the kept floor is on disk"),
+    ...foundBy("replica/feed/floors", "only after the kept floor is on disk"),
   },
   /** A replica removes tombstones up to its own floor. */
   own_floor_is_enough: {
     changes: [{ file: FLOORS, find: "floorIn(report.own, name)", put: "Infinity" }],
-    ...foundBy("feed/floors", "a gap stops the floor"),
+    ...foundBy("replica/feed/floors", "a gap stops the floor"),
   },
   /** A hint or a repair below the kept floor is stored. */
   late_hint_stored: {
@@ -194,7 +194,7 @@ export const FEED_BUGS = {
       find: 'cause === "put" ? this.#lowest : this.of(name).most',
       put: 'cause === "put" ? this.#lowest : 0',
     }],
-    ...foundBy("tombstones/collecting", "an old hint does not bring back"),
+    ...foundBy("replica/tombstones/collecting", "an old hint does not bring back"),
   },
   /** A frame below the lowest position is stored. */
   late_frame_stored: {
@@ -203,29 +203,29 @@ export const FEED_BUGS = {
       find: 'cause === "put" ? this.#lowest : this.of(name).most',
       put: "this.of(name).most",
     }],
-    ...foundBy("feed/floors", "a frame is not"),
+    ...foundBy("replica/feed/floors", "a frame is not"),
   },
   /** An old version from a pass is stored, whatever the floor of its sender was. */
   late_pass_stored: {
     changes: [{ file: KEPT, find: "theirs >= floor &&", put: "" }],
-    ...foundBy("tombstones/collecting", "a message of an old pass"),
+    ...foundBy("replica/tombstones/collecting", "a message of an old pass"),
   },
   /** A key that one replica has lost is taken for a deleted key. */
   lost_key_not_restored: {
     changes: [{ file: KEPT, find: "theirs >= floor &&", put: "false &&" }],
-    ...foundBy("feed/floors", "is restored"),
+    ...foundBy("replica/feed/floors", "is restored"),
   },
 
   // New directories
   /** A new directory continues at the position of the lost one. */
   new_directory_without_gap: {
     changes: [{ file: POSITIONS, find: "member.epoch !== undefined || member.hasAcked", put: "false" }],
-    ...foundBy("feed/positions", "a peer with a new directory"),
+    ...foundBy("replica/feed/positions", "a peer with a new directory"),
   },
   /** A new directory does not adopt the kept floors of its peers. */
   floors_not_adopted: {
     changes: [{ file: KEPT, find: "most > floors.most && most <= this.#lowest", put: "false" }],
-    ...foundBy("tombstones/collecting", "a wiped replica refuses old writes"),
+    ...foundBy("replica/tombstones/collecting", "a wiped replica refuses old writes"),
   },
   /** A new directory counts once it has the keys of one peer. */
   filled_by_one_peer: {
@@ -234,29 +234,29 @@ export const FEED_BUGS = {
       find: "this.#sources.every(({ isDone }) => isDone)",
       put: "this.#sources.some(({ isDone }) => isDone)",
     }],
-    ...foundBy("repair/filling", "until every other replica has answered"),
+    ...foundBy("replica/repair/filling", "until every other replica has answered"),
   },
 
   // Reads and sessions
   /** An answer without versions does not carry the kept floor. */
   nothing_without_floor: {
     changes: [{ file: COPIES, find: "value === undefined && floor > 0", put: "false" }],
-    ...foundBy("eventual/deleted_reads", "a get finds nothing"),
+    ...foundBy("replica/eventual/deleted_reads", "a get finds nothing"),
   },
   /** An answer with a version carries the kept floor, which then hides that version. */
   floor_with_every_answer: {
     changes: [{ file: COPIES, find: "value === undefined && floor > 0", put: "floor > 0" }],
-    ...foundBy("eventual/deleted_reads", "was never deleted"),
+    ...foundBy("replica/eventual/deleted_reads", "was never deleted"),
   },
   /** A session does not take over what the writer of a version had seen. */
   dependencies_forgotten: {
     changes: [{ file: COVERAGE, find: "stamp }), deps);", put: "stamp }), {});" }],
-    ...foundBy("sessions/session", "everything that the writer had seen"),
+    ...foundBy("replica/sessions/session", "everything that the writer had seen"),
   },
   /** An entry leaves a session when it is below one replica's floor. */
   entry_leaves_early: {
     changes: [{ file: COVERAGE, find: "this.#kept.of(name).proven", put: "this.#kept.of(name).own" }],
-    ...foundBy("feed/floors", "a session drops a write"),
+    ...foundBy("replica/feed/floors", "a session drops a write"),
   },
 
   // Ranges, members and upgrades
@@ -267,12 +267,12 @@ export const FEED_BUGS = {
       find: "floorIn(report.own, name)",
       put: "Math.max(0, ...Object.values(report.own ?? {}))",
     }],
-    ...foundBy("feed/floors", "keyspaces that its writer holds"),
+    ...foundBy("replica/feed/floors", "keyspaces that its writer holds"),
   },
   /** A floor follows the writers of only one of the replica's ranges. */
   floor_of_one_range: {
     changes: [{ file: FLOORS, find: "[selfId, ...sharers]", put: "[selfId, ...sharers.slice(0, 1)]" }],
-    ...foundBy("feed/floors", "whichever range"),
+    ...foundBy("replica/feed/floors", "whichever range"),
   },
   /** The floors rise without a member that is away. */
   absent_member_skipped: {
@@ -297,21 +297,21 @@ export const FEED_BUGS = {
       },
       { file: FLOORS, find: " && this.heldBackBy(space.name).length === 0", put: "" },
     ],
-    ...foundBy("tombstones/collecting", "a replica that lacks it is dead"),
+    ...foundBy("replica/tombstones/collecting", "a replica that lacks it is dead"),
   },
   /** A floor stays valid when the members change. */
   floor_of_former_members: {
     changes: [{ file: KEPT, find: "layout === kept.layout ? kept : NONE", put: "kept" }],
-    ...foundBy("sessions/coverage", "a member that was away"),
+    ...foundBy("replica/sessions/coverage", "a member that was away"),
   },
   /** A member that missed the removal of tombstones counts again. */
   removed_member_counts: {
     changes: [{ file: COLLECTING, find: "(this.#most.get(name) ?? 0) > kept.lowest", put: "false" }],
-    ...foundBy("tombstones/collecting", "a directory that missed a collection"),
+    ...foundBy("replica/tombstones/collecting", "a directory that missed a collection"),
   },
   /** The hints of an earlier version are not delivered. */
   old_hints_ignored: {
     changes: [{ file: FEED_LOG, find: "entriesOf(this.#store, HINT_RANGE)", put: "[]" }],
-    ...foundBy("feed/feed_log", "hints of an earlier version"),
+    ...foundBy("replica/feed/feed_log", "hints of an earlier version"),
   },
 } satisfies Readonly<Record<string, Bug>>;

@@ -2,7 +2,7 @@
 import { join, toFileUrl } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { ROOT } from "../repository.ts";
-import type { Account, Registration } from "./registration.ts";
+import { type Account, AFTER_FILE, type Registration } from "./registration.ts";
 import { parseTestResults, type TestResult } from "./results.ts";
 
 /** The files of one process, and how to run them. */
@@ -24,6 +24,11 @@ export interface BatchResult {
   readonly output: string;
 }
 
+export type OnTest = (test: { readonly file: string; readonly hasFailed: boolean }) => void;
+
+/** What Deno prints when a test has ended. Only progress relies on it; results come from the JUnit file. */
+const RESULT_LINE = new RegExp(`^(\\S+)${AFTER_FILE}.* \\.\\.\\. (ok|FAILED|ignored) `);
+
 /** These tests have packages of their own, which nobody else should have to download. */
 const BROWSER_TESTS = "tests/browser/";
 
@@ -33,8 +38,19 @@ const BROWSER_TESTS = "tests/browser/";
  */
 const V8_FLAGS = { DENO_V8_FLAGS: "--no-turbofan,--single-threaded-gc" };
 
-/** Resolves when the process has ended. `signal` ends it early. */
-export async function runBatch(batch: Batch, signal: AbortSignal): Promise<BatchResult> {
+/**
+ * A process with many files runs long enough for that compiler, and makes much garbage. These flags are arguments,
+ * so its children do not get them.
+ */
+const MANY_FILES_FLAG =
+  "--v8-flags=--turbofan,--min-semi-space-size=32,--max-semi-space-size=64,--initial-old-space-size=1000";
+
+/** Resolves when the process has ended. `signal` ends it early. `onTest` hears of each test that has ended. */
+export async function runBatch(
+  batch: Batch,
+  signal: AbortSignal,
+  onTest: OnTest = () => {},
+): Promise<BatchResult> {
   const directory = await Deno.makeTempDir({ prefix: "quartet-tests-" });
   try {
     const [module, junit] = [join(directory, "batch.js"), join(directory, "results.xml")];
@@ -42,9 +58,10 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
     await Deno.writeTextFile(module, moduleOf(batch, accountFile));
     const config = batch.paths[0]!.startsWith(BROWSER_TESTS) ? `${BROWSER_TESTS}deno.json` : "deno.json";
     const stream = batch.isVerbose ? "inherit" : "piped";
-    const ended = await new Deno.Command(Deno.execPath(), {
+    const child = new Deno.Command(Deno.execPath(), {
       args: [
         ...["test", "-A", "--no-check", "--sanitize-ops", "--sanitize-resources"],
+        ...batch.paths.length > 1 ? [MANY_FILES_FLAG] : [],
         ...["--config", config, "--junit-path", junit, ...batch.flags, module],
       ],
       cwd: ROOT,
@@ -53,9 +70,10 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
       stdout: stream,
       stderr: stream,
       signal,
-    }).output();
-    const decoder = new TextDecoder();
-    const output = batch.isVerbose ? "" : decoder.decode(ended.stdout) + decoder.decode(ended.stderr);
+    }).spawn();
+    const streams = batch.isVerbose ? [] : [child.stdout, child.stderr];
+    const output = (await Promise.all(streams.map((each) => readOutput(each, onTest)))).join("");
+    const ended = await child.status;
     const counts: Account = attempt(() => JSON.parse(Deno.readTextFileSync(accountFile))) ?? {};
     const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "");
     if (results.every(({ outcome }) => outcome !== "failed")) {
@@ -66,6 +84,21 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
+}
+
+async function readOutput(stream: Deno.ChildProcess["stdout"], onTest: OnTest): Promise<string> {
+  let output = "";
+  let unfinished = "";
+  for await (const text of stream.pipeThrough(new TextDecoderStream())) {
+    output += text;
+    const lines = (unfinished + text).split("\n");
+    unfinished = lines.pop()!;
+    for (const line of lines) {
+      const [, file, outcome] = RESULT_LINE.exec(line) ?? [];
+      if (file !== undefined) onTest({ file, hasFailed: outcome === "FAILED" });
+    }
+  }
+  return output;
 }
 
 /** The first file that was not loaded, or that has fewer results than it has registered tests. */

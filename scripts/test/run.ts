@@ -2,11 +2,18 @@
 import { resolve } from "@std/path";
 import { print } from "../print.ts";
 import { ROOT } from "../repository.ts";
-import { type Batch, runBatch } from "./batch.ts";
+import { type Batch, type OnTest, runBatch } from "./batch.ts";
 import { describeFailures } from "./output.ts";
 import { JOB_COUNT, runPool } from "./pool.ts";
 import type { TestResult } from "./results.ts";
-import { GATE_FOLDERS, LONG_FOLDERS, readShippedList, runOf, type Selection } from "./selection.ts";
+import {
+  GATE_FOLDERS,
+  LONG_FOLDERS,
+  readShippedList,
+  runOf,
+  type Selection,
+  SIMULATED_FOLDER,
+} from "./selection.ts";
 
 export interface RunOptions {
   /** The program for all child processes, and for all commands of the files in `SHIPPED_LIST`. */
@@ -30,8 +37,10 @@ export class InterruptedError extends Error {
 /** The simulated tests differ widely in their cost. With fewer processes, more cores would be idle at the end. */
 const SIMULATED_PER_JOB = 6;
 
-const PROGRESS_LINES = 8;
-const PROGRESS_MS = 90_000;
+const PROGRESS_MS = 5000;
+
+/** In a long run, the time between two lines of progress grows to this share of the time so far. */
+const PROGRESS_SHARE = 1 / 30;
 
 /** Runs the selected tests. Throws `InterruptedError`. */
 export async function runTests(
@@ -40,19 +49,18 @@ export async function runTests(
 ): Promise<TestResult[]> {
   const results: TestResult[] = [];
   const running = new Set<Batch>();
-  const progress = new Progress(selection.paths.length);
+  using progress = options.isVerbose ? undefined : new Progress(selection.paths.length);
   using interrupt = new Interrupt(() => [...running].flatMap(({ paths }) => paths.length === 1 ? paths : []));
   if (options.shipped) Deno.copyFileSync(options.shipped, copyOf(options.shipped));
   await runPool(
     batchesOf(selection, options).map((batch) => async () => {
       if (interrupt.signal.aborted) return;
       running.add(batch);
-      const ended = await runBatch(batch, interrupt.signal);
+      const ended = await runBatch(batch, interrupt.signal, progress?.onTest);
       running.delete(batch);
       if (interrupt.signal.aborted) return;
       results.push(...ended.results);
       for (const text of describeFailures(ended)) print(`\n${text}\n`);
-      progress.onFiles(batch.paths.length, results);
     }),
   );
   interrupt.signal.throwIfAborted();
@@ -77,7 +85,7 @@ export function processesOf(paths: readonly string[], jobCount = JOB_COUNT): str
   ];
   const others = [...LONG_FOLDERS, ...GATE_FOLDERS].flatMap((folder) => {
     const own = paths.filter((path) => path.startsWith(folder));
-    return dealt(own, folder === "tests/sim/" ? SIMULATED_PER_JOB * jobCount : Infinity);
+    return dealt(own, folder === SIMULATED_FOLDER ? SIMULATED_PER_JOB * jobCount : Infinity);
   });
   return [...others, ...dealt(paths.filter((path) => runOf(path) === "quick"), jobCount)];
 }
@@ -98,28 +106,35 @@ function batchesOf(
   });
 }
 
-/** Prints a line whenever another part of the files has ended, or much time has passed. */
-class Progress {
+/** Prints a line every few seconds. */
+class Progress implements Disposable {
   readonly #beganMs = performance.now();
-  readonly #total: number;
-  #count = 0;
-  #printedMs = this.#beganMs;
+  readonly #fileCount: number;
+  readonly #files = new Set<string>();
+  #testCount = 0;
+  #failedCount = 0;
+  #timer = setTimeout(() => this.#print(), PROGRESS_MS);
 
-  constructor(total: number) {
-    this.#total = total;
+  constructor(fileCount: number) {
+    this.#fileCount = fileCount;
   }
 
-  onFiles(count: number, results: readonly TestResult[]): void {
-    const part = (): number => Math.floor(PROGRESS_LINES * this.#count / this.#total);
-    const before = part();
-    this.#count += count;
-    const isDue = part() > before || performance.now() - this.#printedMs >= PROGRESS_MS;
-    if (!isDue || this.#count === this.#total) return;
-    this.#printedMs = performance.now();
-    const seconds = String(Math.round((performance.now() - this.#beganMs) / 1000));
-    const failed = results.filter(({ outcome }) => outcome === "failed").length;
-    const state = `${this.#count} of ${this.#total} files, ${results.length} tests`;
-    print(`${seconds.padStart(6)} s  ${state}${failed > 0 ? `, ${failed} failed` : ""}`);
+  readonly onTest: OnTest = ({ file, hasFailed }) => {
+    this.#files.add(file);
+    this.#testCount++;
+    if (hasFailed) this.#failedCount++;
+  };
+
+  #print(): void {
+    const passedMs = performance.now() - this.#beganMs;
+    const seconds = String(Math.round(passedMs / 1000)).padStart(6);
+    const failed = this.#failedCount > 0 ? `, ${this.#failedCount} failed` : "";
+    print(`${seconds} s  ${this.#files.size} of ${this.#fileCount} files, ${this.#testCount} tests${failed}`);
+    this.#timer = setTimeout(() => this.#print(), Math.max(PROGRESS_MS, PROGRESS_SHARE * passedMs));
+  }
+
+  [Symbol.dispose](): void {
+    clearTimeout(this.#timer);
   }
 }
 

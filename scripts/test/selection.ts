@@ -6,8 +6,11 @@ import { ROOT } from "../repository.ts";
 /** The files that test the program of `--shipped`. */
 export const SHIPPED_LIST = "tests/shipped.txt";
 
+/** Tests of whole clusters in simulated time. */
+export const SIMULATED_FOLDER = "tests/sim/";
+
 /** The folders in `tests/` that `deno task ok` runs after the quick tests. */
-export const GATE_FOLDERS = ["tests/smoke/", "tests/sim/"];
+export const GATE_FOLDERS = ["tests/smoke/", SIMULATED_FOLDER];
 
 /** The folders that only `deno task test --all` and `deno task report` run, in this order. */
 export const LONG_FOLDERS = ["tests/cluster/", "tests/browser/", "tests/scripts/", "tests/soak/"];

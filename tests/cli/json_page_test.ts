@@ -41,6 +41,7 @@ import { decodeReply } from "../../src/transport/codec/reply.ts";
 import { encodeRecord } from "../../src/versions/record.ts";
 import { clusterTest } from "../harness/processes.ts";
 import { StoredDirectory } from "./replica/stored_directory.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -351,6 +352,7 @@ clusterTest(
   "JSON.md, protocol.md and the description of the status name every field that --json prints",
   {
     inProcess: true,
+    settings: PATIENT,
     replicas: 2,
     top: { faults: true },
     keyspaces: { main: { keys: "byte" }, ledger: { keys: "text", mode: "strong" } },
@@ -361,9 +363,10 @@ clusterTest(
       ...JSON.stringify(STATUS.schema).matchAll(/"(\w+)":/g),
     ];
     const named = new Set(words.map(([, word]) => word));
-    const runs: [string[], number][] = [
+    const runs: [words: string[], code: number, lineCount?: number][] = [
       [["put", "7", "x\u001b\u0085", "ALL"], 0],
       [["get", "7", "--trace"], 0],
+      [["watch", "--after", "0", "--limit", "1"], 0, 2],
       [["get", "8"], 4],
       [["get", "300"], 2],
       [["delete", "7"], 0],
@@ -380,30 +383,30 @@ clusterTest(
       [["cas", "a", "1", "--absent", "--keyspace", "ledger"], 3],
       [["locate", "a", "--keyspace", "ledger"], 0],
       [["transfer-leader"], 0],
-      [["watch", "--for", "300ms"], 0],
       [["watch-leader", "--for", "1ms"], 0],
       [["fault", "skew", "r2", "+1s"], 0],
       [["fault", "delay", "r1", "1ms"], 0],
       [["status"], 0],
       [["fault", "heal"], 0],
     ];
-    for (const [words, code] of runs) {
+    for (const [words, code, lineCount = 1] of runs) {
       const result = await cluster.client("--json", ...words);
       assertEquals(
         [result.code, result.stderr, result.stdout.split("\n").length],
-        [code, "", 2],
+        [code, "", lineCount + 1],
         words.join(" "),
       );
-      assertEquals(printable(result.stdout.trimEnd()), result.stdout.trimEnd());
-      const unknown = fieldsOf(JSON.parse(result.stdout)).filter((name) => !named.has(name));
-      assertEquals(unknown, [], words.join(" "));
+      for (const line of result.stdout.trimEnd().split("\n")) {
+        assertEquals(printable(line), line);
+        assertEquals(fieldsOf(JSON.parse(line)).filter((name) => !named.has(name)), [], words.join(" "));
+      }
     }
   },
 );
 
 clusterTest(
   "a script with --json prints one object for each command, as in JSON.md",
-  { inProcess: true, replicas: 4 },
+  { inProcess: true, settings: PATIENT, replicas: 4 },
   async (cluster) => {
     const script = "level two\nput 7 x\ngte 7\n# a comment\ntrace on\nuse main\ncoordinator r2\nhelp get\n";
     const { stdout, stderr, code } = await cluster.clientWithInput(script, "--json", "--keep-going");

@@ -4,8 +4,10 @@
 export function deepCopy<Value>(value: Value): Value {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(deepCopy) as Value;
-  if (Object.getPrototypeOf(value) !== Object.prototype) return structuredClone(value);
-  const copy = { ...value };
-  for (const key in copy) copy[key] = deepCopy(copy[key]);
+  const isPlain = Object.getPrototypeOf(value) === Object.prototype && !Object.hasOwn(value, "__proto__");
+  if (!isPlain) return structuredClone(value);
+  // Spreading is slow for objects of so many shapes.
+  const copy = {} as Value;
+  for (const key in value) copy[key] = deepCopy(value[key]);
   return copy;
 }

@@ -37,6 +37,9 @@ import { decodeRecord, encodeRecord } from "../../src/versions/record.ts";
 import type { Version } from "../../src/versions/version.ts";
 import { StageDisk } from "./stage_disk.ts";
 
+/** The files of configurations that were decoded. Tests look at them after every tick. */
+const DECODED = new WeakMap<Uint8Array, StoredConfiguration | undefined>();
+
 /** The wall clock at the start of each test. */
 export const STAGE_WALL_MS = 1_750_000_000_000;
 
@@ -190,7 +193,9 @@ export class ReplicaStage {
           fitsLine(encodeMessage(message), config.settings.lineBytesMax) ||
           hasTextBeyond(message, Math.max(config.settings.valueBytesMax, 64 * 1024));
         assert(fits, `a message of type ${message.type} does not fit into a line`);
-        this.#sent.push(...to.map((each) => ({ to: each, message, ...heartbeat && { heartbeat } })));
+        for (const peer of to) {
+          this.#sent.push(heartbeat ? { to: peer, message, heartbeat } : { to: peer, message });
+        }
       },
       reply: (request, result) => {
         assert(!this.#replies.has(request), `request ${request} was answered twice`);
@@ -224,7 +229,9 @@ export class ReplicaStage {
 
   /** The content of the file of the configuration. */
   get stored(): StoredConfiguration | undefined {
-    return this.disk.configuration && decodeStored(this.disk.configuration);
+    const bytes = this.disk.configuration;
+    if (bytes !== undefined && !DECODED.has(bytes)) DECODED.set(bytes, decodeStored(bytes));
+    return bytes && DECODED.get(bytes);
   }
 
   #startWith(content: ClusterTable): ConfigurationStart {

@@ -67,21 +67,26 @@ export class StagedCluster {
 
   /** Delivers messages and the answers to them until none is left. */
   carry(): void {
-    for (let count = 1; count > 0;) {
-      const sent = [...this.stages].flatMap(([from, stage]) => {
-        stage.endTurn();
-        // A carried heartbeat travels on its own here, so that `isCarried` sees it.
-        return stage.takeAll().flatMap(({ to, message, heartbeat }) =>
-          (heartbeat ? [heartbeat, message] : [message]).map((each) => ({ from, to, message: each }))
-        );
-      });
-      count = sent.length;
+    for (let sent = this.#takeSent(); sent.length > 0; sent = this.#takeSent()) {
       for (const carried of sent) {
         if (this.#down.has(carried.from) || this.#down.has(carried.to) || !this.isCarried(carried)) continue;
         // A Raft group may still have members that have left the cluster.
         this.stages.get(carried.to)?.deliver(carried.from, deepCopy(carried.message));
       }
     }
+  }
+
+  #takeSent(): Carried[] {
+    const sent: Carried[] = [];
+    for (const [from, stage] of this.stages) {
+      stage.endTurn();
+      for (const { to, message, heartbeat } of stage.takeAll()) {
+        // A carried heartbeat travels on its own here, so that `isCarried` sees it.
+        if (heartbeat) sent.push({ from, to, message: heartbeat });
+        sent.push({ from, to, message });
+      }
+    }
+    return sent;
   }
 
   /** Crashes a replica: its connections close, and writes that were not synced are lost. */

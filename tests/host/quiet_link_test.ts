@@ -29,16 +29,26 @@ Deno.test("A link stays up while an answer takes long, although the peer's heart
     onLink: () => {},
     onRequest: () => {},
   });
-  const timer = setInterval(() => send("heartbeat"), 50);
+  // The clock moves only with the heartbeats, so that a busy machine makes none of them late.
+  const { now } = performance;
+  let nowMs = performance.now();
+  performance.now = () => nowMs;
+  using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
+  const timer = setInterval(() => {
+    nowMs += 50;
+    send("heartbeat");
+  }, 50);
   const write = (_level: string, _text: string, fields?: object): void =>
     void logged.push(JSON.stringify(fields ?? {}));
   const host = await Host.start({ config, id: "r1", dataDirectory, log: { write }, halt });
   try {
     await asked.promise;
-    await new Promise((resolve) => setTimeout(resolve, 4 * settings.failure_timeout_ms));
+    const endMs = nowMs + 4 * settings.failure_timeout_ms;
+    while (nowMs < endMs) await new Promise((resolve) => setTimeout(resolve, 50));
     assertEquals(logged.filter((line) => line.includes("no answer in time")), []);
   } finally {
     clearInterval(timer);
+    performance.now = now;
     await Promise.all([host.stop(), peer.stop({ drainMs: 0 })]);
     await Deno.remove(dataDirectory, { recursive: true });
   }

@@ -74,6 +74,13 @@ Deno.test("A failure names its file and test, and has its output and the command
   assertEquals(timeLines(ended.results).length, 2);
 });
 
+Deno.test("Progress hears of each test once, and of no step", async () => {
+  const batch = { paths: [`${SAMPLES}/mixed.js`], name: undefined, flags: [], env: {}, isVerbose: false };
+  const heard: unknown[] = [];
+  const { results } = await runBatch(batch, new AbortController().signal, (test) => heard.push(test));
+  assertEquals(heard, results.map(({ file, outcome }) => ({ file, hasFailed: outcome === "failed" })));
+});
+
 Deno.test("An uncaught error or a crash fails the run, and names the test that was running", async () => {
   for (const [name, shown] of [["rejects", "Error: nobody waits"], ["crashes", ""]] as const) {
     const ended = await runSamples(["mixed", "ending"], name);

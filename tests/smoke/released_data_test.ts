@@ -226,7 +226,7 @@ function parseRelease(text: string): SecuredRelease {
 }
 
 async function readDirectories({ name, keyCount }: Archive): Promise<void> {
-  await using cluster = await LocalCluster.create({ replicas: 5 });
+  await using cluster = await LocalCluster.create({ replicas: 5, inProcess: true });
   const data = await unpack(name, cluster);
   const { host, port } = cluster.places[0]!;
   const moved = (text: string): string => text.replaceAll("127.0.0.1:", `${host}:`);
@@ -282,6 +282,7 @@ async function readDirectories({ name, keyCount }: Archive): Promise<void> {
 
 async function restoreFiles(archive: Archive): Promise<void> {
   await using cluster = await LocalCluster.create({
+    inProcess: true,
     keyspaces: { main: { keys: "byte", partitioner: "all", replication: 4 } },
     settings: PATIENT,
   });

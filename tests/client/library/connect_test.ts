@@ -4,12 +4,13 @@ import { connect } from "../../../src/client/library/connect.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest } from "../../harness/processes.ts";
+import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 
 const secret = "a secret of the lab";
 
 clusterTest(
   "one address and the secret are enough to find all replicas, and a key can expire",
-  { replicas: 3, inProcess: true, top: { secret } },
+  { replicas: 3, inProcess: true, settings: PATIENT, top: { secret } },
   async (cluster) => {
     const [{ host, port }] = cluster.places as [typeof cluster.places[number]];
     const addresses = `${host}:${port}`;

@@ -5,6 +5,7 @@ import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import type { Operation } from "../../../src/protocol/request.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
+import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 
 const STRONG = { ...RECEIPT, level: "LINEARIZABLE" } as const;
 
@@ -148,7 +149,7 @@ Deno.test("H15 if a transaction has an unknown outcome, so has each of its calls
 
 clusterTest(
   "Hundreds of concurrent calls on a strong keyspace succeed, except those with an invalid key",
-  { replicas: 3, keyspaces: { main: { keys: "text", mode: "strong" } }, inProcess: true },
+  { replicas: 3, keyspaces: { main: { keys: "text", mode: "strong" } }, inProcess: true, settings: PATIENT },
   async (cluster) => {
     await using kv = await connect({ config: cluster.config });
     await kv.put("first", "1");

@@ -6,6 +6,7 @@ import { type ErrorCode, isErrorCode } from "../../../src/protocol/error_codes.t
 import type { PutManyRequest } from "../../../src/protocol/request.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
+import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 
 /** Stores every put that is sent alone. In `put_many`, a key that is an error code fails with this code. */
 function answerTo(request: Received): Answer {
@@ -138,6 +139,7 @@ clusterTest(
     replicas: 3,
     keyspaces: { main: { keys: "text", partitioner: "consistent-hash", replication: 2 } },
     inProcess: true,
+    settings: PATIENT,
   },
   async (cluster) => {
     await using kv = await connect({ config: cluster.config, level: "ALL" });

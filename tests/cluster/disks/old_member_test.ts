@@ -1,9 +1,9 @@
-/** The member of a dropped strong keyspace, in a directory that went back (H32), also beside the last release. @module */
+/** The member of a dropped strong keyspace, in a directory that went back (H32), also beside release 0.7.0. @module */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { requiredInCi } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { Installation, LAST_RELEASE, whyNoRelease } from "../../harness/last_release.ts";
+import { Installation, RELEASE_0_7, whyNoRelease } from "../../harness/last_release.ts";
 import { LocalCluster, runCommand, withLogs } from "../../harness/processes.ts";
 
 type Code = "last" | "present";
@@ -12,7 +12,7 @@ const CREATE = "keyspace create ledger mode=strong replication=3";
 const DROP = "keyspace drop ledger --yes";
 const GET = "--keyspace ledger get order";
 
-/** r1 and r3 acknowledge a write that r2 misses, and r3 then forgets it. Only r3 ever runs the last release. */
+/** r1 and r3 acknowledge a write that r2 misses, and r3 then forgets it. Only r3 ever runs release 0.7.0. */
 class Story {
   constructor(readonly cluster: LocalCluster, readonly installation: Installation) {}
 
@@ -91,11 +91,11 @@ class Story {
   }
 }
 
-const WHY_NOT = await whyNoRelease(LAST_RELEASE);
+const WHY_NOT = await whyNoRelease(RELEASE_0_7);
 
 function storyTest(name: string, body: (story: Story) => Promise<void>): void {
   Deno.test(requiredInCi(WHY_NOT, name), async () => {
-    await using installation = await Installation.make(LAST_RELEASE);
+    await using installation = await Installation.make(RELEASE_0_7);
     await installation.install("present");
     await using cluster = await LocalCluster.start({ replicas: 3, launcher: installation.launcher });
     await withLogs(cluster, async () => {
@@ -107,7 +107,7 @@ function storyTest(name: string, body: (story: Story) => Promise<void>): void {
 }
 
 storyTest(
-  "H32: an old copy that hears of a drop before it is noticed has no vote afterwards, also in the last release",
+  "H32: an old copy that hears of a drop before it is noticed has no vote afterwards, also in release 0.7.0",
   async (story) => {
     await story.copyR3();
     await story.run("r1", "--keyspace ledger put order paid", DROP);
@@ -122,7 +122,7 @@ storyTest(
 );
 
 storyTest(
-  "H32: a member that the last release has noted as old, while its keyspace was dropped, has no vote afterwards",
+  "H32: a member that release 0.7.0 has noted as old, while its keyspace was dropped, has no vote afterwards",
   async (story) => {
     await story.run("r1", DROP);
     await story.untilDropped("r3");
