@@ -34,7 +34,7 @@ export const FEED_BUGS = {
       find: "clock.observe(lowest);",
       put: "",
     }],
-    ...foundBy("replica/feed/floors", "a new directory stamps above"),
+    ...foundBy("sim/tombstones/floors", "a new directory stamps above"),
   },
 
   // Positions
@@ -45,7 +45,7 @@ export const FEED_BUGS = {
       find: "clock.observe(lowest);",
       put: "",
     }],
-    ...foundBy("replica/feed/floors", "a member that sees no writes"),
+    ...foundBy("sim/tombstones/floors", "a member that sees no writes"),
   },
   /** A writer reports a position that its next process may give as a stamp. */
   position_above_ceiling: {
@@ -81,12 +81,12 @@ export const FEED_BUGS = {
   /** The log drops a key, and the reader is not told. */
   drop_without_gap: {
     changes: [{ file: FEED_LOG, find: "this.#onGap(id);", put: "" }],
-    ...foundBy("replica/feed/floors", "a gap stops the floor"),
+    ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
   /** Without hinted handoff, a missed frame leaves no gap. */
   miss_without_gap: {
     changes: [{ file: FRAMES, find: "this.#positions.onGap(id);", put: ";" }],
-    ...foundBy("replica/feed/floors", "a gap stops the floor"),
+    ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
   /** A write that the reader can never store stays in its backlog. */
   refused_write_blocks: {
@@ -95,7 +95,7 @@ export const FEED_BUGS = {
       find: "of sent) this.#log.drop(id, name, record);",
       put: "of sent);",
     }],
-    ...foundBy("replica/feed/floors", "can never store"),
+    ...foundBy("sim/tombstones/floors", "can never store"),
   },
   /** A record keeps all its keys while one of them is needed. */
   log_never_shortened: {
@@ -118,7 +118,7 @@ export const FEED_BUGS = {
   /** A floor follows the positions over the gaps. */
   floor_over_gap: {
     changes: [{ file: FLOORS, find: "positions.reach(id, own)", put: "Infinity" }],
-    ...foundBy("replica/feed/floors", "a gap stops the floor"),
+    ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
   /** A writer takes its own write for present before the sync. */
   own_write_complete_unsynced: {
@@ -136,7 +136,7 @@ export const FEED_BUGS = {
       find: "Math.min(limit, ...sharers.map((id) => this.#compared.get(id) ?? 0))",
       put: "Math.min(limit, Math.max(0, ...this.#compared.values()))",
     }],
-    ...foundBy("replica/feed/floors", "passes with all other replicas"),
+    ...foundBy("sim/tombstones/floors", "passes with all other replicas"),
   },
   /** A pass closes a gap although the peer has not reached its end. */
   pass_with_lagging_peer: {
@@ -154,24 +154,24 @@ export const FEED_BUGS = {
       find: " || this.#storingBytes > 0) return",
       put: ") return",
     }],
-    ...foundBy("replica/repair/repairs", "before its pages are on disk"),
+    ...foundBy("sim/repair/repairs", "before its pages are on disk"),
   },
 
   // Floors and tombstones
   /** A floor no longer waits for the feed of a lost directory. */
   ended_feed_forgotten: {
     changes: [{ file: FLOORS, find: "if (own >= doubt) {", put: "{" }],
-    ...foundBy("replica/feed/floors", "the end of a lost directory"),
+    ...foundBy("sim/tombstones/floors", "the end of a lost directory"),
   },
   /** A late frame of a replaced directory is stored. */
   ended_feed_continues: {
     changes: [{ file: COPIES, find: "peers.hasReplaced(from, epoch)", put: "false" }],
-    ...foundBy("replica/feed/floors", "hint of a replaced directory"),
+    ...foundBy("sim/tombstones/floors", "hint of a replaced directory"),
   },
   /** The lowest position is reported before it is on disk. */
   lowest_reported_unsynced: {
     changes: [{ file: KEPT, find: "return this.#keptLowest;", put: "return this.#lowest;" }],
-    ...foundBy("replica/tombstones/collecting", "is on disk before it is reported"),
+    ...foundBy("sim/tombstones/collecting", "is on disk before it is reported"),
   },
   /** A tombstone is removed before the kept floor is on disk. */
   removed_before_floor_kept: {
@@ -180,12 +180,12 @@ export const FEED_BUGS = {
       find: "this.#keptFloors.get(keyspace)?.floor",
       put: "this.#floors.get(keyspace)?.floor",
     }],
-    ...foundBy("replica/feed/floors", "only after the kept floor is on disk"),
+    ...foundBy("sim/tombstones/floors", "only after the kept floor is on disk"),
   },
   /** A replica removes tombstones up to its own floor. */
   own_floor_is_enough: {
     changes: [{ file: FLOORS, find: "floorIn(report.own, name)", put: "Infinity" }],
-    ...foundBy("replica/feed/floors", "a gap stops the floor"),
+    ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
   /** A hint or a repair below the kept floor is stored. */
   late_hint_stored: {
@@ -194,7 +194,7 @@ export const FEED_BUGS = {
       find: 'cause === "put" ? this.#lowest : this.of(name).most',
       put: 'cause === "put" ? this.#lowest : 0',
     }],
-    ...foundBy("replica/tombstones/collecting", "an old hint does not bring back"),
+    ...foundBy("sim/tombstones/collecting", "an old hint does not bring back"),
   },
   /** A frame below the lowest position is stored. */
   late_frame_stored: {
@@ -203,17 +203,17 @@ export const FEED_BUGS = {
       find: 'cause === "put" ? this.#lowest : this.of(name).most',
       put: "this.of(name).most",
     }],
-    ...foundBy("replica/feed/floors", "a frame is not"),
+    ...foundBy("sim/tombstones/floors", "a frame is not"),
   },
   /** An old version from a pass is stored, whatever the floor of its sender was. */
   late_pass_stored: {
     changes: [{ file: KEPT, find: "theirs >= floor &&", put: "" }],
-    ...foundBy("replica/tombstones/collecting", "a message of an old pass"),
+    ...foundBy("sim/tombstones/collecting", "a message of an old pass"),
   },
   /** A key that one replica has lost is taken for a deleted key. */
   lost_key_not_restored: {
     changes: [{ file: KEPT, find: "theirs >= floor &&", put: "false &&" }],
-    ...foundBy("replica/feed/floors", "is restored"),
+    ...foundBy("sim/tombstones/floors", "is restored"),
   },
 
   // New directories
@@ -225,7 +225,7 @@ export const FEED_BUGS = {
   /** A new directory does not adopt the kept floors of its peers. */
   floors_not_adopted: {
     changes: [{ file: KEPT, find: "most > floors.most && most <= this.#lowest", put: "false" }],
-    ...foundBy("replica/tombstones/collecting", "a wiped replica refuses old writes"),
+    ...foundBy("sim/tombstones/collecting", "a wiped replica refuses old writes"),
   },
   /** A new directory counts once it has the keys of one peer. */
   filled_by_one_peer: {
@@ -256,7 +256,7 @@ export const FEED_BUGS = {
   /** An entry leaves a session when it is below one replica's floor. */
   entry_leaves_early: {
     changes: [{ file: COVERAGE, find: "this.#kept.of(name).proven", put: "this.#kept.of(name).own" }],
-    ...foundBy("replica/feed/floors", "a session drops a write"),
+    ...foundBy("sim/tombstones/floors", "a session drops a write"),
   },
 
   // Ranges, members and upgrades
@@ -267,12 +267,12 @@ export const FEED_BUGS = {
       find: "floorIn(report.own, name)",
       put: "Math.max(0, ...Object.values(report.own ?? {}))",
     }],
-    ...foundBy("replica/feed/floors", "keyspaces that its writer holds"),
+    ...foundBy("sim/tombstones/floors", "keyspaces that its writer holds"),
   },
   /** A floor follows the writers of only one of the replica's ranges. */
   floor_of_one_range: {
     changes: [{ file: FLOORS, find: "[selfId, ...sharers]", put: "[selfId, ...sharers.slice(0, 1)]" }],
-    ...foundBy("replica/feed/floors", "whichever range"),
+    ...foundBy("sim/tombstones/floors", "whichever range"),
   },
   /** The floors rise without a member that is away. */
   absent_member_skipped: {
@@ -297,7 +297,7 @@ export const FEED_BUGS = {
       },
       { file: FLOORS, find: " && this.heldBackBy(space.name).length === 0", put: "" },
     ],
-    ...foundBy("replica/tombstones/collecting", "a replica that lacks it is dead"),
+    ...foundBy("sim/tombstones/collecting", "a replica that lacks it is dead"),
   },
   /** A floor stays valid when the members change. */
   floor_of_former_members: {
@@ -307,7 +307,7 @@ export const FEED_BUGS = {
   /** A member that missed the removal of tombstones counts again. */
   removed_member_counts: {
     changes: [{ file: COLLECTING, find: "(this.#most.get(name) ?? 0) > kept.lowest", put: "false" }],
-    ...foundBy("replica/tombstones/collecting", "a directory that missed a collection"),
+    ...foundBy("sim/tombstones/collecting", "a directory that missed a collection"),
   },
   /** The hints of an earlier version are not delivered. */
   old_hints_ignored: {

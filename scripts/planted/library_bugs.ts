@@ -1,9 +1,9 @@
 /** Planted bugs in the client library. @module */
 import type { Bug } from "./bug.ts";
 
-const ORDER_TEST = "tests/client/library/order_test.ts";
+const ORDER_TEST = "tests/sim/library/order_test.ts";
 const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
-const BACKLOG_TEST = "tests/client/library/backlog_test.ts";
+const BACKLOG_TEST = "tests/sim/library/backlog_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
 const OUTAGES = "client/library/outages.ts";
@@ -115,7 +115,7 @@ export const LIBRARY_BUGS = {
   read_raised_without_majority: {
     judge: "outage",
     draw: { load: "outage" },
-    test: "tests/sim/programs_test.ts",
+    test: "tests/sim/simulator/programs_test.ts",
     testName: "when a majority freezes",
     changes: [{
       file: "client/library/dispatcher.ts",
@@ -124,7 +124,7 @@ export const LIBRARY_BUGS = {
     }],
   },
   hedged_write_called_refused: {
-    test: "tests/client/library/leaving_test.ts",
+    test: "tests/sim/library/leaving_test.ts",
     testName: "not called refused",
     changes: [{
       file: "client/library/executions.ts",
@@ -133,12 +133,12 @@ export const LIBRARY_BUGS = {
     }],
   },
   update_without_condition: {
-    test: "tests/sim/programs_test.ts",
+    test: "tests/sim/simulator/programs_test.ts",
     testName: "count with update",
     changes: [{ file: "client/library/update.ts", find: "{ ...target, expect }", put: "{ ...target }" }],
   },
   update_refused_by_drain: {
-    test: "tests/sim/programs_test.ts",
+    test: "tests/sim/simulator/programs_test.ts",
     testName: "count with update",
     changes: [{
       file: "client/library/kv_client.ts",
@@ -149,7 +149,7 @@ export const LIBRARY_BUGS = {
   update_ignores_its_line: {
     judge: "healthy",
     draw: { load: "backlogs" },
-    test: "tests/sim/programs_test.ts",
+    test: "tests/sim/simulator/programs_test.ts",
     testName: "updates of one key",
     changes: [{
       file: "client/library/update.ts",
@@ -160,14 +160,14 @@ export const LIBRARY_BUGS = {
   outage_outlasts_freeze: {
     judge: "outage",
     draw: { load: "fail_fast" },
-    test: "tests/sim/programs_test.ts",
+    test: "tests/sim/simulator/programs_test.ts",
     testName: "A stream with fail_fast",
     changes: [{ file: OUTAGES, find: ">= FROZEN_MS_MAX", put: ">= Infinity" }],
   },
   late_refusal_not_awaited: {
     judge: "outage",
     draw: { load: "fail_fast" },
-    test: "tests/sim/programs_test.ts",
+    test: "tests/sim/simulator/programs_test.ts",
     testName: "A stream with fail_fast",
     changes: [{ file: OUTAGES, find: "this.#awaitRefusal(scope, evidence, replica);", put: "{}" }],
   },

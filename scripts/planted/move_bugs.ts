@@ -24,7 +24,7 @@ export const MOVE_BUGS = {
   /** A step of a move ends without a comparison of the old and the new replicas. */
   counted_at_once: {
     changes: [{ file: MOVER, find: "if (other !== undefined) return", put: "if (other === null) return" }],
-    test: "tests/replica/configuration/mover_test.ts",
+    test: "tests/sim/changes/mover_test.ts",
     testName: "have compared all copies",
   },
   /** Anti-entropy looks for byte keys in an index that has the cells of the former partitioner. */
@@ -34,19 +34,19 @@ export const MOVE_BUGS = {
       find: "if (!space.hasByteKeys) return yield*",
       put: "if (space.name) return yield*",
     }],
-    test: "tests/placement/partitioner_change_test.ts",
+    test: "tests/sim/changes/partitioner_change_test.ts",
     testName: "any two partitioners",
   },
   /** A move ends before the former replicas have checked their records. */
   audit_not_awaited: {
     changes: [{ file: MOVER, find: 'if (step === "hand over") this.#tickAudit(awaited);', put: "" }],
-    test: "tests/replica/configuration/audit_test.ts",
+    test: "tests/sim/changes/audit_test.ts",
     testName: "when a member leaves",
   },
   /** A former replica offers versions from before a collection that it has missed. */
   outdated_keys_offered: {
     changes: [{ file: "replica/repair/offers.ts", find: "stamp > missed", put: "stamp > 0 * missed" }],
-    test: "tests/replica/configuration/audit_test.ts",
+    test: "tests/sim/changes/audit_test.ts",
     testName: "brings no deleted key back",
   },
   /** The audit counts only the size of its lists, and not the records that they make a peer read. */
@@ -56,7 +56,7 @@ export const MOVE_BUGS = {
       find: "this.#nowMs, page.recordBytes",
       put: "this.#nowMs",
     }],
-    test: "tests/sim/large_values_test.ts",
+    test: "tests/sim/limits/large_values_test.ts",
     testName: "The audit of a move",
   },
   /** The audit relies on what a directory has confirmed before it was replaced. */
@@ -66,7 +66,7 @@ export const MOVE_BUGS = {
       find: " && !this.#options.offers.isOutdated",
       put: "",
     }],
-    test: "tests/replica/configuration/audit_test.ts",
+    test: "tests/sim/changes/audit_test.ts",
     testName: "a new directory is checked again",
   },
   /** During the joint step, requests need their level only among the former replicas. */
@@ -76,13 +76,13 @@ export const MOVE_BUGS = {
       find: "also !== undefined && config.isJoint ?",
       put: "false ?",
     }],
-    test: "tests/placement/former_replicas_test.ts",
+    test: "tests/sim/changes/former_replicas_test.ts",
     testName: "in the joint step",
   },
   /** A step of a move ends although a member is down, or still runs an earlier configuration. */
   absent_not_awaited: {
     changes: [{ file: MOVER, find: "if (!config.isFromEnvironment) return peers.ids();", put: "" }],
-    test: "tests/placement/moves_test.ts",
+    test: "tests/sim/changes/move_steps_test.ts",
     testName: "hands over writes that only it has",
   },
   /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
@@ -94,7 +94,7 @@ export const MOVE_BUGS = {
         "[...keyspacesOf({ ...config, keyspaces: new Map([...config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, also: undefined }])) }).values()];",
     }],
     draw: MOVES,
-    test: "tests/replica/configuration/audit_test.ts",
+    test: "tests/sim/changes/audit_test.ts",
     testName: "only when its holder really has it",
   },
   /** A replica that restarts with an old file, in which one value was changed, takes all of that file. */
@@ -193,7 +193,7 @@ export const MOVE_BUGS = {
       put: `if (former === null) return`,
     }],
     draw: { moves: true, mode: "strong" },
-    test: "tests/replica/configuration/mover_test.ts",
+    test: "tests/sim/changes/mover_test.ts",
     testName: "until no replica knows a former member",
   },
   /**
@@ -206,7 +206,7 @@ export const MOVE_BUGS = {
       find: `from !== undefined && step === "copy" ? [from, to]`,
       put: `from === null ? [from, to]`,
     }],
-    test: "tests/placement/moves_test.ts",
+    test: "tests/sim/changes/move_steps_test.ts",
   },
   /** A member that was declared permanently lost still takes part in a move. */
   gone_still_counts: {
@@ -276,7 +276,7 @@ export const MOVE_BUGS = {
       find: `this.#foreign = this.#options.spaces.filter((space) => space.hasForeignKeys())`,
       put: `this.#foreign = this.#options.spaces.filter(() => false)`,
     }],
-    test: "tests/replica/tombstones/collecting_test.ts",
+    test: "tests/sim/tombstones/collecting_test.ts",
     testName: "no longer owns them",
   },
   /**
@@ -288,7 +288,7 @@ export const MOVE_BUGS = {
       find: `if (view !== this.#view) return`,
       put: `if (false) return`,
     }],
-    test: "tests/replica/feed/floors_test.ts",
+    test: "tests/sim/tombstones/floors_test.ts",
     testName: "a pass from before a member got a new directory",
   },
 } as const satisfies Record<string, Bug>;

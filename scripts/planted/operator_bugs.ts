@@ -2,7 +2,7 @@
 import type { Bug, SourceChange } from "./bug.ts";
 
 function without(change: SourceChange, testName: string): Bug {
-  return { changes: [change], test: "tests/sim/operator_test.ts", testName };
+  return { changes: [change], test: "tests/sim/operator/operator_test.ts", testName };
 }
 
 /** The planted bugs, by name. */

@@ -130,7 +130,7 @@ export const STRONG_BUGS = {
     }],
     draw: { ...STRONG, faults: ["kill", "slow_link"] },
     judge: "read_values",
-    test: "tests/replica/strong/requests_test.ts",
+    test: "tests/sim/strong/requests_test.ts",
     testName: "its answer was lost happens once",
   },
   snapshot_without_clients: {
@@ -177,7 +177,7 @@ export const STRONG_BUGS = {
   /** A follower whose copy differs gets no more heartbeats, so nobody notices the difference. */
   quiet_with_other_hash: {
     changes: [{ file: "replica/strong/quiet.ts", find: " && own.hash === copy.hash", put: "" }],
-    test: "tests/replica/strong/beats_test.ts",
+    test: "tests/sim/strong/beats_test.ts",
     testName: "whose hash differs",
   },
   /** A follower without room gets the same entries or snapshot again and again. */
@@ -189,7 +189,7 @@ export const STRONG_BUGS = {
     }],
     draw: { lasting: "full_follower" },
     judge: "rest",
-    test: "tests/sim/rest_test.ts",
+    test: "tests/sim/limits/rest_test.ts",
     testName: "beside a follower that has no room",
   },
   check_one_condition: {

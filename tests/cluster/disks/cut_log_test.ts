@@ -8,7 +8,7 @@ import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { sized } from "../../harness/sized.ts";
 
-/** `tests/sim/damaged_log_test.ts` cuts at every page. */
+/** `tests/sim/disks/damaged_log_test.ts` cuts at every page. */
 const CUT_COUNT = sized(2, 10);
 const KEYSPACES = ["main", "carts", "ledger"];
 

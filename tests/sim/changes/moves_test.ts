@@ -1,0 +1,132 @@
+/** Simulated clusters whose members and copies change under load and faults (H26, H28). @module */
+import { assert, assertEquals } from "@std/assert";
+import { parseScenario } from "../../../src/sim/scenario/document.ts";
+import { NO_FAULT } from "../../../src/sim/scenario/scenario.ts";
+import { SimRun } from "../../../src/sim/sim_run.ts";
+import { simulate } from "../../../src/sim/simulation.ts";
+import { sized } from "../../harness/sized.ts";
+
+for (let seed = 1; seed <= sized(2, 8); seed++) {
+  Deno.test(`H26: keys move under faults without a violation, seed ${seed}`, async () => {
+    const { findings } = await simulate(seed, { moves: true });
+    assertEquals(findings.map(({ sentence }) => sentence), []);
+  });
+}
+
+Deno.test("H17: a replica that has deleted its log does not elect a member that missed its removal", async () => {
+  const change = ["r3 r4 r5", "r1 r2 r3 r4 r5", "r2 r3 r4 r5"].map((ids) => ({ members: ids.split(" ") }));
+  const put = (at_ms: number, client: number, coordinator: string): object => ({
+    ...{ at_ms, client, coordinator, op: "put", key: "a", value: `at ${at_ms}`, level: "LINEARIZABLE" },
+  });
+  // The second change moves the group from r3, r4 and r5 to r1, r2 and r3.
+  const fault: object[] = [{ kind: "move", change: 1, at_ms: 3000 }, {
+    kind: "move",
+    change: 2,
+    at_ms: 11_000,
+  }];
+  const step = [put(2000, 1, "r3"), put(10_000, 1, "r3")];
+  const runWith = (onTrace?: (atMs: number, line: string) => void): SimRun => {
+    const scenario = parseScenario({
+      ...{ name: "return", seed: 1, phases: { faults_ms: 30_000 }, change, fault, step },
+      cluster: { replicas: 5, keyspace: { main: { mode: "strong", keys: "text", replication: 3 } } },
+    });
+    assert(scenario.ok, JSON.stringify(scenario));
+    return new SimRun(scenario.value, { onTrace });
+  };
+  /** The time at which the second move reaches a step, with the faults so far. */
+  const timeOf = async (name: string): Promise<number> => {
+    let foundMs: number | undefined;
+    await runWith((atMs, line) => {
+      if (atMs > 11_000 && line.startsWith("configuration ") && line.endsWith(name)) foundMs ??= atMs;
+    }).run();
+    assert(foundMs !== undefined, `the move reaches the step ${name}`);
+    return Math.ceil(foundMs);
+  };
+  // r5 misses its removal, and is down while r4 deletes its log.
+  fault.push({ kind: "partition", replicas: ["r5"], at_ms: await timeOf("hand over") + 1, for_ms: 6000 });
+  const endMs = await timeOf("stable");
+  fault.push(
+    { kind: "kill", replicas: ["r5"], at_ms: endMs + 1, for_ms: 1500 },
+    { kind: "move", change: 3, at_ms: endMs + 1000 },
+    { kind: "partition", replicas: ["r4", "r5"], at_ms: endMs + 1001, for_ms: 6400 },
+  );
+  step.push(put(endMs + 5000, 2, "r3"), put(endMs + 6500, 1, "r4"));
+  const { findings } = await runWith().run();
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+});
+
+Deno.test("New members without keys that hear only each other can receive keys in the next move", async () => {
+  const [few, all] = [["r1", "r2", "r3"], ["r1", "r2", "r3", "r4", "r5"]];
+  const request = { client: 1, coordinator: "r1", key: "a", level: "ALL" };
+  const scenario = parseScenario({
+    ...{ name: "newcomers", seed: 3, phases: { faults_ms: 22_000 } },
+    cluster: {
+      replicas: 5,
+      settings: { tombstone_grace_ms: 2000, anti_entropy_interval_ms: 1000 },
+      keyspace: { main: { keys: "text", partitioner: "all", replication: 3 } },
+    },
+    change: [{ members: few }, { members: all }, { keyspace: { main: { replication: 5 } } }],
+    // The tombstone is removed before r4 and r5 join, so that the others have a floor.
+    step: [{ ...request, at_ms: 5000, op: "put", value: "v" }, { ...request, at_ms: 5500, op: "delete" }],
+    fault: [
+      { kind: "move", change: 1, at_ms: 1000 },
+      { kind: "move", change: 2, at_ms: 15_000 },
+      { kind: "partition", replicas: ["r4", "r5"], at_ms: 15_001, for_ms: 700 },
+      { kind: "move", change: 3, at_ms: 15_700 },
+    ],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const { findings } = await new SimRun(scenario.value).run();
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+});
+
+Deno.test("The operator forces a change if a lost machine and a wiped replica leave no majority", async () => {
+  const scenario = parseScenario({
+    ...{ name: "abstention", seed: 1, phases: { faults_ms: 8000 } },
+    cluster: { replicas: 4, keyspace: { main: { partitioner: "consistent-hash", replication: 3 } } },
+    change: [{ members: ["r1", "r2", "r4"] }],
+    // The slow link delays the return of r4's vote, for which it needs all other voters.
+    fault: [
+      { kind: "wipe", replicas: ["r4"], at_ms: 3000, for_ms: 500 },
+      { kind: "slow_link", replicas: ["r3"], peers: ["r4"], at_ms: 3000, for_ms: 4000, delay_ms: 300 },
+    ],
+    step: [{ at_ms: 2000, client: 1, op: "put", key: 7, value: "a" }],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  let isLost = false;
+  const run: SimRun = new SimRun(scenario.value, {
+    onTrace: (atMs, line) => {
+      if (isLost || atMs < 3500 || !/^r4>.*"recovering":false.*"abstains":true/.test(line)) return;
+      isLost = true;
+      run.nemesis.start([{ ...NO_FAULT, kind: "move", replicas: ["r3"], change: 1 }]);
+    },
+  });
+  const { findings } = await run.run();
+  assertEquals(run.nemesis.diskLosses.map(({ replica }) => replica), ["r4", "r3"]);
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+});
+
+Deno.test("The operator removes a lost machine although the same change cannot create a keyspace again", async () => {
+  const [main, other] = [{ replication: 3 }, { replication: 3, keys: "text" }];
+  const scenario = parseScenario({
+    name: "blocked",
+    seed: 1,
+    phases: { faults_ms: 6000 },
+    cluster: { replicas: 4, keyspace: { main, other } },
+    change: [
+      { keyspace: { other: false } },
+      { members: ["r1", "r2", "r3"], keyspace: { other: { ...other, keys: "byte" } } },
+    ],
+    fault: [
+      { kind: "move", change: 1, at_ms: 2500 },
+      { kind: "move", change: 2, at_ms: 4000, replicas: ["r4"] },
+    ],
+    step: [{ at_ms: 2000, client: 1, op: "put", key: 7, value: "a" }],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const run = new SimRun(scenario.value, {});
+  const { findings } = await run.run();
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+  const { members, keyspaces } = run.replicas[0]!.config;
+  assertEquals([members.length, [...keyspaces.keys()]], [3, ["main"]]);
+});

@@ -1,0 +1,231 @@
+/** Tests of `src/sim/sim_run.ts` and the nemesis, with every kind of fault. @module */
+import { assert, assertEquals } from "@std/assert";
+import type { Operation } from "../../../src/checker/history/history.ts";
+import { DRAWN_FAULTS } from "../../../src/sim/faults/draw.ts";
+import type { RunResult } from "../../../src/sim/run_judges.ts";
+import { parseScenario } from "../../../src/sim/scenario/document.ts";
+import { drawScenario } from "../../../src/sim/scenario/draw.ts";
+import type { Fault, Scenario } from "../../../src/sim/scenario/scenario.ts";
+import { runScenario, simulate } from "../../../src/sim/simulation.ts";
+import { sized } from "../../harness/sized.ts";
+
+const SEEDS = sized(4, 8);
+
+/** A client that puts key 7 through r1 and reads it through r2, twice a second for ten seconds. */
+const STEPS = Array.from({ length: 20 }, (_, index) => ({
+  at_ms: 1000 + 500 * index,
+  client: 1,
+  op: index % 2 === 0 ? "put" : "get",
+  key: 7,
+  value: index % 2 === 0 ? `v${index}` : "",
+  coordinator: index % 2 === 0 ? "r1" : "r2",
+}));
+
+async function story(
+  faults: readonly Readonly<Record<string, unknown>>[],
+  more: Readonly<Record<string, unknown>> = {},
+): Promise<{ result: RunResult; operations: readonly Operation[]; lines: string[] }> {
+  const parsed = parseScenario({
+    name: "x",
+    phases: { faults_ms: 12_000 },
+    fault: faults,
+    step: STEPS,
+    ...more,
+  });
+  assert(parsed.ok, parsed.ok ? "" : parsed.failure);
+  const lines: string[] = [];
+  const result = await runScenario(parsed.value, { onTrace: (_, line) => lines.push(line) });
+  const all = result.histories.get("main")!.operations;
+  return { result, operations: all.filter(({ client }) => client === 1), lines };
+}
+
+/** Drawn scenarios have faults and requests for 35 s. The long run keeps all of that. */
+const FAULTS_MS = sized(10_000, Infinity);
+
+/** The judges reject a run with too few requests. */
+const STEPS_MIN = 130;
+
+/** A drawn scenario that becomes calm after `FAULTS_MS`, or as soon as it has had a fault and `STEPS_MIN` requests. */
+function shortened(scenario: Scenario): Scenario {
+  const faultMs = (scenario.faults[0]?.atMs ?? 0) + 1000;
+  const stepMs = scenario.steps.map(({ atMs }) => atMs).sort((a, b) => a - b)[STEPS_MIN] ?? Infinity;
+  const faultsMs = Math.min(scenario.phases.faultsMs, Math.max(FAULTS_MS, faultMs, stepMs));
+  if (faultsMs === scenario.phases.faultsMs) return scenario;
+  return {
+    ...scenario,
+    phases: { ...scenario.phases, faultsMs },
+    faults: scenario.faults.filter(({ atMs }) => atMs < faultsMs),
+    steps: scenario.steps.filter(({ atMs }) => atMs < faultsMs),
+  };
+}
+
+Deno.test("Without faults every request succeeds, and all replicas are live all the time", async () => {
+  const { result, operations } = await story([]);
+  assertEquals(result.findings, []);
+  assertEquals(operations.map(({ outcome }) => outcome), STEPS.map(() => "ok"));
+  assertEquals(new Set(operations.slice(6).map(({ live }) => live)), new Set([4]));
+});
+
+Deno.test("Spare replicas that never start do not lower the limit on the clock difference", async () => {
+  const spreadWith = async (spares: number): Promise<number> => {
+    const { result } = await story([], { cluster: { replicas: 4, spares } });
+    assertEquals(result.findings, []);
+    return result.histories.get("main")!.clockSpreadMs;
+  };
+  assertEquals(await spreadWith(3), await spreadWith(0));
+});
+
+Deno.test("A replica that is down, paused or cut off does not count as live, nor shortly afterwards", async () => {
+  for (const kind of ["kill", "power", "pause", "partition"]) {
+    const { operations } = await story([{ kind, at_ms: 5000, for_ms: 1500, replicas: ["r4"] }]);
+    const liveAt = (ms: number): number | undefined =>
+      operations.findLast(({ invokedMs }) => invokedMs <= ms)?.live;
+    assertEquals([liveAt(4800), liveAt(5800), liveAt(7200), liveAt(10_500)], [4, 3, 3, 4], kind);
+  }
+});
+
+Deno.test("A failed request that live replicas could have served is a violation", async () => {
+  // Heartbeats are rarer than the failure detector expects: replicas take each other for dead, without a
+  // fault.
+  const { result } = await story([], {
+    cluster: { settings: { heartbeat_interval_ms: 100, failure_timeout_ms: 200 } },
+    network: { near_ms: 250 },
+  });
+  assert(
+    result.findings.some(({ judge, sentence }) =>
+      judge === "availability" && sentence.includes("could reach 4")
+    ),
+  );
+});
+
+Deno.test("H12: a get with a session may time out while the only recent copy is late", async () => {
+  const late = { kind: "slow_link", at_ms: 3000, for_ms: 6000, replicas: ["r1"], delay_ms: 1500 };
+  const { result, operations } = await story([late], {
+    clients: { timeout_ms: 1000, sessions: true },
+    step: STEPS.map((step) => ({ ...step, level: "ONE" })),
+  });
+  assertEquals(result.findings, []);
+  assert(operations.some(({ op, code }) => op === "get" && code === "timeout"));
+  // Nor if replicas have a shorter timeout now than at that time.
+  const changed = await story([late, { kind: "reconfigure", at_ms: 11_000, for_ms: 300, change: 1 }], {
+    clients: { timeout_ms: 1000, sessions: true },
+    change: [{ settings: { request_timeout_ms: 500 } }],
+    step: STEPS.map((step) => ({ ...step, level: "ONE" })),
+  });
+  assertEquals(changed.result.findings, []);
+});
+
+Deno.test("H12: no answer may be stale while the asked replica reaches all copies, whichever replica coordinates", async () => {
+  const torn = { kind: "partition", at_ms: 3000, for_ms: 8000, replicas: ["r1"], peers: ["r2", "r3"] };
+  const { result, operations } = await story([torn], {
+    cluster: { keyspace: { main: { replication: 3, coordination: "spread" } } },
+    clients: { sessions: true },
+    step: STEPS.map((step) => ({ ...step, level: "ONE", coordinator: step.op === "put" ? "r1" : "r4" })),
+  });
+  assertEquals(result.findings, []);
+  assert(
+    operations.some(({ invokedMs, live }) => invokedMs > 6000 && live === undefined),
+    "no replica was cut off",
+  );
+});
+
+Deno.test("No fault starts while too few requests have succeeded", async () => {
+  const faults = [4000, 8000].map((at_ms) => ({
+    kind: "kill",
+    at_ms,
+    for_ms: 1000,
+    replicas: ["r1", "r2", "r3"],
+  }));
+  const struckCount = async (ok_per_mille_min: number): Promise<number> => {
+    const { lines } = await story(faults, { phases: { faults_ms: 12_000, ok_per_mille_min } });
+    return lines.filter((line) => line.startsWith("fault kill")).length;
+  };
+  assertEquals([await struckCount(0), await struckCount(1000)], [2, 1]);
+});
+
+Deno.test("A fault that waits for an acknowledgement or a sync does not start either while too few requests succeed", async () => {
+  // Between two steps, so that no request in progress makes r2 sync.
+  const away = { kind: "kill", at_ms: 4200, for_ms: 3000, replicas: ["r1", "r3", "r4"] };
+  const waiting = [
+    // The fault waits when the others stop, and r2 syncs nothing before r1 is back.
+    { kind: "power", on_sync: true, at_ms: 5900, for_ms: 500, replicas: ["r2"], count: 1 },
+    { kind: "power", on_ack: true, at_ms: 5900, for_ms: 500, replicas: ["r2"] },
+  ];
+  for (const fault of waiting) {
+    const struckCount = async (ok_per_mille_min: number): Promise<number> => {
+      const { lines } = await story([away, fault], { phases: { faults_ms: 12_000, ok_per_mille_min } });
+      return lines.filter((line) => line.startsWith("fault power")).length;
+    };
+    assertEquals([await struckCount(0), await struckCount(1000)], [1, 0], JSON.stringify(fault));
+  }
+});
+
+Deno.test("Each kind of fault strikes, and no judge finds a violation", async () => {
+  for (const kind of DRAWN_FAULTS) {
+    const scenario = shortened(drawScenario(DRAWN_FAULTS.indexOf(kind), { faults: [kind] }));
+    const lines: string[] = [];
+    const { findings } = await runScenario(scenario, { onTrace: (_, line) => lines.push(line) });
+    assertEquals(findings, [], kind);
+    const struck: Fault["kind"] = kind === "blackout" || kind === "tear" ? "power" : kind;
+    assert(scenario.faults.every((fault) => fault.kind === struck));
+    assert(scenario.faults.length === 0 || lines.some((line) => line.startsWith(`fault ${struck}`)), kind);
+  }
+});
+
+Deno.test("A power cut during a sync leaves an incomplete frame, and recovery truncates the log there", async () => {
+  let cutCount = 0;
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const { findings } = await simulate(seed, {
+      faults: ["tear"],
+      onTrace: (_, line) => cutCount += line.includes("ignored an incomplete write") ? 1 : 0,
+    });
+    assertEquals(findings, [], `seed ${seed}`);
+  }
+  assert(cutCount >= SEEDS / 2, `${cutCount} logs truncated`);
+});
+
+Deno.test("A replica with a damaged file names it and refuses to start, or has lost nothing", async () => {
+  const lines: string[] = [];
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const { findings } = await simulate(seed, { faults: ["rot"], onTrace: (_, line) => lines.push(line) });
+    assertEquals(findings, [], `seed ${seed}`);
+  }
+  const damages = lines.filter((line) => /^byte \d+ of \S+ on \S+ is damaged$/.test(line)).length;
+  const refusals = lines.filter((line) => /refuses to start: byte \d+ of \S+ is damaged/.test(line)).length;
+  assert(damages > 1.25 * SEEDS, `${damages} damaged files`);
+  assert(refusals > SEEDS / 4 && refusals < damages, `${refusals} refusals`);
+});
+
+Deno.test("A change of the configuration adds a keyspace, and no data is lost", async () => {
+  const { result } = await story([{ kind: "reconfigure", at_ms: 4000, for_ms: 300, change: 1 }], {
+    change: [{ keyspace: { added: { keys: "text" } }, settings: { segment_bytes: 16_777_216 } }],
+    step: [...STEPS, { at_ms: 9000, client: 2, op: "put", keyspace: "added", key: "a", value: "x" }],
+  });
+  assertEquals(result.findings, []);
+  const [put] = result.histories.get("added")!.operations;
+  assertEquals([put?.op, put?.key, put?.outcome], ["put", "a", "ok"]);
+});
+
+Deno.test("Equal seeds reach equal marks, and counting them changes nothing", async () => {
+  const runs = [new Map<string, number>(), new Map<string, number>()];
+  const scenario = shortened(drawScenario(11, { moves: false }));
+  const traces = [];
+  for (const marks of runs) traces.push((await runScenario(scenario, { marks })).trace);
+  traces.push((await runScenario(scenario)).trace);
+  assert(runs[0]!.size > 10, `only ${runs[0]!.size} marks`);
+  assertEquals([...runs[0]!], [...runs[1]!]);
+  assertEquals(new Set(traces).size, 1);
+});
+
+Deno.test("A run counts although the only copy refuses most writes because its clock is ahead", async () => {
+  const step = Array.from(
+    { length: STEPS_MIN },
+    (_, index) => ({ at_ms: 1000 + 80 * index, client: index, op: "put", key: 7, value: `v${index}` }),
+  );
+  const cluster = { keyspace: { main: { partitioner: "all", replication: 1 } } };
+  const fault = { kind: "clock", at_ms: 3000, replicas: ["r1"], skew_ms: 3_600_000 };
+  const { result } = await story([fault], { cluster, step });
+  const refused = result.histories.get("main")!.operations.filter(({ code }) => code === "clock_skew");
+  assert(refused.length > STEPS_MIN / 2);
+  assertEquals(result.findings, []);
+});
