@@ -55,6 +55,11 @@ export interface Disk {
    * between steps.
    */
   pause(ms?: number): Promise<void>;
+  /**
+   * For a disk whose syncs may complete without the event loop. If the loop has not run for a few milliseconds,
+   * returns a promise that resolves when it has.
+   */
+  yieldIfDue?(): Promise<void> | undefined;
 }
 
 /** One open file. */

@@ -14,6 +14,7 @@ import { diskRoom } from "./machine_gauge.ts";
 import { Histogram } from "../base/histogram.ts";
 import { Recent } from "../base/recent.ts";
 import { SyncPace } from "./sync_pace.ts";
+import { TimeSlice } from "./time_slice.ts";
 
 const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
 
@@ -51,6 +52,7 @@ export class DenoDisk implements Disk {
   readonly #names = new Set<string>();
   #loss: DirectoryLostError | undefined;
   #burstEndMs = 0;
+  readonly #slice = new TimeSlice();
 
   private constructor(directory: string) {
     this.directory = directory;
@@ -116,6 +118,10 @@ export class DenoDisk implements Disk {
       this.#inode = inodeOf(await Deno.stat(this.directory));
       return true;
     });
+  }
+
+  yieldIfDue(): Promise<void> | undefined {
+    return this.#slice.yieldIfDue();
   }
 
   async pause(ms = 0): Promise<void> {
@@ -187,6 +193,7 @@ export class DenoDisk implements Disk {
 
   /** Releases the lock. */
   close(): void {
+    this.#slice.end();
     this.#lock?.file.close();
     this.#lock = undefined;
   }

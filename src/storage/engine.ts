@@ -250,7 +250,10 @@ export class Engine implements Store {
     try {
       while (this.#state !== "halted" && this.#hasWork()) {
         this.#isCommitting = true;
-        await this.#runOnce();
+        // The answer to a write may queue the next one. Such a chain must not keep sockets and timers waiting.
+        const yielded = this.#options.disk.yieldIfDue?.();
+        if (yielded === undefined) await this.#runOnce();
+        else await yielded;
         this.#isCommitting = false;
       }
     } catch (cause) {
