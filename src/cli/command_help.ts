@@ -14,7 +14,7 @@ import { VERBS } from "./verb_table.ts";
 const LOCAL = "quartet replica --local";
 
 /** The help of the commands, and then of the client's verbs in alphabetical order. */
-export function commandHelp(): CommandHelp[] {
+export function* commandHelp(): Generator<CommandHelp> {
   const commands: (readonly [command: string, source: string])[] = [
     ["quartet", topPage()],
     ["quartet replica", replicaPage()],
@@ -24,10 +24,10 @@ export function commandHelp(): CommandHelp[] {
     ["quartet help environment", environmentPage()],
   ];
   const verbs = [...VERBS, ...LOCAL_VERBS].sort((one, other) => one.name < other.name ? -1 : 1);
-  return [
-    ...commands.map(([command, source]) => helpOf(command, "Commands", source)),
-    ...verbs.map((verb) => helpOf(`quartet client ${verb.name}`, "Verbs of the client", verbPage(verb))),
-  ];
+  for (const [command, source] of commands) yield helpOf(command, "Commands", source);
+  for (const verb of verbs) {
+    yield helpOf(`quartet client ${verb.name}`, "Verbs of the client", verbPage(verb));
+  }
 }
 
 function helpOf(command: string, section: string, source: string): CommandHelp {

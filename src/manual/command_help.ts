@@ -12,5 +12,8 @@ export interface CommandHelp {
   readonly markdown: string;
 }
 
-/** Loads the help of all commands. That loads all their code, so a replica does it only for a reader. */
-export type LoadHelp = () => Promise<readonly CommandHelp[]>;
+/**
+ * Loads the help of all commands. That loads all their code, so a replica does it only for a reader, and in steps with
+ * a `pause` between them.
+ */
+export type LoadHelp = (pause: () => Promise<void>) => Promise<readonly CommandHelp[]>;

@@ -1,16 +1,17 @@
 /** Tests of `/manual`, its search, and the HTML that it makes of Markdown. Without sockets. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { commandHelp } from "../../src/cli/command_help.ts";
+import { loadHelp } from "../../src/cli/replica/load_help.ts";
 import { VERBS } from "../../src/cli/verb_table.ts";
 import { type Figure, markdownToHtml, sectionsOf } from "../../src/http/pages/markdown.ts";
-import type { LoadHelp } from "../../src/manual/command_help.ts";
+import { ManualSite } from "../../src/http/manual/site.ts";
+import { nextTurn } from "../../src/http/manual/sliced_jobs.ts";
 import { manualText, manualTopics } from "../../src/manual/manual.ts";
 import { runQuartet } from "../harness/processes.ts";
 import { StagedApi } from "./staged_api.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 
 const BROWSER = { headers: { Accept: "text/html,application/xhtml+xml,*/*;q=0.8" } };
-
-const loadHelp: LoadHelp = () => Promise.resolve(commandHelp());
 
 /** The part of a web page between the lists at its sides. */
 async function mainOf(target: string): Promise<string> {
@@ -58,7 +59,7 @@ Deno.test("A browser gets the manual as web pages whose links lead to pages and 
     }
     assert(section === undefined || bodies.get(path)!.includes(` id="${section}"`), link);
   }
-  assertEquals(bodies.size, 1 + manualTopics().length + commandHelp().length);
+  assertEquals(bodies.size, 1 + manualTopics().length + [...commandHelp()].length);
 });
 
 Deno.test("The manual serves the help that the commands print", async () => {
@@ -148,4 +149,32 @@ Deno.test("A picture becomes a figure with its caption, and a link to its run", 
       "<figcaption>A &quot;get&quot;\nat <code>ONE</code>. " +
       '<a href="/playground#a&amp;b">Open this run in the playground</a></figcaption></figure>\n',
   );
+});
+
+Deno.test("The event loop runs many times during the first view of a page", async () => {
+  const { now } = performance;
+  let nowMs = 0;
+  performance.now = () => ++nowMs;
+  using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
+  let isMade = false;
+  let turnCount = 0;
+  new ManualSite([]).page("concepts").then(() => isMade = true);
+  for (; !isMade; turnCount++) await nextTurn();
+  assert(turnCount > 10, `${turnCount} turns`);
+});
+
+Deno.test("Searches take turns with the event loop", async () => {
+  const site = new ManualSite([]);
+  let turn = 0;
+  const timer = setInterval(() => turn++);
+  const turns = await Promise.all(Array.from({ length: 10 }, () => site.front("q=hint").then(() => turn)));
+  clearInterval(timer);
+  assert(new Set(turns).size > 3, `the searches ended in the turns ${turns}`);
+  assert(site.hasIndex);
+});
+
+Deno.test("An index that nobody uses is freed, also while its last search runs", async () => {
+  const site = new ManualSite([], 1);
+  assertStringIncludes((await site.front("q=hint")).body, "<mark>");
+  await eventually(() => !site.hasIndex, { withinMs: 60_000, what: "the index is freed" });
 });

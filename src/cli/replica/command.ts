@@ -60,6 +60,7 @@ import { withData } from "../../start/last_copy.ts";
 import { startedBy } from "../../protocol/remedy.ts";
 import { startLines } from "../text/remedy_text.ts";
 import { consentsIn, dataDirectoryOf, isViewStart, usualCommand } from "./start_line.ts";
+import { loadHelp } from "./load_help.ts";
 
 /** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
 const EXIT_UNAVAILABLE = ERRORS.unavailable.exit;
@@ -300,7 +301,7 @@ async function runReplica(
         print: (line) => stdout.write(line),
         printError: writeNote,
       },
-      loadHelp: async () => (await import("../command_help.ts")).commandHelp(),
+      loadHelp,
       reread: async () => {
         const stored = await readStored(siteAt(dataDirectory));
         const again = startOf({ id, file: start.file, stored: stored ?? start.stored, isNew: false });

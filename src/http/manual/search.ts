@@ -4,14 +4,14 @@
  * @module
  */
 import MiniSearch, { type SearchResult } from "minisearch";
-import { type Section, sectionsOf } from "../pages/markdown.ts";
+import { parseInSteps, type Section, sectionsOf } from "../pages/markdown.ts";
 import type { BookPage } from "./book.ts";
+import type { Job } from "./sliced_jobs.ts";
 import { namesOf, synonymsOf, termsOf } from "./terms.ts";
 
-/** Further terms are ignored. Why: anybody may search, and the replica does nothing else meanwhile. */
+/** Further terms are ignored, because anybody may search. */
 const TERMS_MAX = 12;
 const HITS_MAX = 20;
-const TURN_MS = 5;
 
 /** How much a term counts in the heading of the section and in the title of the page, compared with the text. */
 const BOOST = { heading: 2, title: 0.7 };
@@ -63,23 +63,19 @@ export class ManualSearch {
     searchOptions: { boost: BOOST },
   });
 
-  /** Builds the index in short turns, between which the replica does its real work. */
-  static async of(pages: readonly BookPage[]): Promise<ManualSearch> {
+  static *of(pages: readonly BookPage[]): Job<ManualSearch> {
     const search = new ManualSearch();
-    let turnBeganMs = performance.now();
     for (const page of pages) {
-      for (const section of sectionsOf(page.markdown)) {
+      for (const section of sectionsOf(yield* parseInSteps(page.markdown))) {
+        yield;
         search.#add(page, section);
-        if (performance.now() - turnBeganMs < TURN_MS) continue;
-        await new Promise((resolve) => setTimeout(resolve));
-        turnBeganMs = performance.now();
       }
     }
     return search;
   }
 
   /** The best sections for a query, the best first. */
-  find(query: string): Hit[] {
+  *find(query: string): Job<Hit[]> {
     const wanted = [...new Set(termsOf(query))].slice(0, TERMS_MAX);
     const names = namesOf(query).slice(0, TERMS_MAX);
     const terms = new Set<string>();
@@ -91,6 +87,7 @@ export class ManualSearch {
         found.set(id, scored);
         for (const each of matched) terms.add(each);
       }
+      yield;
     }
     const sections = Map.groupBy(found.values(), ({ passage }) => passage.section);
     const ranked = [...sections.values()].map((own) => rank(own, wanted, names));

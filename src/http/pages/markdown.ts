@@ -3,7 +3,7 @@
  * Import this module only on demand, so that a replica starts without the library.
  * @module
  */
-import { Marked, type RendererObject, type Token, type Tokens } from "marked";
+import { Lexer, Marked, type RendererObject, type Token, type Tokens } from "marked";
 import { base64Of } from "../../base/bytes.ts";
 import { escapeHtml } from "./html.ts";
 
@@ -40,22 +40,40 @@ export interface Section {
   readonly passages: string[];
 }
 
+/** A page as text, or as `parseInSteps` returns it. */
+type Markdown = string | Token[];
+
+/** Parses a page, and yields after each paragraph. Parsing is most of the cost of a conversion. */
+export function* parseInSteps(markdown: string): Generator<void, Token[]> {
+  const lexer = new Lexer(newMarked().defaults);
+  const blocks = lexer.blockTokens(markdown.replaceAll("\r\n", "\n"));
+  for (const { src, tokens } of lexer.inlineQueue) {
+    yield;
+    lexer.inlineTokens(src, tokens);
+  }
+  return blocks;
+}
+
 /** Converts a page to HTML. */
-export function markdownToHtml(markdown: string, targets: Targets = {}): string {
-  return newMarked().use({ renderer: rendererFor(targets) }).parse(markdown, { async: false });
+export function markdownToHtml(markdown: Markdown, targets: Targets = {}): string {
+  return newMarked().use({ renderer: rendererFor(targets) }).parser(tokensOf(markdown));
 }
 
 /** Splits a page at its headings. Text before the first heading is left out. */
-export function sectionsOf(markdown: string): Section[] {
+export function sectionsOf(markdown: Markdown): Section[] {
   const idOf = headingIds();
   const sections: Section[] = [];
-  for (const token of newMarked().lexer(markdown)) {
+  for (const token of tokensOf(markdown)) {
     if (token.type === "heading") {
       const heading = plainText([token]);
       sections.push({ id: idOf(heading), heading, depth: token.depth, passages: [] });
     } else sections.at(-1)?.passages.push(...passagesOf(token).filter((text) => text !== ""));
   }
   return sections;
+}
+
+function tokensOf(markdown: Markdown): Token[] {
+  return typeof markdown === "string" ? newMarked().lexer(markdown) : markdown;
 }
 
 function newMarked(): Marked {

@@ -1,6 +1,7 @@
 /** `/manual`: the manual for users, as web pages for browsers and as text for other clients. @module */
 import { manualText, manualTopics } from "../../manual/manual.ts";
 import type { ManualSite } from "../manual/site.ts";
+import { nextTurn } from "../manual/sliced_jobs.ts";
 import { responsesOf, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "../server/exchange.ts";
 import type { Backend, Route } from "./route.ts";
@@ -41,7 +42,7 @@ export function manualRoutes({ loadHelp }: Backend): Route[] {
       },
       answer: async (request, { topic = "" }) => {
         if (isBrowser(request)) {
-          const page = (await siteWith(loadHelp)).page(topic);
+          const page = await (await siteWith(loadHelp)).page(topic);
           return page === undefined ? noTopic(topic) : varying(page);
         }
         const text = manualText(topic) ?? (await siteWith(loadHelp)).help(topic);
@@ -55,10 +56,17 @@ export function manualRoutes({ loadHelp }: Backend): Route[] {
 const sites = new Map<Backend["loadHelp"], Promise<ManualSite>>();
 
 function siteWith(loadHelp: Backend["loadHelp"]): Promise<ManualSite> {
-  const load = async (): Promise<ManualSite> =>
-    new (await import("../manual/site.ts")).ManualSite(await loadHelp?.() ?? []);
-  if (!sites.has(loadHelp)) sites.set(loadHelp, load());
+  if (!sites.has(loadHelp)) sites.set(loadHelp, loadSite(loadHelp));
   return sites.get(loadHelp)!;
+}
+
+/** An import cannot be interrupted, so the libraries come one at a time. */
+async function loadSite(loadHelp: Backend["loadHelp"]): Promise<ManualSite> {
+  await import("../pages/markdown.ts");
+  await nextTurn();
+  const { ManualSite } = await import("../manual/site.ts");
+  await nextTurn();
+  return new ManualSite(await loadHelp?.(nextTurn) ?? []);
 }
 
 function isBrowser({ headers }: HttpRequest): boolean {
