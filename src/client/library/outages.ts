@@ -19,7 +19,7 @@ import { BACKOFF_MS_MAX, isTemporary, lacksReplicas } from "./retry_policy.ts";
 
 type Scope = KnownKeyspace | "cluster";
 
-/** Probes say nothing about the present if the program has stood still for this long in all since it sent them. */
+/** Probes say nothing about the present if the program has stood still for this long at a stretch since it sent them. */
 const FROZEN_MS_MAX = 800;
 
 /** The shortest time limit of a probe that waits for a replica's refusal. */
@@ -139,7 +139,7 @@ export class Outages {
     const { clock } = this.#caller;
     const nowMs = clock.nowMs();
     const sleptMs = (clock.wallMs() - sentWallMs) - (nowMs - sentMs);
-    return Freezes.of(clock).longestSince(sentMs, nowMs, Infinity) + Math.max(0, sleptMs);
+    return Freezes.of(clock).longestSince(sentMs, nowMs, 1) + Math.max(0, sleptMs);
   }
 
   #probe(scope: Scope): void {

@@ -180,6 +180,19 @@ for (const replicas of [ALL, ALL.slice(1)]) {
   });
 }
 
+Deno.test("With fail_fast, calls fail at once in a program that computes for half of each second", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger", fail_fast: true });
+  await kv.put("k", "old");
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2"], forMs: 1e9 });
+  await failing(kv.increment("n"));
+  for (let second = 0; second < 10; second++) {
+    cluster.pauseClient(kv, 500);
+    await cluster.advance(1000);
+    assert(await tookMs(cluster, failing(kv.get("k"))) < 10, `second ${second}`);
+  }
+});
+
 Deno.test("With fail_fast, calls fail at once again if the outage has outlasted a freeze", async () => {
   await using cluster = await start();
   const kv = await cluster.connect({ keyspace: "ledger", fail_fast: true });
