@@ -16,6 +16,7 @@ import { headerLines, type Report, resultLines } from "./bench/report.ts";
 import { resultsOf, savedTableOf } from "./bench/results.ts";
 import { spreadOf, spreadText } from "./bench/rounds.ts";
 import { measureScans } from "./bench/scans.ts";
+import { measureStalls } from "./bench/stalls.ts";
 import { measureOverload, measureSick } from "./bench/steady.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
 import { measureGrowth, measureYcsb } from "./bench/ycsb.ts";
@@ -58,7 +59,7 @@ async function bench(options: BenchOptions): Promise<number> {
   const machine = await describeMachine(peerVersion);
   const origin = ["scans", "ycsb", "grow"].includes(mode)
     ? "its script"
-    : binary ?? (mode === "endurance" ? "its script" : "source");
+    : binary ?? (mode === "endurance" || mode === "stalls" ? "its script" : "source");
   const show = ({ fields, lines, table, exitCode = 0 }: Report): number => {
     if (table && saveName !== undefined) publish(saveName, savedTableOf(machine, origin, table));
     print(options.isJson ? JSON.stringify({ machine, options, ...fields }) : lines.join("\n"));
@@ -70,6 +71,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (mode === "grow") return show(await measureGrowth(options));
   if (mode === "endurance") return show(await measureEndurance(options));
   if (mode === "scans") return show(await measureScans(options));
+  if (mode === "stalls") return show(await measureStalls(options));
   if (mode === "sick") return show(await measureSick(options));
   if (mode === "overload") return show(await measureOverload(options));
   await using quartet = await startQuartet(options);

@@ -43,6 +43,9 @@ const FLAGS: Flags = {
     help:
       "only measure scans, count and backup, beside Redis and the checkout in DIR (. for none); defaults as for --engine",
   },
+  stalls: {
+    help: "only measure for how long bulk work keeps a replica from answering; default: 100000 keys",
+  },
   ycsb: { value: "W,W", help: "only run these workloads of YCSB: A to F, U (uniform gets), or all" },
   lease: { help: "give the strong keyspace a leader lease; not with --ycsb" },
   strong: { help: "with --ycsb: use the strong keyspace" },
@@ -70,6 +73,7 @@ const MODES = [
   "overload",
   "ycsb",
   "grow",
+  "stalls",
   "endurance",
 ] as const;
 const OPERATIONS: readonly Operation[] = [
@@ -167,7 +171,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
     valueSizes: integers("value-bytes", hasRecords ? "1000" : isBulk ? "100" : "128", 1024 * 1024),
     keyCount: integer(
       "keys",
-      mode === "grow" ? 1_000_000 : hasRecords ? 100_000 : isBulk ? 200_000 : 10_000,
+      mode === "grow" ? 1_000_000 : hasRecords || mode === "stalls" ? 100_000 : isBulk ? 200_000 : 10_000,
       1_000_000,
     ),
     generatorCount: integer("generators", 1, 64),
