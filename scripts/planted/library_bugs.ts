@@ -101,6 +101,17 @@ export const LIBRARY_BUGS = {
     testName: "renewed behind",
     changes: [{ file: "client/library/lease.ts", find: ', order: "none"', put: "" }],
   },
+  small_write_passes_large_one: {
+    judge: "healthy",
+    draw: { load: "backlogs" },
+    test: "tests/replica/strong/forward_link_test.ts",
+    testName: "Behind a write that waits",
+    changes: [{
+      file: "replica/strong/requests/forward_link.ts",
+      find: "this.#claims.add(pending);",
+      put: "",
+    }],
+  },
   held_write_ignores_answers: {
     judge: "healthy",
     draw: { load: "backlogs" },

@@ -9,6 +9,8 @@ import { failureOf } from "./invoke.ts";
 const WRITES_PER_GET = 20;
 const WRITES_PER_SCAN = 500;
 
+const OVERWRITES_PER_TRANSACTION = 3;
+
 /** All backlogs of a keyspace contend for this lock. */
 const LOCK_NAME = "job";
 
@@ -87,14 +89,15 @@ export class BacklogRun implements BacklogOutcome {
 
   /** The value of a put is its number. */
   async #write(kv: KvClient, key: string, number: number): Promise<void> {
-    const { op, valueChars } = this.#backlog;
-    const value = String(number).padEnd(valueChars, PADDING);
+    const { op, valueChars, keys } = this.#backlog;
+    const isSmall = op === "overwrite" && number > keys;
+    const value = String(number).padEnd(isSmall ? 0 : valueChars, PADDING);
     if (op === "increment") {
       await kv.increment(key);
       this.expected.set(key, String(Number(this.expected.get(key) ?? 0) + 1));
     } else if (op === "update") {
       this.#onUpdated(key, await kv.update(key, (count = "0") => String(Number(count) + 1)));
-    } else if (op === "put") {
+    } else if (op === "put" || (op === "overwrite" && number % OVERWRITES_PER_TRANSACTION > 0)) {
       const { version } = await kv.put(key, value);
       this.#onPut(key, number, version!.stamp);
     } else {
@@ -115,9 +118,9 @@ export class BacklogRun implements BacklogOutcome {
     if (result !== expected) this.wrongResult ??= `update ${expected} of key ${key} returned ${result}`;
   }
 
-  /** The last call wins. Strong writes may pass each other on their way to the leader, so their stamps decide. */
+  /** The last call wins. In a long backlog, strong writes that are repeated may pass each other, so their stamps decide. */
   #onPut(key: string, number: number, stamp: number): void {
-    const rank = this.#isStrong ? stamp : number;
+    const rank = this.#isStrong && this.#backlog.op !== "overwrite" ? stamp : number;
     if (rank < (this.#ranks.get(key) ?? 0)) return;
     this.#ranks.set(key, rank);
     this.expected.set(key, String(number));

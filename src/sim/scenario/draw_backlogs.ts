@@ -39,6 +39,9 @@ const SLOW_STRONG = { syncMsAbove: 20, count: 8 };
 
 const SLOW_FROM_MS = 2000;
 
+/** A new program has not yet moved to the leader. It writes before the other backlogs begin. */
+const OVERWRITES = { client: 101, atMs: 1600 };
+
 export function withBacklogs(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "backlogs");
   const { cluster, clients, phases } = scenario;
@@ -67,6 +70,26 @@ export function withBacklogs(scenario: Scenario): Scenario {
     steps,
     backlogs,
   };
+}
+
+/** Adds a program that writes strong keys again while their large values are under way. Requires: `withBacklogs`. */
+export function withOverwrites(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "overwrites");
+  const keys = random.between(4, 6);
+  const overwrites: Backlog = {
+    atMs: OVERWRITES.atMs,
+    client: OVERWRITES.client,
+    keyspace: "jobs",
+    op: "overwrite",
+    count: keys * random.between(2, 3),
+    keys,
+    valueChars: 100_000,
+    hasReads: false,
+    lease: "none",
+    ttlMs: 10_000,
+    busyMs: 0,
+  };
+  return { ...scenario, backlogs: [...scenario.backlogs!, overwrites] };
 }
 
 /** Adds keyspaces, and gives the cluster default settings, correct clocks and a quick network that loses nothing. */

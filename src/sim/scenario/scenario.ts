@@ -348,8 +348,11 @@ export interface Backlog {
   readonly atMs: number;
   readonly client: number;
   readonly keyspace: string;
-  /** A transaction puts one key, under the condition of the lease. An update adds one to its key. */
-  readonly op: "put" | "increment" | "transaction" | "update";
+  /**
+   * A transaction puts one key, under the condition of the lease. An update adds one to its key. With `overwrite`, only
+   * the first put of each key is large. Small puts and transactions follow, and the last call must win.
+   */
+  readonly op: "put" | "increment" | "transaction" | "update" | "overwrite";
   readonly count: number;
   /** The number of keys, which the writes take in turn. */
   readonly keys: number;

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { type Carried, StagedCluster } from "../../harness/staged_cluster.ts";
+import type { Condition, Operation, Request } from "../../../src/protocol/request.ts";
 
 const LARGE = "x".repeat(200_000);
 
@@ -84,6 +85,75 @@ Deno.test("A small forward passes waiting ones, except those of its key, and is 
   const get = scene.cluster.stage(scene.follower).request({ op: "get", key: "b", level: "LINEARIZABLE" });
   scene.cluster.tick(100);
   assert(scene.outcome(get).includes("last"));
+});
+
+const txn = (conditions: Condition[], ...then: Operation[]): Request => ({
+  op: "txn",
+  if: conditions,
+  then,
+  else: [],
+});
+const PUT_B = { op: "put", key: "b", value: LARGE } as const;
+const PUT_C = { op: "put", key: "c", value: "1" } as const;
+const HELD = { key: "lock", exists: true } as const;
+const RENEW = { op: "put", key: "lock", value: "me", ttl_ms: 1000 } as const;
+const VERSION = { key: "lock", version: 1 };
+
+const ORDERS: [name: string, waiting: Request, later: Request, passes: boolean][] = [
+  ["a transaction on other keys", PUT_B, txn([], PUT_C), true],
+  ["a transaction that deletes the key", PUT_B, txn([], { op: "delete", key: "b" }), false],
+  ["a transaction that tests the key", PUT_B, txn([{ key: "b", absent: true }], PUT_C), false],
+  ["a transaction that reads the key", PUT_B, txn([], { op: "get", key: "b" }, PUT_C), false],
+  ["a put of a key in a transaction", txn([], PUT_B, PUT_C), PUT_C, false],
+  [
+    "a put of a key in the other branch",
+    { op: "txn", if: [HELD], then: [PUT_B], else: [PUT_C] },
+    PUT_C,
+    false,
+  ],
+  ["a delete of a tested key", txn([HELD], PUT_B), { op: "delete", key: "lock" }, false],
+  ["a transaction with the same test", txn([HELD], PUT_B), txn([HELD], PUT_C), true],
+  ["the renewal of a lock", txn([HELD], PUT_B), txn([HELD], RENEW), true],
+  ["the renewal of a key", txn([{ key: "lock", value: "me" }], PUT_B), txn([VERSION], RENEW), true],
+  ["a change of a tested value", txn([{ key: "lock", value: "you" }], PUT_B), txn([VERSION], RENEW), false],
+  ["a change of a tested version", txn([VERSION], PUT_B), txn([VERSION], RENEW), false],
+  ["the creation of a tested key", txn([HELD], PUT_B), txn([{ key: "lock", absent: true }], RENEW), false],
+  [
+    "the renewal of a written key",
+    txn([HELD], PUT_B, { op: "delete", key: "lock" }),
+    txn([HELD], RENEW),
+    false,
+  ],
+];
+
+for (const [name, waiting, later, passes] of ORDERS) {
+  Deno.test(`Behind a write that waits for room, ${name} ${passes ? "passes" : "waits"}`, () => {
+    const scene = new Scene();
+    scene.jam();
+    scene.put("a", LARGE);
+    for (const request of [waiting, later]) scene.cluster.stage(scene.follower).request(request);
+    scene.cluster.tick();
+    scene.cluster.tick(50);
+    assertEquals(scene.forwards.length, passes ? 2 : 1);
+  });
+}
+
+Deno.test("A write that finds no room takes its client's later writes of the key with it, because it will be repeated", () => {
+  const scene = new Scene();
+  const put = (value: string, sequence: number): number =>
+    scene.cluster.stage(scene.follower).request({
+      ...PUT_B,
+      value,
+      once: { client: "c", sequence, acked_below: 1 },
+    });
+  scene.jam();
+  scene.put("a", LARGE);
+  const earlier = put(LARGE, 1);
+  scene.cluster.tick(1000);
+  const later = put("later", 2);
+  scene.cluster.tick(1500);
+  for (const id of [earlier, later]) assertMatch(scene.outcome(id), /^overloaded/);
+  assertEquals(scene.count("put"), 1);
 });
 
 Deno.test("A large forward is repeated in time if a later message has arrived without it", () => {

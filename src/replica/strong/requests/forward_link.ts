@@ -11,9 +11,9 @@ import { mark } from "../../../base/mark.ts";
 import type { ReplicaId } from "../../../membership/replica_id.ts";
 import { READ_MANY_VERSION } from "../../../protocol/limits.ts";
 import type { Reply } from "../../../protocol/reply.ts";
-import { isWrite } from "../../../protocol/request.ts";
 import type { Core } from "../../core/core.ts";
 import { sendProbe } from "../../core/link_probe.ts";
+import { KeyClaims } from "./key_claims.ts";
 import { type Flight, LARGE_CHARS, type Pending } from "./pending.ts";
 
 /** A shorter forward costs the link little more than a probe would, so it is neither counted nor held back. */
@@ -28,14 +28,20 @@ const WINDOW_MS = 250;
 /** That time is longer by this many round trips. Otherwise a long link would carry only one large value per trip. */
 const WINDOW_TRIPS = 2;
 
+/** Bounds the growth of the window in one round trip, in case the measured times mislead. */
+const GROWTH_MAX = 32;
+
 /** The leader must still send a write to its followers, so it gets this multiple of the time that the link took. */
 const REPLICATION_TRIPS = 3;
 
 /** A probe without an answer is repeated after this time. */
 const PROBE_AGAIN_MS = 100;
 
-/** After a large answer has come late, reads are treated like large forwards for this long. */
-const SLOW_ANSWERS_MS = 2000;
+/** After a large answer, more of them may fill the way back for this long. */
+const LARGE_ANSWERS_MS = 2000;
+
+/** Repeating this many requests may jam the link before their first answer shows its size. */
+const MANY_REQUESTS = 16;
 
 /** The forwards on the present connection to one peer. */
 export class ForwardLink {
@@ -46,13 +52,13 @@ export class ForwardLink {
   readonly #flights: Flight[] = [];
   /** The requests that wait for room, and their keys. Each tick tries them again, and so forms the queue anew. */
   #waiting = new Set<Pending>();
-  readonly #waitingKeys = new Set<string>();
+  #claims = new KeyClaims();
   #sentChars = 0;
   #arrivedChars = 0;
   /** The characters that have arrived, fading within the time of the window, and the time of the last ones. */
   #recent = { chars: 0, atMs: -Infinity };
   #probed = { chars: 0, atMs: -Infinity };
-  #slowAnswerMs = -Infinity;
+  #largeAnswerMs = -Infinity;
   /** The shortest round trip seen on this connection. Longer ones include the time in its queues. */
   #tripMs: number;
 
@@ -71,14 +77,14 @@ export class ForwardLink {
 
   /** Whether a request may be sent now. If not, it waits. */
   admits(pending: Pending): boolean {
-    const { chars, asked: { key, keyspace } } = pending;
+    const { chars, asked: { keyspace } } = pending;
     if (this.#isSmall(chars)) {
-      // A small request passes the waiting ones, unless one of them has its key.
-      if (pending.sent !== undefined || !this.#waitingKeys.has(key)) return true;
+      const isRepeat = pending.sent !== undefined;
+      if (this.#waiting.size === 0 || isRepeat || !this.#claims.holdsBack(pending)) return true;
     } else if (this.#waiting.size === 0 && this.#fits(chars)) return true;
     mark("forward link: a request waits for room");
     this.#waiting.add(pending);
-    if (key !== "") this.#waitingKeys.add(key);
+    this.#claims.add(pending);
     this.#probeIfDue(keyspace.name);
     return false;
   }
@@ -88,18 +94,15 @@ export class ForwardLink {
     const waiting = this.#waiting;
     if (waiting.size === 0) return [];
     this.#waiting = new Set();
-    this.#waitingKeys.clear();
+    this.#claims = new KeyClaims();
     return waiting;
   }
 
   /** Counts a forward that was just sent. Returns undefined if it is small. */
-  onSent({ chars, asked: { keyspace, request } }: Pending): Flight | undefined {
-    const isSlowRead = this.#core.queue.now.monotonicMs - this.#slowAnswerMs < SLOW_ANSWERS_MS &&
-      !isWrite(request) && this.#answersProbes;
-    if (this.#isSmall(chars) && !isSlowRead) return undefined;
-    // A read counts too, so that only the answer to a later message is evidence for it.
-    const end = this.#sentChars += Math.max(1, chars);
-    const isInBacklog = isSlowRead || end - this.#arrivedChars >= LARGE_CHARS;
+  onSent({ chars, asked: { keyspace } }: Pending): Flight | undefined {
+    if (this.#isSmall(chars)) return undefined;
+    const end = this.#sentChars += chars;
+    const isInBacklog = end - this.#arrivedChars >= LARGE_CHARS;
     const flight = { end, patientUntilMs: isInBacklog ? Infinity : 0 };
     this.#flights.push(flight);
     if (end - Math.max(this.#arrivedChars, this.#probed.chars) >= LARGE_CHARS) this.#probe(keyspace.name);
@@ -111,7 +114,8 @@ export class ForwardLink {
     if (chars <= this.#arrivedChars) return;
     this.#tripMs = Math.min(this.#tripMs, this.#core.peers.tripMs(this.#peer));
     const { monotonicMs: nowMs } = this.#core.queue.now;
-    this.#recent = { chars: this.#recentChars + chars - this.#arrivedChars, atMs: nowMs };
+    const carried = chars - this.#arrivedChars;
+    this.#recent = { chars: this.#recentChars + carried * this.#growthAfter(nowMs - sentMs), atMs: nowMs };
     this.#arrivedChars = chars;
     const untilMs = nowMs + REPLICATION_TRIPS * (nowMs - sentMs);
     while (this.#flights.length > 0 && this.#flights[0]!.end <= chars) {
@@ -120,9 +124,26 @@ export class ForwardLink {
     }
   }
 
-  /** Notes an answer that came after its timeout. If it is large, the repeated reads have made the link busier. */
-  onLateAnswer(reply: Reply): void {
-    if (readChars(reply) >= LARGE_CHARS) this.#slowAnswerMs = this.#core.queue.now.monotonicMs;
+  onReply(reply: Reply): void {
+    if (readChars(reply) >= LARGE_CHARS) this.#largeAnswerMs = this.#core.queue.now.monotonicMs;
+  }
+
+  /**
+   * Treats a small forward that is overdue like a large one, because its answer may be large, or wait behind such answers.
+   *
+   * If the forward was lost, that delays its repetition by a few round trips. So this returns undefined if the replica
+   * has few requests, and the link has brought no large answer.
+   */
+  onOverdue(requestCount: number): Flight | undefined {
+    const hasLargeAnswers = this.#core.queue.now.monotonicMs - this.#largeAnswerMs < LARGE_ANSWERS_MS;
+    if (!this.#answersProbes || (requestCount < MANY_REQUESTS && !hasLargeAnswers)) return undefined;
+    // Only a message from now on is evidence. The forwards that become overdue together share one probe.
+    const hasFreshProbe = this.#probed.atMs === this.#core.queue.now.monotonicMs &&
+      this.#probed.chars > this.#arrivedChars;
+    if (!hasFreshProbe) this.#sentChars++;
+    const flight = { end: this.#sentChars, patientUntilMs: Infinity };
+    this.#flights.push(flight);
+    return flight;
   }
 
   /** Whether an overdue copy may still get its answer. Asks for evidence if there is none. */
@@ -138,6 +159,16 @@ export class ForwardLink {
 
   get #answersProbes(): boolean {
     return this.#core.peers.speaks(this.#peer, READ_MANY_VERSION);
+  }
+
+  /**
+   * How many characters may follow each one that has arrived. An answer that took little more than an idle round trip
+   * shows a link with room to spare. On a long link, growing by only one for each would take many trips.
+   */
+  #growthAfter(tookMs: number): number {
+    if (this.#tripMs === Infinity) return 1;
+    const queuedMs = Math.max(1, tookMs - this.#tripMs);
+    return Math.min(GROWTH_MAX, Math.max(1, this.#tripMs / queuedMs));
   }
 
   #fits(chars: number): boolean {
@@ -166,9 +197,12 @@ export class ForwardLink {
   }
 }
 
-/** The length of the values in the answer to a get or a scan. */
+/** The length of the values in the answer to a get, a scan or a transaction. */
 function readChars(reply: Reply): number {
   if (reply.kind === "value") return reply.value.length;
-  if (reply.kind !== "page") return 0;
-  return reply.page.entries.reduce((sum, { value = "" }) => sum + value.length, 0);
+  if (reply.kind !== "page" && reply.kind !== "transacted") return 0;
+  const entries: readonly { readonly value?: string }[] = reply.kind === "page"
+    ? reply.page.entries
+    : reply.results;
+  return entries.reduce((sum, { value = "" }) => sum + value.length, 0);
 }

@@ -101,10 +101,11 @@ export class Forwarding {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     const leader = this.#leaderOf(pending);
     if (leader !== undefined) this.#follow(pending, leader);
-    if (pending.backoff.isPaused(nowMs)) return;
+    // A queued request must take its place in the queue again, or later writes of its keys would pass it.
+    if (pending.backoff.isPaused(nowMs) && pending.state !== "queued") return;
     const { sent } = pending;
     if (sent !== undefined) {
-      if (nowMs - sent.atMs < this.#timeoutMs(pending) || this.#staysWith(pending, sent.to)) return;
+      if (nowMs - sent.atMs < this.#timeoutMs(pending) || this.#staysWith(pending, sent)) return;
       this.#onTimeout(pending, sent);
     }
     this.#router.attempt(pending);
@@ -173,8 +174,12 @@ export class Forwarding {
     return timeoutMs + largeWriteMs(valueChars(pending.asked.request)) / 2;
   }
 
-  /** Whether an overdue request is large and still under way, and nothing suggests another leader. */
-  #staysWith(pending: Pending, target: ReplicaId): boolean {
+  /** Whether an overdue request or its answer may still be on the link, and nothing suggests another leader. */
+  #staysWith(pending: Pending, sent: Sent): boolean {
+    const target = sent.to;
+    if (pending.copyTo(target)?.sent.round !== sent.round) {
+      pending.addCopy(sent, this.#links.get(target)?.onOverdue(this.#requests.load.count));
+    }
     if (this.#copyUnderWay(pending, target) === undefined) return false;
     if (this.#leaderOf(pending) === target) return true;
     const found = this.#targets.searchOf(pending.asked.keyspace).leader;
@@ -226,8 +231,7 @@ export class Forwarding {
       deadlineMs: pending.deadlineMs,
       onAnswer: (_from, { reply }) => {
         link.onAnswer(flight?.end ?? sentChars, sent.atMs);
-        const isLate = queue.now.monotonicMs - sent.atMs > this.#firstTimeoutMs;
-        if (isLate && reply.ok) link.onLateAnswer(reply.value);
+        if (reply.ok) link.onReply(reply.value);
         pending.onLanded(round);
         if (pending.state !== "ended") this.#onAnswer(pending, sent, reply);
       },

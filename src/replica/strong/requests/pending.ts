@@ -5,6 +5,7 @@ import { isWrite, type Once } from "../../../protocol/request.ts";
 import { carriedChars, type StrongAsked } from "../asked.ts";
 import type { Backoff } from "./backoff.ts";
 import type { WriteName } from "./write_names.ts";
+import { type KeyUse, keyUsesOf } from "./key_claims.ts";
 
 /** Less than this does not delay a slow link for long. */
 export const LARGE_CHARS = 32 * 1024;
@@ -38,7 +39,7 @@ export interface Sent {
   readonly leader: ReplicaId | undefined;
 }
 
-/** One copy of a forward that is large, or may get a large answer, as its `ForwardLink` sees it. */
+/** One copy of a forward that is large, or may wait for large answers, as its `ForwardLink` sees it. */
 export interface Flight {
   /** The link's count of characters after this copy. */
   readonly end: number;
@@ -70,6 +71,7 @@ export class Pending {
   #open: readonly Sent[] = NONE;
   #copies: readonly LargeCopy[] = NONE;
   #name: WriteName | undefined;
+  #keyUses: readonly KeyUse[] | undefined;
 
   constructor(asked: StrongAsked, deadlineMs: number, backoff: Backoff) {
     this.asked = asked;
@@ -118,6 +120,11 @@ export class Pending {
     return ("once" in request ? request.once : undefined) ?? this.#name?.window.once(this.#name.sequence);
   }
 
+  /** What a write does with its keys. Only a full link asks for that. */
+  get keyUses(): readonly KeyUse[] {
+    return this.#keyUses ??= keyUsesOf(this.asked);
+  }
+
   /** The last large copy that was sent to a replica, and has neither an answer nor a broken connection. */
   copyTo(id: ReplicaId): LargeCopy | undefined {
     return this.#copies.findLast(({ sent }) => sent.to === id);
@@ -152,10 +159,15 @@ export class Pending {
 
   /** A new attempt has left. `flight` is defined if it is large. */
   onSent(sent: Sent, flight: Flight | undefined): void {
-    if (flight !== undefined) this.#copies = [...this.#copies, { sent, flight }];
+    this.addCopy(sent, flight);
     if (!isWrite(this.asked.request)) return;
     assert(this.once !== undefined, "a write was forwarded without an id");
     this.#open = [...this.#open, sent];
+  }
+
+  /** Keeps an attempt from being repeated during its flight, if it has one. */
+  addCopy(sent: Sent, flight: Flight | undefined): void {
+    if (flight !== undefined) this.#copies = [...this.#copies, { sent, flight }];
   }
 
   /** An attempt has left the link: it has an answer, or none will come. It may still have applied the write. */

@@ -26,6 +26,7 @@ import { PendingRequests } from "./pending_requests.ts";
 import type { Router } from "./router.ts";
 import { Serving } from "./serving.ts";
 import { Targets } from "./targets.ts";
+import { KeyClaims } from "./key_claims.ts";
 
 /** All requests to strong keyspaces on one replica. */
 export class StrongRequests {
@@ -97,6 +98,7 @@ export class StrongRequests {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     this.#serving.tick();
     this.#forwarding.tick();
+    this.#giveUpQueued(nowMs);
     for (const pending of this.#requests.values()) {
       if (pending.deadlineMs <= nowMs) this.#giveUp(pending);
       else if (pending.asked.request.op === "transfer" && !pending.isIdle) this.#checkTransfer(pending);
@@ -104,6 +106,25 @@ export class StrongRequests {
         this.#release(pending.asked.keyspace);
         if (pending.state !== "local" && pending.state !== "ended") this.#forwarding.retryIfDue(pending);
       }
+    }
+  }
+
+  /**
+   * Ends the writes that have found no room on a link in time. A client that numbers its writes will send them again,
+   * which would undo its later writes of the same keys. So those end too, and are repeated in their order.
+   */
+  #giveUpQueued(nowMs: number): void {
+    let refused: Map<string, KeyClaims> | undefined;
+    for (const pending of this.#requests.values()) {
+      const client = pending.state === "queued" && pending.name === undefined
+        ? pending.once?.client
+        : undefined;
+      if (client === undefined) continue;
+      if (pending.deadlineMs > nowMs && !refused?.get(client)?.holdsBack(pending)) continue;
+      refused ??= new Map();
+      if (!refused.has(client)) refused.set(client, new KeyClaims());
+      refused.get(client)!.add(pending);
+      this.#giveUp(pending);
     }
   }
 
