@@ -1,8 +1,5 @@
-/**
- * Tells a chain of work when it has kept the event loop from running for too long. The evidence is a timer that is
- * overdue. Waiting for such a timer takes only the time of the other events, so the thread is never idle for it.
- * @module
- */
+/** Tells a chain of work when it has kept the event loop from running for too long. An overdue timer shows that. @module */
+import { setImmediate } from "node:timers";
 
 const TIMER_MS = 2;
 
@@ -12,17 +9,20 @@ const SLICE_MS = 5;
 /** While timers come in time, one is set only this often, because each wakes the process. */
 const CALM_MS = 15;
 
+/**
+ * An event loop that is never idle polls its sockets only in every 61st turn. So many empty turns take less time than
+ * the shortest timer, for which the writes of clients would have to wait.
+ */
+const TURNS_PER_POLL = 64;
+
 export class TimeSlice {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #beganMs = -Infinity;
-  #resume: (() => void) | undefined;
 
-  /** Called before each piece of work. If it returns a promise, the work must wait for that before it calls again. */
+  /** Called before each piece of work. If it returns a promise, the work must wait for that. */
   yieldIfDue(): Promise<void> | undefined {
     const nowMs = performance.now();
-    if (this.#timer !== undefined) {
-      return nowMs - this.#beganMs < SLICE_MS ? undefined : new Promise((resolve) => this.#resume = resolve);
-    }
+    if (this.#timer !== undefined) return nowMs - this.#beganMs < SLICE_MS ? undefined : this.#yield();
     if (nowMs - this.#beganMs >= CALM_MS) {
       this.#beganMs = nowMs;
       this.#timer = setTimeout(() => this.end(), TIMER_MS);
@@ -30,13 +30,14 @@ export class TimeSlice {
     return undefined;
   }
 
-  /** Stops the timer, and lets waiting work go on. */
   end(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    if (this.#resume === undefined) return;
-    this.#resume();
-    this.#resume = undefined;
+  }
+
+  async #yield(): Promise<void> {
+    this.end();
+    for (let turn = 0; turn < TURNS_PER_POLL; turn++) await new Promise((resolve) => setImmediate(resolve));
     // The chain probably goes on, so its next slice begins at once.
     this.#beganMs = -Infinity;
   }

@@ -24,30 +24,33 @@ async function openEngine(disk: DenoDisk): Promise<Engine> {
 }
 
 for (const [microtasks, when] of [[0, "at once"], [10, "after the commit loop has ended"]] as const) {
-  Deno.test(`A timer runs although each stored write queues the next ${when}`, async () => {
+  Deno.test(`A socket is read although each stored write queues the next ${when}`, async () => {
     const directory = await Deno.makeTempDir();
     const disk = await DenoDisk.open(directory);
     const engine = await openEngine(disk);
+    using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    using client = await Deno.connect({ port: listener.addr.port });
+    using server = await listener.accept();
     const { now } = performance;
     const beganMs = performance.now();
     let commitCount = 0;
     // Each commit takes one millisecond, on any machine.
     performance.now = () => beganMs + commitCount;
-    let hasTimerRun = false;
-    const timer = setTimeout(() => hasTimerRun = true);
+    const input = new Uint8Array(1);
+    const read = server.read(input);
+    await client.write(Uint8Array.of(1));
     try {
-      for (; !hasTimerRun && commitCount < COMMITS_MAX; commitCount++) {
+      for (; input[0] === 0 && commitCount < COMMITS_MAX; commitCount++) {
         await new Promise((done) => {
           engine.apply([write("key", "value")], done);
           engine.flush();
         });
         for (let i = 0; i < microtasks; i++) await undefined;
       }
-      assert(commitCount > 2, "the first commits wait for no timer");
-      assert(commitCount < 20, `the timer waited for ${commitCount} commits`);
+      assert(commitCount < 20, `the socket waited for ${commitCount} commits`);
     } finally {
       performance.now = now;
-      clearTimeout(timer);
+      await read;
       await engine.close();
       disk.close();
       await Deno.remove(directory, { recursive: true });

@@ -5,6 +5,7 @@
  */
 
 const CAPACITY_BYTES_MIN = 4096;
+const WORD_BYTES = Int32Array.BYTES_PER_ELEMENT;
 
 export class SparseBytes {
   #stored = new Uint8Array();
@@ -29,13 +30,13 @@ export class SparseBytes {
 
   write(bytes: Uint8Array, offset: number): void {
     const end = offset + bytes.length;
-    if (end > this.#stored.length) {
-      if (isAllZero(bytes)) return this.clear(offset, end);
-      const larger = new Uint8Array(Math.max(end, 2 * this.#stored.length, CAPACITY_BYTES_MIN));
-      larger.set(this.#stored);
-      this.#stored = larger;
+    if (end <= this.#stored.length) return this.#stored.set(bytes, offset);
+    const length = lengthBeforeZeros(bytes);
+    if (length > 0) {
+      this.#reserve(offset + length);
+      this.#stored.set(bytes.subarray(0, length), offset);
     }
-    this.#stored.set(bytes, offset);
+    this.clear(offset + length, end);
   }
 
   /** Makes [begin, end) equal to that range of `source`. */
@@ -53,14 +54,20 @@ export class SparseBytes {
   flipBit(offset: number, bit: number): void {
     this.write(Uint8Array.of(this.at(offset) ^ (1 << bit)), offset);
   }
+
+  #reserve(length: number): void {
+    if (length <= this.#stored.length) return;
+    const larger = new Uint8Array(Math.max(length, 2 * this.#stored.length, CAPACITY_BYTES_MIN));
+    larger.set(this.#stored);
+    this.#stored = larger;
+  }
 }
 
-/** Looks at 16 bytes at a time, because each replica writes megabytes of zeros when it starts. */
-function isAllZero(bytes: Uint8Array): boolean {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const wholeEnd = bytes.length - bytes.length % 16;
-  for (let i = 0; i < wholeEnd; i += 16) {
-    if (view.getInt32(i) | view.getInt32(i + 4) | view.getInt32(i + 8) | view.getInt32(i + 12)) return false;
-  }
-  return bytes.subarray(wholeEnd).every((byte) => byte === 0);
+/** A length after which all bytes are zero. It compares whole words, because each new replica writes megabytes. */
+function lengthBeforeZeros({ buffer, byteOffset, length }: Uint8Array): number {
+  if (byteOffset % WORD_BYTES !== 0 || length % WORD_BYTES !== 0) return length;
+  const words = new Int32Array(buffer, byteOffset, length / WORD_BYTES);
+  let end = words.length;
+  while (end >= 4 && !(words[end - 4]! | words[end - 3]! | words[end - 2]! | words[end - 1]!)) end -= 4;
+  return end * WORD_BYTES;
 }
