@@ -50,6 +50,7 @@ import { MemoryGauge } from "./memory_gauge.ts";
 import { pickPlaces, type Places } from "./open_files.ts";
 import { OpenStore, TICK_MS } from "./open_store.ts";
 import { storageStatus } from "./storage_status.ts";
+import { TickTimer } from "./tick_timer.ts";
 
 /** After a start, an HTTP request that is refused for a lack of peers is repeated for at most this long. */
 const START_WAIT_MS = 2000;
@@ -83,13 +84,11 @@ export class Host {
   readonly #local = new LocalClient((id, request) =>
     this.#guard(() => this.#feed({ kind: "request", id, request }))
   );
+  readonly #tickTimer = new TickTimer();
   readonly #ticker = new Ticker({
     tickMs: TICK_MS,
     nowMs: () => performance.now(),
-    after: (delayMs, run) => {
-      const timer = setTimeout(run, delayMs);
-      return () => clearTimeout(timer);
-    },
+    after: (delayMs, run) => this.#tickTimer.after(delayMs, run),
     tick: (count) => this.#guard(() => this.#tick(count)),
     restMs: () => this.#isPaused ? 0 : this.#replica.restMs(),
   });
@@ -407,10 +406,14 @@ export class Host {
   }
 
   #feed(event: Event): void {
+    this.#tickTimer.onInput();
     if (!this.#isOver) this.#runner.feed(event);
   }
 
-  readonly #flush = (): void => this.#guard(() => this.#ticker.endTurn(() => this.#runner.flush()));
+  readonly #flush = (): void => {
+    this.#guard(() => this.#ticker.endTurn(() => this.#runner.flush()));
+    this.#tickTimer.onTurnEnded();
+  };
 
   #tick(count: number): void {
     this.#chores.tick(performance.now());
@@ -422,6 +425,7 @@ export class Host {
   }
 
   #onRequest(id: RequestId, request: Request): void {
+    this.#tickTimer.onInput();
     if (request.op === "status" && request.of !== undefined) return this.#relayStatus(id, request.of);
     // A paused replica must still accept the request that ends the pause.
     const answer = request.op === "fault" ? this.#answerFault(request) : undefined;

@@ -15,6 +15,11 @@ const CALM_MS = 15;
  */
 const TURNS_PER_POLL = 64;
 
+/** Resolves when the event loop has looked for input. */
+export async function pollSockets(): Promise<void> {
+  for (let turn = 0; turn < TURNS_PER_POLL; turn++) await new Promise((resolve) => setImmediate(resolve));
+}
+
 export class TimeSlice {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #beganMs = -Infinity;
@@ -37,7 +42,7 @@ export class TimeSlice {
 
   async #yield(): Promise<void> {
     this.end();
-    for (let turn = 0; turn < TURNS_PER_POLL; turn++) await new Promise((resolve) => setImmediate(resolve));
+    await pollSockets();
     // The chain probably goes on, so its next slice begins at once.
     this.#beganMs = -Infinity;
   }

@@ -4,6 +4,7 @@ import { Random } from "../../src/base/random.ts";
 import { DenoDisk } from "../../src/host/deno_disk.ts";
 import { Engine } from "../../src/storage/engine.ts";
 import { replaceMerge, write } from "../storage/tested_store.ts";
+import { TickTimer } from "../../src/host/tick_timer.ts";
 
 /** So few that the engine needs no new file, for which it would wait. */
 const COMMITS_MAX = 1000;
@@ -57,3 +58,32 @@ for (const [microtasks, when] of [[0, "at once"], [10, "after the commit loop ha
     }
   });
 }
+
+Deno.test("A socket is read although the work of each tick lasts until the next one", async () => {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  using client = await Deno.connect({ port: listener.addr.port });
+  using server = await listener.accept();
+  client.setNoDelay();
+  const { now } = performance;
+  const frozenMs = performance.now();
+  // For the timer, no time passes between two ticks, however busy the machine is.
+  performance.now = () => frozenMs;
+  using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
+  const timer = new TickTimer();
+  const input = new Uint8Array(1);
+  const read = server.read(input);
+  const ended = Promise.withResolvers<void>();
+  let tickCount = 0;
+  const tick = (): void => {
+    if (input[0] !== 0) return ended.resolve();
+    timer.after(5, tick);
+    queueMicrotask(() => {
+      if (++tickCount === 3) client.write(Uint8Array.of(1));
+      for (const endMs = Date.now() + 8; Date.now() < endMs;);
+      timer.onTurnEnded();
+    });
+  };
+  tick();
+  await Promise.all([read, ended.promise]);
+  assert(tickCount <= 5, `the read took ${tickCount} ticks`);
+});

@@ -3,10 +3,10 @@ import type { CommandHelp, LoadHelp } from "../../manual/command_help.ts";
 
 /** An import cannot be interrupted. These divide the modules of the commands into parts of similar size. */
 const PARTS: readonly (() => Promise<unknown>)[] = [
-  () => import("../verbs/data/lock.ts"),
-  () => import("../verbs/status.ts"),
   () => import("../workload/verb.ts"),
   () => import("../verb_table.ts"),
+  () => import("../../sim/world/sim_replica.ts"),
+  () => import("../../sim/sim_run.ts"),
 ];
 
 export const loadHelp: LoadHelp = async (pause) => {

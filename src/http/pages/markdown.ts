@@ -45,6 +45,7 @@ type Markdown = string | Token[];
 
 /** Parses a page, and yields after each paragraph. Parsing is most of the cost of a conversion. */
 export function* parseInSteps(markdown: string): Generator<void, Token[]> {
+  yield* compileRules();
   const lexer = new Lexer(newMarked().defaults);
   const blocks = lexer.blockTokens(markdown.replaceAll("\r\n", "\n"));
   for (const { src, tokens } of lexer.inlineQueue) {
@@ -70,6 +71,19 @@ export function sectionsOf(markdown: Markdown): Section[] {
     } else sections.at(-1)?.passages.push(...passagesOf(token).filter((text) => text !== ""));
   }
   return sections;
+}
+
+/**
+ * V8 compiles a regular expression in its first two uses, for narrow and for wide text. Those of the library are large,
+ * and one paragraph would need most of them at once.
+ */
+function* compileRules(): Generator<void> {
+  for (const rule of [Lexer.rules.block.gfm, Lexer.rules.inline.gfm].flatMap(Object.values)) {
+    for (const text of ["a", "a", "…", "…"]) {
+      if (rule instanceof RegExp) text.search(rule);
+      yield;
+    }
+  }
 }
 
 function tokensOf(markdown: Markdown): Token[] {
