@@ -14,7 +14,7 @@ import { diskRoom } from "./machine_gauge.ts";
 import { Histogram } from "../base/histogram.ts";
 import { Recent } from "../base/recent.ts";
 import { SyncPace } from "./sync_pace.ts";
-import { TimeSlice } from "./time_slice.ts";
+import { pollSockets, TimeSlice } from "./time_slice.ts";
 
 const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
 
@@ -125,12 +125,11 @@ export class DenoDisk implements Disk {
   }
 
   async pause(ms = 0): Promise<void> {
-    // Only a timer lets requests in: Deno runs about 60 immediates in a row before it reads a socket. But a
-    // timer waits longer than a short step takes, so one for each step would slow down an idle replica's work.
+    // Polling the sockets takes longer than a short step, so doing it for each would slow down an idle replica's work.
     if (ms === 0 && performance.now() < this.#burstEndMs) {
       return new Promise((resolve) => setImmediate(resolve));
     }
-    await new Promise((resolve) => setTimeout(resolve, ms));
+    await (ms === 0 ? pollSockets() : new Promise((resolve) => setTimeout(resolve, ms)));
     this.#burstEndMs = performance.now() + BURST_MS;
   }
 

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers";
 const TIMER_MS = 2;
 
 /** Work may go on for this long after the timer was set. */
-const SLICE_MS = 5;
+const SLICE_MS = 8;
 
 /** While timers come in time, one is set only this often, because each wakes the process. */
 const CALM_MS = 15;
@@ -23,27 +23,30 @@ export async function pollSockets(): Promise<void> {
 export class TimeSlice {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #beganMs = -Infinity;
+  /** Whether the last timer came in time. A late one has not waited, so the loop may never have been idle. */
+  #isCalm = true;
 
   /** Called before each piece of work. If it returns a promise, the work must wait for that. */
   yieldIfDue(): Promise<void> | undefined {
-    const nowMs = performance.now();
-    if (this.#timer !== undefined) return nowMs - this.#beganMs < SLICE_MS ? undefined : this.#yield();
-    if (nowMs - this.#beganMs >= CALM_MS) {
-      this.#beganMs = nowMs;
-      this.#timer = setTimeout(() => this.end(), TIMER_MS);
-    }
+    const passedMs = performance.now() - this.#beganMs;
+    if (!this.#isCalm) return passedMs < SLICE_MS ? undefined : this.#yield();
+    if (passedMs >= CALM_MS) this.#begin();
     return undefined;
   }
 
   end(): void {
     clearTimeout(this.#timer);
-    this.#timer = undefined;
+  }
+
+  #begin(): void {
+    this.#beganMs = performance.now();
+    this.#isCalm = false;
+    this.#timer = setTimeout(() => this.#isCalm = performance.now() - this.#beganMs < SLICE_MS, TIMER_MS);
   }
 
   async #yield(): Promise<void> {
     this.end();
     await pollSockets();
-    // The chain probably goes on, so its next slice begins at once.
-    this.#beganMs = -Infinity;
+    this.#begin();
   }
 }

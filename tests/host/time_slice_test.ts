@@ -74,16 +74,15 @@ Deno.test("A socket is read although the work of each tick lasts until the next 
   const read = server.read(input);
   const ended = Promise.withResolvers<void>();
   let tickCount = 0;
-  const tick = (): void => {
+  const tick = async (): Promise<void> => {
     if (input[0] !== 0) return ended.resolve();
-    timer.after(5, tick);
-    queueMicrotask(() => {
-      if (++tickCount === 3) client.write(Uint8Array.of(1));
-      for (const endMs = Date.now() + 8; Date.now() < endMs;);
-      timer.onTurnEnded();
-    });
+    timer.after(10, tick);
+    await undefined;
+    if (++tickCount === 8) client.write(Uint8Array.of(1));
+    for (const endMs = Date.now() + 13; Date.now() < endMs;);
+    timer.onTurnEnded();
   };
   tick();
   await Promise.all([read, ended.promise]);
-  assert(tickCount <= 5, `the read took ${tickCount} ticks`);
+  assert(tickCount <= 10, `the read took ${tickCount} ticks`);
 });

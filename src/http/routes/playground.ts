@@ -1,4 +1,6 @@
 /** `/playground`: a simulated cluster that runs in the browser. @module */
+import { gunzipSync } from "node:zlib";
+import { nextTurn } from "../manual/sliced_jobs.ts";
 import { htmlResponse } from "../pages/html.ts";
 import { textResponse } from "../pages/openapi_responses.ts";
 import type { HttpResponse } from "../server/exchange.ts";
@@ -58,9 +60,10 @@ export async function builtPlayground(file: URL | string): Promise<HttpResponse>
 
 /** The response for a packed page. Its body is in bytes, so it is encoded only once for all requests. */
 export async function unpackPlayground(packed: string): Promise<HttpResponse> {
-  const json = new Blob([Uint8Array.fromBase64(packed)]).stream().pipeThrough(
-    new DecompressionStream("gzip"),
-  );
-  const page = htmlResponse({ ...await new Response(json).json(), isSandboxed: true });
+  const json = gunzipSync(Uint8Array.fromBase64(packed));
+  await nextTurn();
+  const parts = JSON.parse(new TextDecoder().decode(json));
+  await nextTurn();
+  const page = htmlResponse({ ...parts, isSandboxed: true });
   return { ...page, body: "", bytes: new TextEncoder().encode(page.body) };
 }
