@@ -33,8 +33,9 @@ child.on("error", (error) => {
   process.stderr.write(`${missingDeno(error)}\n`);
   process.exit(EXIT_MISSING);
 });
-// Ctrl-C also reaches the child, which decides when to end.
-process.on("SIGINT", () => {});
+// A process manager signals only this process. Ctrl-C also reaches the child, which then counts the two as one. On
+// Windows, `kill` would end the child at once.
+process.on("SIGINT", () => process.platform === "win32" || child.kill("SIGINT"));
 for (const signal of ["SIGTERM", "SIGHUP"] as const) process.on(signal, () => child.kill(signal));
 child.on("exit", (code, signal) => {
   if (signal === null) process.exit(code ?? 1);

@@ -207,9 +207,10 @@ export class Connection {
     }, TICK_MS);
     const stopListening = onAbort(options.signal, () => attempt.abort("aborted"));
     let channel: LineChannel | undefined;
+    let socket: Deno.TcpConn | undefined;
     onAbort(attempt.signal, () => channel?.close("the handshake timed out or was aborted"));
     try {
-      const socket = await dial(options, address, attempt.signal);
+      socket = await dial(options, address, attempt.signal);
       const greeting = await greet(socket, {
         channelOver: (over) => channel = channelOver(over),
         secure: (plain, hello) => {
@@ -224,6 +225,8 @@ export class Connection {
       if (greeting.value.authority === undefined) options.onPlain?.(address);
       return new Connection(address, hello, { ...greeting.value, socket });
     } catch (error) {
+      // See `close`.
+      socket?.unref();
       channel?.close("the handshake failed");
       throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
     } finally {

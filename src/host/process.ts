@@ -11,6 +11,7 @@ import { Host } from "./host.ts";
 import { type HostOptions, HttpAddressError } from "./host_options.ts";
 import type { HostLog } from "./log.ts";
 import { TooFewFilesError } from "./open_files.ts";
+import { withoutEchoes } from "./interrupts.ts";
 
 /** Exit codes of a replica that was not stopped cleanly. */
 export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
@@ -220,10 +221,11 @@ function firstSignal(onSecond: () => void): Promise<string> {
   // Windows has no SIGTERM.
   const names: Deno.Signal[] = Deno.build.os === "windows" ? ["SIGINT", "SIGBREAK"] : ["SIGINT", "SIGTERM"];
   for (const name of names) {
-    Deno.addSignalListener(name, () => {
+    const onSignal = (): void => {
       if (count++ > 0) onSecond();
       resolve(name);
-    });
+    };
+    Deno.addSignalListener(name, name === "SIGINT" ? withoutEchoes(onSignal) : onSignal);
   }
   return promise;
 }

@@ -15,6 +15,23 @@ import { RealCluster } from "../../src/testing/real_cluster.ts";
 import { useInApplication } from "./package_application.ts";
 import { makeFolder, run } from "./package_folder.ts";
 
+/** A second signal would kill the job before it has cleaned up. npx may exit before its command does. */
+const INTERRUPTING = `
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+const job = "trap 'sleep 1; echo cleaned; exit 7' TERM; echo working; for i in $(seq 300); do sleep 0.1; done";
+async function interrupt(sign, command, ...words) {
+  const args = [...words, "client", "--config", process.argv[1], "lock", "a", "--", "sh", "-c", job];
+  const child = spawn(command, args, { detached: true });
+  await once(child.stdout, "data");
+  process.kill(sign * child.pid, "SIGINT");
+  const [output, [code]] = await Promise.all([child.stdout.toArray(), once(child, "exit")]);
+  return command === "npx" ? output.join("").trim() : String(code);
+}
+const quartet = "node_modules/.bin/quartet";
+console.log(await interrupt(1, quartet), await interrupt(-1, quartet), await interrupt(-1, "npx", "quartet"));
+`;
+
 const APPLICATION = `
 import process from "node:process";
 import { connect, QuartetError } from "quartet-kv";
@@ -215,6 +232,16 @@ Deno.test(
         withinMs: 20_000,
         what: "the replica and its directory are gone",
       });
+    });
+    await t.step("the command passes on a SIGINT, and one for its whole group counts once", async () => {
+      await using strong = await RealCluster.start({
+        replicas: 1,
+        keyspace: { ledger: { keys: "text", mode: "strong" } },
+      });
+      assertEquals(
+        await run(folder, "node", "--input-type=module", "--eval", INTERRUPTING, strong.config),
+        "7 7 cleaned\n",
+      );
     });
     await useInApplication(t, folder);
     await t.step("the modules have one QuartetError, and use nothing that Node 20 lacks", () => {

@@ -49,6 +49,11 @@ export class ProcessGroup implements AsyncDisposable {
     await this.#guard?.stdin.close().catch(() => {});
   }
 
+  /** Resolves when all processes have ended, or after this time. */
+  async waitFor(withinMs: number): Promise<void> {
+    await until({ ...POLLING, withinMs }, () => this.#members().length === 0 && this.#hasExited);
+  }
+
   /** Sends SIGTERM, and after `graceMs` SIGKILL, also to processes that began meanwhile. Resolves when all have ended. */
   async end(graceMs: number): Promise<void> {
     // Without PowerShell nothing can be listed. The id is the command's own only while it runs.

@@ -4,6 +4,7 @@
  */
 import { pause } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
+import { ECHO_MS, withoutEchoes } from "../../host/interrupts.ts";
 
 /** Exit code of a command that was interrupted by Ctrl-C. Shells use the same code. */
 export const EXIT_STOPPED = 130;
@@ -14,8 +15,12 @@ export class StopSignal implements Disposable {
   readonly stop = new AbortController();
   /** Aborted by a signal that comes after `stop` was aborted. */
   readonly leave = new AbortController();
-  readonly #names: readonly Deno.Signal[] = Deno.build.os === "windows" ? ["SIGINT"] : ["SIGINT", "SIGTERM"];
   readonly #onSignal: () => void;
+  readonly #onInterrupt = withoutEchoes(() => {
+    this.#isInterrupted = true;
+    this.#onSignal();
+  });
+  #isInterrupted = false;
 
   /** Calls `onFirst` on the first signal, unless `stop` has already been aborted. */
   constructor(onFirst: () => void) {
@@ -24,11 +29,21 @@ export class StopSignal implements Disposable {
       onFirst();
       this.stop.abort();
     };
-    for (const name of this.#names) Deno.addSignalListener(name, this.#onSignal);
+    Deno.addSignalListener("SIGINT", this.#onInterrupt);
+    if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", this.#onSignal);
+  }
+
+  /** Whether a SIGINT has arrived. */
+  get isInterrupted(): boolean {
+    return this.#isInterrupted;
   }
 
   [Symbol.dispose](): void {
-    for (const name of this.#names) Deno.removeSignalListener(name, this.#onSignal);
+    if (Deno.build.os !== "windows") Deno.removeSignalListener("SIGTERM", this.#onSignal);
+    const stopListening = (): void => Deno.removeSignalListener("SIGINT", this.#onInterrupt);
+    // Without a listener, an echo would kill a command that is about to exit with a code of its own.
+    if (this.#isInterrupted) setTimeout(stopListening, ECHO_MS);
+    else stopListening();
   }
 }
 

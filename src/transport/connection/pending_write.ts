@@ -1,7 +1,7 @@
 /**
  * What `close` does to a socket whose write is pending, because the other side reads nothing.
  *
- * Deno 2.9.6 cancels the write and frees the socket (denoland/deno#36369). Deno 2.8.3 keeps the socket open, but no
+ * Deno 2.9.5 cancels the write and frees the socket (denoland/deno#36369). Deno 2.8.3 keeps the socket open, but no
  * longer lets us read from it. A client that sends a long pipeline before it reads would then hang in its send. So
  * on that Deno, a dropped client's input is discarded, and `close` waits until the write has ended.
  *
@@ -11,7 +11,7 @@
  */
 
 /** The oldest Deno on which `close` was seen to cancel a write. */
-const CANCELS_SINCE = { major: 2, minor: 9, patch: 6 };
+const CANCELS_SINCE = { major: 2, minor: 9, patch: 5 };
 
 /** Whether `close` frees a socket even while a write is pending. */
 export function closeCancelsWrite(denoVersion: string): boolean {

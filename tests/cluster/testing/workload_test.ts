@@ -17,6 +17,7 @@ import {
   untilWritten,
   WorkloadProcess,
 } from "../../harness/workload_process.ts";
+import { ECHO_MS } from "../../../src/host/interrupts.ts";
 
 const RATE = ["--rate", "300"];
 
@@ -244,6 +245,7 @@ clusterTest(
     for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
       notes += text;
       if (leftMs !== undefined || !notes.includes("Ctrl-C again exits at once")) continue;
+      await new Promise((resolve) => setTimeout(resolve, 2 * ECHO_MS));
       leftMs = performance.now();
       child.kill("SIGINT");
     }

@@ -181,7 +181,7 @@ async function dropStalled(socket: StalledSocket, denoVersion: string): Promise<
   return connection;
 }
 
-for (const version of ["2.9.6", "2.9.10", "2.10.0+1a2b3c4", "3.0.0-rc.1"]) {
+for (const version of ["2.9.5", "2.9.10", "2.10.0+1a2b3c4", "3.0.0-rc.1"]) {
   Deno.test(`On Deno ${version}, the socket of a stalled client is freed when the client is dropped`, async () => {
     const connection = await dropStalled(new StalledSocket({ cancelsWrite: true }), version);
     assert(!connection.isLingering);

@@ -19,6 +19,9 @@ import type { Call, Verb } from "../../text/verb.ts";
 const LOST_GRACE_MS = 1000;
 const STOP_GRACE_MS = 30_000;
 
+/** The time between Ctrl-C and SIGTERM, in which the command can clean up. */
+const CLEAN_UP_MS = 10_000;
+
 /** These would end this process and leave the command running, so they count as SIGTERM. */
 const FATAL: readonly Deno.Signal[] = [
   "SIGQUIT",
@@ -63,6 +66,13 @@ The lock is renewed while COMMAND runs. If that fails for --ttl, the lock is los
 SIGTERM, and SIGKILL a second later, and the exit code is ${EXIT_LOCK_LOST}. If quartet itself gets SIGKILL or SIGSTOP, COMMAND
 may go on without the lock. So COMMAND gets QUARTET_FENCING, a number that is greater for each holder, and
 QUARTET_LOCK_KEY, a key that a transaction can require to exist.
+
+On a terminal, Ctrl-C reaches COMMAND too, which keeps the lock while it cleans up. It gets SIGTERM after ${
+      CLEAN_UP_MS / 1000
+    } s, and
+SIGKILL ${
+      STOP_GRACE_MS / 1000
+    } s later, or at a second Ctrl-C. Without a terminal, or if quartet gets SIGTERM, it gets SIGTERM at once.
 
 EXAMPLES
   quartet client lock nightly --keyspace ledger -- ./report.sh --all
@@ -134,7 +144,7 @@ async function take(kv: KvClient, { name, ttlMs, waitMs }: Given, signal: AbortS
 async function runUnder(
   lock: Lock,
   command: readonly string[],
-  { stop, leave }: StopSignal,
+  signals: StopSignal,
   output: Output,
 ): Promise<number> {
   const env = { QUARTET_FENCING: String(lock.fencing), QUARTET_LOCK_KEY: String(lock.key) };
@@ -151,9 +161,15 @@ async function runUnder(
   // A terminal that closes signals the command itself, which needs the lock for as long as it goes on. The command
   // has already started, so that it inherits the effect of `nohup`.
   using _ignored = listenTo(["SIGHUP", ...group.isDetached ? SUSPENDING : []], () => {});
+  const { stop, leave } = signals;
+  const getsCtrlC = !group.isDetached && !stop.signal.aborted;
+  const onStop = async (): Promise<void> => {
+    if (getsCtrlC && signals.isInterrupted) await group.waitFor(CLEAN_UP_MS);
+    await group.end(STOP_GRACE_MS);
+  };
   const stops = [
     onAbort(lock.signal, end(LOST_GRACE_MS)),
-    onAbort(stop.signal, end(STOP_GRACE_MS)),
+    onAbort(stop.signal, () => endings.push(onStop())),
     onAbort(leave.signal, end(0)),
   ];
   const { code } = await group.status;

@@ -22,7 +22,8 @@ export const WATCH: Verb = defineVerb({
   details:
     `Prints a line for each change from now on: time, put or delete, key, and the value or "(expired)". Without PREFIX it watches all keys.
 Stops at Ctrl-C, --for or --limit, whichever comes first, with exit code 0, and prints the cursor from which --after
-continues. When a replica fails, the watch continues on another one.
+continues. When a replica fails, the watch continues on another one. The exit code does not say that a change
+came; a script that waits for one must check the output, as the example with grep does.
 
 In a strong keyspace the watch prints every change once, in order. In other keyspaces it prints the latest value of each
 key that has changed; when it continues on another replica, it may print a value again. If changes were missed, because
@@ -32,7 +33,7 @@ EXAMPLES
   quartet client watch user: --keyspace items
   quartet client watch --key 7 --for 10s
   quartet client watch --after 0  # first the current values
-  quartet client watch --key 7 --after 0 --limit 1  # wait until it exists
+  quartet client watch --key 7 --after 0 --limit 1 | grep -w put  # until it exists
   quartet client watch --json | jq -r 'select(.key).key'`,
   operands: { prefix: OPTIONAL_WORD },
   flags: {

@@ -1,0 +1,85 @@
+/** How commands end after Ctrl-C, and programs after `close`. @module */
+import { assertEquals } from "@std/assert";
+import { pause } from "../../../src/cli/local/os_process.ts";
+import { WATCH } from "../../../src/cli/verbs/data/watch.ts";
+import { ECHO_MS } from "../../../src/host/interrupts.ts";
+import { unless, whyNoProgram } from "../../harness/abilities.ts";
+import { clusterTest, runCommand } from "../../harness/processes.ts";
+import { KEYS, Terminal } from "../../harness/terminal.ts";
+
+const LEDGER = { replicas: 1, inProcess: true, keyspaces: { ledger: { keys: "text", mode: "strong" } } };
+const NO_TERMINAL = await whyNoProgram("script", "bash");
+
+const DIRECT = ["run", "-A", "main.ts", "client"];
+const TASK = ["task", "--quiet", "client"];
+
+/** Its clean-up lasts until a line is typed. */
+const JOB =
+  `trap 'trap "" INT; echo cleaning; read -r; echo cleaned; exit 7' INT; echo working; while :; do sleep 0.1; done`;
+
+async function interruptedJob(start: readonly string[], config: string): Promise<Terminal> {
+  const args = [...start, "--config", config, "lock", "a", "--", "bash", "-c", JOB];
+  const terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
+  await terminal.shows("working");
+  await terminal.type(KEYS.ctrlC);
+  await terminal.shows("cleaning");
+  await pause(3 * ECHO_MS);
+  return terminal;
+}
+
+for (const start of [DIRECT, TASK]) {
+  const name = `lock: after one Ctrl-C a job cleans up under its lock, and a second one kills it: deno ${
+    start[0]
+  }`;
+  clusterTest(unless(NO_TERMINAL, name), LEDGER, async (cluster) => {
+    await using once = await interruptedJob(start, cluster.config);
+    assertEquals((await cluster.client("lock", "a", "--wait", "0", "--", "true")).code, 5);
+    await once.type(KEYS.enter);
+    await once.shows("cleaned");
+    assertEquals(await once.ended(), 7);
+
+    await using twice = await interruptedJob(start, cluster.config);
+    await twice.type(KEYS.ctrlC);
+    assertEquals(await twice.ended(), 128 + 9);
+  });
+}
+
+clusterTest(
+  unless(NO_TERMINAL, "lock: a clean-up that does not end gets SIGTERM"),
+  LEDGER,
+  async (cluster) => {
+    await using terminal = await interruptedJob(DIRECT, cluster.config);
+    assertEquals(await terminal.ended(), 128 + 15);
+  },
+);
+
+clusterTest(
+  unless(NO_TERMINAL, "The help's wait for a key succeeds only if the key exists"),
+  LEDGER,
+  async (cluster) => {
+    const recipe = /quartet client (watch .*)#.*exists/.exec(WATCH.details)![1]!;
+    const run = async (words: string): Promise<number> =>
+      (await runCommand("bash", [
+        "-c",
+        `"$0" "$@" ${words}`,
+        Deno.execPath(),
+        ...DIRECT,
+        "--config",
+        cluster.config,
+      ])).code;
+    assertEquals(await run(recipe.replace("watch", "watch --for 100ms")), 1);
+    await cluster.expectExit("put 7 yes");
+    assertEquals(await run(recipe), 0);
+  },
+);
+
+Deno.test("A program exits after close, although a frozen replica has never greeted it", async () => {
+  using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const program = `
+    import { connect } from ${JSON.stringify(import.meta.resolve("../../../src/client/library/exports.ts"))};
+    const kv = await connect({ addresses: "127.0.0.1:${silent.addr.port}", lazy: true, timeout_ms: 500 });
+    await kv.get("k").catch(() => {});
+    kv.close();
+    Deno.unrefTimer(setTimeout(() => Deno.exit(3), 20_000));`;
+  assertEquals((await runCommand(Deno.execPath(), ["eval", program])).code, 0);
+});
