@@ -112,6 +112,20 @@ export const LIBRARY_BUGS = {
       put: "",
     }],
   },
+  lost_majority_is_a_timeout: {
+    judge: "outage",
+    draw: { load: "outage" },
+    test: "tests/sim/library/outage_test.ts",
+    testName: "fail with no_leader",
+    changes: [{ file: "client/library/keyspaces.ts", find: 'failure.code === "no_leader"', put: "false" }],
+  },
+  watch_waits_for_its_program: {
+    judge: "healthy",
+    draw: { load: "backlogs" },
+    test: "tests/sim/watch/slow_reader_test.ts",
+    testName: "handler",
+    changes: [{ file: "client/library/watch_buffer.ts", find: "this.#usedShare < 1", put: "this.isEmpty" }],
+  },
   held_write_ignores_answers: {
     judge: "healthy",
     draw: { load: "backlogs" },

@@ -76,6 +76,8 @@ export interface WatchPorts {
   pause(ms: number): Promise<void>;
   /** A monotonic clock. With it, a watch pauses after a replica has ended it early to make room. */
   nowMs?(): number;
+  /** Set by a reader with a buffer. While it returns false, only changes are read, and no further page of the state. */
+  hasRoomForPage?(): boolean;
   /** Sends the next request to another replica, because the current replica has failed. */
   turnAway?(): void;
   /** Called when the replica may lack changes that another one has. */
@@ -87,6 +89,9 @@ export interface WatchPorts {
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 2000;
 
+/** A reader that has been slow for some time may wait a quarter of that for its next page. */
+const ROOM_WAIT = { firstMs: 20, growth: 1.25 };
+
 /** Watches until the signal is aborted, or until a failure that a retry cannot fix, which is returned. */
 export async function* watchKeys(
   ports: WatchPorts,
@@ -97,19 +102,13 @@ export async function* watchKeys(
   const watch = { op: "watch", keyspace, key, prefix } as const;
   let { after } = options;
   for (;;) {
-    const sentMs = ports.nowMs?.() ?? 0;
-    const result = await asker.ask({ ...watch, after, wait_ms: waitMs });
+    const result = await asker.poll({ ...watch, after, wait_ms: waitMs });
     if (result === undefined) return undefined;
     if (result.ok) {
       const { changes, next, maybe_stale } = result.value.changes;
-      const waitedMs = (ports.nowMs?.() ?? Infinity) - sentMs;
-      const isDisplaced = waitedMs < (waitMs ?? WATCH_MS_DEFAULT) / 2 &&
-        !hasNews(result.value.changes, after);
       after = next;
       if (maybe_stale) ports.onStale?.();
       yield { changes, next, isReset: false, isStale: maybe_stale === true };
-      // Asking again at once would displace the next watch, and so on without end.
-      if (isDisplaced) await unlessAborted(ports.pause(PAUSE_MS_MAX), signal);
     } else if (result.failure.code !== "compacted") return result.failure;
     else {
       mark("watch: the current state read, because changes were missed");
@@ -179,6 +178,30 @@ class StateReader {
       };
       if (isLast) return this.#cursor;
       reportedUpTo = page.value.last;
+      const failure = yield* this.#followUntilRoom(isReported);
+      if (failure !== undefined) return failure;
+    }
+  }
+
+  /** Keeps the cursor moving until the reader has room for the next page. */
+  async *#followUntilRoom(
+    isReported: (change: Change) => boolean,
+  ): AsyncGenerator<WatchBatch, Failure | undefined, undefined> {
+    // Only its answer moves the cursor, so a request cannot be cut short. The first ones are brief instead.
+    for (let waitMs = ROOM_WAIT.firstMs; this.#asker.ports.hasRoomForPage?.() === false;) {
+      mark("watch: a page waits for a slow reader");
+      const result = await this.#asker.poll({ ...this.#watch, after: this.#cursor, wait_ms: waitMs });
+      if (!result?.ok) return result?.failure;
+      const { changes, next, maybe_stale } = result.value.changes;
+      if (changes.length === 0) waitMs = Math.min(WATCH_MS_DEFAULT, Math.round(ROOM_WAIT.growth * waitMs));
+      this.#cursor = next;
+      this.#isStale = maybe_stale === true;
+      yield {
+        changes: changes.filter(isReported),
+        next: FIRST_CURSOR,
+        isReset: false,
+        isStale: this.#isStale,
+      };
     }
   }
 
@@ -263,10 +286,23 @@ class Asker {
   readonly ports: WatchPorts;
   readonly #signal: AbortSignal | undefined;
   #pauseMs = 0;
+  #isDisplaced = false;
 
   constructor(ports: WatchPorts, signal: AbortSignal | undefined) {
     this.ports = ports;
     this.#signal = signal;
+  }
+
+  /** Like `ask`, for a request that waits for changes. */
+  async poll(request: Request & { readonly op: "watch" }): Promise<Answer<"watch"> | undefined> {
+    // Asking again at once would displace the next watch, and so on without end.
+    if (this.#isDisplaced) await unlessAborted(this.ports.pause(PAUSE_MS_MAX), this.#signal);
+    const sentMs = this.ports.nowMs?.() ?? 0;
+    const result = await this.ask<"watch">(request);
+    const waitedMs = (this.ports.nowMs?.() ?? Infinity) - sentMs;
+    const isEarly = waitedMs < (request.wait_ms ?? WATCH_MS_DEFAULT) / 2;
+    this.#isDisplaced = isEarly && result?.ok === true && !hasNews(result.value.changes, request.after);
+    return result;
   }
 
   /** Resolves to the answer or to a failure that a retry cannot fix; undefined if the signal was aborted. */

@@ -30,8 +30,6 @@ export interface TimeLimits {
 }
 
 export interface FailFastOutcome extends StreamOutcome {
-  /** Whether the calls need the majority of a strong keyspace. */
-  readonly needsLeader: boolean;
   /** The freezes of the program, in order. */
   readonly freezes: readonly Standstill[];
 }

@@ -1,6 +1,7 @@
 /**
  * Checks the calls of programs during a lasting outage. A call that the reachable replicas can serve is not delayed by
- * failing calls of other keys. A call that they cannot serve ends within its limit, whatever other calls succeed.
+ * failing calls of other keys. A call that they cannot serve ends within its limit, whatever other calls succeed, and
+ * names the true cause.
  * @module
  */
 import type { BrokenPromise } from "./call.ts";
@@ -11,6 +12,9 @@ const NOTICED_MS = 6000;
 
 /** If `request_timeout_ms` is raised, they need twice that time, and this much more. */
 const NOTICED_EXTRA_MS = 2000;
+
+/** With a longer `request_timeout_ms` than this default, an attempt may end before its refusal. */
+const REFUSAL_MS_MAX = 2000;
 
 /** Enough to be refused by some replicas and to try the others, but not to wait for a timeout. */
 const PROMPT_MS = 500;
@@ -34,6 +38,7 @@ export interface StreamCall {
   /** Infinity while the call is in progress. */
   endedMs: number;
   error?: string;
+  code?: string;
 }
 
 /** What became of a stream: calls of one kind that a program has begun at a steady rate. */
@@ -42,6 +47,8 @@ export interface StreamOutcome {
   /** The stream in words, such as "gets at ONE of client 1". */
   readonly name: string;
   readonly limitMs: number;
+  /** Whether the calls need the majority of a strong keyspace. */
+  readonly needsLeader?: boolean;
   readonly calls: readonly StreamCall[];
 }
 
@@ -52,6 +59,7 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   return streams.flatMap((stream) => [
     ...isOneSideEnough ? judgeServable(stream, outage) : [],
     ...judgeUnservable(stream, outage),
+    ...judgeCauses(stream, outage),
   ]);
 }
 
@@ -88,6 +96,20 @@ function judgeUnservable(stream: StreamOutcome, { beginMs, endMs, sides }: Outag
     }
   }
   return report("late", stream, late, `exceeded their limit of ${stream.limitMs} ms`);
+}
+
+/** Once a replica has had the time to say that the majority is gone, calls fail with that cause. */
+function judgeCauses(
+  stream: StreamOutcome,
+  { beginMs, endMs, requestTimeoutMs, sides }: Outage,
+): BrokenPromise[] {
+  const isRefusedInTime = sides.length > 0 && requestTimeoutMs <= REFUSAL_MS_MAX;
+  if (!stream.needsLeader || !isRefusedInTime) return [];
+  const calls = stream.calls.filter((call) => call.invokedMs >= beginMs && !isServable(call, sides));
+  const wrong = calls.filter(({ invokedMs, endedMs, code }) =>
+    invokedMs >= calls[0]!.invokedMs + NOTICED_MS && endedMs < endMs && code !== "no_leader"
+  );
+  return report("wrong_cause", stream, wrong, "did not fail with no_leader");
 }
 
 export function isServable({ holders, requiredCount }: StreamCall, sides: Outage["sides"]): boolean {

@@ -63,7 +63,7 @@ export type CallState =
   | "held"
   /** Is part of the next request. */
   | "batched"
-  /** Waits for a connection, or for the client's registration. */
+  /** Waits for a connection, for the client's registration, or for a leader. */
   | "preparing"
   | "sent"
   /** Waits before its next attempt. */

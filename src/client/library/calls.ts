@@ -50,6 +50,7 @@ export class Calls {
   readonly #observer: CallObserver | undefined;
   readonly #readQueues: Queues = new Map();
   readonly #writeQueues: Queues = new Map();
+  #isCutOff = false;
 
   constructor(caller: Caller, defaults: DefaultLimits, closing: AbortController = new AbortController()) {
     const {
@@ -77,6 +78,11 @@ export class Calls {
   /** Whether all calls fail, because `close` was called. */
   get isClosed(): boolean {
     return this.closed.aborted;
+  }
+
+  /** Whether the program itself has called `close`. `drain` closes too, but lets a watch finish its batch. */
+  get isCutOff(): boolean {
+    return this.#isCutOff;
   }
 
   /**
@@ -194,18 +200,23 @@ export class Calls {
     this.#draining.abort();
     let isIdle = false;
     onAbort(this.closed, () => isIdle = this.openCount === 0);
-    onAbort(this.closed, onAbort(signal, () => this.close()));
-    onAbort(this.closed, this.clock.after(timeoutMs, () => this.close()));
+    onAbort(this.closed, onAbort(signal, () => this.#close()));
+    onAbort(this.closed, this.clock.after(timeoutMs, () => this.#close()));
     // The pause lets a program release its lock after its last call.
     do {
       await pause(this.clock, TICK_MS, this.closed);
     } while (this.openCount > 0 && !this.isClosed);
-    this.close();
+    this.#close();
     return isIdle;
   }
 
   /** Ends all calls and closes all connections. */
   close(): void {
+    this.#isCutOff = true;
+    this.#close();
+  }
+
+  #close(): void {
     this.#closing.abort();
     this.#dispatcher.close();
     this.#caller.close();

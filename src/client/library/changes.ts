@@ -5,6 +5,7 @@ import { onAbort } from "../abort.ts";
 import { watchKeys, type WatchPorts } from "../watch.ts";
 import type { Calls } from "./calls.ts";
 import { QuartetError } from "./quartet_error.ts";
+import { WatchBuffer } from "./watch_buffer.ts";
 
 /** The keys to watch. */
 export interface WatchOptions {
@@ -19,14 +20,14 @@ export interface WatchOptions {
   readonly after?: string;
   /** With `false`, a write is not reported if it leaves an expiring key with the value that was reported last. */
   readonly renewals?: boolean;
-  /** Ends the watch. */
+  /** Ends the watch, which then yields nothing more. */
   readonly signal?: AbortSignal;
   /**
    * Called before the watch reports the current state: at the start with `after: "0"`, and whenever changes
    * may have been missed. The application should then discard all cached keys.
    */
   readonly onReset?: () => void;
-  /** Called after the application has handled a batch of changes, and every few seconds without changes. */
+  /** Called after the application has handled a whole batch of changes, and every few seconds without changes. */
   readonly onProgress?: (progress: WatchProgress) => void;
   /** Called when no replica can serve the watch. The watch keeps trying, then calls `onProgress` again. */
   readonly onFailure?: (error: QuartetError) => void;
@@ -51,17 +52,26 @@ export function watchChanges(
 ): AsyncGenerator<Change, void, void> {
   const { onFailure, signal, key, prefix, after } = options;
   const end = new AbortController();
-  for (const each of [signal, calls.draining]) onAbort(end.signal, onAbort(each, () => end.abort()));
+  for (const each of [signal, calls.draining, calls.closed]) {
+    onAbort(
+      end.signal,
+      onAbort(each, () => end.abort()),
+    );
+  }
+  const buffer = new WatchBuffer();
+  onAbort(end.signal, () => buffer.end());
   // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
   // coordinator changes.
-  const { ask, ...ports } = watchPorts(calls.apart());
   const batches = watchKeys({
-    ask: (request) => ask(request).finally(() => calls.isClosed && end.abort()),
-    ...ports,
-    onFailure: (failure) => onFailure?.(new QuartetError(failure)),
+    ...watchPorts(calls.apart()),
+    hasRoomForPage: () => buffer.hasRoomForPage,
+    onFailure: (failure) => buffer.isEmpty ? onFailure?.(new QuartetError(failure)) : buffer.add({ failure }),
   }, { keyspace, key, prefix, after, signal: end.signal });
-  const first = calls.draining.aborted ? calls.beforeRefusal().then(() => batches.next()) : batches.next();
-  const changes = changesOf(batches, first, options, end);
+  const reading = end.signal.aborted ? calls.beforeRefusal() : readInto(buffer, batches);
+  // The program gets the error after the changes that came before it.
+  reading.catch(() => {});
+  const isCut = (): boolean => signal?.aborted === true || calls.isCutOff;
+  const changes = changesOf({ buffer, reading, end, isCut }, options);
   // A generator takes `return` and `throw` only between two changes, so the wait for the next one is ended first.
   const { return: finish, throw: interrupt } = changes;
   changes.return = (value) => (end.abort(), finish.call(changes, value));
@@ -79,27 +89,55 @@ export function watchPorts(calls: Calls): WatchPorts {
   };
 }
 
-async function* changesOf(
-  batches: ReturnType<typeof watchKeys>,
-  first: ReturnType<typeof batches.next>,
-  { onReset, onProgress, renewals = true }: WatchOptions,
-  end: AbortController,
-): AsyncGenerator<Change, void, void> {
-  const expiring = new Map<WireKey, string>();
+/** Reads until the watch ends. Throws `QuartetError` if it cannot go on. */
+async function readInto(buffer: WatchBuffer, batches: ReturnType<typeof watchKeys>): Promise<void> {
   try {
-    let next = await first;
+    let next = await batches.next();
     for (; !next.done; next = await batches.next()) {
-      if (next.value.isReset) {
-        expiring.clear();
-        onReset?.();
-      }
-      yield* next.value.changes.filter((change) => renewals || isNews(change, expiring));
-      onProgress?.({ next: next.value.next, ...(next.value.isStale && { maybe_stale: true }) });
+      buffer.add(next.value);
+      await buffer.room();
     }
     if (next.value !== undefined) throw new QuartetError(next.value);
   } finally {
+    buffer.end();
+  }
+}
+
+interface RunningWatch {
+  readonly buffer: WatchBuffer;
+  readonly reading: Promise<void>;
+  /** Once this is aborted, no further batch begins. */
+  readonly end: AbortController;
+  /** Whether even the rest of a batch must not be yielded. */
+  isCut(): boolean;
+}
+
+async function* changesOf(
+  { buffer, reading, end, isCut }: RunningWatch,
+  { onReset, onProgress, onFailure, renewals = true }: WatchOptions,
+): AsyncGenerator<Change, void, void> {
+  const expiring = new Map<WireKey, string>();
+  try {
+    for (;; buffer.removeFirst()) {
+      const item = await buffer.first();
+      if (item === undefined) return await reading;
+      if (end.signal.aborted) return;
+      if ("failure" in item) {
+        onFailure?.(new QuartetError(item.failure));
+        continue;
+      }
+      if (item.isReset) {
+        expiring.clear();
+        onReset?.();
+      }
+      for (const change of item.changes.filter((each) => renewals || isNews(each, expiring))) {
+        if (isCut()) return;
+        yield change;
+      }
+      onProgress?.({ next: item.next, ...(item.isStale && { maybe_stale: true }) });
+    }
+  } finally {
     end.abort();
-    await batches.return(undefined);
   }
 }
 

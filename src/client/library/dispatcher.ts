@@ -23,7 +23,14 @@ import type { Lane } from "./lane.ts";
 import { LeaderAffinity } from "./leader_affinity.ts";
 import { Outages } from "./outages.ts";
 import { OwnWrites } from "./own_writes.ts";
-import { blamesReplica, decideRetry, isPastDeadline, isRefusal, lacksReplicas } from "./retry_policy.ts";
+import {
+  blamesReplica,
+  decideRetry,
+  isPastDeadline,
+  isRefusal,
+  isTemporary,
+  lacksReplicas,
+} from "./retry_policy.ts";
 import type { Upload } from "./window.ts";
 import { type Deadline, WriteStamps } from "./write_stamps.ts";
 
@@ -41,8 +48,11 @@ interface Sent extends Execution {
   readonly addition: "level" | "session" | "former route" | undefined;
 }
 
-/** What a batch needs before it can be sent: a connection, the replicas' clock, or a registration under these numbers. */
-type Prerequisite = "connection" | "clock" | OnceWindow;
+/**
+ * What a batch needs before it can be sent: a connection, the replicas' clock, a registration under these numbers, or a
+ * leader of this keyspace.
+ */
+type Prerequisite = "connection" | "clock" | OnceWindow | KnownKeyspace;
 
 export interface DispatcherOptions {
   readonly attemptMs: number;
@@ -102,6 +112,19 @@ export class Dispatcher {
     return keyspace.mayNeedLeader(request) && 2 * this.#downCount >= keyspace.copies;
   }
 
+  /** The failure to report. A call that has run out of time while it waited for a leader is not the replica's fault. */
+  causeOf(nowMs: number, call: Call, failure: Failure): Failure {
+    if (failure.code !== "timeout" || !isUnanswered(failure) || !isDefinite(failure)) return failure;
+    const keyspace = this.keyspaces.of((call.request as KeyRequest).keyspace);
+    return this.#noLeaderFor(nowMs, call, keyspace) ?? failure;
+  }
+
+  /** A recent `no_leader` that concerns this call. While an outage lasts, there is a new one after each attempt. */
+  #noLeaderFor(nowMs: number, call: Call, keyspace: KnownKeyspace): Failure | undefined {
+    const failure = keyspace.noLeaderSince(nowMs - 2 * this.options.attemptMs);
+    return failure !== undefined && keyspace.mayNeedLeader(call.request) ? failure : undefined;
+  }
+
   /** The request that a call may share now; undefined if it must be sent alone. */
   batchOpFor(nowMs: number, call: Call, keyspace: KnownKeyspace, lane: Lane): BatchOp | undefined {
     const op = batchOpOf(call, keyspace);
@@ -135,6 +158,9 @@ export class Dispatcher {
     if (!first.isWrite) return this.#read(nowMs, batch, route);
     const due = first.numbered ? undefined : keyspace.dueRegistration(nowMs, () => this.clock.uniqueName());
     if (due !== undefined) return this.#register(nowMs, batch, route, due);
+    if (!first.mayHaveHappened && this.#noLeaderFor(nowMs, first, keyspace) !== undefined) {
+      return this.#awaitLeader(nowMs, batch, route);
+    }
     const needsClock = keyspace.mode === "eventual" && this.options.isApplication &&
       this.#stamps.needsStatus(nowMs, first.leftMs(nowMs));
     if (needsClock) this.#askForClock(nowMs, batch, route);
@@ -188,17 +214,35 @@ export class Dispatcher {
     this.#prepare(sent, (_, result) => known.onRegistration(window, result.ok ? "strong" : "eventual"));
   }
 
-  /** Sends the request for the prerequisite of a batch. `malformed_request` counts as an answer. */
-  #prepare(sent: Sent, onAnswer: (nowMs: number, result: Outcome["result"]) => void): void {
+  /**
+   * Without a leader, a replica holds a request for its whole `request_timeout_ms`. A write whose time ended meanwhile would
+   * have an unknown outcome. So a read waits there in its place, and the write follows when that is answered.
+   */
+  #awaitLeader(nowMs: number, batch: Batch, route: Route): void {
+    const { calls, source: { keyspace } } = batch;
+    mark("dispatcher: a read waits for the leader in place of a write");
+    this.#await(calls, keyspace);
+    const sent = this.#sentOf(nowMs, batch, leaderProbeFor(calls[0]!.request), route);
+    // If the read is not allowed, or malformed, the write must get its own answer.
+    this.#prepare(sent, () => keyspace.onServed(sent.request), (failure) => !isTemporary(failure));
+  }
+
+  /** Sends the request for the prerequisite of a batch. `isAnswer` says which failures count as answers. */
+  #prepare(
+    sent: Sent,
+    onAnswer: (nowMs: number, result: Outcome["result"]) => void,
+    isAnswer = (failure: Failure): boolean => failure.code === "malformed_request",
+  ): void {
     const { calls } = sent;
     this.#executions.start(sent, { mayHedge: this.options.isApplication }, (endedMs, { result }) => {
       const prerequisite = this.#preparing.get(calls);
       if (prerequisite === undefined) return;
-      if (!result.ok && result.failure.code !== "malformed_request") {
+      if (!result.ok && !isAnswer(result.failure)) {
         this.#preparing.delete(calls);
         if (blamesReplica(result.failure)) this.#leave(sent, result.failure);
         return this.#onUnsent(calls, result.failure);
       }
+      if (result.ok) sent.source.keyspace.onServed(sent.request);
       onAnswer(endedMs, result);
       this.#onMet(prerequisite);
     });
@@ -413,8 +457,10 @@ export class Dispatcher {
     if (this.options.isApplication && !this.isClosed) this.outages.suspect(this.clock.nowMs(), scope);
   }
 
-  #suspectLeader(request: Request, { code }: Failure): void {
+  #suspectLeader(request: Request, failure: Failure): void {
+    const { code } = failure;
     const keyspace = this.keyspaces.of((request as KeyRequest).keyspace);
+    keyspace.onFailure(this.clock.nowMs(), failure);
     const isStalled = code === "timeout" && keyspace.mode === "strong" && keyspace.mayNeedLeader(request);
     if (isStalled || code === "no_leader") this.#suspect(keyspace);
   }
@@ -467,7 +513,7 @@ export class Dispatcher {
     call.isWithoutAddition = isRefusedAddition(sent, failure) || (addition === "level" && hasTriedEnough);
   }
 
-  /** Handles the failure of a connection or a registration, before which the calls were not sent. */
+  /** Handles the failure of a prerequisite, before which the calls were not sent. */
   #onUnsent(calls: readonly Call[], failure: Failure): void {
     const nowMs = this.clock.nowMs();
     const definite = isDefinite(failure) ? failure : { ...failure, definite: true };
@@ -478,7 +524,8 @@ export class Dispatcher {
     backoff.start(this.clock, this.options.closed);
   }
 
-  #decide(nowMs: number, call: Call, failure: Failure, backoff: Backoff, isShared = false): void {
+  #decide(nowMs: number, call: Call, given: Failure, backoff: Backoff, isShared = false): void {
+    const failure = this.causeOf(nowMs, call, given);
     call.onFailure(failure);
     const decision = decideRetry({
       failure,
@@ -528,6 +575,13 @@ function resumeAll(calls: readonly Call[], state: Call["state"]): void {
 
 function numberWrite(window: OnceWindow, request: Request, calls: readonly Call[]): NumberedWrite {
   return { window, sequence: window.begin()!, request, calls, openCount: calls.length };
+}
+
+/** A linearizable read with a small answer. It tests a key of the write, since a token may allow no others. */
+function leaderProbeFor(write: Request): Request {
+  const { keyspace } = write as KeyRequest;
+  const { key } = write.op === "txn" ? write.then[0] ?? write.else[0]! : write as KeyRequest;
+  return { op: "txn", keyspace, if: [{ key, exists: true }], then: [], else: [] };
 }
 
 function limitWith(addition: Sent["addition"], attemptMs: number): number {

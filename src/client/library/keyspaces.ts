@@ -10,6 +10,7 @@ import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { KeyRequest, Request } from "../../protocol/request.ts";
+import type { Failure } from "../../protocol/failure.ts";
 
 /** A keyspace remembers a limited number of clients. One that has not written for this time registers under a new name. */
 const IDLE_MS_MAX = 60_000;
@@ -26,6 +27,7 @@ export class KnownKeyspace {
   hasSiblings: boolean | undefined;
   #window: OnceWindow | undefined;
   #isRegistered = false;
+  #noLeader: { readonly atMs: number; readonly failure: Failure } | undefined;
   #usedMs = 0;
 
   constructor(name: string | undefined) {
@@ -45,6 +47,23 @@ export class KnownKeyspace {
     if (this.mode === "eventual" || request.op === "status" || request.op === "watch") return false;
     if (request.op !== "get" && request.op !== "get_many" && request.op !== "scan") return true;
     return (request.level ?? this.readLevel ?? "LINEARIZABLE") === "LINEARIZABLE";
+  }
+
+  /** Remembers a `no_leader`, and ignores other failures. */
+  onFailure(nowMs: number, failure: Failure): void {
+    if (failure.code === "no_leader") this.#noLeader = { atMs: nowMs, failure };
+  }
+
+  /** A request that has needed the leader ends what is known of its absence. */
+  onServed(request: Request): void {
+    if (this.#noLeader !== undefined && this.mayNeedLeader(request)) this.#noLeader = undefined;
+  }
+
+  /** The latest `no_leader`, unless it came before `sinceMs`, or a leader has answered afterwards. */
+  noLeaderSince(sinceMs: number): Failure | undefined {
+    return this.#noLeader !== undefined && this.#noLeader.atMs >= sinceMs
+      ? this.#noLeader.failure
+      : undefined;
   }
 
   /** A small read that needs no key. */

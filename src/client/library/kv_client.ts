@@ -27,7 +27,7 @@ import { deletedCount, deletePrefix } from "../delete_prefix.ts";
 import { changeExpiry } from "../expire.ts";
 import { pageLimit } from "../pages.ts";
 import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
-import { type Answer, type CallOptions, CLOSED, type Limits, type Need } from "./call.ts";
+import { aborted, type Answer, type CallOptions, CLOSED, type Limits, type Need } from "./call.ts";
 import type { Ask, Calls } from "./calls.ts";
 import { copyCondition, copyExpectation, copyOperation, forBatch } from "./copies.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
@@ -962,7 +962,10 @@ export class KvClient implements AsyncDisposable {
       const sinceMs = clock.nowMs();
       try {
         if (ahead !== undefined) this.#calls.openCount++;
-        for (let at = 0; at < count; at++) yield entries[at]!;
+        for (let at = 0; at < count; at++) {
+          if (used.signal?.aborted) throw new QuartetError(aborted(used.signal));
+          yield entries[at]!;
+        }
       } finally {
         if (ahead !== undefined) this.#calls.openCount--;
       }

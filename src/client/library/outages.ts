@@ -79,6 +79,7 @@ export class Outages {
 
   /** Called when a replica has served a request. */
   onServed(keyspace: KnownKeyspace, request: Request): void {
+    keyspace.onServed(request);
     if (this.#outages.size > 0) { for (const scope of scopesOf(keyspace, request)) this.#end(scope); }
   }
 
@@ -164,6 +165,7 @@ export class Outages {
     if (scope !== "cluster" && result.ok && result.value.kind === "page") {
       scope.readLevel ??= result.value.page.level;
       if (result.value.page.level === "ONE") return;
+      scope.onServed(probeOf(scope));
     }
     if (result.ok || !isTemporary(result.failure)) return this.#end(scope);
     const { failure } = result;
@@ -171,7 +173,10 @@ export class Outages {
     evidence.failedCount++;
     if (scope === "cluster") {
       evidence.cause = { code: "unavailable", message: `no replica can be reached: ${failure.message}` };
-    } else if (lacksMajority(failure)) evidence.cause = failure;
+    } else {
+      scope.onFailure(this.#caller.clock.nowMs(), failure);
+      if (lacksMajority(failure)) evidence.cause = failure;
+    }
     this.#caller.link.retire?.(replica);
     const needsCause = this.#failFastMs !== undefined && evidence.cause === undefined;
     if (needsCause && failure.code === "timeout") this.#awaitRefusal(scope, evidence, replica);

@@ -266,7 +266,8 @@ export class SendQueue implements CallOwner {
   #expire(nowMs: number, call: Call, reason: string): void {
     const cause = this.#outage !== undefined && isDefinite(this.#outage) ? this.#outage.message : reason;
     const message = `the call was not sent within ${call.limits.timeoutMs} ms: ${cause}`;
-    call.giveUp(nowMs, call.lastFailure ?? { code: "timeout", message, definite: true });
+    const failure = call.lastFailure ?? { code: "timeout", message, definite: true };
+    call.giveUp(nowMs, this.#dispatcher.causeOf(nowMs, call, failure));
   }
 
   #enter(call: Call, nowMs: number): void {

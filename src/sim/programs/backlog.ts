@@ -43,7 +43,7 @@ export class BacklogRun implements BacklogOutcome {
   constructor(backlog: Backlog, { id, isStrong }: { readonly id: number; readonly isStrong: boolean }) {
     const { keyspace, count, op, keys, client } = this.#backlog = backlog;
     this.keyspace = keyspace;
-    this.name = `${count} ${op}s of client ${client} on ${keys} keys`;
+    this.name = `${count} ${op === "watch" ? "put" : op}s of client ${client} on ${keys} keys`;
     this.#prefix = `backlog${id}/`;
     this.#isStrong = isStrong;
   }
@@ -52,7 +52,8 @@ export class BacklogRun implements BacklogOutcome {
     const kv = client.keyspace(this.keyspace);
     try {
       this.#guard = await this.#acquire(kv);
-      await Promise.all(this.#beginCalls(kv).map((call) => call.catch((error) => this.#onError(error))));
+      if (this.#backlog.op === "watch") await this.#writeInHandler(kv);
+      else await Promise.all(this.#beginCalls(kv).map((call) => call.catch((error) => this.#onError(error))));
       if (await this.#guard?.release() === false) this.lostLease ??= "its release returned false";
       this.found = await this.#scan(kv);
     } catch (error) {
@@ -71,6 +72,25 @@ export class BacklogRun implements BacklogOutcome {
     const lease =
       await (kind === "lock" ? kv.lock(LOCK_NAME, { ttl_ms }) : kv.keepAlive(key, value, { ttl_ms }));
     return { condition: lease.condition, problem: () => lease.signal.reason, release: () => lease.release() };
+  }
+
+  /** Puts all keys in each transaction, which is the cheapest way to fill a replica's history of changes. */
+  async #writeInHandler(kv: KvClient): Promise<void> {
+    const { count, keys } = this.#backlog;
+    const key = `watched/${this.#prefix}`;
+    const then = Array.from(
+      { length: keys },
+      (_, at) => ({ op: "put", key: this.#prefix + at, value: "1" } as const),
+    );
+    let resetCount = 0;
+    await kv.put(key, "begin");
+    for await (const { value } of kv.watch({ key, after: "0", onReset: () => resetCount++ })) {
+      if (value === "end") break;
+      for (let written = 0; written < count; written += keys) await kv.transaction({ then });
+      await kv.put(key, "end");
+    }
+    for (const put of then) this.expected.set(put.key, put.value);
+    if (resetCount > 1) this.wrongResult = "a watch started over because other keys had changed";
   }
 
   #beginCalls(kv: KvClient): Promise<unknown>[] {

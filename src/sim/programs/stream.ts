@@ -60,7 +60,7 @@ export class StreamRun implements FailFastOutcome {
       else if (op === "get") await kv.get(key, { level });
       else for await (const _ of kv.scan(key, { level }));
     } catch (error) {
-      call.error = failureOf(error).message;
+      ({ message: call.error, code: call.code } = failureOf(error));
     }
     call.endedMs = nowMs();
   }

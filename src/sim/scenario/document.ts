@@ -302,7 +302,7 @@ const BACKLOG: Shape<Backlog> = {
     atMs: DURATION,
     client: WHOLE,
     keyspace: ID,
-    op: oneOf(["put", "increment", "transaction", "update", "overwrite"]),
+    op: oneOf(["put", "increment", "transaction", "update", "overwrite", "watch"]),
     count: SOME,
     keys: SOME,
     valueChars: WHOLE,

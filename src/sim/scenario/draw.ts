@@ -9,7 +9,7 @@ import type { Partitioner } from "../../membership/partitioner.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
-import { withBacklogs, withOverwrites } from "./draw_backlogs.ts";
+import { withBacklogs, withOverwrites, withSlowWatcher } from "./draw_backlogs.ts";
 import { withCalmMoves } from "./draw_calm_moves.ts";
 import { withClockSteps } from "./draw_clock_steps.ts";
 import { ConfigDraw, editsOf, type Tables, type Values } from "./draw_config.ts";
@@ -238,7 +238,9 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
 function drawLoaded(seed: number, given: DrawOptions): Scenario {
   const scenario = drawWithOptions(seed, { ...given, library: true, faults: [] });
   if (given.load === "fail_fast") return withFailFast(scenario);
-  return given.load === "outage" ? withOutage(scenario) : withOverwrites(withUpdates(withBacklogs(scenario)));
+  return given.load === "outage"
+    ? withOutage(scenario)
+    : withSlowWatcher(withOverwrites(withUpdates(withBacklogs(scenario))));
 }
 
 function drawCalmMoves(seed: number): Scenario {

@@ -2,6 +2,7 @@
 import { Random } from "../../base/random.ts";
 import type { Values } from "./draw_config.ts";
 import { type Backlog, type Fault, LEASES, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
+import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 
 /** Backlogs have their own keyspaces, so that the judges of single calls see every call of a queue. */
 const KEYSPACES = {
@@ -42,6 +43,18 @@ const SLOW_FROM_MS = 2000;
 /** A new program has not yet moved to the leader. It writes before the other backlogs begin. */
 const OVERWRITES = { client: 101, atMs: 1600 };
 
+const PLAIN_BACKLOG = {
+  keyspace: "jobs",
+  valueChars: 0,
+  hasReads: false,
+  lease: "none",
+  ttlMs: 10_000,
+  busyMs: 0,
+} as const;
+
+/** Its writes take turns, so it needs quick disks and a quick network. */
+const SLOW_WATCHER = { client: 102, nearMsMax: 10 };
+
 export function withBacklogs(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "backlogs");
   const { cluster, clients, phases } = scenario;
@@ -77,19 +90,30 @@ export function withOverwrites(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "overwrites");
   const keys = random.between(4, 6);
   const overwrites: Backlog = {
-    atMs: OVERWRITES.atMs,
-    client: OVERWRITES.client,
-    keyspace: "jobs",
+    ...PLAIN_BACKLOG,
+    ...OVERWRITES,
     op: "overwrite",
     count: keys * random.between(2, 3),
     keys,
     valueChars: 100_000,
-    hasReads: false,
-    lease: "none",
-    ttlMs: 10_000,
-    busyMs: 0,
   };
   return { ...scenario, backlogs: [...scenario.backlogs!, overwrites] };
+}
+
+/** Adds a watch whose handler changes other keys more often than a replica remembers. Requires: `withBacklogs`. */
+export function withSlowWatcher(scenario: Scenario): Scenario {
+  const { seed, faults, network, backlogs } = scenario;
+  if (faults.length > 0 || network.nearMs > SLOW_WATCHER.nearMsMax) return scenario;
+  const random = Random.of(seed, "slow watcher");
+  const watcher: Backlog = {
+    ...PLAIN_BACKLOG,
+    atMs: SLOW_FROM_MS + random.below(3000),
+    client: SLOW_WATCHER.client,
+    op: "watch",
+    count: WATCH_CHANGES_MAX + random.between(500, 2000),
+    keys: 128,
+  };
+  return { ...scenario, backlogs: [...backlogs!, watcher] };
 }
 
 /** Adds keyspaces, and gives the cluster default settings, correct clocks and a quick network that loses nothing. */

@@ -350,9 +350,10 @@ export interface Backlog {
   readonly keyspace: string;
   /**
    * A transaction puts one key, under the condition of the lease. An update adds one to its key. With `overwrite`, only
-   * the first put of each key is large. Small puts and transactions follow, and the last call must win.
+   * the first put of each key is large. Small puts and transactions follow, and the last call must win. With `watch`,
+   * the handler of a watch on another key makes the writes, and that watch must not start over.
    */
-  readonly op: "put" | "increment" | "transaction" | "update" | "overwrite";
+  readonly op: "put" | "increment" | "transaction" | "update" | "overwrite" | "watch";
   readonly count: number;
   /** The number of keys, which the writes take in turn. */
   readonly keys: number;

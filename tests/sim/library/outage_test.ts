@@ -226,3 +226,47 @@ for (const [kind, requestMs] of [["kill", 5000], ["pause", 20_000], ["kill", 65_
     assertEquals(await kv.get("k"), "old");
   });
 }
+
+for (const timeout_ms of [undefined, 3000, 12_000]) {
+  Deno.test(`Without a majority, calls fail with no_leader, which is definite: timeout_ms ${timeout_ms}`, async () => {
+    await using cluster = await start();
+    const kv = await cluster.connect({ keyspace: "ledger", timeout_ms });
+    const unregistered = await cluster.connect({ keyspace: "ledger", timeout_ms });
+    await kv.increment("n");
+    cluster.fault({ kind: "kill", replicas: ["r2", "r3"], forMs: 1e9 });
+    await cluster.advance(3000);
+    const calls = [
+      kv.increment("n"),
+      kv.increment("n"),
+      kv.put("k", "v"),
+      kv.get("n"),
+      kv.count(),
+      unregistered.increment("n"),
+    ];
+    const errors = await Promise.all(calls.map(failing));
+    errors.push(await failing(kv.increment("n", 1, { timeout_ms: 300 })));
+    for (const { code, definite, message } of errors) {
+      assertEquals([code, definite], ["no_leader", true], message);
+    }
+    cluster.heal();
+    assertEquals(await kv.get("n", { timeout_ms: 10_000 }), "1");
+  });
+}
+
+Deno.test("A refused write succeeds if the majority returns when no time is left for another refusal", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger", timeout_ms: 4400 });
+  await kv.increment("n");
+  cluster.fault({ kind: "partition", replicas: ["r2"], forMs: 5400 });
+  cluster.fault({ kind: "kill", replicas: ["r3"], forMs: 1e9 });
+  await cluster.advance(3000);
+  assertEquals(await kv.increment("n"), 2);
+});
+
+Deno.test("A write that the leader has logged stays indefinite, although later attempts get no_leader", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger", timeout_ms: 9000 });
+  await kv.increment("n");
+  cluster.fault({ kind: "kill", replicas: ALL.filter((id) => id !== cluster.leader), forMs: 1e9 });
+  assert(!(await failing(kv.increment("n"))).definite);
+});
