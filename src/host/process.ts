@@ -11,7 +11,7 @@ import { Host } from "./host.ts";
 import { type HostOptions, HttpAddressError } from "./host_options.ts";
 import type { HostLog } from "./log.ts";
 import { TooFewFilesError } from "./open_files.ts";
-import { withoutEchoes } from "./interrupts.ts";
+import { withoutEchoes } from "../base/interrupts.ts";
 
 /** Exit codes of a replica that was not stopped cleanly. */
 export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
@@ -225,7 +225,7 @@ function firstSignal(onSecond: () => void): Promise<string> {
       if (count++ > 0) onSecond();
       resolve(name);
     };
-    Deno.addSignalListener(name, name === "SIGINT" ? withoutEchoes(onSignal) : onSignal);
+    Deno.addSignalListener(name, name === "SIGINT" ? withoutEchoes(performance, onSignal) : onSignal);
   }
   return promise;
 }

@@ -5,7 +5,7 @@ import { loadHelp } from "../../src/cli/replica/load_help.ts";
 import { VERBS } from "../../src/cli/verb_table.ts";
 import { type Figure, markdownToHtml, sectionsOf } from "../../src/http/pages/markdown.ts";
 import { ManualSite } from "../../src/http/manual/site.ts";
-import { nextTurn } from "../../src/http/manual/sliced_jobs.ts";
+import { nextTurn } from "../../src/http/pages/sliced_jobs.ts";
 import { manualText, manualTopics } from "../../src/manual/manual.ts";
 import { runQuartet } from "../harness/processes.ts";
 import { StagedApi } from "./staged_api.ts";

@@ -10,7 +10,7 @@ import { connect } from "../../src/client/library/exports.ts";
 import { manualPage } from "../../src/manual/manual.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { RealCluster } from "../../src/testing/real_cluster.ts";
-import { releasedEntries } from "../adapters/released_entries.ts";
+import { releasedEntries } from "../sim/adapters/released_entries.ts";
 import { run } from "./package_folder.ts";
 
 /** The official test suite of Keyv is for version 5. */

@@ -4,7 +4,7 @@
  */
 import { pause } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
-import { ECHO_MS, withoutEchoes } from "../../host/interrupts.ts";
+import { ECHO_MS, withoutEchoes } from "../../base/interrupts.ts";
 
 /** Exit code of a command that was interrupted by Ctrl-C. Shells use the same code. */
 export const EXIT_STOPPED = 130;
@@ -16,7 +16,7 @@ export class StopSignal implements Disposable {
   /** Aborted by a signal that comes after `stop` was aborted. */
   readonly leave = new AbortController();
   readonly #onSignal: () => void;
-  readonly #onInterrupt = withoutEchoes(() => {
+  readonly #onInterrupt = withoutEchoes(performance, () => {
     this.#isInterrupted = true;
     this.#onSignal();
   });

@@ -6,7 +6,7 @@
 import MiniSearch, { type SearchResult } from "minisearch";
 import { parseInSteps, type Section, sectionsOf } from "../pages/markdown.ts";
 import type { BookPage } from "./book.ts";
-import type { Job } from "./sliced_jobs.ts";
+import type { Job } from "../pages/sliced_jobs.ts";
 import { namesOf, synonymsOf, termsOf } from "./terms.ts";
 
 /** Further terms are ignored, because anybody may search. */

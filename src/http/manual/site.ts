@@ -6,7 +6,7 @@ import { type BookPage, bookPages, findPage, targetsOf } from "./book.ts";
 import { layout, overviewHtml, QUERY_CHARS_MAX } from "./layout.ts";
 import { resultsHtml } from "./results.ts";
 import { ManualSearch } from "./search.ts";
-import { type Job, SlicedJobs } from "./sliced_jobs.ts";
+import { type Job, SlicedJobs } from "../pages/sliced_jobs.ts";
 
 /** The index takes several megabytes, so it is freed when nobody has searched for this long. */
 const INDEX_KEPT_MS = 300_000;

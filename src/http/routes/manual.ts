@@ -1,7 +1,7 @@
 /** `/manual`: the manual for users, as web pages for browsers and as text for other clients. @module */
 import { manualText, manualTopics } from "../../manual/manual.ts";
 import type { ManualSite } from "../manual/site.ts";
-import { nextTurn } from "../manual/sliced_jobs.ts";
+import { nextTurn } from "../pages/sliced_jobs.ts";
 import { responsesOf, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "../server/exchange.ts";
 import type { Backend, Route } from "./route.ts";

@@ -1,6 +1,6 @@
 /** `/playground`: a simulated cluster that runs in the browser. @module */
 import { gunzipSync } from "node:zlib";
-import { nextTurn } from "../manual/sliced_jobs.ts";
+import { nextTurn } from "../pages/sliced_jobs.ts";
 import { htmlResponse } from "../pages/html.ts";
 import { textResponse } from "../pages/openapi_responses.ts";
 import type { HttpResponse } from "../server/exchange.ts";

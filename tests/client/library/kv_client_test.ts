@@ -270,10 +270,12 @@ Deno.test("a watch begins with its call, continues at its cursor after a lost co
     const changes = kv.watch({ prefix: "a", signal: controller.signal });
     await sent(received, 1);
     assertEquals(await changes.next(), { done: false, value: change });
+    await sent(received, 4);
     assertEquals(received.map(({ prefix, after }) => [prefix, after]), [
       ["a", undefined],
       ["a", CURSOR],
       ["a", CURSOR],
+      ["a", later.next],
     ]);
     const next = changes.next();
     controller.abort();

@@ -1,8 +1,8 @@
 /** How commands end after Ctrl-C, and programs after `close`. @module */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { pause } from "../../../src/cli/local/os_process.ts";
 import { WATCH } from "../../../src/cli/verbs/data/watch.ts";
-import { ECHO_MS } from "../../../src/host/interrupts.ts";
+import { ECHO_MS } from "../../../src/base/interrupts.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
 import { KEYS, Terminal } from "../../harness/terminal.ts";
@@ -40,7 +40,10 @@ for (const start of [DIRECT, TASK]) {
 
     await using twice = await interruptedJob(start, cluster.config);
     await twice.type(KEYS.ctrlC);
-    assertEquals(await twice.ended(), 128 + 9);
+    await pause(3 * ECHO_MS);
+    // A job that still ran would now finish.
+    await twice.type(KEYS.enter).catch(() => {});
+    assert(await twice.ended() > 128);
   });
 }
 

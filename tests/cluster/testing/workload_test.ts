@@ -17,7 +17,7 @@ import {
   untilWritten,
   WorkloadProcess,
 } from "../../harness/workload_process.ts";
-import { ECHO_MS } from "../../../src/host/interrupts.ts";
+import { ECHO_MS } from "../../../src/base/interrupts.ts";
 
 const RATE = ["--rate", "300"];
 

@@ -33,7 +33,7 @@ EXAMPLES
   quartet client watch user: --keyspace items
   quartet client watch --key 7 --for 10s
   quartet client watch --after 0  # first the current values
-  quartet client watch --key 7 --after 0 --limit 1 | grep -w put  # until it exists
+  quartet client watch --key 7 --after 0 --limit 1 | grep put  # until it exists
   quartet client watch --json | jq -r 'select(.key).key'`,
   operands: { prefix: OPTIONAL_WORD },
   flags: {

@@ -8,11 +8,11 @@
 export const ECHO_MS = 300;
 
 /** Returns a listener for SIGINT that ignores echoes. */
-export function withoutEchoes(onInterrupt: () => void): () => void {
+export function withoutEchoes(clock: { now(): number }, onInterrupt: () => void): () => void {
   let countedMs = -Infinity;
   return () => {
-    if (performance.now() - countedMs < ECHO_MS) return;
+    if (clock.now() - countedMs < ECHO_MS) return;
     onInterrupt();
-    countedMs = performance.now();
+    countedMs = clock.now();
   };
 }

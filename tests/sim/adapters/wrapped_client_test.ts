@@ -7,7 +7,7 @@ import { KeyvStore } from "../../../src/adapters/keyv.ts";
 import { KvClient } from "../../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../../harness/warnings.ts";
-import { proxied } from "../../adapters/clients.ts";
+import { proxied } from "./clients.ts";
 
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
 const NAMES = "get entry read put delete resolve expire transaction scan count deletePrefix session".split(

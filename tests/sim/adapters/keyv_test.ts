@@ -4,8 +4,8 @@ import { KeyvStore } from "../../../src/adapters/keyv.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../../harness/warnings.ts";
-import { testWithClients } from "../../adapters/clients.ts";
-import { releasedEntries } from "../../adapters/released_entries.ts";
+import { testWithClients } from "./clients.ts";
+import { releasedEntries } from "./released_entries.ts";
 
 const KEYSPACE = {
   ledger: { keys: "text", mode: "strong" },

@@ -1,5 +1,5 @@
 /** The clients that the tests give to the adapters. @module */
-import type { KvClient } from "../../src/client/library/kv_client.ts";
+import type { KvClient } from "../../../src/client/library/kv_client.ts";
 
 export type Wrap = (client: KvClient) => KvClient;
 
