@@ -136,7 +136,7 @@ export const STRONG_BUGS = {
   snapshot_without_clients: {
     changes: [{
       file: "replica/strong/state/state_machine.ts",
-      find: "clients: this.#clients.records() };",
+      find: "clients };",
       put: "clients: [] };",
     }],
     draw: { ...STRONG, faults: ["kill", "partition"] },

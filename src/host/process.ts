@@ -165,9 +165,11 @@ class ReplicaProcess {
       const host = this.#host!;
       // A replica that has lost its directory refuses all requests until the process is restarted.
       if (this.#isEnding || this.exitCode === EXIT.corrupt) return;
-      this.#carried = { ...host.pendingFlags, faults: host.lastingFaults };
+      const faults = host.lastingFaults;
       this.#host = undefined;
       await (this.#isAbandoned ? host.abandon() : host.stop());
+      // A flag may still act while the host stops.
+      this.#carried = { ...host.pendingFlags, faults };
       this.#isAbandoned = false;
       const start = await read();
       await this.#start(start).catch((cause) => this.#startAsBefore(start, host.config, cause));

@@ -269,3 +269,13 @@ Deno.test("scans and snapshots equal a Map, whenever keys are written into gaps"
   }
   assert(seen.compactions > 0 && seen.refusals > 0, JSON.stringify(seen));
 });
+
+Deno.test("a gap that ends at a removed key hides no longer key that begins with it", async () => {
+  // A gap is recorded after every few removed keys, so one of these lengths ends it at the last one.
+  for (const count of numbers(300, 308)) {
+    const store = await withJobs(["a/"], count);
+    await store.put(`a/${nameOf(count - 1)}/77777`, "x");
+    await finish(store, "a/", numbers(0, count));
+    for (const _ of ["records the gap", "uses it"]) assertEquals(poll(store, "a/", 5), [77777]);
+  }
+});

@@ -34,5 +34,7 @@ export function majorityProblems(
 
 function counts({ recovering, groups = [] }: Status, keyspace: string): boolean {
   const group = groups.find((each) => each.keyspace === keyspace);
-  return group === undefined ? !recovering : group.voter && group.leader !== undefined;
+  if (group === undefined) return !recovering;
+  // A voter that is getting a snapshot has no copy, and acknowledges no write.
+  return group.voter && group.leader !== undefined && group.applied > 0;
 }

@@ -68,6 +68,8 @@ interface Place {
   readonly keyspace: Keyspace;
   readonly cells: Uint32Array;
   next: number;
+  /** The `changeCount` of the leaves when a search of all cells last found no key. */
+  cleanAt?: number;
 }
 
 interface Foreign {
@@ -259,7 +261,9 @@ export class Surplus {
     for (const place of this.#places) {
       const { keyspace, cells } = place;
       const leaves = this.#leaves.of(keyspace.name);
-      if (leaves.isBlank) continue;
+      if (leaves.isBlank || leaves.changeCount === place.cleanAt) continue;
+      const isWhole = place.next === 0;
+      const foundBefore = found.length;
       for (; place.next < cells.length; place.next++) {
         if (found.length >= KEYS_COUNT || bytes >= BATCH_READ_BYTES) return found;
         for (const key of leaves.keysOf(cells[place.next]!)) {
@@ -267,6 +271,7 @@ export class Surplus {
           bytes += this.#store.get(keyspace.storeKey(key))?.length ?? 0;
         }
       }
+      if (isWhole && found.length === foundBefore) place.cleanAt = leaves.changeCount;
     }
     for (const place of this.#places) place.next = 0;
     this.#searchMs = nowMs + SEARCH_INTERVAL_MS;

@@ -26,6 +26,8 @@
  * stored member, running or dropped, in the write that stores the alarm. And it *doubts* every strong keyspace up to the
  * newest configuration that a witness of that time reports: where it has no member, it may have had one.
  *
+ * Exclusions with other causes take the same way to the disk (`exclude`), so that one place repeats what is refused.
+ *
  * Nothing is noticed if no live peer has heard of the forgotten time.
  * @module
  */
@@ -89,8 +91,8 @@ interface LineageOptions {
   readonly onForgotten: (until: Stamp) => void;
   /** Called when this replica must stop counting. Returns the writes that keep it from counting after a restart. */
   readonly onWentBack: () => StoreWrite[];
-  /** Excludes the member of a strong keyspace as an old copy. Returns the writes that store this. */
-  readonly exclude: (keyspace: string) => StoreWrite[];
+  /** Excludes the member of a strong keyspace. Returns the writes that store this; undefined while it is recovering. */
+  readonly exclude: (keyspace: string) => StoreWrite[] | undefined;
   /** Called when a later directory of this replica has taken its place for a while. Returns the same. */
   readonly onSuperseded: () => StoreWrite[];
 }
@@ -120,7 +122,7 @@ export class Lineage {
   readonly #due = new Set<ReplicaId>();
   /** What went wrong with this directory, until the consequences are on disk. */
   #unstored: (() => StoreWrite[]) | undefined;
-  /** The keyspaces whose members are old copies, until their exclusion is on disk. */
+  /** The keyspaces whose members are excluded, for any cause, until that is on disk. */
   #unexcluded: readonly string[] = [];
   #isChanged = false;
   #storedMs = -Infinity;
@@ -168,6 +170,7 @@ export class Lineage {
     // An exclusion must not bring back a member that the purge deletes.
     if (this.#unexcluded.some((name) => purging.includes(name))) {
       this.#unexcluded = this.#unexcluded.filter((name) => !purging.includes(name));
+      this.#isChanged = true;
     }
     if (!this.#doubted?.keyspaces.some((name) => purging.includes(name))) return;
     const keyspaces = this.#doubted.keyspaces.filter((name) => !purging.includes(name));
@@ -227,9 +230,22 @@ export class Lineage {
       : undefined;
   }
 
-  /** Whether the stored member is an old copy, although the disk does not say so yet. */
-  isMemberOld(keyspace: string): boolean {
+  /** Excludes the member of a keyspace, and repeats the write until the disk has it, also if the keyspace is dropped. */
+  exclude(keyspace: string): void {
+    this.#unexcluded = [...new Set([...this.#unexcluded, keyspace])];
+    this.#store();
+  }
+
+  /** Whether the stored member is excluded, although the disk does not say so yet. */
+  awaitsExclusion(keyspace: string): boolean {
     return this.#unexcluded.includes(keyspace);
+  }
+
+  /** The write of a forced recovery has ended. If it is stored, the group goes on from that copy, whatever its age. */
+  onRecoveryEnded(keyspace: string, { isStored }: { readonly isStored: boolean }): void {
+    if (!this.awaitsExclusion(keyspace)) return;
+    if (isStored) this.#unexcluded = this.#unexcluded.filter((name) => name !== keyspace);
+    this.#store();
   }
 
   #deletedLogOf(keyspace: string): string | undefined {
@@ -410,7 +426,7 @@ export class Lineage {
     const start = this.#starts.at(-1)!;
     const unstored = this.#unstored;
     const unexcluded = this.#unexcluded;
-    const consequences = [...unstored?.() ?? [], ...unexcluded.flatMap(this.#options.exclude)];
+    const consequences = [unstored?.() ?? [], ...unexcluded.map(this.#options.exclude)];
     const record: LineageRecord = {
       starts: this.#starts,
       peers: this.#peers,
@@ -420,8 +436,13 @@ export class Lineage {
     };
     this.#isChanged = false;
     this.#storedMs = queue.now.monotonicMs;
+    if (!consequences.every((writes) => writes !== undefined)) {
+      // An exclusion would undo the recovery. But the disk may refuse that, and then the alarm must not stand alone.
+      this.#isChanged = true;
+      return;
+    }
     queue.apply(
-      [...consequences, { key: LINEAGE_KEY, value: encodeText(JSON.stringify(record)) }],
+      [...consequences.flat(), { key: LINEAGE_KEY, value: encodeText(JSON.stringify(record)) }],
       ({ kind }) => {
         if (kind !== "applied") return void (this.#isChanged = true);
         assert(start.number >= (this.#stored?.number ?? 0), "starts were stored out of order");

@@ -21,7 +21,6 @@ import type { MemberIdentity } from "./identity.ts";
 import type { GroupLogger } from "./logger.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
 import type { AppliedState } from "./state/applied_state.ts";
-import type { GroupStore } from "./state/raft_store.ts";
 
 /** An idle member repeats its report after this time, so that idle keyspaces are compared too. */
 const AGAIN_MS = 1000;
@@ -44,7 +43,6 @@ const CONTRADICTION_MS = 5000;
 export interface CopyWatchOptions {
   readonly group: GroupOptions;
   readonly identity: MemberIdentity;
-  readonly store: GroupStore;
   readonly applied: AppliedState;
   readonly logger: GroupLogger;
 }
@@ -122,21 +120,18 @@ export class CopyWatch {
   }
 
   /** Excludes this member, because its log has lost entries that the member had acknowledged. */
-  onEntriesLost(raft: Raft<Command>, lost: { readonly index: number; readonly last: number }): void {
+  onEntriesLost(lost: { readonly index: number; readonly last: number }): void {
     if (this.#options.identity.isExcluded) return;
     this.#suspects.add(replicaOf(this.#options.identity.self));
     this.#options.logger.onEntriesLost(lost);
-    this.#exclude(raft, "old");
+    this.#exclude("old");
   }
 
   /** Excludes this member. The next acknowledgement reports the exclusion to the leader. */
-  #exclude(raft: Raft<Command>, copy: "old" | "damaged"): void {
-    const { identity, store, group: { core: { queue } } } = this.#options;
+  #exclude(copy: "old" | "damaged"): void {
+    const { identity, group: { directory, keyspace } } = this.#options;
     identity.exclude(copy);
-    raft.isComplete = false;
-    // The exclusion is stored. Why: after a restart this member still must not vote, because its copy is
-    // wrong or lacks acknowledged entries.
-    queue.apply([store.exclusionWrite(identity.record(raft.state))], () => {});
+    directory.lineage.exclude(keyspace.name);
   }
 
   /**
@@ -246,7 +241,7 @@ export class CopyWatch {
     for (const [name, hash] of hashes) {
       if (hash === right || this.#wrong.has(name) || name === self && isExcluded) continue;
       mark("copy watch: a copy differs from the majority");
-      if (name === self) this.#exclude(raft, "damaged");
+      if (name === self) this.#exclude("damaged");
       else this.#wrong.add(name);
       this.#suspects.add(replicaOf(name));
       logger.onWrongCopy(name, index);

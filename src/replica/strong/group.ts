@@ -23,7 +23,7 @@ import { NO_COPY } from "./restored_copies.ts";
 import type { StateMachine } from "./state/state_machine.ts";
 import { commandChars } from "./state/log_record.ts";
 import { stamped, trustedWallMs } from "./state/log_stamps.ts";
-import { hasCopy } from "./state/raft_store.ts";
+import { exclusionWrites, hasCopy } from "./state/raft_store.ts";
 import { memberStatus, outsideStatus } from "./status.ts";
 import { Joining } from "./joining.ts";
 import { LeaderDuties } from "./leader_duties.ts";
@@ -117,15 +117,19 @@ export class Group {
 
   /** Whether a start with `--restore` has not had its effect yet. */
   get isRestoring(): boolean {
-    const { state } = this.#member;
-    return state === "comparing" || (state === "chosen" && !this.#options.acceptsLoss);
+    return this.#member.state === "comparing" || (this.#isChosen && !this.#options.acceptsLoss);
   }
 
   /** Whether `--accept-loss` has yet to act. */
   get isAcceptingLoss(): boolean {
     const { state, raft } = this.#member;
     // Without a group, the flag may still allow an empty one.
-    return this.#options.acceptsLoss && (state === "listening" || state === "chosen" || raft === undefined);
+    return this.#options.acceptsLoss && (state === "listening" || this.#isChosen || raft === undefined);
+  }
+
+  /** Whether the group is to go on from this copy, and the disk may still refuse that. */
+  get #isChosen(): boolean {
+    return this.#member.state === "chosen" || this.#member.state === "recovering";
   }
 
   /** Whether this replica has neither joined a group nor begun to create one. */
@@ -171,9 +175,9 @@ export class Group {
 
   /** Why this replica has no vote, and what to do; undefined if it has one, or needs no help to get one. */
   get problem(): Problem | undefined {
-    const { raft, identity, state } = this.#member;
+    const { raft, identity } = this.#member;
     if (raft === undefined) return this.#joining.problem;
-    return identity.isExcluded && state !== "listening" ? this.#restore.problem(raft) : undefined;
+    return identity.isExcluded && !this.isAcceptingLoss ? this.#restore.problem(raft) : undefined;
   }
 
   /** Reads the stored state at startup. */
@@ -188,18 +192,17 @@ export class Group {
     this.#joining.resume(found);
     // It may have left before, and its record then lacks a later exclusion.
     if (member.isBlank) return this.#joining.leave();
-    if (member.awaitsExclusion) member.onWentBack();
+    if (member.awaitsExclusion) member.onExcluded();
     // The flags apply to the stored copy only: one that comes later from other members must not replace their state.
     if (acceptsLoss && hasCopy(found)) member.enter("listening");
     if (isRestored && !acceptsLoss) this.#restore.begin();
   }
 
-  /**
-   * Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this;
-   * undefined if the stored member has not been read yet.
-   */
-  onWentBack(): StoreWrite[] | undefined {
-    return this.#isRecovered ? this.#member.onWentBack() : undefined;
+  /** See `Member.onExcluded`. Before the stored member has been read, this excludes that one. */
+  onExcluded(): StoreWrite[] | undefined {
+    return this.#isRecovered
+      ? this.#member.onExcluded()
+      : exclusionWrites(this.#core.store, this.keyspace.name);
   }
 
   /** Whether this copy may be deleted in favour of that group. If not, the member is excluded. */
@@ -281,7 +284,7 @@ export class Group {
     } else if (generation > identity.generation && this.yieldTo([group, generation, bases])) {
       if (identity.isExcluded) return;
       mark("group: a member of an earlier generation gave up its vote");
-      this.#core.queue.apply(member.onWentBack(), () => {});
+      member.exclude();
     }
   }
 

@@ -204,9 +204,10 @@ export class Groups {
     for (const group of this.#groups.values()) group.recover();
   }
 
-  /** Excludes the member of a keyspace as an old copy, whether it runs or not. Returns the writes that store this. */
-  exclude(keyspace: string): StoreWrite[] {
-    return this.#groups.get(keyspace)?.onWentBack() ?? exclusionWrites(this.#core.store, keyspace);
+  /** Excludes the member of a keyspace, whether it runs or not; see `Member.onExcluded`. */
+  exclude(keyspace: string): StoreWrite[] | undefined {
+    const group = this.#groups.get(keyspace);
+    return group === undefined ? exclusionWrites(this.#core.store, keyspace) : group.onExcluded();
   }
 
   /** Why this replica has no vote in some group, and what to do; `status` lists the other such groups. */

@@ -90,7 +90,8 @@ export class MemberIdentity {
     this.#copy = "sound";
   }
 
-  onWentBack(): void {
+  /** Unless the copy is known to be damaged, it counts as old. */
+  onExcluded(): void {
     if (!this.isExcluded) this.exclude("old");
     this.#hasReported = false;
   }

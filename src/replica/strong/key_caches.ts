@@ -5,20 +5,19 @@
  */
 import { mark } from "../../base/mark.ts";
 import type { Group } from "./group.ts";
-import { SLOTS_MAX } from "./state/values.ts";
 
 /** About the memory of a slot with a long key and a value that it keeps. */
 const SLOT_BYTES = 2500;
 
 /**
  * Empties caches until the rest takes no more than `freeBytes`, the memory that is still free for puts. The groups that
- * are not `awake` go first. As many slots as one keyspace may have always stay.
+ * are not `awake` go first.
  */
 export function trimKeyCaches(
   groups: ReadonlyMap<string, Group>,
   { awake, freeBytes }: { readonly awake: ReadonlySet<Group>; readonly freeBytes: number },
 ): void {
-  let excess = -Math.max(SLOTS_MAX, freeBytes / SLOT_BYTES);
+  let excess = -freeBytes / SLOT_BYTES;
   for (const { state } of groups.values()) excess += state.slotCount;
   if (excess <= 0) return;
   mark("groups: key caches emptied to save memory");

@@ -63,8 +63,8 @@ export class Member {
   #stamps = new LogStamps();
   /** The message that Raft is handling. */
   #received: GroupMessage | undefined;
-  /** Whether the directory has gone back since this member last began to rejoin. */
-  #hasGoneBack = false;
+  /** Whether this member was excluded after it last began to rejoin. */
+  #isExcludedAgain = false;
 
   constructor(options: GroupOptions) {
     const { core, core: { config: { settings } }, keyspace, clock, history } = options;
@@ -97,7 +97,6 @@ export class Member {
     this.copies = new CopyWatch({
       group: options,
       identity: this.identity,
-      store: this.store,
       applied: this.applied,
       logger: this.logger,
     });
@@ -144,11 +143,11 @@ export class Member {
   }
 
   /**
-   * Whether the exclusion after an alarm has yet to reach the disk. Until then it is repeated, so the member must not
+   * Whether an exclusion has yet to reach the disk. Until then it is repeated, so the member must not
    * get a vote: it would lose it again, when the group may already depend on it.
    */
   get awaitsExclusion(): boolean {
-    return this.#options.directory.lineage.isMemberOld(this.keyspace.name);
+    return this.#options.directory.lineage.awaitsExclusion(this.keyspace.name);
   }
 
   get stamps(): LogStamps {
@@ -219,10 +218,10 @@ export class Member {
     this.waits.abandonReads();
     if (record.life) this.logger.onCopyReplaced();
     this.proposals.abandon();
-    this.#hasGoneBack = false;
+    this.#isExcludedAgain = false;
     this.space.promised.clear();
     // The new name may have been used in a time that the directory has meanwhile found to have forgotten.
-    const next = (): MemberRecord => this.#hasGoneBack ? { ...record, isDamaged: true } : record;
+    const next = (): MemberRecord => this.#isExcludedAgain ? { ...record, isDamaged: true } : record;
     this.applied.forget(next, () => {
       this.enter("joined");
       this.begin(next());
@@ -255,19 +254,22 @@ export class Member {
     this.proposals.abandon();
   }
 
+  /** Takes the vote from this member, also after a restart. */
+  exclude(): void {
+    this.#options.directory.lineage.exclude(this.keyspace.name);
+  }
+
   /**
-   * Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. It does
-   * so even while the member is rejoining, because the disk may yet refuse the record of the next one.
+   * Carries out an exclusion (HAZARD H32), at each attempt of `Lineage` to store it, and returns the write. It does so
+   * even while the member is rejoining, because the disk may yet refuse the record of the next one.
    */
-  onWentBack(): StoreWrite[] {
+  onExcluded(): StoreWrite[] | undefined {
     const raft = this.#raft;
-    this.#hasGoneBack = true;
+    this.#isExcludedAgain = true;
     if (raft === undefined) return [];
     // The exclusion would undo the new generation, whose first entry would then pass for a write of the old one.
-    if (this.#state === "recovering") return [];
-    // With --accept-loss an operator has chosen this copy, whatever its age.
-    if (this.#state === "chosen" && this.#options.acceptsLoss) return [];
-    this.identity.onWentBack();
+    if (this.#state === "recovering") return undefined;
+    this.identity.onExcluded();
     raft.isComplete = false;
     this.act(() => raft.stepDown());
     return [this.store.exclusionWrite(this.identity.record(raft.state))];
@@ -382,7 +384,7 @@ export class Member {
       case "contradicted":
         return this.copies.onContradiction(effect);
       case "entries_lost":
-        return this.copies.onEntriesLost(raft, effect);
+        return this.copies.onEntriesLost(effect);
     }
   }
 

@@ -48,13 +48,17 @@ export class Recovery {
       member.enter("joined");
       return member.logger.onRecoveryRefused();
     }
+    if (member.awaitsExclusion) return;
+    // An operator has chosen this copy, even if it has turned out to be old since.
+    if (this.#options.acceptsLoss) member.identity.onChosen();
     const { log } = raft;
     const record = this.#nextRecord(raft);
     const alone = { term: log.lastTerm, membership: { voters: [member.identity.self], learners: [] } };
     member.enter("recovering");
     member.store.saveLog({ member: record, log, first: log.lastIndex + 1, entries: [alone] }, (isStored) => {
-      if (!isStored) return member.enter("chosen");
-      member.enter("joined");
+      member.enter(isStored ? "joined" : "chosen");
+      this.#options.directory.lineage.onRecoveryEnded(member.keyspace.name, { isStored });
+      if (!isStored) return;
       log.append(alone);
       member.begin(record, log, raft.commit);
       member.logger.onRecoveryForced();

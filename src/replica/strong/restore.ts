@@ -67,8 +67,7 @@ export class Restore {
     mark("group: a copy that was late for a restore is kept");
     identity.onMissedRestore({ group, generation, bases });
     if (member.state === "comparing") member.enter("joined");
-    const writes = identity.isExcluded ? [] : member.onWentBack();
-    if (writes.length > 0) this.#options.core.queue.apply(writes, () => {});
+    if (!identity.isExcluded) member.exclude();
     return false;
   }
 

@@ -112,3 +112,34 @@ Deno.test("after a move, the keys of an eventual keyspace are deleted in one sea
   assert(batchCount > 1, `${batchCount} batches`);
   assertEquals(cellCount, keyspace!.foreignCellsOf("r4").length);
 });
+
+Deno.test("after a move, the cells of others are searched only after a change, and a late key is found", () => {
+  const main = { keys: "text", partitioner: "consistent-hash", replication: 2 };
+  const config = configOf({ memberCount: 4, main, moved: ["main"] });
+  const keyspace = keyspacesOf(config).get("main")!;
+  const disk = new StageDisk();
+  const leaves = leavesOf(config, { write: () => {} });
+  disk.recover(leaves, config);
+  const plant = ({ isOwn }: { readonly isOwn: boolean }): void => {
+    const key = [..."abcdefghijklmnop"].map(utf8ByteString).find((each) =>
+      keyspace.replicasOf(each).includes("r4") === isOwn
+    )!;
+    disk.plant(keyspace.storeKey(key), encodeRecord([{ stamp: 1, origin: "r1.e1", value: "v" }]));
+  };
+  const queue = new EffectQueue();
+  const surplus = surplusOf(queue, disk.reader, { config, leaves });
+  const deletionsAt = (monotonicMs: number): number => {
+    queue.now = { monotonicMs, wallMs: 0 };
+    surplus.tick();
+    return queue.take().length;
+  };
+  plant({ isOwn: true });
+  assertEquals(deletionsAt(0), 0);
+  const table = leaves.of("main");
+  const keysOf = table.keysOf.bind(table);
+  let cellCount = 0;
+  table.keysOf = (cell) => (cellCount++, keysOf(cell));
+  assertEquals([deletionsAt(2000), cellCount], [0, 0]);
+  plant({ isOwn: false });
+  assertEquals(deletionsAt(4000), 1);
+});

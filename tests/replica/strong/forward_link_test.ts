@@ -174,6 +174,25 @@ Deno.test("A request that has found no room on the link is refused as overloaded
   assertMatch(scene.outcome(puts[1]!), /^overloaded/);
 });
 
+Deno.test("H15: after an answer that leaves its outcome open, a forwarded write gets no definite failure", () => {
+  const scene = new Scene();
+  scene.jam();
+  const put = scene.put("a", "1");
+  scene.cluster.tick(150);
+  const rounds = scene.queued.flatMap(({ message }) => message.type === "forward" ? [message.round] : []);
+  assertEquals(rounds.length, 2);
+  for (const [at, code] of (["timeout", "overloaded"] as const).entries()) {
+    const reply = { ok: false, failure: { code, message: "" } } as const;
+    scene.cluster.stage(scene.follower).deliver(scene.leader, {
+      type: "forwarded",
+      round: rounds[at]!,
+      reply,
+    });
+  }
+  scene.cluster.tick(2500);
+  assertMatch(scene.outcome(put), /^timeout/);
+});
+
 Deno.test("Large forwards follow a new connection at once", () => {
   const scene = new Scene();
   scene.jam();

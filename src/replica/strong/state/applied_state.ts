@@ -26,6 +26,9 @@ const STORE_MS = 1000;
 const HASH_EVERY = 64;
 const HASHES_MAX = 64;
 
+/** The log that a start reads back is divided into so many parts, so that it can lose its oldest entries alone. */
+const RECOVERED_SPANS = 32;
+
 /** A write that a full disk refused is tried again after this time. */
 const AGAIN_MS = 200;
 
@@ -165,7 +168,16 @@ export class AppliedState {
 
   #countRecovered({ applied: { index }, first, entries }: FoundGroup): void {
     const stored = entries.slice(0, index - first + 1);
-    this.#kept.recover({ last: index, bytes: stored.reduce((sum, entry) => sum + entryBytes(entry), 0) });
+    const spanLength = Math.ceil(stored.length / RECOVERED_SPANS);
+    const spans = [];
+    for (let at = 0; at < stored.length; at += spanLength) {
+      const part = stored.slice(at, at + spanLength);
+      spans.push({
+        last: first + at + part.length - 1,
+        bytes: part.reduce((sum, entry) => sum + entryBytes(entry), 0),
+      });
+    }
+    this.#kept.recover(first - 1, spans);
   }
 
   /** Applies entries up to `commit`, or fewer if the disk has to catch up first. */
@@ -316,6 +328,7 @@ export class AppliedState {
     this.#untilTaken((then) => this.#store.saveApplied(applied, then), () => {
       this.#isIncomplete = false;
       this.#storedIndex = applied.index;
+      this.#kept.recover(applied.index);
       // Entries of the old log may have been saved after the first part.
       this.#store.dropLog();
       this.#onStamp(applied.stamp);

@@ -45,6 +45,11 @@ export class FrozenValues {
     this.#unstored = options.unstored;
   }
 
+  /** The whole store at that moment. */
+  get stored(): StoreSnapshot {
+    return this.#stored;
+  }
+
   /** Whether all values have been read. */
   get isRead(): boolean {
     return this.#next === this.#range.end && this.#waiting.length === 0 && this.#unstored.size === 0;

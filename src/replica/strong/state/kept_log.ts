@@ -92,8 +92,10 @@ interface Span {
 export class KeptLog {
   readonly #budget: LogBudget;
   readonly #owner: LogOwner;
-  /** The span that was dropped last. The first span that a member stores counts as dropped, with all before it. */
+  /** The span that was dropped last; undefined until the member has stored changes, or the budget has taken entries. */
   #dropped: Span | undefined;
+  /** The entry after which the log began, at the start or after a snapshot; undefined in a new group. */
+  #begin: number | undefined;
   #spans: Span[] = [];
   #bytes = 0;
 
@@ -106,18 +108,21 @@ export class KeptLog {
     return this.#bytes;
   }
 
-  /** Counts the entries that a start has read back. They stay until the member stores changes, or the budget needs them. */
-  recover(span: Span): void {
+  /**
+   * Begins with the entries after `begin` that a start has read back, or with none after a snapshot. All of them stay
+   * until the member stores changes, or the budget needs them.
+   */
+  recover(begin: number, spans: readonly Span[] = []): void {
     this.clear();
-    if (span.bytes > 0) this.#push(span);
+    this.#begin = begin;
+    for (const span of spans) this.#push(span);
   }
 
   /** Adds entries whose changes are on disk now, and drops what exceeds the limit of this group. */
   add(span: Span, appliedIndex: number): void {
-    if (this.#dropped === undefined) {
-      this.clear();
-      this.#dropped = span;
-    } else this.#push(span);
+    if (this.#begin !== undefined) this.#dropped ??= { last: this.#begin, bytes: 0 };
+    if (this.#dropped === undefined) this.#dropped = span;
+    else this.#push(span);
     this.#dropExcess(appliedIndex);
     this.#owner.compact(this.#dropped.last);
   }
@@ -142,6 +147,7 @@ export class KeptLog {
   /** Forgets all entries, because the log is replaced or the member ends. */
   clear(): void {
     this.#dropped = undefined;
+    this.#begin = undefined;
     this.#spans = [];
     this.#resize(-this.#bytes);
   }

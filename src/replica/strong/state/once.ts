@@ -7,6 +7,7 @@
  * @module
  */
 import { BYTES_PER_UNIT_MAX } from "../../../base/bytes.ts";
+import { assert } from "../../../base/assert.ts";
 import { mark } from "../../../base/mark.ts";
 import { PassingMap } from "../../../base/passing_map.ts";
 import { ONCE_CLIENTS_MAX, ONCE_OUTCOMES_MAX, ONCE_RESULTS_CHARS_MAX } from "../../../protocol/limits.ts";
@@ -22,6 +23,9 @@ const NAME_BYTES_PER_UNIT_MAX = 2 * (BYTES_PER_UNIT_MAX + JSON_BYTES_PER_UNIT_MA
 
 /** An upper bound for the stored size of a client's record, with the longest name. */
 const CLIENT_BYTES_MAX = 768;
+
+/** Longer results stay only on disk. A client that has ended never acknowledges its last one. */
+const KEPT_RESULT_CHARS_MAX = 1024;
 
 interface KnownClient {
   readonly name: string;
@@ -42,7 +46,9 @@ interface KnownClient {
 }
 
 interface KeptOutcome {
-  readonly outcome: Outcome;
+  /** Undefined if only the disk has it. */
+  outcome: Outcome | undefined;
+  readonly resultChars: number;
   readonly hash: number;
   /** Whether the outcome was loaded, or returned by `takeChanges`. */
   isStored: boolean;
@@ -50,6 +56,8 @@ interface KeptOutcome {
 
 /** Identifies an outcome. */
 type Place = Pick<OutcomeRecord, "client" | "sequence">;
+
+export type ReadOutcome = (place: Place) => OutcomeRecord | undefined;
 
 /** The changes since the last call of `takeChanges`. */
 export interface ClientChanges {
@@ -69,10 +77,14 @@ export class OnceClients {
   /** The names of the clients that were changed or forgotten since the last call of `takeChanges`. */
   #changed = new Set<string>();
   #needless: Place[] = [];
+  /** The outcomes that `takeChanges` has last returned. The disk may still refuse them. */
+  #storing: KeptOutcome[] = [];
   readonly #hash: StateHash;
+  readonly #read: ReadOutcome;
 
-  /** The hashes of all client records and outcomes are added to `hash`. */
-  constructor(hash = new StateHash()) {
+  /** The hashes of all client records and outcomes are added to `hash`. `read` gets an outcome from the store. */
+  constructor(hash = new StateHash(), read: ReadOutcome = () => undefined) {
+    this.#read = read;
     this.#hash = hash;
   }
 
@@ -103,7 +115,9 @@ export class OnceClients {
     }
     if (acked_below > known.ackedBelow) this.#acknowledge(known, acked_below);
     this.#hear(known);
-    return known.outcomes.get(sequence)?.outcome ?? "new";
+    const kept = known.outcomes.get(sequence);
+    if (kept === undefined) return "new";
+    return kept.outcome ?? storedOutcome({ client, sequence, since: known.since }, this.#read);
   }
 
   /** Remembers the outcome of a write. Requires: `look` just returned `new`. */
@@ -126,7 +140,10 @@ export class OnceClients {
     return NAME_BYTES_PER_UNIT_MAX * client.length + resultBytes + CLIENT_BYTES_MAX * losers;
   }
 
-  /** Adds a record from the disk or a snapshot. Requires: a client comes before its outcomes. */
+  /**
+   * Adds a record from the disk or a snapshot. Requires: a client comes before its outcomes, and these are stored before
+   * the next command is applied.
+   */
   load(record: ClientRecord | OutcomeRecord): void {
     if ("outcome" in record) {
       const { client, sequence, since, outcome } = record;
@@ -134,7 +151,7 @@ export class OnceClients {
       // `since` must match too. Why: a client that was forgotten and registered again may reuse its sequence
       // numbers, and the old outcomes do not belong to the new writes.
       if (known !== undefined && known.since === since && sequence >= known.ackedBelow) {
-        this.#add(known, sequence, outcome, { isStored: true });
+        releaseIfLarge(this.#add(known, sequence, outcome, { isStored: true }));
       } else this.#needless.push(record);
       return;
     }
@@ -147,12 +164,23 @@ export class OnceClients {
   /**
    * All records: first the clients, beginning with the least recently active one, then their outcomes. Why:
    * earlier versions of quartet need this order to find the least recently active client.
+   *
+   * An outcome that only the disk has is read when it is used. So `read` must show the store as it is now.
    */
-  records(): (ClientRecord | OutcomeRecord)[] {
+  records(read: ReadOutcome = this.#read): (ClientRecord | OutcomeRecord)[] {
     const clients = this.#byActivity();
     const records: (ClientRecord | OutcomeRecord)[] = clients.map(recordOf);
     for (const { name: client, since, outcomes } of clients) {
-      for (const [sequence, { outcome }] of outcomes) records.push({ client, sequence, since, outcome });
+      for (const [sequence, { outcome }] of outcomes) {
+        records.push({
+          client,
+          sequence,
+          since,
+          get outcome(): Outcome {
+            return outcome ?? storedOutcome({ client, sequence, since }, read);
+          },
+        });
+      }
     }
     return records;
   }
@@ -169,7 +197,8 @@ export class OnceClients {
         const kept = known.outcomes.get(sequence);
         if (kept === undefined) continue;
         kept.isStored = true;
-        outcomes.push({ client, sequence, since: known.since, outcome: kept.outcome });
+        this.#storing.push(kept);
+        outcomes.push({ client, sequence, since: known.since, outcome: kept.outcome! });
       }
       known.added = [];
     }
@@ -180,6 +209,12 @@ export class OnceClients {
     this.#changed = new Set();
     this.#needless = [];
     return { clients, outcomes, needless };
+  }
+
+  /** The changes that `takeChanges` has last returned are on disk. */
+  onStored(): void {
+    for (const kept of this.#storing) releaseIfLarge(kept);
+    this.#storing = [];
   }
 
   #hear(known: KnownClient): void {
@@ -250,12 +285,14 @@ export class OnceClients {
     sequence: number,
     outcome: Outcome,
     { isStored }: Pick<KeptOutcome, "isStored">,
-  ): void {
+  ): KeptOutcome {
     const hash = hashOf(outcome);
-    known.outcomes.set(sequence, { outcome, hash, isStored });
+    const kept = { outcome, resultChars: resultChars(outcome), hash, isStored };
+    known.outcomes.set(sequence, kept);
     if (!isStored) known.added.push(sequence);
     this.#hash.add(hashNumber(sequence, known.nameHash), hash);
-    this.#count(known, resultChars(outcome));
+    this.#count(known, kept.resultChars);
+    return kept;
   }
 
   #drop(known: KnownClient, sequence: number): void {
@@ -263,7 +300,7 @@ export class OnceClients {
     if (kept === undefined) return;
     known.outcomes.delete(sequence);
     this.#hash.remove(hashNumber(sequence, known.nameHash), kept.hash);
-    this.#count(known, -resultChars(kept.outcome));
+    this.#count(known, -kept.resultChars);
     // An outcome that was never stored need not be deleted.
     if (kept.isStored) this.#needless.push({ client: known.name, sequence });
   }
@@ -272,6 +309,17 @@ export class OnceClients {
     known.resultChars += chars;
     this.#resultChars += chars;
   }
+}
+
+function releaseIfLarge(kept: KeptOutcome): void {
+  if (kept.resultChars > KEPT_RESULT_CHARS_MAX) kept.outcome = undefined;
+}
+
+/** Throws if the outcome cannot be read. Its write must not count as new (HAZARD H19). */
+function storedOutcome(place: Omit<OutcomeRecord, "outcome">, read: ReadOutcome): Outcome {
+  const record = read(place);
+  assert(record?.since === place.since, "the stored outcome of a write is missing");
+  return record.outcome;
 }
 
 function* numbersFrom(begin: number, end: number): Generator<number, void, void> {

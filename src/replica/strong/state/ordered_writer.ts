@@ -160,6 +160,11 @@ export class OrderedWriter {
     while ((this.#records[count]?.last ?? Infinity) <= this.#compactedIndex) count++;
     for (const { first } of this.#records.splice(0, count)) this.#compacted.push(first);
     this.#compactedIndex = 0;
+    // A save that reaches back among them must not be hidden by them, nor lose its record to their late deletion.
+    const last = this.#compacted.at(-1) ?? 0;
+    if (this.#waiting.some((save) => save !== "drop" && (save.records[0]?.first ?? Infinity) <= last)) {
+      this.#strays = this.#strays.concat(this.#compacted.splice(0));
+    }
   }
 
   /** The next log may begin at any index, so even the compacted records become strays. */

@@ -44,6 +44,7 @@ import { heldIn } from "./stored_values.ts";
 import { Batch } from "./batch.ts";
 import { OrderedWriter } from "./ordered_writer.ts";
 import { encodeRecords, readLog } from "./stored_log.ts";
+import { outcomeKey } from "./stored_outcomes.ts";
 
 /** The state that a member must never forget. */
 export interface MemberRecord extends HardState {
@@ -154,7 +155,7 @@ export class GroupStore {
     const record = this.#stored.get(groupKey(this.#name, "a"));
     const applied = record === undefined ? NOTHING_APPLIED : parseJson<AppliedRecord>(record);
     state.recover(applied);
-    const clients = this.#recordsOf<ClientRecord>("c");
+    const clients = [...this.#recordsOf<ClientRecord>("c")];
     for (const client of clients.sort((a, b) => a.heardAt - b.heardAt)) state.loadClient(client);
     for (const outcome of this.#recordsOf<OutcomeRecord>("o")) state.loadClient(outcome);
     const { records, strays, ...log } = readLog(this.#stored, this.#name, applied);
@@ -162,8 +163,8 @@ export class GroupStore {
     return { member, applied, ...log };
   }
 
-  #recordsOf<T>(kind: string): T[] {
-    return Array.from(entriesOf(this.#stored, groupRange(this.#name, kind)), ({ value }) => parseJson(value));
+  *#recordsOf<T>(kind: string): Generator<T> {
+    for (const { value } of entriesOf(this.#stored, groupRange(this.#name, kind))) yield parseJson(value);
   }
 
   /** Stores `member`, and replaces the log from `first` on. Without entries, the log is not changed. */
@@ -206,8 +207,13 @@ export class GroupStore {
     for (const [client, record] of clients) {
       writes.push({ key: this.#clientKey(client), value: record === undefined ? NOTHING : toJson(record) });
     }
-    for (const outcome of outcomes) writes.push({ key: this.#outcomeKey(outcome), value: toJson(outcome) });
-    return { writes, needless: needless.map((place) => ({ key: this.#outcomeKey(place), value: NOTHING })) };
+    for (const outcome of outcomes) {
+      writes.push({ key: outcomeKey(this.#name, outcome), value: toJson(outcome) });
+    }
+    return {
+      writes,
+      needless: needless.map((place) => ({ key: outcomeKey(this.#name, place), value: NOTHING })),
+    };
   }
 
   /** Stores the state atomically. */
@@ -255,7 +261,7 @@ export class GroupStore {
     then: (isStored: boolean) => void,
   ): void {
     const writes: StoreWrite[] = clients.map((record) => ({
-      key: "outcome" in record ? this.#outcomeKey(record) : this.#clientKey(record.client),
+      key: "outcome" in record ? outcomeKey(this.#name, record) : this.#clientKey(record.client),
       value: toJson(record),
     }));
     for (const value of values) {
@@ -296,10 +302,6 @@ export class GroupStore {
 
   #clientKey(client: string): ByteString {
     return groupKey(this.#name, `c${utf8ByteString(client)}`);
-  }
-
-  #outcomeKey({ client, sequence }: Pick<OutcomeRecord, "client" | "sequence">): ByteString {
-    return groupKey(this.#name, `o${utf8ByteString(client)}\0${sequence}`);
   }
 
   /** Stores writes whose order does not matter, in as few batches as possible. Passes true to `then` if all were stored. */

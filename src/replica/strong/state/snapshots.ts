@@ -254,15 +254,16 @@ export class SnapshotSender {
    * transactions may be as large as values.
    */
   #clientsFrom(records: FrozenState["clients"], begin: number, bytesMax: number): FrozenState["clients"] {
-    let end = begin;
+    const taken = [];
     let chars = 0;
-    while (end < records.length && end - begin < CLIENTS_MAX) {
-      const record = records[end]!;
+    for (const each of records.slice(begin, begin + CLIENTS_MAX)) {
+      // The copy has the outcome itself, which may have to be read.
+      const record = { ...each };
       chars += "outcome" in record ? resultChars(record.outcome) : 0;
-      if (chars > bytesMax && end > begin) break;
-      end++;
+      if (chars > bytesMax && taken.length > 0) break;
+      taken.push(record);
     }
-    return records.slice(begin, end);
+    return taken;
   }
 
   #sendParts(outgoing: Outgoing, nowMs: number): void {

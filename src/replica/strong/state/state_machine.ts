@@ -24,6 +24,7 @@ import { type ClientChanges, OnceClients } from "./once.ts";
 import { StateHash } from "./state_hash.ts";
 import { evaluate, type Evaluation, resultBytesMax } from "./transaction.ts";
 import { type ChangedValues, StateValues } from "./values.ts";
+import { outcomeReader } from "./stored_outcomes.ts";
 
 /** The changes to store. */
 export interface StateChanges extends ClientChanges {
@@ -35,7 +36,7 @@ export interface FrozenState {
   readonly values: FrozenValues;
   /** See `StateMachine.bytes`. */
   readonly bytes?: number | undefined;
-  /** All records of clients and outcomes. */
+  /** All records of clients and outcomes. Each use of a large `outcome` reads it, which works until `values.end()`. */
   readonly clients: readonly (ClientRecord | OutcomeRecord)[];
 }
 
@@ -45,7 +46,8 @@ export class StateMachine {
   readonly #history: History | undefined;
   /** The sum of the hashes of all records of clients and outcomes. */
   readonly #clientsHash = new StateHash();
-  readonly #clients = new OnceClients(this.#clientsHash);
+  readonly #clients: OnceClients;
+  readonly #name: string;
   /** The leader as of the last applied entry. New versions have this leader as their origin. */
   leader: Origin = "";
   /** Whether `apply` has written a value with an expiry time. */
@@ -54,6 +56,8 @@ export class StateMachine {
   /** `store` holds the values that are on disk. Each change is added to `history`. */
   constructor(keyspace: Keyspace, store: StoreView, history?: History) {
     this.#values = new StateValues(keyspace, store);
+    this.#name = keyspace.name;
+    this.#clients = new OnceClients(this.#clientsHash, outcomeReader(keyspace.name, store));
     this.#history = history;
   }
 
@@ -136,6 +140,7 @@ export class StateMachine {
   /** Releases the changes that `takeChanges` last returned, now that the changes are on disk. */
   onStored(): void {
     this.#values.onStored();
+    this.#clients.onStored();
   }
 
   /** Applies the next command of the log. */
@@ -165,7 +170,9 @@ export class StateMachine {
    * `values.end()` after reading.
    */
   freeze(): FrozenState {
-    return { values: this.#values.freeze(), bytes: this.bytes, clients: this.#clients.records() };
+    const values = this.#values.freeze();
+    const clients = this.#clients.records(outcomeReader(this.#name, values.stored));
+    return { values, bytes: this.bytes, clients };
   }
 
   /** Like `freeze`, without the records of clients. */

@@ -47,7 +47,7 @@ export interface KeySlot {
 }
 
 /** The maximum number of slots. */
-export const SLOTS_MAX = 32_768;
+const SLOTS_MAX = 32_768;
 /** The maximum length of a value that a slot keeps. */
 const KEPT_CHARS_MAX = 1024;
 

@@ -1,5 +1,5 @@
 /** Tests of `src/replica/strong/state/once.ts`. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import { Random } from "../../../../src/base/random.ts";
 import {
   ONCE_CLIENTS_MAX,
@@ -192,7 +192,11 @@ Deno.test("Large results of transactions are removed from the least recently act
   assertEquals(transact("a", 1, "again"), EXPIRED);
   assertEquals([transact("b", 0, "again"), transact("c", 0, "again")], [outcome(large), outcome(large)]);
   // The changes and the records describe the same state.
-  const copy = new OnceClients(copyHash);
+  const stored = clients.records().filter((record) => "outcome" in record);
+  const copy = new OnceClients(
+    copyHash,
+    ({ client, sequence }) => stored.find((each) => each.client === client && each.sequence === sequence),
+  );
   for (const record of clients.records()) copy.load(record);
   assertEquals([copy.records(), copyHash.value], [clients.records(), hash.value]);
   assertEquals(clients.takeChanges().clients.get("a")?.ackedBelow, 2);
@@ -235,4 +239,28 @@ Deno.test("Each change is reported once, so that the writes of a state do not gr
     return [changes.clients.size, changes.outcomes.length, changes.needless.length];
   });
   assertEquals(counts, [[2, 1, 0], [1, 1, 1], [1, 1, 0]]);
+});
+
+Deno.test("H19: a large result leaves the memory once it is stored, and is never taken for a new write", () => {
+  let stored: OutcomeRecord | undefined;
+  const clients = new OnceClients(new StateHash(), () => stored);
+  const once = { client: "a", sequence: 1, acked_below: 1 };
+  const outcome = {
+    kind: "transacted",
+    succeeded: true,
+    stamp: 1,
+    origin: "r1.e1",
+    results: [{ value: "x".repeat(5000) }],
+  } as const;
+  clients.register("a");
+  clients.look(once);
+  clients.remember(once, outcome);
+  const [record] = clients.takeChanges().outcomes;
+  assertEquals(clients.look(once), outcome, "the write may still fail");
+  clients.onStored();
+  assertThrows(() => clients.look(once), Error, "missing");
+  stored = { ...record!, since: record!.since + 1 };
+  assertThrows(() => clients.look(once), Error, "missing");
+  stored = record;
+  assertEquals(clients.look(once), outcome);
 });

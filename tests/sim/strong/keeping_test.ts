@@ -1,0 +1,105 @@
+/** What a member keeps across a restart, and what it keeps only on disk. @module */
+import { assert, assertEquals } from "@std/assert";
+import { majorityProblems } from "../../../src/cli/view/majorities.ts";
+import { ENTRIES_KEPT_MAX } from "../../../src/protocol/limits.ts";
+import type { Reply } from "../../../src/protocol/reply.ts";
+import type { Request } from "../../../src/protocol/request.ts";
+import { StagedCluster } from "../../harness/staged_cluster.ts";
+
+const ALL = ["r1", "r2", "r3"];
+
+function start(): StagedCluster {
+  const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
+  cluster.tick(2000);
+  return cluster;
+}
+
+function ask(cluster: StagedCluster, request: Request, id = "r1"): Reply {
+  const asked = cluster.stage(id).request(request);
+  cluster.tick(100);
+  const result = cluster.stage(id).reply(asked);
+  assert(result?.ok, JSON.stringify(result));
+  return result.value;
+}
+
+/** Lets r3 miss more entries than the others keep. */
+function leaveR3Behind(cluster: StagedCluster): void {
+  cluster.crash("r3");
+  for (let i = 1; i <= ENTRIES_KEPT_MAX + 2000; i++) {
+    cluster.stage("r1").put(`k${i % 2000}`, "v", "LINEARIZABLE");
+    if (i % 1000 === 0) cluster.tick(1100);
+  }
+}
+
+/** Takes a job of 100 kB out of a queue. */
+function take(client: string): Request {
+  const then = [{ op: "get", key: "job" }, { op: "delete", key: "job" }] as const;
+  return { op: "txn", if: [], then, else: [], once: { client, sequence: 1, acked_below: 1 } };
+}
+
+function jobOf(client: string): string {
+  return client.padEnd(100_000, "x");
+}
+
+function putAndTake(cluster: StagedCluster, client: string): void {
+  ask(cluster, { op: "register", client });
+  ask(cluster, { op: "put", key: "job", value: jobOf(client) });
+  ask(cluster, take(client));
+}
+
+function assertRepeatGetsJob(cluster: StagedCluster, client: string, id = "r1"): void {
+  const reply = ask(cluster, take(client), id);
+  assert(reply.kind === "transacted" && reply.results[0]!.value === jobOf(client));
+}
+
+Deno.test("Rolling restarts of a quiet keyspace send no snapshot", () => {
+  const cluster = start();
+  ask(cluster, { op: "put", key: "a", value: "1" });
+  cluster.tick(2000);
+  cluster.isCarried = ({ message }) => {
+    assert(message.type !== "group" || message.body.kind !== "snapshot", "a snapshot was sent");
+    return true;
+  };
+  for (const id of ["r3", "r2", "r1", ...ALL]) {
+    cluster.crash(id);
+    cluster.tick(3000);
+    cluster.start(id);
+    cluster.tick(2000);
+  }
+  assertEquals(new Set(ALL.map((id) => cluster.stage(id).status().groups![0]!.applied)).size, 1);
+});
+
+Deno.test("It is not safe to stop a replica while another one gets a snapshot, and so has no copy", () => {
+  const cluster = start();
+  const problems = (): string[] =>
+    majorityProblems(cluster.stage("r1").config, ALL.map((id) => cluster.stage(id).status()), ["r2"]);
+  leaveR3Behind(cluster);
+  cluster.isCarried = ({ message }) =>
+    message.type !== "group" || message.body.kind !== "snapshot" || !message.body.last;
+  cluster.start("r3");
+  cluster.tick(2000);
+  assertEquals(problems().length, 1);
+  cluster.isCarried = () => true;
+  cluster.tick(5000);
+  assertEquals(problems(), []);
+});
+
+Deno.test("H19: a repeat gets a large result whole: while the disk refuses it, from the disk, and from a snapshot", () => {
+  const cluster = start();
+  putAndTake(cluster, "early");
+  cluster.stage("r1").disk.roomBytes = 50_000;
+  cluster.tick(1500);
+  assertRepeatGetsJob(cluster, "early");
+  cluster.stage("r1").disk.roomBytes = Infinity;
+  cluster.tick(2000);
+  assertRepeatGetsJob(cluster, "early");
+  leaveR3Behind(cluster);
+  cluster.start("r3");
+  cluster.tick(3000);
+  assert(cluster.stage("r3").counter("received_group_snapshot") > 0);
+  ask(cluster, { op: "transfer", to: "r3" });
+  assertRepeatGetsJob(cluster, "early", "r3");
+  for (const id of ALL) cluster.restart(id);
+  cluster.tick(3000);
+  assertRepeatGetsJob(cluster, "early");
+});
