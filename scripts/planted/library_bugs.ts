@@ -124,7 +124,7 @@ export const LIBRARY_BUGS = {
     draw: { load: "backlogs" },
     test: "tests/sim/watch/slow_reader_test.ts",
     testName: "handler",
-    changes: [{ file: "client/library/watch_buffer.ts", find: "this.#usedShare < 1", put: "this.isEmpty" }],
+    changes: [{ file: "client/library/watch_buffer.ts", find: "!this.#isFull", put: "this.isEmpty" }],
   },
   held_write_ignores_answers: {
     judge: "healthy",

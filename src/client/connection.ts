@@ -78,11 +78,6 @@ export class ConnectError extends ProblemError {
   }
 }
 
-/** A new connection. */
-interface Dialled extends Greeting {
-  readonly socket: Pick<Deno.TcpConn, "unref">;
-}
-
 interface InFlight {
   readonly op: Request["op"];
   readonly isWrite: boolean;
@@ -151,7 +146,6 @@ export class Connection {
   flowedMs = -Infinity;
   readonly #address: string;
   readonly #channel: LineChannel;
-  readonly #socket: Dialled["socket"];
   /**
    * Invariant: `done` is called exactly once for each entry: with the answer, by `expire`, or when the
    * connection ends.
@@ -184,12 +178,11 @@ export class Connection {
    */
   #closeReason: Failure | undefined;
 
-  private constructor(address: string, hello: ServerHello, dialled: Dialled) {
+  private constructor(address: string, hello: ServerHello, dialled: Greeting) {
     this.#address = address;
     this.hello = hello;
     this.authority = dialled.authority;
     this.#channel = dialled.channel;
-    this.#socket = dialled.socket;
     this.closed = this.#serve(dialled.rest);
   }
 
@@ -207,10 +200,9 @@ export class Connection {
     }, TICK_MS);
     const stopListening = onAbort(options.signal, () => attempt.abort("aborted"));
     let channel: LineChannel | undefined;
-    let socket: Deno.TcpConn | undefined;
     onAbort(attempt.signal, () => channel?.close("the handshake timed out or was aborted"));
     try {
-      socket = await dial(options, address, attempt.signal);
+      const socket = await dial(options, address, attempt.signal);
       const greeting = await greet(socket, {
         channelOver: (over) => channel = channelOver(over),
         secure: (plain, hello) => {
@@ -223,10 +215,8 @@ export class Connection {
       const hello = await shakeHands(greeting.value, address, options);
       attempt.signal.throwIfAborted();
       if (greeting.value.authority === undefined) options.onPlain?.(address);
-      return new Connection(address, hello, { ...greeting.value, socket });
+      return new Connection(address, hello, greeting.value);
     } catch (error) {
-      // See `close`.
-      socket?.unref();
       channel?.close("the handshake failed");
       throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
     } finally {
@@ -375,8 +365,6 @@ export class Connection {
 
   /** Closes the connection at once. Requests in flight usually end as `connection_lost`. */
   close(): void {
-    // Why: in Deno 2.8 a pending read of a closed socket would keep this process running.
-    this.#socket.unref();
     this.#stopWatching();
     this.#channel.close("closed by this client");
   }

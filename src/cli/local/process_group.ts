@@ -49,9 +49,12 @@ export class ProcessGroup implements AsyncDisposable {
     await this.#guard?.stdin.close().catch(() => {});
   }
 
-  /** Resolves when all processes have ended, or after this time. */
-  async waitFor(withinMs: number): Promise<void> {
-    await until({ ...POLLING, withinMs }, () => this.#members().length === 0 && this.#hasExited);
+  /** Waits after Ctrl-C for the command and its processes. Workers that a shell has made ignore it would just go on. */
+  async awaitCleanUp(withinMs: number, signal: AbortSignal): Promise<void> {
+    await until(
+      { ...POLLING, withinMs, signal },
+      () => this.#members().every(ignoresSigint) && this.#hasExited,
+    );
   }
 
   /** Sends SIGTERM, and after `graceMs` SIGKILL, also to processes that began meanwhile. Resolves when all have ended. */
@@ -103,4 +106,11 @@ function guardOf(group: number): Deno.ChildProcess {
 function hasTerminal(): boolean {
   using terminal = attempt(() => Deno.openSync("/dev/tty"));
   return terminal !== undefined;
+}
+
+/** Known only on Linux. SIGINT is the second bit of the mask. */
+function ignoresSigint({ pid }: OsProcess): boolean {
+  const status = attempt(() => Deno.readTextFileSync(`/proc/${pid}/status`)) ?? "";
+  const lastDigit = /^SigIgn:.*(.)$/m.exec(status)?.[1] ?? "0";
+  return (parseInt(lastDigit, 16) & 0b10) !== 0;
 }

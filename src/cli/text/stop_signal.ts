@@ -17,10 +17,10 @@ export class StopSignal implements Disposable {
   readonly leave = new AbortController();
   readonly #onSignal: () => void;
   readonly #onInterrupt = withoutEchoes(performance, () => {
-    this.#isInterrupted = true;
+    this.#interruptCount++;
     this.#onSignal();
   });
-  #isInterrupted = false;
+  #interruptCount = 0;
 
   /** Calls `onFirst` on the first signal, unless `stop` has already been aborted. */
   constructor(onFirst: () => void) {
@@ -33,16 +33,16 @@ export class StopSignal implements Disposable {
     if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", this.#onSignal);
   }
 
-  /** Whether a SIGINT has arrived. */
-  get isInterrupted(): boolean {
-    return this.#isInterrupted;
+  /** How many of the signals so far were SIGINT. */
+  get interruptCount(): number {
+    return this.#interruptCount;
   }
 
   [Symbol.dispose](): void {
     if (Deno.build.os !== "windows") Deno.removeSignalListener("SIGTERM", this.#onSignal);
     const stopListening = (): void => Deno.removeSignalListener("SIGINT", this.#onInterrupt);
     // Without a listener, an echo would kill a command that is about to exit with a code of its own.
-    if (this.#isInterrupted) setTimeout(stopListening, ECHO_MS);
+    if (this.#interruptCount > 0) setTimeout(stopListening, ECHO_MS);
     else stopListening();
   }
 }

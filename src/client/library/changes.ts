@@ -5,7 +5,9 @@ import { onAbort } from "../abort.ts";
 import { watchKeys, type WatchPorts } from "../watch.ts";
 import type { Calls } from "./calls.ts";
 import { QuartetError } from "./quartet_error.ts";
-import { WatchBuffer } from "./watch_buffer.ts";
+import { type IsEventual, WatchBuffer } from "./watch_buffer.ts";
+import { isTemporary } from "./retry_policy.ts";
+import { leaderProbe } from "./keyspaces.ts";
 
 /** The keys to watch. */
 export interface WatchOptions {
@@ -58,13 +60,13 @@ export function watchChanges(
       onAbort(each, () => end.abort()),
     );
   }
-  const buffer = new WatchBuffer();
+  const buffer = new WatchBuffer(() => modeFinder(calls, keyspace));
   onAbort(end.signal, () => buffer.end());
   // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
   // coordinator changes.
   const batches = watchKeys({
     ...watchPorts(calls.apart()),
-    hasRoomForPage: () => buffer.hasRoomForPage,
+    hasRoomForPage: () => buffer.hasRoomForPage(),
     onFailure: (failure) => buffer.isEmpty ? onFailure?.(new QuartetError(failure)) : buffer.add({ failure }),
   }, { keyspace, key, prefix, after, signal: end.signal });
   const reading = end.signal.aborted ? calls.beforeRefusal() : readInto(buffer, batches);
@@ -86,6 +88,24 @@ export function watchPorts(calls: Calls): WatchPorts {
     onStale: () => calls.leaveCoordinator(),
     nowMs: () => calls.clock.nowMs(),
     pause: (ms) => new Promise((resolve) => calls.clock.after(ms, resolve)),
+  };
+}
+
+/**
+ * The answers to a watch do not say whether its keyspace is eventual. So the first call of the returned function sends a
+ * read that only a strong keyspace accepts. Until its answer, the function returns false.
+ */
+function modeFinder(calls: Calls, keyspace: string | undefined): IsEventual {
+  let state: "unknown" | "asked" | "eventual" = "unknown";
+  return (key) => {
+    if (state !== "unknown") return state === "eventual";
+    state = "asked";
+    calls.apart().send(leaderProbe(keyspace, key)).then(({ result }) => {
+      if (result.ok) return;
+      if (result.failure.code === "malformed_request") state = "eventual";
+      else if (isTemporary(result.failure)) state = "unknown";
+    });
+    return false;
   };
 }
 

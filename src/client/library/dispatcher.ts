@@ -18,7 +18,7 @@ import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } fr
 import { Coordinator, type Route, STATUS } from "./coordinator.ts";
 import { Executions } from "./executions.ts";
 import { KeyOrder } from "./key_order.ts";
-import { Keyspaces, type KnownKeyspace } from "./keyspaces.ts";
+import { Keyspaces, type KnownKeyspace, leaderProbe } from "./keyspaces.ts";
 import type { Lane } from "./lane.ts";
 import { LeaderAffinity } from "./leader_affinity.ts";
 import { Outages } from "./outages.ts";
@@ -577,11 +577,10 @@ function numberWrite(window: OnceWindow, request: Request, calls: readonly Call[
   return { window, sequence: window.begin()!, request, calls, openCount: calls.length };
 }
 
-/** A linearizable read with a small answer. It tests a key of the write, since a token may allow no others. */
 function leaderProbeFor(write: Request): Request {
   const { keyspace } = write as KeyRequest;
   const { key } = write.op === "txn" ? write.then[0] ?? write.else[0]! : write as KeyRequest;
-  return { op: "txn", keyspace, if: [{ key, exists: true }], then: [], else: [] };
+  return leaderProbe(keyspace, key);
 }
 
 function limitWith(addition: Sent["addition"], attemptMs: number): number {

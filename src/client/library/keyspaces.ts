@@ -9,7 +9,7 @@ import type { Level } from "../../protocol/level.ts";
 import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
 import type { Receipt } from "../../protocol/reply.ts";
-import type { KeyRequest, Request } from "../../protocol/request.ts";
+import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Failure } from "../../protocol/failure.ts";
 
 /** A keyspace remembers a limited number of clients. One that has not written for this time registers under a new name. */
@@ -142,4 +142,9 @@ export class Keyspaces {
     known.copies = copies;
     return known;
   }
+}
+
+/** A linearizable read with a small answer. It tests a key that the caller uses anyway, since a token may allow no others. */
+export function leaderProbe(keyspace: string | undefined, key: WireKey): Request {
+  return { op: "txn", keyspace, if: [{ key, exists: true }], then: [], else: [] };
 }

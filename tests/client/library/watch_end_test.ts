@@ -77,7 +77,7 @@ Deno.test("Cursors alone never fill the buffer of a watch; many or large changes
   const cursor = { changes: [], next: "1", isReset: false, isStale: false };
   const large = { key: "k", value: "x".repeat(2 ** 20) };
   for (const changes of [Array(16 * 1024).fill({ key: "k" }), Array(16).fill(large)]) {
-    const buffer = new WatchBuffer();
+    const buffer = new WatchBuffer(() => () => false);
     for (let i = 0; i < 20_000; i++) buffer.add(cursor);
     const batch = { ...cursor, changes };
     buffer.add(batch);
@@ -85,9 +85,33 @@ Deno.test("Cursors alone never fill the buffer of a watch; many or large changes
     const room = buffer.room().then(() => hasRoom = true);
     for (const expected of [cursor, cursor, batch]) {
       await settle();
-      assert(!hasRoom && await buffer.first() === expected);
+      const first = await buffer.first();
+      assert(!hasRoom && first !== undefined && "changes" in first);
+      assertEquals(first.changes.length, expected.changes.length);
       buffer.removeFirst();
     }
     await room;
   }
+});
+
+const ONE_CHANGE = { changes: [{ key: "k" }], next: "1", isReset: false, isStale: false };
+
+Deno.test("A watch that nobody reads stops after a few changes, and goes on when its program begins", async () => {
+  const buffer = new WatchBuffer(() => () => true);
+  for (let i = 0; i < 16; i++) buffer.add(ONE_CHANGE);
+  let hasRoom = false;
+  const room = buffer.room().then(() => hasRoom = true);
+  await settle();
+  assert(!hasRoom);
+  await Promise.all([buffer.first(), room]);
+});
+
+Deno.test("Changes that arrive while a page of the current values waits do not keep it waiting", () => {
+  const buffer = new WatchBuffer(() => () => false);
+  const half = { ...ONE_CHANGE, changes: Array(8192).fill({ key: "k" }) };
+  buffer.add(half);
+  assert(!buffer.hasRoomForPage());
+  buffer.add(half);
+  buffer.removeFirst();
+  assert(buffer.hasRoomForPage());
 });

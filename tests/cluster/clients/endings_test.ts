@@ -80,9 +80,38 @@ Deno.test("A program exits after close, although a frozen replica has never gree
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const program = `
     import { connect } from ${JSON.stringify(import.meta.resolve("../../../src/client/library/exports.ts"))};
-    const kv = await connect({ addresses: "127.0.0.1:${silent.addr.port}", lazy: true, timeout_ms: 500 });
+    const kv = await connect({ addresses: "127.0.0.1:${silent.addr.port}", lazy: true, timeout_ms: 2000 });
     await kv.get("k").catch(() => {});
     kv.close();
     Deno.unrefTimer(setTimeout(() => Deno.exit(3), 20_000));`;
   assertEquals((await runCommand(Deno.execPath(), ["eval", program])).code, 0);
 });
+
+clusterTest(
+  unless(NO_TERMINAL, "lock: Ctrl-C ends a job's background workers, which ignore it"),
+  LEDGER,
+  async (cluster) => {
+    const job = "(echo working; sleep 8; echo deployed) & wait";
+    const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", "sh", "-c", job];
+    await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
+    await terminal.shows("working");
+    await terminal.type(KEYS.ctrlC);
+    await terminal.ended();
+    assert(!terminal.text.includes("deployed"));
+  },
+);
+
+clusterTest(
+  unless(NO_TERMINAL, "lock: after a SIGINT from kill, a SIGTERM still lets the job clean up"),
+  LEDGER,
+  async (cluster) => {
+    const job = "trap 'sleep 1; exit 7' TERM; echo under $PPID.; while :; do sleep 0.1; done";
+    const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", "sh", "-c", job];
+    await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
+    const pid = Number((await terminal.shows(/under (\d+)\./))[1]);
+    Deno.kill(pid, "SIGINT");
+    await terminal.shows("interrupted");
+    Deno.kill(pid, "SIGTERM");
+    assertEquals(await terminal.ended(), 7);
+  },
+);

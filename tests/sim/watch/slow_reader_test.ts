@@ -49,3 +49,18 @@ Deno.test("A slow reader reaches the end of more current values than its buffer 
   assertEquals(changed, [first, last]);
   assert(count === MANY + 1, `${count} changes for ${MANY} keys`);
 });
+
+for (const mode of ["strong", "eventual"]) {
+  Deno.test(`A slow watcher of a busy key gets every change only in a strong keyspace: ${mode}`, async () => {
+    await using cluster = await start(mode);
+    const kv = await cluster.connect();
+    await kv.put("k", "0");
+    let count = 0;
+    for await (const { value } of kv.watch({ key: "k", after: "0" })) {
+      if (value === "50") break;
+      if (count++ > 0) continue;
+      for (let i = 1; i <= 50; i++) await kv.put("k", String(i)).then(() => cluster.advance(20));
+    }
+    assert(mode === "strong" ? count === 50 : count <= 3, `${count} changes before the last`);
+  });
+}

@@ -163,14 +163,25 @@ async function runUnder(
   using _ignored = listenTo(["SIGHUP", ...group.isDetached ? SUSPENDING : []], () => {});
   const { stop, leave } = signals;
   const getsCtrlC = !group.isDetached && !stop.signal.aborted;
+  let isCleaningUp = false;
   const onStop = async (): Promise<void> => {
-    if (getsCtrlC && signals.isInterrupted) await group.waitFor(CLEAN_UP_MS);
+    isCleaningUp = getsCtrlC && signals.interruptCount > 0;
+    if (isCleaningUp) {
+      output.note(`interrupted; unless the command ends, it gets SIGTERM in ${CLEAN_UP_MS / 1000} s`);
+      await group.awaitCleanUp(CLEAN_UP_MS, leave.signal);
+      isCleaningUp = false;
+    }
+    using _further = listenTo(leave.signal.aborted ? ["SIGINT", "SIGTERM"] : [], end(0));
     await group.end(STOP_GRACE_MS);
+  };
+  // A SIGTERM only ends that wait, because a SIGINT from `kill` has not reached the command. A further signal kills it.
+  const onLeave = (): void => {
+    if (!isCleaningUp || signals.interruptCount > 1) end(0)();
   };
   const stops = [
     onAbort(lock.signal, end(LOST_GRACE_MS)),
     onAbort(stop.signal, () => endings.push(onStop())),
-    onAbort(leave.signal, end(0)),
+    onAbort(leave.signal, onLeave),
   ];
   const { code } = await group.status;
   for (const ended of endings) await ended;
