@@ -11,8 +11,9 @@ export function majorityProblems(
 ): string[] {
   return [...keyspacesOf(config).values()].flatMap((keyspace) => {
     const others = statuses.filter(({ id }) => !stopping.includes(id));
+    const behind = behindTheLog(statuses, keyspace.name);
     const able = others.filter((status) =>
-      status.ready && !status.disk_full && counts(status, keyspace.name)
+      status.ready && !status.disk_full && counts(status, keyspace.name) && !behind.includes(status.id)
     );
     for (let place = 0; place < keyspace.placeCount; place++) {
       const replicas = keyspace.replicasOfPlace(place);
@@ -30,6 +31,16 @@ export function majorityProblems(
     }
     return [];
   });
+}
+
+/** The members that need a snapshot, because their leader no longer has the entries that they lack. */
+function behindTheLog(statuses: readonly Status[], keyspace: string): string[] {
+  const groups = statuses.flatMap(({ groups = [] }) => groups.filter((group) => group.keyspace === keyspace));
+  const [leader] = groups.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term);
+  if (leader === undefined) return [];
+  return leader.members.filter(({ match = Infinity }) => match < leader.last - leader.log).map(({ id }) =>
+    id
+  );
 }
 
 function counts({ recovering, groups = [] }: Status, keyspace: string): boolean {

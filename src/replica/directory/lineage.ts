@@ -193,6 +193,11 @@ export class Lineage {
     return this.#doubted?.cause === "replaced";
   }
 
+  /** Whether the directory has gone back or was superseded, and the disk does not say so yet. */
+  get isStoringAlarm(): boolean {
+    return this.#unstored !== undefined;
+  }
+
   /** The random number of this start. */
   get token(): number {
     return this.#starts.at(-1)!.token;

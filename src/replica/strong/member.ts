@@ -271,7 +271,9 @@ export class Member {
     if (this.#state === "recovering") return undefined;
     this.identity.onExcluded();
     raft.isComplete = false;
-    this.act(() => raft.stepDown());
+    // A leader whose values are wrong still has a sound log, so it hands over, which is faster than an election.
+    const isLogSound = this.identity.copy === "damaged" && !this.#options.directory.lineage.isStoringAlarm;
+    if (!isLogSound) this.act(() => raft.stepDown());
     return [this.store.exclusionWrite(this.identity.record(raft.state))];
   }
 

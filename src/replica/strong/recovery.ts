@@ -14,6 +14,8 @@ import type { Member } from "./member.ts";
 export class Recovery {
   readonly #member: Member;
   readonly #options: GroupOptions;
+  /** Whether an exclusion came during a write that the disk then refused. The stored write would have overruled it. */
+  #overrulesExclusion = false;
 
   constructor(member: Member, options: GroupOptions) {
     this.#member = member;
@@ -50,13 +52,14 @@ export class Recovery {
     }
     if (member.awaitsExclusion) return;
     // An operator has chosen this copy, even if it has turned out to be old since.
-    if (this.#options.acceptsLoss) member.identity.onChosen();
+    if (this.#options.acceptsLoss || this.#overrulesExclusion) member.identity.onChosen();
     const { log } = raft;
     const record = this.#nextRecord(raft);
     const alone = { term: log.lastTerm, membership: { voters: [member.identity.self], learners: [] } };
     member.enter("recovering");
     member.store.saveLog({ member: record, log, first: log.lastIndex + 1, entries: [alone] }, (isStored) => {
       member.enter(isStored ? "joined" : "chosen");
+      this.#overrulesExclusion = !isStored && member.awaitsExclusion;
       this.#options.directory.lineage.onRecoveryEnded(member.keyspace.name, { isStored });
       if (!isStored) return;
       log.append(alone);

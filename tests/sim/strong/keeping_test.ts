@@ -5,6 +5,7 @@ import { ENTRIES_KEPT_MAX } from "../../../src/protocol/limits.ts";
 import type { Reply } from "../../../src/protocol/reply.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import type { GroupStatus } from "../../../src/protocol/status.ts";
 
 const ALL = ["r1", "r2", "r3"];
 
@@ -29,6 +30,10 @@ function leaveR3Behind(cluster: StagedCluster): void {
     cluster.stage("r1").put(`k${i % 2000}`, "v", "LINEARIZABLE");
     if (i % 1000 === 0) cluster.tick(1100);
   }
+}
+
+function problemsWithoutR2(cluster: StagedCluster): string[] {
+  return majorityProblems(cluster.stage("r1").config, ALL.map((id) => cluster.stage(id).status()), ["r2"]);
 }
 
 /** Takes a job of 100 kB out of a queue. */
@@ -71,17 +76,15 @@ Deno.test("Rolling restarts of a quiet keyspace send no snapshot", () => {
 
 Deno.test("It is not safe to stop a replica while another one gets a snapshot, and so has no copy", () => {
   const cluster = start();
-  const problems = (): string[] =>
-    majorityProblems(cluster.stage("r1").config, ALL.map((id) => cluster.stage(id).status()), ["r2"]);
   leaveR3Behind(cluster);
   cluster.isCarried = ({ message }) =>
     message.type !== "group" || message.body.kind !== "snapshot" || !message.body.last;
   cluster.start("r3");
   cluster.tick(2000);
-  assertEquals(problems().length, 1);
+  assertEquals(problemsWithoutR2(cluster).length, 1);
   cluster.isCarried = () => true;
   cluster.tick(5000);
-  assertEquals(problems(), []);
+  assertEquals(problemsWithoutR2(cluster), []);
 });
 
 Deno.test("H19: a repeat gets a large result whole: while the disk refuses it, from the disk, and from a snapshot", () => {
@@ -102,4 +105,43 @@ Deno.test("H19: a repeat gets a large result whole: while the disk refuses it, f
   for (const id of ALL) cluster.restart(id);
   cluster.tick(3000);
   assertRepeatGetsJob(cluster, "early");
+});
+
+Deno.test("It is not safe to stop a replica while another one waits for the first part of a snapshot", () => {
+  const cluster = start();
+  leaveR3Behind(cluster);
+  cluster.isCarried = ({ message }) => message.type !== "group" || message.body.kind !== "snapshot";
+  cluster.start("r3");
+  cluster.tick(500);
+  assertEquals(problemsWithoutR2(cluster).length, 1);
+});
+
+Deno.test("A log that was read back from its first entry loses it, so that no returning member replays it over old values", () => {
+  const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
+  const group = (): GroupStatus => cluster.stage("r1").status().groups![0]!;
+  while (group().last === 0) cluster.tick(10);
+  cluster.restart("r1");
+  assertEquals(group().log, group().last);
+  cluster.tick(5000);
+  assert(group().log < group().last);
+});
+
+Deno.test("A leader whose copy differs from the others hands over, without an election timeout", () => {
+  const cluster = start();
+  ask(cluster, { op: "put", key: "a", value: "1" });
+  cluster.tick(2000);
+  const { disk } = cluster.stage("r1");
+  disk.entries.delete(disk.keys("dmain")[0]!);
+  // Nobody notices until r1 leads again.
+  cluster.isCarried = ({ message }) => Reflect.deleteProperty(message, "copy");
+  cluster.restart("r1");
+  cluster.tick(3000);
+  ask(cluster, { op: "transfer", to: "r1" });
+  cluster.tick(3000);
+  cluster.isCarried = () => true;
+  for (let ms = 0; cluster.stage("r1").status().groups![0]!.voter; ms += 10) {
+    assert(ms < 30_000, "r1 keeps its vote");
+    cluster.tick(10);
+  }
+  ask(cluster, { op: "put", key: "b", value: "1" }, "r2");
 });

@@ -94,8 +94,8 @@ export class KeptLog {
   readonly #owner: LogOwner;
   /** The span that was dropped last; undefined until the member has stored changes, or the budget has taken entries. */
   #dropped: Span | undefined;
-  /** The entry after which the log began, at the start or after a snapshot; undefined in a new group. */
-  #begin: number | undefined;
+  /** The entry after which the log began, at the start or after a snapshot. */
+  #begin = 0;
   #spans: Span[] = [];
   #bytes = 0;
 
@@ -120,9 +120,13 @@ export class KeptLog {
 
   /** Adds entries whose changes are on disk now, and drops what exceeds the limit of this group. */
   add(span: Span, appliedIndex: number): void {
-    if (this.#begin !== undefined) this.#dropped ??= { last: this.#begin, bytes: 0 };
-    if (this.#dropped === undefined) this.#dropped = span;
-    else this.#push(span);
+    if (this.#begin > 0) this.#dropped ??= { last: this.#begin, bytes: 0 };
+    if (this.#dropped === undefined) {
+      // The first entries of a group never stay, so a member without a log gets a snapshot. Only that deletes the values
+      // which it may have left from an earlier membership.
+      this.clear();
+      this.#dropped = span;
+    } else this.#push(span);
     this.#dropExcess(appliedIndex);
     this.#owner.compact(this.#dropped.last);
   }
@@ -147,7 +151,7 @@ export class KeptLog {
   /** Forgets all entries, because the log is replaced or the member ends. */
   clear(): void {
     this.#dropped = undefined;
-    this.#begin = undefined;
+    this.#begin = 0;
     this.#spans = [];
     this.#resize(-this.#bytes);
   }
