@@ -66,9 +66,11 @@ class Story {
   async assertReturnKeepsWrite(first: Code, second: Code): Promise<void> {
     await this.restartR3(first);
     await this.cluster.waitUp();
+    await this.#untilR3VotesOnChanges();
     await this.cluster.stop("r1");
     // The command waits for a leader in vain.
-    await this.cluster.client("--coordinator", "r2", ...CREATE.split(" "), "--timeout", "3s");
+    const created = await this.cluster.client("--coordinator", "r2", ...CREATE.split(" "), "--timeout", "3s");
+    assertMatch(created.stderr, /^timeout/m);
     await this.#assertNoLeader();
     await this.restartR3(second);
     await this.#assertNoLeader();
@@ -76,6 +78,15 @@ class Story {
     await this.cluster.startAll();
     await eventually(() => this.cluster.expectExit("status --check"), { withinMs: 30_000, what: "healthy" });
     assertEquals((await this.cluster.expectExit(GET)).stdout, "paid\n");
+  }
+
+  /** An old copy abstains until all others have answered it, which can be after it is ready. */
+  async #untilR3VotesOnChanges(): Promise<void> {
+    using client = new ClusterClient(this.cluster, 10_000);
+    await eventually(async () => {
+      const reply = await client.expect("r3", { op: "config" });
+      return reply.kind === "config" && !reply.config.abstains;
+    }, { withinMs: 30_000, what: "r3 votes on the configuration" });
   }
 
   async #assertNoLeader(): Promise<void> {
