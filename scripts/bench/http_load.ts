@@ -8,7 +8,7 @@ import { UsageError } from "../../src/cli/text/arguments.ts";
 import { hasProgram } from "../../tests/harness/abilities.ts";
 import { runCommand } from "../../tests/harness/processes.ts";
 import { keyName, KEYSPACE } from "./dialects.ts";
-import type { LoadResult } from "./load.ts";
+import type { LoadResult } from "./load_command.ts";
 import { commandOf } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";

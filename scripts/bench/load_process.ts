@@ -4,7 +4,7 @@ import { linesOf } from "../../src/cli/console/script.ts";
 import { attempt } from "../../src/base/attempt.ts";
 import { Histogram } from "./histogram.ts";
 import type { PhaseResult } from "./library/schedule.ts";
-import type { LoadCommand, LoadResult } from "./load.ts";
+import type { LoadCommand, LoadResult } from "./load_command.ts";
 
 const LOAD = fromFileUrl(new URL("load.ts", import.meta.url));
 

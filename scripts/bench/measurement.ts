@@ -6,7 +6,7 @@ import type { Place } from "../../src/testing/cluster_toml.ts";
 import { SystemCallTrace } from "../../tests/harness/system_calls.ts";
 import { type ProcessUsage, usageOf } from "../../src/cli/local/os_process.ts";
 import { operationName, type Run } from "./dialects.ts";
-import type { LoadCommand, LoadResult } from "./load.ts";
+import type { LoadCommand, LoadResult } from "./load_command.ts";
 import type { LoadProcesses } from "./load_process.ts";
 import { type BenchOptions, coordinatorOf } from "./options.ts";
 import { ratioOf, type Spread, spreadOf, takeTurns } from "./rounds.ts";

@@ -4,7 +4,7 @@ import { flagLines } from "../../src/cli/text/help_text.ts";
 import { EVENTUAL_LEVELS } from "../../src/protocol/level.ts";
 import { binaryUnderTest } from "../../tests/harness/processes.ts";
 import { type Operation, operationName } from "./dialects.ts";
-import { WORKLOADS } from "./library/workloads.ts";
+import { WORKLOADS } from "./load_command.ts";
 
 /** The options of a measurement. `--help` describes their flags. */
 export type BenchOptions = Readonly<ReturnType<typeof parseBenchOptions>>;

@@ -8,7 +8,7 @@ import { ROOT } from "../repository.ts";
 import { KEYSPACE } from "./dialects.ts";
 import { disposable } from "./interrupt.ts";
 import { installLibraries, LIBRARY_LOAD } from "./library/install.ts";
-import type { LoadCommand } from "./load.ts";
+import type { LoadCommand } from "./load_command.ts";
 import { LoadProcesses } from "./load_process.ts";
 import type { System } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";

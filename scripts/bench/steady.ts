@@ -1,7 +1,7 @@
 /** `--sick` and `--overload`: what a program sees while one replica is sick, or all have too much to do. @module */
 import { printError } from "../print.ts";
 import type { PhaseResult } from "./library/schedule.ts";
-import type { LoadCommand } from "./load.ts";
+import type { LoadCommand } from "./load_command.ts";
 import type { System } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
 import { type Report, tableReport } from "./report.ts";

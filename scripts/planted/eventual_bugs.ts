@@ -238,7 +238,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   deliver_one_batch: {
     changes: [{
-      file: "replica/feed/catch_up.ts",
+      file: "replica/feed/hinted_handoff.ts",
       find: "delivery.transfer.onConfirmed(sent, monotonicMs);\n    for (const { index, code }",
       put: "for (const { index, code }",
     }],

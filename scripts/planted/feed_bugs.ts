@@ -91,7 +91,7 @@ export const FEED_BUGS = {
   /** A write that the reader can never store stays in its backlog. */
   refused_write_blocks: {
     changes: [{
-      file: "replica/feed/catch_up.ts",
+      file: "replica/feed/hinted_handoff.ts",
       find: "of sent) this.#log.drop(id, name, record);",
       put: "of sent);",
     }],

@@ -1,4 +1,4 @@
-/** Client requests, as types. `transport/codec/request.ts` parses them. @module */
+/** Client requests: their types and their properties. `transport/codec/request.ts` parses them. @module */
 import type { Stamp } from "../versions/stamp.ts";
 import type { Grant } from "./agreed.ts";
 import type { Fault } from "./fault.ts";
@@ -275,11 +275,50 @@ export type StrongRequest = LoggedRequest | Extract<Request, { op: "scan" | "reg
 /** A read or write of specific keys. In strong keyspaces, writes become commands in the Raft log. */
 export type LoggedRequest = KeyRequest | IncrementRequest | TransactionRequest;
 
+/** What clients and replicas must know of a kind of request. Two properties follow from the types above. */
+interface RequestKind<Op> {
+  /** Whether it can change values or the configuration. A timeout then leaves its outcome unknown. */
+  readonly mayWrite: boolean;
+  /** Whether a replica accepts it from a peer. */
+  readonly isForwarded: Op extends ForwardedRequest["op"] ? true : false;
+  /** Whether eventual keyspaces refuse it. */
+  readonly isStrongOnly: Op extends Exclude<StrongRequest["op"], KeyRequest["op"] | "scan"> ? true : false;
+}
+
+/** A new request does not compile until it has a row here, and one in `REQUEST_RIGHTS`. */
+export const REQUEST_KINDS: { readonly [Op in Request["op"]]: RequestKind<Op> } = {
+  put: { mayWrite: true, isForwarded: true, isStrongOnly: false },
+  get: { mayWrite: false, isForwarded: true, isStrongOnly: false },
+  delete: { mayWrite: true, isForwarded: true, isStrongOnly: false },
+  put_many: { mayWrite: true, isForwarded: false, isStrongOnly: false },
+  get_many: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  increment: { mayWrite: true, isForwarded: true, isStrongOnly: true },
+  txn: { mayWrite: true, isForwarded: true, isStrongOnly: true },
+  inspect: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  scan: { mayWrite: false, isForwarded: true, isStrongOnly: false },
+  watch: { mayWrite: false, isForwarded: true, isStrongOnly: false },
+  register: { mayWrite: false, isForwarded: true, isStrongOnly: true },
+  transfer: { mayWrite: false, isForwarded: true, isStrongOnly: true },
+  status: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  repair: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  compact: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  config: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  configure: { mayWrite: true, isForwarded: false, isStrongOnly: false },
+  vote: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+  fault: { mayWrite: false, isForwarded: false, isStrongOnly: false },
+};
+
+/** Whether a value from outside names a kind of request. */
+export function isRequestOp(op: unknown): op is Request["op"] {
+  return typeof op === "string" && Object.hasOwn(REQUEST_KINDS, op);
+}
+
 /** Whether the request may change values or the configuration, so that its outcome matters. */
 export function isWrite(request: Request): boolean {
   const { op } = request;
   if (op === "txn") return [...request.then, ...request.else].some((each) => each.op !== "get");
-  return op === "put" || op === "put_many" || op === "delete" || op === "increment" || op === "configure";
+  // A program without types may pass any `op`, which the replica then refuses.
+  return REQUEST_KINDS[op]?.mayWrite === true;
 }
 
 /** A request that one replica may forward to another. */

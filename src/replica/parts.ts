@@ -36,7 +36,7 @@ import { Writes } from "./eventual/writes.ts";
 import { Frames } from "./eventual/frames.ts";
 import { NewVersions } from "./eventual/new_versions.ts";
 import { ExpirySweep } from "./expiry/expiry_sweep.ts";
-import { CatchUp } from "./feed/catch_up.ts";
+import { HintedHandoff } from "./feed/hinted_handoff.ts";
 import { FeedLog } from "./feed/feed_log.ts";
 import { FloorTables } from "./feed/floor_tables.ts";
 import { Floors } from "./feed/floors.ts";
@@ -190,13 +190,13 @@ export class Parts extends Services {
     isBehind: () => this.configuration?.isBehind === true,
     hasAgreedWith: (peer) => this.repairs.hasAgreedWith(peer),
   });
-  readonly catchUp = new CatchUp({ ...this.#all, log: this.feedLog });
+  readonly hintedHandoff = new HintedHandoff({ ...this.#all, log: this.feedLog });
   readonly repairs: Repairs = new Repairs({
     ...this.#all,
     filling: this.filling,
     isNew: () => this.directory.state === "new",
-    onAgreed: (peer, until) => this.catchUp.onCompared(peer, until),
-    isAwaited: (peer) => this.catchUp.needsComparison(peer),
+    onAgreed: (peer, until) => this.hintedHandoff.onCompared(peer, until),
+    isAwaited: (peer) => this.hintedHandoff.needsComparison(peer),
   });
   readonly disposal: Disposal = new Disposal({
     ...this.#all,

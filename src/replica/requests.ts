@@ -23,8 +23,10 @@ import {
   type GetManyRequest,
   isAboutConfig,
   type KeyRequest,
+  type LoggedRequest,
   type PutManyRequest,
   type Request,
+  REQUEST_KINDS,
   type RequestId,
   type StrongRequest,
   type WatchRequest,
@@ -63,13 +65,7 @@ const COUNTERS = {
   scan: "scans",
   increment: "increments",
   txn: "transactions",
-} as const;
-
-/** Requests that address the Raft group of a strong keyspace rather than its keys. */
-const FOR_LEADERS: readonly string[] = ["register", "transfer"];
-
-/** The requests that a strong keyspace serves only at level LINEARIZABLE. */
-const LOGGED: readonly string[] = ["put", "delete", "increment", "txn"];
+} as const satisfies Record<LoggedRequest["op"] | "scan", string>;
 
 const WRITE_LEVELS: readonly Level[] = ["LINEARIZABLE"];
 
@@ -379,7 +375,7 @@ export class Requests {
     const isSample = !("trace" in request && request.trace);
     // A traced get at ONE would leave its fast path.
     const isWorthSampling = mayForward &&
-      (LOGGED.includes(request.op) || request.op === "get" && level !== "ONE");
+      (REQUEST_KINDS[request.op].mayWrite || request.op === "get" && level !== "ONE");
     if (isSample && !(traces.isSampleDue && isWorthSampling)) return undefined;
     const trace = traces.begin(id, this.#core.config.settings.requestTimeoutMs, { isSample });
     const required = requiredCount(level, keyspace.copies);
@@ -406,7 +402,8 @@ export class Requests {
     if (!isStrong && isCounted) return fail(needsLog(name, request.op));
     if (!isStrong && isForLogs(request)) return fail(failures.notStrong(name));
     const level = "level" in request && request.level !== undefined ? request.level : fallback;
-    const levels = !isStrong ? EVENTUAL_LEVELS : LOGGED.includes(request.op) ? WRITE_LEVELS : STRONG_LEVELS;
+    const { mayWrite } = REQUEST_KINDS[request.op];
+    const levels = !isStrong ? EVENTUAL_LEVELS : mayWrite ? WRITE_LEVELS : STRONG_LEVELS;
     if (!levels.includes(level)) return fail(failures.wrongLevel(name, level, levels));
     const required = requiredCount(level, replication);
     if (required > replication) {
@@ -540,15 +537,15 @@ export class Requests {
   }
 }
 
-/** Whether the request needs a strong keyspace. Increments and transactions are checked separately. */
+/** Whether the request needs a strong keyspace. */
 function isForLogs(request: Request): boolean {
-  return FOR_LEADERS.includes(request.op) || "expect" in request || "once" in request ||
+  return REQUEST_KINDS[request.op].isStrongOnly || "expect" in request || "once" in request ||
     "snapshot" in request;
 }
 
 /** The level of a request that specifies no level. In strong keyspaces the default applies only to reads. */
 function defaultLevelOf({ config: { mode, defaultLevel } }: Keyspace, { op }: Request): Level {
-  const needsLeader = mode === "strong" && (LOGGED.includes(op) || FOR_LEADERS.includes(op));
+  const needsLeader = mode === "strong" && (REQUEST_KINDS[op].mayWrite || REQUEST_KINDS[op].isStrongOnly);
   return needsLeader ? "LINEARIZABLE" : defaultLevel;
 }
 

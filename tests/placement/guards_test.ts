@@ -1,8 +1,29 @@
 /** Tests of `src/placement/guards.ts`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { afterChange } from "../../src/placement/changes.ts";
-import { changeProblem } from "../../src/placement/guards.ts";
+import { changeProblem, type MemberFacts } from "../../src/placement/guards.ts";
 import type { Agreed } from "../../src/protocol/agreed.ts";
+import { SETTING_KEYS } from "../../src/config/cluster.ts";
+import { KEYSPACE_KEYS } from "../../src/config/keyspace.ts";
+import { configOf } from "../../src/config/agreed.ts";
+
+/** The settings of release 0.2.0, the oldest that can be a peer. A new setting does not belong here. */
+const KNOWN_TO_ALL = `
+  request_timeout_ms read_repair_interval_ms heartbeat_interval_ms failure_timeout_ms election_timeout_ms
+  redial_cap_ms clock_skew_max_ms value_bytes_max line_bytes_max segment_bytes hint_count_max hint_bytes_max
+  hint_age_max_ms hints_per_second anti_entropy_interval_ms anti_entropy_keys_per_second merkle_buckets
+  tombstone_grace_ms clock_entries_max staleness_bound_ms memory_bytes_max store_memory_bytes bloom_bits_per_key
+  scrub_interval_ms tls mode keys partitioner replication default_level read_repair hinted_handoff anti_entropy
+  siblings siblings_max coordination
+`.trim().split(/\s+/);
+
+/** For each later setting: the part of a file that uses it, and the facts of a member that cannot read that. */
+const LATER_SETTINGS: Record<string, { readonly uses: object; readonly older: Partial<MemberFacts> }> = {
+  leader_lease: {
+    uses: { keyspace: { ledger: { mode: "strong", leader_lease: true } } },
+    older: { mayBeOld: true },
+  },
+};
 
 function contentOf(ids: string): Agreed["content"] {
   return {
@@ -87,4 +108,23 @@ Deno.test("A change to the ring asks to start a member that is down, and to upgr
     ])!.message;
   assertStringIncludes(refusalOf({ isDown: true }), "r2 must be up");
   assertStringIncludes(refusalOf({ isDown: false }), "r2 may run a release before 0.6.0");
+});
+
+Deno.test("Every setting that an older replica cannot read is refused while a member may be older", () => {
+  const later = Object.keys({ ...SETTING_KEYS, ...KEYSPACE_KEYS }).filter((name) =>
+    !KNOWN_TO_ALL.includes(name)
+  );
+  assertEquals(
+    Object.keys(LATER_SETTINGS).sort(),
+    later.sort(),
+    "a new setting needs a guard; see src/GUIDE.md",
+  );
+  const member: MemberFacts = { id: "r2", entryBytes: 0, tlsProblem: undefined, mayBeOld: false };
+  const present = { content: contentOf("r1 r2") };
+  for (const [name, { uses, older }] of Object.entries(LATER_SETTINGS)) {
+    const next = { content: { ...present.content, ...uses } };
+    assert(configOf(next).ok, name);
+    assertEquals(changeProblem(present, next, [member]), undefined);
+    assertStringIncludes(changeProblem(present, next, [{ ...member, ...older }])?.message ?? "", name);
+  }
 });

@@ -1,6 +1,6 @@
 /** Tests of the comparison with etcd in `scripts/bench/`. @module */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import type { LoadCommand } from "../../scripts/bench/load.ts";
+import type { LoadCommand } from "../../scripts/bench/load_command.ts";
 import { measure, type Row } from "../../scripts/bench/measurement.ts";
 import { parseBenchOptions } from "../../scripts/bench/options.ts";
 import { outputOf } from "../../scripts/bench/programs.ts";

@@ -1,6 +1,6 @@
 /** Tests of the load generator in `scripts/bench/`, with a simple Redis server. @module */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { LoadCommand } from "../../scripts/bench/load.ts";
+import type { LoadCommand } from "../../scripts/bench/load_command.ts";
 import { LoadProcesses } from "../../scripts/bench/load_process.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 

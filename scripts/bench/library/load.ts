@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import type { connect } from "../../../src/client/library/connect.ts";
 import { keyName, KEYSPACE, LEDGER } from "../dialects.ts";
 import { Histogram } from "../histogram.ts";
-import type { LoadCommand } from "../load.ts";
+import type { LoadCommand } from "../load_command.ts";
 import { runPhases } from "./schedule.ts";
 import { type Calls, Records } from "./workloads.ts";
 

@@ -1,20 +1,7 @@
 /** The workloads of YCSB, as calls of a client library. @module */
 import { randomBytes } from "node:crypto";
 import { Histogram } from "../histogram.ts";
-import type { LoadCommand, LoadResult } from "../load.ts";
-
-/** The workloads that add records come last. U is not part of YCSB. */
-export const WORKLOADS = {
-  A: "half puts",
-  B: "5 % puts",
-  C: "only gets",
-  U: "uniform gets",
-  F: "half read-modify-writes",
-  D: "gets of new records",
-  E: "short scans",
-} as const;
-
-export type Workload = keyof typeof WORKLOADS | "load";
+import type { LoadCommand, LoadResult, Workload } from "../load_command.ts";
 
 /** What the workloads need of a store. */
 export interface Calls {

@@ -1,17 +1,15 @@
 /**
- * Coordinated gets: asks the replicas, answers at the consistency level, and repairs stale copies.
+ * Coordinated gets: asks the replicas, answers at the consistency level, and starts read repair.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
-import { recordBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import type { Failure } from "../../protocol/failure.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { Session } from "../../protocol/tokens.ts";
-import { decodeRecord, encodeRecord } from "../../versions/record.ts";
+import { decodeRecord } from "../../versions/record.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
 import type { Held } from "../../versions/resolve.ts";
 import type { Clock } from "../core/clock.ts";
@@ -46,7 +44,7 @@ export class Reads {
   /** A list that contains only this replica. */
   readonly #self: readonly ReplicaId[];
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
-  readonly #repairs = new Map<string, ReadRepair>();
+  readonly #readRepair: ReadRepair;
   /** The keys that wait to be compared, and the time when they leave. */
   readonly #comparisons: { readonly name: string; readonly key: ByteString }[] = [];
   #compareMs = 0;
@@ -68,17 +66,17 @@ export class Reads {
     this.#coverage = options.coverage;
     this.#self = [options.core.selfId];
     this.#keyspaces = options.keyspaces;
+    this.#readRepair = new ReadRepair(options.core, {
+      onRepaired: (pending, id, copy) => this.#onRepaired(pending, id, copy),
+      onFailure: (pending, id, why) => this.#onFailure(pending, id, why),
+      onUnstored: (pending) => this.#onFailed(pending, options.core.selfId),
+    });
     this.configure();
   }
 
   /** Follows another configuration. */
   configure(): void {
-    const repaired = [...this.#keyspaces.values()].filter(({ config }) => config.readRepair !== "off");
-    const before = new Map(this.#repairs);
-    this.#repairs.clear();
-    for (const { name } of repaired) {
-      this.#repairs.set(name, before.get(name) ?? new ReadRepair(this.#core.config.settings));
-    }
+    this.#readRepair.configure(this.#keyspaces);
   }
 
   /** The number of unanswered reads. */
@@ -97,7 +95,7 @@ export class Reads {
       return this.sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
     }
     const isLocalEnough = !needsFresh && this.#isLocalEnough(keyspace, key, level) &&
-      !this.#isComparisonDue(keyspace, key);
+      !this.#readRepair.isComparisonDue(keyspace, key);
     this.#ask(request, { needsFresh, isLocalEnough });
   }
 
@@ -118,9 +116,12 @@ export class Reads {
    */
   readLocal(keyspace: Keyspace, key: ByteString, level: Level): Held | undefined {
     const { queue, store, config } = this.#core;
-    const comparesAll = config.settings.readRepairIntervalMs === 0 && this.#repairs.has(keyspace.name);
+    const comparesAll = config.settings.readRepairIntervalMs === 0 && this.#readRepair.isOn(keyspace);
     if (comparesAll || !this.#isLocalEnough(keyspace, key, level)) return undefined;
-    if (this.#isComparisonDue(keyspace, key) && this.#comparisons.push({ name: keyspace.name, key }) === 1) {
+    if (
+      this.#readRepair.isComparisonDue(keyspace, key) &&
+      this.#comparisons.push({ name: keyspace.name, key }) === 1
+    ) {
       this.#compareMs = queue.now.monotonicMs + COMPARISON_WAIT_MS;
     }
     const value = store.get(keyspace.storeKey(key));
@@ -453,7 +454,7 @@ export class Reads {
    * late can stand in for a stale replica that fails to store the repair.
    */
   #continueBlocking(pending: Pending, blocking: Blocking): void {
-    this.#repair(pending, blocking.asked);
+    this.#readRepair.repair(pending, blocking.asked);
     this.#replyIfRepaired(pending, blocking);
     if (pending.isReplied || canReachLevel(pending, blocking)) return;
     mark("reads: read repair cannot reach the level");
@@ -555,104 +556,8 @@ export class Reads {
   #settle(pending: Pending): void {
     pending.isSettled = true;
     this.#heldBytes -= pending.heldBytes;
-    this.#repair(pending, alreadyRepaired(pending));
+    this.#readRepair.repair(pending, alreadyRepaired(pending));
     pending.request.trace?.release();
-  }
-
-  /**
-   * Sends the merged versions to all stale replicas that are not in `asked` yet, and adds these replicas to
-   * `asked`. Repairs a stale local copy too, if possible. Does nothing if read repair is off.
-   */
-  #repair(pending: Pending, asked: Set<ReplicaId>): void {
-    const { keyspace, key, trace } = pending.request;
-    const plan = this.#repairs.get(keyspace.name)?.plan(pending.round);
-    const targets = plan?.targets.filter((id) => !asked.has(id)) ?? [];
-    if (!plan || targets.length === 0) return;
-    for (const id of targets) asked.add(id);
-    const { queue, selfId, counters, config, kept } = this.#core;
-    counters.add("read_repairs", targets.length);
-    trace?.repairing(targets, plan.held);
-    const others = targets.filter((id) => id !== selfId);
-    this.#sendRepair(pending, others, plan.held);
-    if (others.length === targets.length) return;
-    const sifted = kept.sift(keyspace, plan.held, "repair");
-    if (sifted.kind === "known") return this.#noteKnown(pending);
-    if (sifted.kind === "refused") return this.#noteRefused(pending, sifted.failure);
-    const record = encodeRecord(sifted.versions);
-    const limit = recordBytesMax(config.settings);
-    if (record.length > limit) {
-      return this.#noteRefused(pending, failures.recordTooLarge(selfId, record.length, limit));
-    }
-    if (queue.isOverloaded) return this.#noteRefused(pending, failures.diskSlow(selfId));
-    if (queue.memory.refuses("copy") || queue.disk.refusesCopy(record.length)) {
-      return this.#noteRefused(pending, failures.noRoom(selfId, queue));
-    }
-    mark("reads: local copy is stale");
-    trace?.hold();
-    // The local repair has a deadline too. Why: a slow disk must not delay a blocking reply past the request
-    // timeout.
-    const { questions } = this.#core;
-    const number = questions.expect("write", [selfId], {
-      deadlineMs: pending.deadlineMs,
-      onAnswer: () => {},
-      onFailure: (from, why) => this.#onFailure(pending, from, why),
-    });
-    queue.apply([{ key: keyspace.storeKey(key), value: record }], (result) => {
-      questions.take(number, selfId);
-      const isStored = result.kind === "applied";
-      if (!isStored) mark("reads: local copy could not be repaired");
-      trace?.step(isStored ? "repaired" : "refused", { replica: selfId });
-      if (isStored) this.#onRepaired(pending, selfId, { counts: !this.#core.isRecovering() });
-      else this.#onFailed(pending, selfId);
-      trace?.release();
-    });
-  }
-
-  /** Sends the versions to stale replicas. The trace and a blocking reply wait for the results. */
-  #sendRepair(pending: Pending, replicas: readonly ReplicaId[], held: Held): void {
-    if (replicas.length === 0) return;
-    const { keyspace, key, trace } = pending.request;
-    const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions: held };
-    let openCount = replicas.length;
-    trace?.hold();
-    const onEnded = (): void => {
-      if (--openCount === 0) trace?.release();
-    };
-    this.#core.questions.ask(
-      replicas,
-      { type: "write", cause: "repair", entries: [entry] },
-      {
-        deadlineMs: trace?.deadlineMs ?? pending.deadlineMs,
-        onAnswer: (from, { recovering }) => {
-          trace?.step("repaired", { replica: from, recovering });
-          this.#onRepaired(pending, from, { counts: recovering !== true });
-          onEnded();
-        },
-        onFailure: (from, why) => {
-          this.#onFailure(pending, from, why);
-          onEnded();
-        },
-      },
-    );
-  }
-
-  /** Notes that the local copy needs no repair. The caller continues an unfinished read. */
-  #noteKnown({ blocking }: Pending): void {
-    const { selfId } = this.#core;
-    blocking?.repaired.add(selfId);
-    if (!this.#core.isRecovering()) blocking?.counted.add(selfId);
-  }
-
-  /** Notes that the local copy cannot be repaired. The caller continues an unfinished read. */
-  #noteRefused(pending: Pending, { message }: Failure): void {
-    const { selfId } = this.#core;
-    pending.refusal = `${selfId} refused: ${message}`;
-    pending.blocking?.failed.add(selfId);
-  }
-
-  #isComparisonDue(keyspace: Keyspace, key: ByteString): boolean {
-    const repair = this.#repairs.get(keyspace.name);
-    return repair?.isComparisonDue(key, this.#core.queue.now.monotonicMs) ?? false;
   }
 }
 

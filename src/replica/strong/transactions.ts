@@ -89,7 +89,9 @@ export function proposalOf(
       const increment = { op: "increment", key: keyspace.wireKey(key), by: request.by ?? 1 } as const;
       return { op: "txn", if: [], then: [increment], else: [], room: COUNTER_ROOM, once };
     }
-    default: {
+    case "get":
+    case "put":
+    case "delete": {
       const { value, ttl_ms: ttlMs, expires_ms } = request.op === "put" ? request : {};
       const expires = ttlMs === undefined
         ? undefined

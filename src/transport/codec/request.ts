@@ -18,14 +18,16 @@ import {
   TOKEN_CHARS_MAX,
   WATCH_MS_MAX,
 } from "../../protocol/limits.ts";
-import type {
-  ForwardedRequest,
-  IncrementRequest,
-  KeyRequest,
-  PutManyRequest,
-  Request,
-  TransactionRequest,
-  WireKey,
+import {
+  type ForwardedRequest,
+  type IncrementRequest,
+  isRequestOp,
+  type KeyRequest,
+  type PutManyRequest,
+  type Request,
+  REQUEST_KINDS,
+  type TransactionRequest,
+  type WireKey,
 } from "../../protocol/request.ts";
 import { TOKEN_NAME } from "../../protocol/rights.ts";
 import { parseFault } from "./fault.ts";
@@ -68,9 +70,7 @@ export type ParsedRequest =
   | { readonly isRequest: false; readonly id: WireId | null; readonly failure: Failure };
 
 const ID_ALLOWED = "a safe integer, or a string of 1 to 64 characters";
-const OPS_ALLOWED =
-  "put, get, delete, put_many, get_many, increment, txn, inspect, scan, watch, register, transfer, " +
-  "status, repair, compact, config, configure, vote, fault";
+const OPS_ALLOWED = Object.keys(REQUEST_KINDS).join(", ");
 const EXPECT_ALLOWED = '{"value": TEXT}, {"version": STAMP} or {"absent": true}';
 const ONCE_ALLOWED =
   '{"client": NAME, "sequence": NUMBER, "acked_below": NUMBER}, with acked_below at most sequence';
@@ -141,12 +141,13 @@ function parseRequest(input: Fields): ParsedRequest {
 }
 
 function parseOperation(input: Fields): Result<Request, Failure> {
-  switch (input.op) {
+  const op = input.op as Request["op"];
+  switch (op) {
     case "get":
-      return parseKeyOperation(input.op, input);
+      return parseKeyOperation(op, input);
     case "put":
     case "delete":
-      return addStamps(parseKeyOperation(input.op, input), input);
+      return addStamps(parseKeyOperation(op, input), input);
     case "put_many":
       return addStamps(parsePutMany(input), input);
     case "get_many":
@@ -183,20 +184,16 @@ function parseOperation(input: Fields): Result<Request, Failure> {
     case "fault":
       return parseFaultRequest(input);
     default:
-      return refuseField("op", input.op, OPS_ALLOWED);
+      return refuseField("op", op satisfies never, OPS_ALLOWED);
   }
 }
-
-const FORWARDABLE: readonly unknown[] = [
-  ...["put", "get", "delete", "increment", "txn", "scan", "watch", "register", "transfer"],
-];
 
 /**
  * Parses a forwarded request, which has no id; undefined if the request is malformed or must not be
  * forwarded.
  */
 export function parseForwardable(input: Fields): ForwardedRequest | undefined {
-  if (!FORWARDABLE.includes(input.op)) return undefined;
+  if (!isRequestOp(input.op) || !REQUEST_KINDS[input.op].isForwarded) return undefined;
   // Only replicas may give a get an `after_stamp`.
   const request = input.op === "get"
     ? addStamps(parseKeyOperation("get", input), input)

@@ -33,12 +33,14 @@ const OPERATION_ALLOWED =
 export const CONDITION_FIELDS = ["key", "value", "version", "absent", "exists"];
 
 /** The fields of each operation. `by`, `ttl` and `ttl_ms` are optional. */
-export const OPERATION_FIELDS = new Map<unknown, readonly string[]>([
-  ["put", ["op", "key", "value", "ttl", "ttl_ms"]],
-  ["get", ["op", "key"]],
-  ["delete", ["op", "key"]],
-  ["increment", ["op", "key", "by"]],
-]);
+export const OPERATION_FIELDS = new Map<unknown, readonly string[]>(Object.entries(
+  {
+    put: ["op", "key", "value", "ttl", "ttl_ms"],
+    get: ["op", "key"],
+    delete: ["op", "key"],
+    increment: ["op", "key", "by"],
+  } satisfies Record<Operation["op"], readonly string[]>,
+));
 
 /** Parses the conditions and operations of a client's transaction. */
 export function parseTransaction(input: Fields): Result<Transaction, Failure> {
@@ -120,15 +122,16 @@ function isCondition(value: unknown): value is Condition {
 }
 
 function isOperation(value: unknown): value is Operation {
-  if (!isFields(value) || !isWireKey(value.key)) return false;
-  switch (value.op) {
+  if (!isFields(value) || !isWireKey(value.key) || !OPERATION_FIELDS.has(value.op)) return false;
+  switch (value.op as Operation["op"]) {
     case "put":
       return isText(value.value) && isOptional(value.ttl_ms, isTtl) &&
         isOptional(value.expires, isExpiryTime);
     case "increment":
       return Number.isSafeInteger(value.by);
-    default:
-      return value.op === "get" || value.op === "delete";
+    case "get":
+    case "delete":
+      return true;
   }
 }
 

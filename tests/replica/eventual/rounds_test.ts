@@ -1,7 +1,7 @@
 /** Transcripts of frames, of read and scan rounds, and of read repair; see `testdata/`. @module */
 import type { ByteString } from "../../../src/base/bytes.ts";
 import { Frame, type PendingWrite } from "../../../src/replica/eventual/acknowledgements.ts";
-import { ReadRepair } from "../../../src/replica/eventual/read_repair.ts";
+import { ComparisonLimit, planRepair } from "../../../src/replica/eventual/read_repair.ts";
 import { ReadRound } from "../../../src/replica/eventual/read_round.ts";
 import { ScanRound } from "../../../src/replica/eventual/scan_round.ts";
 import type { Held } from "../../../src/versions/resolve.ts";
@@ -169,18 +169,18 @@ Deno.test("The scan round matches its transcript", () => {
 
 Deno.test("Read repair matches its transcript", () => {
   let round: ReadRound | undefined;
-  let repair = new ReadRepair({ readRepairIntervalMs: 0 });
+  let repair = new ComparisonLimit({ readRepairIntervalMs: 0 });
   playTranscript(story("read_repair"), (command) => {
     const { name, words, fields } = command;
     if (name === "repair") {
-      repair = new ReadRepair({ readRepairIntervalMs: Number(fields.interval) });
+      repair = new ComparisonLimit({ readRepairIntervalMs: Number(fields.interval) });
       return "";
     }
     if (name === "read") {
       return repair.isComparisonDue(words[0]!, Number(fields.at)) ? "compare" : "local copy only";
     }
     if (name === "plan") {
-      const plan = repair.plan(round!);
+      const plan = planRepair(round!);
       return plan ? `repair ${list(plan.targets)} with ${showHeld(plan.held)}` : "nothing to repair";
     }
     const next = stepRound(round, command);

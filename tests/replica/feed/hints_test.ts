@@ -1,4 +1,4 @@
-/** Tests of the delivery of hints, on real replicas: `src/replica/feed/catch_up.ts` (H9). @module */
+/** Tests of the delivery of hints, on real replicas: `src/replica/feed/hinted_handoff.ts` (H9). @module */
 import { assert, assertEquals } from "@std/assert";
 import { utf8ByteString } from "../../../src/base/bytes.ts";
 import { hintKey } from "../../../src/placement/store_keys.ts";

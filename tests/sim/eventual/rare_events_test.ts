@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { dataRange } from "../../../src/placement/store_keys.ts";
 import { writesForLost } from "../../../src/placement/lost_keys.ts";
 import type { Request } from "../../../src/protocol/request.ts";
-import { ReadRepair } from "../../../src/replica/eventual/read_repair.ts";
+import { ComparisonLimit } from "../../../src/replica/eventual/read_repair.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -217,7 +217,7 @@ Deno.test("A hint waits while its replica fetches the value that a damaged table
 
 Deno.test("Gets at ONE compare copies again after read_repair_interval_ms was 0 for a while", () => {
   const settings = { readRepairIntervalMs: 1000 };
-  const repair = new ReadRepair(settings);
+  const repair = new ComparisonLimit(settings);
   repair.isComparisonDue("a", 0);
   settings.readRepairIntervalMs = 0;
   for (let i = 1; i <= 100_000; i++) repair.isComparisonDue("a", i / 10);

@@ -60,10 +60,8 @@ export function evaluate(command: TransactionCommand, origin: Origin, get: Get):
     bytes += bytesOf(result);
     if (bytes > room) return obstructed("too_large", key);
     results.push(result);
-    if (operation.op === "put") writes.set(key, { value: operation.value, expires: operation.expires });
-    else if (operation.op === "delete") writes.set(key, {});
-    // An increment does not change the counter's expiry time.
-    else if (operation.op === "increment") writes.set(key, { value: result.value!, expires: held?.expires });
+    const written = writeOf(operation, result);
+    if (written !== "nothing") writes.set(key, written);
   }
   const version = writes.size === 0 ? {} : { stamp, origin };
   return { outcome: { kind: "transacted", succeeded, ...version, results }, writes };
@@ -113,6 +111,20 @@ function resultOf(operation: Operation, held: HeldValue | undefined): OperationO
       if (sum > COUNTER_MAX || sum < -COUNTER_MAX) return "out_of_range";
       return { value: String(sum), ...created, ...expiry };
     }
+  }
+}
+
+function writeOf(operation: Operation, result: OperationOutcome): Written | "nothing" {
+  switch (operation.op) {
+    case "get":
+      return "nothing";
+    case "put":
+      return { value: operation.value, expires: operation.expires };
+    case "delete":
+      return {};
+    case "increment":
+      // The result has the expiry time that the counter had before.
+      return { value: result.value!, expires: result.expires };
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Sends each live reader its backlog (`feed_log.ts`), with the versions that the keys have now. This is
- * hinted handoff (Dynamo, section 4.6).
+ * Hinted handoff (Dynamo, section 4.6): sends each live replica the keys whose writes it has missed, with the versions
+ * that they have now. `feed_log.ts` keeps these hints; it calls the replica a reader, and its hints a backlog.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -62,7 +62,7 @@ interface Delivery {
 }
 
 /** Delivers the backlogs of one replica. */
-export class CatchUp {
+export class HintedHandoff {
   readonly #core: Core;
   readonly #log: FeedLog;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
