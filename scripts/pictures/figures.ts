@@ -2,10 +2,11 @@
 import { assert } from "../../src/base/assert.ts";
 import { PICTURES } from "../../src/manual/pictures/pictures.ts";
 import { requestDiagram, violationDiagram } from "../../src/playground/diagrams.ts";
-import { logsDiagram, ringDiagram } from "../../src/playground/mechanisms.ts";
+import { logsDiagram } from "../../src/playground/mechanisms.ts";
 import { parseLink } from "../../src/playground/plan.ts";
-import { Run } from "../../src/playground/run.ts";
+import { KEYSPACE, Run } from "../../src/playground/run.ts";
 import type { Figure } from "./svg_file.ts";
+import { ringWalk } from "./ring_walk.ts";
 
 /** Plays the link of a picture up to its moment. */
 export async function playPicture(name: string): Promise<Run> {
@@ -34,10 +35,10 @@ export const FIGURES: Readonly<Record<string, (run: Run) => Figure>> = {
   }),
   ring: (run) => ({
     title: "The key cart on a ring of four replicas",
-    drawing: ringDiagram(run, "cart"),
+    drawing: ringWalk(run.sim.placedIn(KEYSPACE), run.sim.replicas.map(({ id }) => id), "cart"),
     notes: [
-      "Each track shows the ranges of one replica. Small dots are other keys.",
-      "The line is the position of cart, and the large dots are its copies.",
+      "The dots are the virtual nodes next to cart, spread out evenly.",
+      "The large ones get its copies.",
     ],
   }),
   raft_put: (run) => ({

@@ -56,6 +56,15 @@ export const EVENTUAL_BUGS = {
     test: "tests/sim/eventual/recent_writes_test.ts",
     testName: "shows the write that it has acknowledged",
   },
+  stored_event_ignored: {
+    changes: [{
+      file: "replica/core/effect_queue.ts",
+      find: "    this.#waiting.delete(ticket);\n    then?.(result);",
+      put: "this.#waiting.delete(ticket);",
+    }],
+    test: "tests/replica/eventual/write_test.ts",
+    testName: "succeeds when enough of them",
+  },
   skip_read_repair: {
     changes: [{
       file: READ_REPAIR,

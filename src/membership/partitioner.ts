@@ -214,7 +214,8 @@ function ringSpans(members: readonly string[], replication: number, cellCount: n
   return [...spans, { end: cellCount, list: spans[0]!.list }];
 }
 
-function tokensOf(member: string): Token[] {
+/** The virtual nodes of a member. */
+export function tokensOf(member: string): Token[] {
   return Array.from(
     { length: VIRTUAL_NODES },
     (_, index) => ({ cell: hashCellOf(`${member}#${index}` as ByteString), member }),

@@ -97,6 +97,13 @@ Deno.test("The search answers whole questions among its first results", async ()
     ["How do I stop the cluster?", /^operation#stop/],
     ["How do I change the number of copies?", /^operation#change-the-number/],
     ["Can I lose data at ONE?", /^guarantees#can-i-lose/],
+    ["split brain", /^concepts#/],
+    ["CAP theorem", /^concepts#/],
+    ["connection refused", /^troubleshooting#connection-refused/],
+    ["address already in use", /^troubleshooting#address/],
+    ["QuartetSlowSyncs", /^operation#alerts/],
+    ["SETNX", /^client#coming-from/],
+    ["hot reload", /^applications#one-client/],
     ["linearisable", /lineariz/],
   ];
   for (const [question, answer] of questions) {

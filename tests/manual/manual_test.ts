@@ -47,6 +47,8 @@ Deno.test("every link of the manual leads to a page and a heading that the progr
     const text = manualPage(name)!.replaceAll(/^```[^]*?^```$/gm, "");
     for (const [, link] of text.matchAll(/\]\(((?!https?:)[^)\s]+)\)/g)) {
       if (Object.keys(PICTURES).some((picture) => link === `pictures/${picture}.svg`)) continue;
+      // The served manual shows only the label of such a link, which says where the guide is.
+      if (link!.startsWith("../GUIDE.md#")) continue;
       const page = manualPage(link!.startsWith("#") ? name : link!);
       const [, heading] = link!.split("#");
       const hasHeading = heading === undefined || ids.get(page!)?.includes(heading);

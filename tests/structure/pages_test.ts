@@ -9,7 +9,9 @@ import { manualTopics } from "../../src/manual/manual.ts";
 const PAGES = [
   "README.md",
   "src/README.md",
+  "src/GUIDE.md",
   "src/DESIGN.md",
+  "src/replica/directory/README.md",
   "src/transport/PROTOCOL.md",
   "src/TERMS.md",
   "tests/README.md",
@@ -52,6 +54,22 @@ Deno.test("Every relative link of a page leads to a file", async () => {
   }
 });
 
+Deno.test("Every link to a chapter of the guide leads to a heading", async () => {
+  const guide = await pageOf("src/GUIDE.md");
+  const ids = Array.from(
+    guide.matchAll(/^## (.*)/gm),
+    ([, title]) => title!.toLowerCase().replaceAll(" ", "-"),
+  );
+  const pages = [guide.replaceAll("](#", "](GUIDE.md#"), ...await Promise.all(PAGES.map(pageOf))];
+  for (const [link, id] of pages.join("").matchAll(/GUIDE\.md#([^)]*)/g)) assert(ids.includes(id!), link);
+});
+
+Deno.test("The map, the design and the terms name files only in links", async () => {
+  for (const path of ["src/README.md", "src/DESIGN.md", "src/TERMS.md"]) {
+    assertEquals((await pageOf(path)).match(/`[\w/.]+\.ts`/g), null, path);
+  }
+});
+
 Deno.test("The settings in the manual have the defaults and ranges that the code has", async () => {
   const config = parseClusterConfig(document({}));
   assert(config.ok);
@@ -76,15 +94,10 @@ Deno.test("The settings in the manual have the defaults and ranges that the code
   }
 });
 
-Deno.test("src/README.md has a row for every folder of src, and names only files that exist", async () => {
+Deno.test("src/README.md has a row for every folder of src", async () => {
   const page = await pageOf("src/README.md");
   const folders = [...Deno.readDirSync(join(ROOT, "src"))].filter((entry) => entry.isDirectory);
   for (const { name } of folders) assertMatch(page, new RegExp(`^\\| \`${name}/\` \\| `, "m"), name);
-  const sources = await Array.fromAsync(filesIn(join(ROOT, "src")));
-  for (const [, path] of page.matchAll(/`([a-z_]+(?:\/[a-z_]+)*\.ts)`/g)) {
-    const isThere = sources.some((source) => source.endsWith(`/${path}`)) || path === "scripts/tidy.ts";
-    assert(isThere, `src/README.md names ${path}, and there is no such file`);
-  }
 });
 
 Deno.test("scripts/README.md names every file and folder of scripts, and every file of scripts/lab", async () => {
@@ -138,4 +151,9 @@ Deno.test("No page joins the steps of a numbered list into one paragraph", async
     }
   }
   assertEquals(joined, []);
+});
+
+Deno.test("The manual explains every alert rule", async () => {
+  const alertsIn = async (path: string): Promise<unknown> => (await pageOf(path)).match(/\bQuartet[A-Z]\w+/g);
+  assertEquals(await alertsIn("src/manual/operation.md"), await alertsIn("scripts/lab/alerts.yml"));
 });

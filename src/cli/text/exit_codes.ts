@@ -83,7 +83,7 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
     exit: EXIT_OUTPUT_LOST,
     codes: [],
     meaning:
-      "the answer could not be written to stdout (disk full?), but a write was applied; for backup, export and workload also: their file could not be written",
+      "the answer could not be written to stdout (disk full?), and a write may have been applied; for backup, export and workload also: their file could not be written",
   },
   { exit: EXIT_LOCK_LOST, codes: [], meaning: "lock only: the lock was lost while the command ran" },
   { exit: EXIT_NO_COMMAND, codes: [], meaning: "lock only: the command could not be started" },

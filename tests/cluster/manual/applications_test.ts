@@ -81,7 +81,7 @@ async function shortPrograms(terminal: Terminal): Promise<void> {
   await terminal.runProgram(programWith('"user:1"'));
   // `package_test.ts` runs the programs that need the installed package.
   const examples = blocksIn("js").filter((code) => !code.startsWith("// shop.mjs"));
-  await terminal.runProgram(withClient(examples.join("")));
+  await terminal.runProgram(withClient(`${examples.join("")}shared.close();`));
 }
 
 async function concepts(terminal: Terminal): Promise<void> {

@@ -83,7 +83,9 @@ Deno.test("H19: the manual's countOnce counts once, although calls that have tim
   const kv = await cluster.connect({ timeout_ms: 500 });
   await kv.increment("other");
   const [source] = /^async function countOnce[^]*?^}$/m.exec(manualPage("applications")!)!;
-  const countOnce = new Function("kv", "QuartetError", `return ${source}`)(kv, QuartetError);
+  const countOnce = new Function("kv", "QuartetError", "console", `return ${source}`)(kv, QuartetError, {
+    error() {},
+  });
   const peers = REPLICAS.filter((id) => id !== cluster.leader);
   cluster.fault({ kind: "slow_link", replicas: [cluster.leader!], peers, delayMs: 2000, forMs: 2000 });
   cluster.fault({ kind: "slow_link", replicas: [peers[0]!], peers: [peers[1]!], delayMs: 2000, forMs: 2000 });
@@ -92,4 +94,9 @@ Deno.test("H19: the manual's countOnce counts once, although calls that have tim
   assertEquals(await cluster.get("sold"), "1");
   assertEquals(await countOnce("sold", "order-17"), "counted");
   assertEquals(await cluster.get("sold"), "1");
+  assertEquals(await countOnce("paid", "order-17"), "counted");
+  assertEquals(await cluster.get("paid"), "1");
+  cluster.fault({ kind: "kill", replicas: REPLICAS, forMs: 60_000 });
+  await cluster.advance(1000);
+  assertEquals(await countOnce("sold", "order-17"), "unknown");
 });
