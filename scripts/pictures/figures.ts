@@ -35,7 +35,7 @@ export const FIGURES: Readonly<Record<string, (run: Run) => Figure>> = {
   }),
   ring: (run) => ({
     title: "The key cart on a ring of four replicas",
-    drawing: ringWalk(run.sim.placedIn(KEYSPACE), run.sim.replicas.map(({ id }) => id), "cart"),
+    drawing: ringWalk(run.sim.placedIn(KEYSPACE), ["r1", "r2", "r3", "r4"], "cart"),
     notes: [
       "The dots are the virtual nodes next to cart, spread out evenly.",
       "The large ones get its copies.",

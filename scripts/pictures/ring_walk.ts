@@ -3,6 +3,7 @@ import { utf8ByteString } from "../../src/base/bytes.ts";
 import { hashCellOf, tokensOf } from "../../src/membership/partitioner.ts";
 import type { Keyspace } from "../../src/placement/keyspace.ts";
 import { h, type Markup, picture, tint } from "../../src/view/pictures/markup.ts";
+import { assert } from "../../src/base/assert.ts";
 
 const [CENTER_X, CENTER_Y, RADIUS] = [220, 140, 100];
 const WALK_RADIUS = RADIUS - 22;
@@ -17,6 +18,8 @@ export function ringWalk(keyspace: Keyspace, members: readonly string[], key: st
   const clockwise = members.flatMap(tokensOf).sort((a, b) => distanceTo(a.cell) - distanceTo(b.cell))
     .map(({ member }) => member);
   const holders = keyspace.preferenceOfCell(cell);
+  const met = [...new Set(clockwise)].slice(0, holders.length);
+  assert(met.join() === holders.join(), "the drawn walk must find the replicas of the key");
   const copyPlaces = holders.map((id) => clockwise.indexOf(id) + 1);
   const node = (id: string, place: number): Markup => {
     const { x: cx, y: cy } = pointOf(place, RADIUS);
