@@ -78,6 +78,11 @@ export class ConnectError extends ProblemError {
   }
 }
 
+/** A new connection. */
+interface Dialled extends Greeting {
+  readonly socket: Pick<Deno.TcpConn, "unref">;
+}
+
 interface InFlight {
   readonly op: Request["op"];
   readonly isWrite: boolean;
@@ -146,6 +151,7 @@ export class Connection {
   flowedMs = -Infinity;
   readonly #address: string;
   readonly #channel: LineChannel;
+  readonly #socket: Dialled["socket"];
   /**
    * Invariant: `done` is called exactly once for each entry: with the answer, by `expire`, or when the
    * connection ends.
@@ -178,11 +184,12 @@ export class Connection {
    */
   #closeReason: Failure | undefined;
 
-  private constructor(address: string, hello: ServerHello, dialled: Greeting) {
+  private constructor(address: string, hello: ServerHello, dialled: Dialled) {
     this.#address = address;
     this.hello = hello;
     this.authority = dialled.authority;
     this.#channel = dialled.channel;
+    this.#socket = dialled.socket;
     this.closed = this.#serve(dialled.rest);
   }
 
@@ -203,6 +210,8 @@ export class Connection {
     onAbort(attempt.signal, () => channel?.close("the handshake timed out or was aborted"));
     try {
       const socket = await dial(options, address, attempt.signal);
+      // A frozen replica never ends the pending read; see `close`.
+      onAbort(attempt.signal, () => socket.unref());
       const greeting = await greet(socket, {
         channelOver: (over) => channel = channelOver(over),
         secure: (plain, hello) => {
@@ -215,7 +224,7 @@ export class Connection {
       const hello = await shakeHands(greeting.value, address, options);
       attempt.signal.throwIfAborted();
       if (greeting.value.authority === undefined) options.onPlain?.(address);
-      return new Connection(address, hello, greeting.value);
+      return new Connection(address, hello, { ...greeting.value, socket });
     } catch (error) {
       channel?.close("the handshake failed");
       throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
@@ -365,6 +374,8 @@ export class Connection {
 
   /** Closes the connection at once. Requests in flight usually end as `connection_lost`. */
   close(): void {
+    // Why: in Deno 2.8 a pending read of a closed socket would keep this process running.
+    this.#socket.unref();
     this.#stopWatching();
     this.#channel.close("closed by this client");
   }

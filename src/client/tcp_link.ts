@@ -291,6 +291,7 @@ async function speaksHttp(place: ReplicaAddress): Promise<boolean> {
   if (exchange !== undefined) await unlessAborted(exchange.catch(() => {}), end.signal);
   clearTimeout(timer);
   // In Deno 2.8, `close` alone neither ends a pending read nor tells the other side.
+  if (end.signal.aborted) socket?.unref();
   await socket?.closeWrite().catch(() => {});
   socket?.close();
   return byteString(answer) === "HTTP/";

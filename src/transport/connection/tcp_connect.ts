@@ -62,15 +62,5 @@ async function connectOnce(
     signal.removeEventListener("abort", cancel);
   }
   onOpen?.();
-  return unrefOnClose(socket);
-}
-
-/** In Deno 2.8, a pending read of a closed socket keeps the process running until the other side answers. */
-function unrefOnClose(socket: Deno.TcpConn): Deno.TcpConn {
-  const close = socket.close.bind(socket);
-  socket.close = () => {
-    socket.unref();
-    close();
-  };
   return socket;
 }
