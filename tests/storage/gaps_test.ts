@@ -131,6 +131,15 @@ Deno.test("gaps are not joined across a key with a value", () => {
   for (let i = 0; i < 1000; i += 10) assertEquals(gaps.skip(key(nameOf(i))), nameOf(i + 9));
 });
 
+Deno.test("a key that gets a value is found, also where gaps were joined", () => {
+  const gaps = new Gaps(Infinity);
+  for (const i of numbers(0, 200)) gaps.add({ begin: key(nameOf(i)), end: key(nameOf(i + 1)) }, 256);
+  for (const i of numbers(0, 200).toReversed()) {
+    gaps.onSet(key(nameOf(i)));
+    assertEquals(gaps.skip(key(nameOf(i))), nameOf(i));
+  }
+});
+
 /** Polls queues in turns. Returns how many of them skip their removed items in the last round. */
 function pollQueues(gaps: Gaps, queueCount: number): number {
   let skipCount = 0;

@@ -15,15 +15,18 @@ import { commandOf, ManualSite, UNIT } from "../../harness/manual_site.ts";
 const NOT_RUN = {
   "docker build": "image_test.ts builds the image with buildah",
   "docker run": "it needs a container engine",
+  "kubectl": "it needs Kubernetes; keeping_test.ts has the wait on which it relies",
 };
 
 const IDS = ["r1", "r2", "r3"];
 
-/** Each line of the shell blocks, and each other block as a whole. `client_pages_test.ts` runs console blocks. */
+/** Each line of the shell blocks; that for Kubernetes and each other block as a whole. `client_pages_test.ts` runs console blocks. */
 const EXAMPLES = ["operation", "troubleshooting", "security", "backup", "configuration"]
   .flatMap((name) => [...manualPage(name)!.matchAll(/^```(\w*)\n([^]*?)\n```$/gm)])
   .filter(([, kind]) => kind !== "console")
-  .flatMap(([, kind, code]) => kind === "sh" ? code!.replaceAll(/ +# .*/g, "").split("\n") : [code!]);
+  .flatMap(([, kind, code]) =>
+    kind === "sh" && !code!.includes("kubectl") ? code!.replaceAll(/ +# .*/g, "").split("\n") : [code!]
+  );
 
 const unused = new Set(EXAMPLES);
 
