@@ -1,5 +1,10 @@
 /** Tests of the playground in a real browser, from a file without a network, and as a replica serves it. @module */
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertStringIncludes,
+} from "@std/assert";
 import type { Page } from "playwright-core";
 import { packPlayground, writePlayground } from "../../scripts/playground.ts";
 import { unpackPlayground } from "../../src/http/routes/playground.ts";
@@ -13,13 +18,19 @@ import { assertAccessible, browserTest, launch } from "./chromium.ts";
 /** For each challenge, the clicks of a near miss, and those that then solve it. `old` and `new` are the leaders. */
 const CLICKS: Readonly<Record<string, readonly [string, string]>> = {
   stale: ["r1 r3, r2 r3, Put, +3 s, r3, Get, +3 s, r2, ONE, Get", "r3, Get"],
-  back: ["Isolate, ONE, Put, +3 s, r1 r2, +3 s, QUORUM, Get, +3 s, r3, ONE, Get", "QUORUM, Get"],
+  back: [
+    "Isolate, ONE, Put, +3 s, r1 r2, +3 s, QUORUM, Get, +3 s, r3, ONE, Get",
+    "QUORUM, Get",
+  ],
   lose: ["Isolate, ONE, Put, +3 s, Kill, +3 s, Start", "Wipe disk"],
   siblings: ["Put, +3 s, r2, Get, +3 s, Put, +3 s, Get", "r3, Put, +3 s, Get"],
   hint: ["r3, Kill, r1, Put", "r3, Start"],
   read: ["r3, Kill, r1, Put, +3 s, Get, +3 s, Heal all, +3 s", "ALL, Get"],
   merkle: ["Put, +3 s, r3, Kill, r1, Put", "Heal all, +3 s"],
-  deposed: ["old, Isolate, +3 s, Get, +3 s, new, Put, +3 s, old, ONE, Get", "LINEARIZABLE, Get"],
+  deposed: [
+    "old, Isolate, +3 s, Get, +3 s, new, Put, +3 s, old, ONE, Get",
+    "LINEARIZABLE, Get",
+  ],
 };
 
 /** Waits until the page has drawn the effect of a click. */
@@ -27,14 +38,23 @@ async function settled(page: Page): Promise<void> {
   await page.locator("#root:not([aria-busy=true]) main").waitFor();
 }
 
-async function click(page: Page, clicks: string, leaders = new Map<string, string>()): Promise<void> {
+async function click(
+  page: Page,
+  clicks: string,
+  leaders = new Map<string, string>(),
+): Promise<void> {
   for (const word of clicks.split(", ")) {
     if (/^(old|new)$/.test(word) && !leaders.has(word)) {
-      leaders.set(word, (await page.locator(".replica.well", { hasText: "leader" }).getAttribute("data-pick"))!);
+      leaders.set(
+        word,
+        (await page.locator(".replica.well", { hasText: "leader" })
+          .getAttribute("data-pick"))!,
+      );
     }
     const name = leaders.get(word) ?? word;
-    if (/^r\d/.test(name)) await page.locator(`[data-pick="${name}"] :is(.handle, .name)`).click();
-    else await page.getByRole("button", { name, exact: true }).click();
+    if (/^r\d/.test(name)) {
+      await page.locator(`[data-pick="${name}"] :is(.handle, .name)`).click();
+    } else await page.getByRole("button", { name, exact: true }).click();
     await settled(page);
   }
 }
@@ -46,11 +66,26 @@ async function solveAll(page: Page): Promise<void> {
     await click(page, `Challenge ${at + 1}, Back`);
     for (const [count, clicks] of CLICKS[name]!.entries()) {
       await click(page, `${clicks}, +3 s`, leaders);
-      assertEquals(await page.locator("#solved").count(), count, `${name}: ${clicks}`);
-      assertEquals(await page.locator("#miss").count(), 1 - count, `${name}: ${clicks}`);
+      assertEquals(
+        await page.locator("#solved").count(),
+        count,
+        `${name}: ${clicks}`,
+      );
+      assertEquals(
+        await page.locator("#miss").count(),
+        1 - count,
+        `${name}: ${clicks}`,
+      );
     }
-    if (name === "stale") assertMatch(await page.innerText(".verdict"), /Not linearizable.*r3 got blue.*orange/);
-    if (["stale", "siblings", "deposed"].includes(name)) await assertAccessible(page);
+    if (name === "stale") {
+      assertMatch(
+        await page.innerText(".verdict"),
+        /Not linearizable.*r3 got blue.*orange/,
+      );
+    }
+    if (["stale", "siblings", "deposed"].includes(name)) {
+      await assertAccessible(page);
+    }
     await click(page, "Read the manual");
     await page.locator(`dialog #${CHALLENGES[name]!.manual[1]}`).waitFor();
     await page.keyboard.press("Escape");
@@ -70,9 +105,17 @@ async function seeRaft(page: Page): Promise<void> {
 async function repeatLink(page: Page, url: string): Promise<void> {
   await page.getByLabel("Kind of keyspace").selectOption("ring");
   await settled(page);
-  await click(page, "Back, Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message");
-  const [hash, time] = [await page.innerText("#trace"), await page.innerText("time")];
-  await page.waitForURL(new RegExp(`at=${Math.round(1000 * parseFloat(time))}&`));
+  await click(
+    page,
+    "Back, Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message",
+  );
+  const [hash, time] = [
+    await page.innerText("#trace"),
+    await page.innerText("time"),
+  ];
+  await page.waitForURL(
+    new RegExp(`at=${Math.round(1000 * parseFloat(time))}&`),
+  );
   const link = new URL(page.url()).hash.slice(1);
   await page.goto("about:blank");
   await page.goto(`${url}#${link}`);
@@ -92,14 +135,23 @@ async function openPictures(page: Page, url: string): Promise<void> {
     await page.goto("about:blank");
     await page.goto(`${url}#${playground}`);
     await settled(page);
-    const drawn = Array.from(svg.matchAll(/<text[^>]*>([^<]*)/g), ([, text]) => text).join("|");
+    const drawn = Array.from(
+      svg.matchAll(/<text[^>]*>([^<]*)/g),
+      ([, text]) => text,
+    ).join("|");
     const shown: string[] = [];
     for (const each of await page.locator("svg.picture").all()) {
       shown.push((await each.locator("text").allTextContents()).join("|"));
     }
     // Durations may have changed since the file was drawn.
     const wordsOf = (text: string): string => text.replaceAll(/\b\d+\b/g, "N");
-    assert(shown.some((each) => wordsOf(drawn).includes(wordsOf(each))), `${name}: ${shown.join("\n")}`);
+    // The playground draws the whole ring, and not the walk. Both name the replicas that it finds.
+    const holders = /\|(r\d, [^|]*)/.exec(drawn)?.[1]!.replaceAll(",", "");
+    const isSame = (each: string): boolean =>
+      name === "ring"
+        ? each.startsWith(`cart|${holders}|`)
+        : wordsOf(drawn).includes(wordsOf(each));
+    assert(shown.some(isSame), `${name}: ${shown.join("\n")}`);
   }
 }
 
@@ -114,21 +166,37 @@ async function takeScreenshot(page: Page, url: string): Promise<void> {
     "2430,get,r1,QUORUM,color",
   ];
   await page.goto("about:blank");
-  await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=stale&at=2470&do=${actions.join("&do=")}`);
+  await page.goto(
+    `${url}#seed=1&replicas=3&kind=quorum&challenge=stale&at=2470&do=${
+      actions.join("&do=")
+    }`,
+  );
   await settled(page);
   await page.emulateMedia({ colorScheme: "light" });
-  await page.screenshot({ path: `${folder}/playground.png`, clip: { x: 0, y: 0, width: 1300, height: 808 } });
+  await page.screenshot({
+    path: `${folder}/playground.png`,
+    clip: { x: 0, y: 0, width: 1300, height: 808 },
+  });
 }
 
 async function refuseMarkup(page: Page, url: string): Promise<void> {
   await page.goto(`${url}#<img src=x onerror=alert(1)>`);
   await page.getByRole("alert").filter({ hasText: "cannot be read" }).waitFor();
-  await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,%3Cimg%20src=x%3E`);
-  await page.locator(".versions .chip", { hasText: "<img src=x>" }).nth(2).waitFor();
+  await page.goto(
+    `${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,%3Cimg%20src=x%3E`,
+  );
+  await page.locator(".versions .chip", { hasText: "<img src=x>" }).nth(2)
+    .waitFor();
   assertEquals(await page.locator("img").count(), 0);
-  await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,a%E2%80%AEb`);
-  await page.locator(".versions .chip", { hasText: "a\\u202eb" }).nth(2).waitFor();
-  assert(!(await page.textContent("#root"))!.includes("\u202e"), "an override would reverse the text after it");
+  await page.goto(
+    `${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,a%E2%80%AEb`,
+  );
+  await page.locator(".versions .chip", { hasText: "a\\u202eb" }).nth(2)
+    .waitFor();
+  assert(
+    !(await page.textContent("#root"))!.includes("\u202e"),
+    "an override would reverse the text after it",
+  );
 }
 
 async function useKeyboard(page: Page): Promise<void> {
@@ -136,9 +204,13 @@ async function useKeyboard(page: Page): Promise<void> {
   await page.getByRole("button", { name: "Start over" }).press("Tab");
   await page.keyboard.press("Enter");
   await settled(page);
-  assertStringIncludes(await page.locator(":focus").getAttribute("aria-label") ?? "", "Heal the link between r1 and r2");
+  assertStringIncludes(
+    await page.locator(":focus").getAttribute("aria-label") ?? "",
+    "Heal the link between r1 and r2",
+  );
   // Each action takes a step of time, in which a message would move.
-  const place = (): Promise<string | null> => page.locator("circle.message.write").last().getAttribute("cx");
+  const place = (): Promise<string | null> =>
+    page.locator("circle.message.write").last().getAttribute("cx");
   await click(page, "Put, Heal all");
   const before = await place();
   await click(page, "Heal all");
@@ -148,33 +220,67 @@ async function useKeyboard(page: Page): Promise<void> {
 }
 
 async function stayInSandbox(page: Page): Promise<void> {
-  const { bytes, type, headers } = await unpackPlayground(await packPlayground());
+  const { bytes, type, headers } = await unpackPlayground(
+    await packPlayground(),
+  );
   const body = new TextDecoder().decode(bytes);
-  await page.route("**/*", (route) => route.fulfill({ body, contentType: type, headers }));
+  await page.route(
+    "**/*",
+    (route) => route.fulfill({ body, contentType: type, headers }),
+  );
   await page.goto("http://localhost/playground");
-  await click(page, "Challenge 5, Back, r3, Kill, r1, Put, +3 s, r3, Start, +3 s, Read the manual, Close, Get");
+  await click(
+    page,
+    "Challenge 5, Back, r3, Kill, r1, Put, +3 s, r3, Start, +3 s, Read the manual, Close, Get",
+  );
   await page.waitForURL(/solved=/);
-  for (const reach of ["sessionStorage", "fetch('/status', { mode: 'no-cors' })"]) {
-    assertEquals(await page.evaluate(`(async () => ${reach})().then(() => "reached", () => "refused")`), "refused", reach);
+  for (
+    const reach of ["sessionStorage", "fetch('/status', { mode: 'no-cors' })"]
+  ) {
+    assertEquals(
+      await page.evaluate(
+        `(async () => ${reach})().then(() => "reached", () => "refused")`,
+      ),
+      "refused",
+      reach,
+    );
   }
 }
 
-browserTest("The playground judges its challenges, repeats a link, keeps text as text, and takes keys", async () => {
-  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
-  const browser = await launch();
-  try {
-    const url = `file://${await writePlayground(directory)}`;
-    const page = await browser.newPage({ offline: true, viewport: { width: 1300, height: 900 } });
-    const troubles: string[] = [];
-    page.on("pageerror", (error) => void troubles.push(error.message));
-    page.on("request", (request) => void (request.url().startsWith(url) || troubles.push(request.url())));
-    await page.goto(url);
-    const parts = [solveAll, seeRaft, repeatLink, openPictures, takeScreenshot, refuseMarkup, useKeyboard];
-    for (const part of parts) await part(page, url);
-    assertEquals(troubles, []);
-    await stayInSandbox(page);
-  } finally {
-    await browser.close();
-    await Deno.remove(directory, { recursive: true });
-  }
-});
+browserTest(
+  "The playground judges its challenges, repeats a link, keeps text as text, and takes keys",
+  async () => {
+    const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+    const browser = await launch();
+    try {
+      const url = `file://${await writePlayground(directory)}`;
+      const page = await browser.newPage({
+        offline: true,
+        viewport: { width: 1300, height: 900 },
+      });
+      const troubles: string[] = [];
+      page.on("pageerror", (error) => void troubles.push(error.message));
+      page.on(
+        "request",
+        (request) =>
+          void (request.url().startsWith(url) || troubles.push(request.url())),
+      );
+      await page.goto(url);
+      const parts = [
+        solveAll,
+        seeRaft,
+        repeatLink,
+        openPictures,
+        takeScreenshot,
+        refuseMarkup,
+        useKeyboard,
+      ];
+      for (const part of parts) await part(page, url);
+      assertEquals(troubles, []);
+      await stayInSandbox(page);
+    } finally {
+      await browser.close();
+      await Deno.remove(directory, { recursive: true });
+    }
+  },
+);
