@@ -116,6 +116,19 @@ const ORDERS: [name: string, waiting: Request, later: Request, passes: boolean][
   ["the renewal of a lock", txn([HELD], PUT_B), txn([HELD], RENEW), true],
   ["the renewal of a key", txn([{ key: "lock", value: "me" }], PUT_B), txn([VERSION], RENEW), true],
   ["a change of a tested value", txn([{ key: "lock", value: "you" }], PUT_B), txn([VERSION], RENEW), false],
+  ["the release of a lock", txn([HELD], PUT_B), txn([HELD], { op: "delete", key: "lock" }), false],
+  [
+    "a lasting put of a lock's key",
+    txn([HELD], PUT_B),
+    txn([HELD], { op: "put", key: "lock", value: "me" }),
+    false,
+  ],
+  [
+    "a takeover of a tested key",
+    txn([{ key: "lock", value: "me" }], PUT_B),
+    txn([{ key: "lock", value: "you" }], RENEW),
+    false,
+  ],
   ["a change of a tested version", txn([VERSION], PUT_B), txn([VERSION], RENEW), false],
   ["the creation of a tested key", txn([HELD], PUT_B), txn([{ key: "lock", absent: true }], RENEW), false],
   [

@@ -80,6 +80,26 @@ Deno.test("A scan does not show an expired value, and does not wait for a slow d
   assertEquals(page.value.page.entries.map(({ key }) => key), ["b"]);
 });
 
+Deno.test("A transaction that only reads shows no expired value, although its leader loses the removal", () => {
+  const cluster = three();
+  put(cluster, "a");
+  const leader = leaderOf(cluster);
+  const stage = cluster.stage(leader);
+  cluster.tick(900);
+  for (const each of cluster.stages.values()) each.nowMs += 100;
+  cluster.isCarried = ({ message }) =>
+    message.type !== "group" || message.body.kind !== "append" || message.body.entries.length === 0;
+  const read = stage.request({ op: "txn", if: [], then: [{ op: "get", key: "a" }], else: [] });
+  cluster.carry();
+  cluster.isCarried = ({ from, to }) => from !== leader && to !== leader;
+  cluster.tick(1100);
+  cluster.isCarried = () => true;
+  cluster.tick(2000);
+  const reply = stage.reply(read);
+  assert(reply?.ok && reply.value.kind === "transacted", stage.outcome(read));
+  assertEquals(reply.value.results[0]!.value, undefined);
+});
+
 Deno.test("A get that finds a key expired makes all later gets find it expired, through a leader with a late clock", () => {
   const cluster = three();
   put(cluster, "a", { ttl_ms: 5000 });
