@@ -84,7 +84,7 @@ Deno.test("H19: the manual's countOnce counts once, although calls that have tim
   await kv.increment("other");
   const [source] = /^async function countOnce[^]*?^}$/m.exec(manualPage("applications")!)!;
   const countOnce = new Function("kv", "QuartetError", "console", `return ${source}`)(kv, QuartetError, {
-    error() {},
+    error: () => {},
   });
   const peers = REPLICAS.filter((id) => id !== cluster.leader);
   cluster.fault({ kind: "slow_link", replicas: [cluster.leader!], peers, delayMs: 2000, forMs: 2000 });
