@@ -6,6 +6,7 @@ import type { Reply } from "../../../src/protocol/reply.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 import type { GroupStatus } from "../../../src/protocol/status.ts";
+import type { ByteString } from "../../../src/base/bytes.ts";
 
 const ALL = ["r1", "r2", "r3"];
 
@@ -131,7 +132,7 @@ Deno.test("A leader whose copy differs from the others hands over, without an el
   ask(cluster, { op: "put", key: "a", value: "1" });
   cluster.tick(2000);
   const { disk } = cluster.stage("r1");
-  disk.entries.delete(disk.keys("dmain")[0]!);
+  disk.entries.delete(disk.keys("dmain")[0] as ByteString);
   // Nobody notices until r1 leads again.
   cluster.isCarried = ({ message }) => Reflect.deleteProperty(message, "copy");
   cluster.restart("r1");
