@@ -6,7 +6,7 @@ import { print, printError } from "./print.ts";
 import { flagText } from "./sim/draw_flags.ts";
 import { describeKept, keepFailure } from "./sim/failure_directory.ts";
 import { describeMarks, listMarks } from "./soak/mark_list.ts";
-import { runSeed, runShare, SoakProcesses } from "./soak/soak_processes.ts";
+import { EXIT_STOPPED, runSeed, runShare, SoakProcesses } from "./soak/soak_processes.ts";
 import { parseSoakOptions, type SoakOptions, USAGE } from "./soak/soak_options.ts";
 import { describeSoak, runsToShrink, SoakTally } from "./soak/soak_tally.ts";
 import { runTask } from "./task.ts";
@@ -18,13 +18,14 @@ import { runTask } from "./task.ts";
 const PLANTED_STARTS = [0, 1000, 2000];
 const FIRST_PROGRESS_MS = 2000;
 const PROGRESS_MS = 10_000;
-const EXIT_STOPPED = 130;
+const WORKER_FAILED = "a worker process failed; see its error on stderr";
 
 await runTask("soak", async (args) => {
   const options = parseSoakOptions(args);
   if (options.isHelp) print(USAGE);
-  else if (options.share !== undefined) await runShare(options, options.share);
-  else if (options.isPlanted) return await soakPlanted(options);
+  else if (options.share !== undefined) {
+    await (options.isPlanted ? searchShare : runShare)(options, options.share);
+  } else if (options.isPlanted) return await soakPlanted(options);
   else if (options.bugs.length > 0 && !isPlantedHere()) {
     await using copy = await PlantedCopy.make(options.bugs);
     return await copy.run("scripts/soak.ts", args);
@@ -54,15 +55,9 @@ async function soak(options: SoakOptions): Promise<number> {
     const total = seeds === Infinity ? "" : ` of ${seeds}`;
     printError(`${runCount}${total} seeds, ${failedCount} failed, ${rate} seeds/s`);
   });
-  let isStopped = false;
-  const onSignal = (): void => {
-    // A second signal makes the process exit at once.
-    if (isStopped) Deno.exit(EXIT_STOPPED);
-    isStopped = true;
-    processes.stop();
-  };
-  for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, onSignal);
+  processes.stopOnSignal();
   const isComplete = await processes.ended();
+  const { isStopped } = processes;
   const summary = tally.summary(secondsSoFar());
   for (const line of describeMarks(summary.marks)) say(line);
   say(`${isStopped ? "stopped early: " : ""}${describeSoak(summary)}`);
@@ -74,27 +69,42 @@ async function soak(options: SoakOptions): Promise<number> {
     });
     if (kept) say(`seed ${seed}: ${describeKept(kept)}`);
   }
-  if (!isComplete) say("a worker process failed; see its error on stderr");
+  if (!isComplete) say(WORKER_FAILED);
   say(`${runCount - failedCount} passed, ${failedCount} failed`);
   if (isJson) print(JSON.stringify(summary));
   if (isStopped && failedCount === 0) return EXIT_STOPPED;
   return failedCount > 0 || !isComplete || runCount === 0 ? 1 : 0;
 }
 
-async function soakPlanted({ from, isJson }: SoakOptions): Promise<number> {
-  const say = isJson ? printError : print;
-  const starts = PLANTED_STARTS.map((start) => from + start);
-  say(`planted bug                 median (from ${starts.join(", ")})   checkers`);
+function plantedStarts({ from }: SoakOptions): number[] {
+  return PLANTED_STARTS.map((start) => from + start);
+}
+
+/** Searches for every `cores`-th bug, beginning with the one at `share`, and prints each result. */
+async function searchShare(options: SoakOptions, share: number): Promise<void> {
+  for (const bug of SEARCHED_BUGS.filter((_, index) => index % options.cores === share)) {
+    print(JSON.stringify(await lookForPlanted(bug, plantedStarts(options))));
+  }
+}
+
+async function soakPlanted(options: SoakOptions): Promise<number> {
+  const say = options.isJson ? printError : print;
+  say(`planted bug                 median (from ${plantedStarts(options).join(", ")})   checkers`);
   const rows: PlantedRow[] = [];
-  for (const bug of SEARCHED_BUGS) {
-    const row = await lookForPlanted(bug, starts);
+  const processes = new SoakProcesses<PlantedRow>(new URL(import.meta.url), options, (row) => {
     rows.push(row);
     const names = row.counts.map((count) => count === null ? `none of ${PLANTED_SEEDS_MAX}` : String(count));
     const shown = `${row.median ?? "none"} (${names.join(", ")})`;
-    say(`${bug.padEnd(28)}${shown.padEnd(28)}${row.judges.join(", ")}`);
-  }
+    say(`${row.bug.padEnd(27)} ${shown.padEnd(27)} ${row.judges.join(", ")}`);
+  });
+  processes.stopOnSignal();
+  const isComplete = await processes.ended();
+  if (!isComplete) say(WORKER_FAILED);
   const escapedCount = rows.filter(hasEscaped).length;
+  if (processes.isStopped) say(`stopped early: ${rows.length} of ${SEARCHED_BUGS.length} bugs`);
   say(`${rows.length - escapedCount} passed, ${escapedCount} failed`);
-  if (isJson) print(JSON.stringify(rows));
-  return escapedCount > 0 ? 1 : 0;
+  rows.sort((a, b) => SEARCHED_BUGS.indexOf(a.bug) - SEARCHED_BUGS.indexOf(b.bug));
+  if (options.isJson) print(JSON.stringify(rows));
+  if (processes.isStopped) return EXIT_STOPPED;
+  return escapedCount > 0 || !isComplete ? 1 : 0;
 }

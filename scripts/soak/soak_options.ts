@@ -28,7 +28,7 @@ The soak prints one line for each seed that fails, with the command that runs th
 Progress goes to stderr. Ctrl-C ends the soak early and prints the results so far, without shrinking.
 
 With --planted, the soak searches for each bug three times, each time beginning with a different seed. It leaves out
-bugs that random runs seldom find. Only --from and --json can be combined with --planted.
+bugs that random runs seldom find. Only --from, --cores and --json can be combined with --planted.
 
 The exit code is 1 after a failure, or when a planted bug was not found, and 130 after Ctrl-C without a failure.
 
@@ -63,9 +63,11 @@ export interface SoakOptions {
 export function parseSoakOptions(args: readonly string[]): SoakOptions {
   const { words, flags } = parseArguments(args, { ...FLAGS, share: { value: "N", help: "" } });
   if (words.length > 0) throw new UsageError(`soak takes only flags, not "${words[0]}"`);
-  const unused = [...flags.keys()].find((name) => !["planted", "from", "json", "help"].includes(name));
+  const unused = [...flags.keys()].find((name) =>
+    !["planted", "from", "cores", "share", "json", "help"].includes(name)
+  );
   if (flags.has("planted") && unused !== undefined) {
-    throw new UsageError(`--${unused} with --planted: only --from and --json are allowed`);
+    throw new UsageError(`--${unused} with --planted: only --from, --cores and --json are allowed`);
   }
   const number = (name: string, fallback: number): number => {
     const text = flags.get(name);
@@ -95,8 +97,10 @@ export function parseSoakOptions(args: readonly string[]): SoakOptions {
 
 /** The command-line flags that pass these options to a worker process. */
 export function runFlags(
-  { seeds, seconds, from, cores, isStrong, isMoving, hasLease, bugs }: SoakOptions,
+  { seeds, seconds, from, cores, isStrong, isMoving, hasLease, bugs, isPlanted }: SoakOptions,
 ): string[] {
+  const common = ["--from", String(from), "--cores", String(cores)];
+  if (isPlanted) return ["--planted", ...common];
   return [
     ...(seeds === Infinity ? [] : ["--seeds", String(seeds)]),
     ...(seconds === Infinity ? [] : ["--seconds", String(seconds)]),
@@ -104,6 +108,6 @@ export function runFlags(
     ...(isMoving ? ["--moves"] : []),
     ...(hasLease ? ["--lease"] : []),
     ...bugs.flatMap((bug) => ["--bug", bug]),
-    ...["--from", String(from), "--cores", String(cores)],
+    ...common,
   ];
 }

@@ -14,6 +14,9 @@ import { attempt } from "../../src/base/attempt.ts";
 import { brokenRun, type RunSummary, summariseRun } from "./run_summary.ts";
 import { runFlags, type SoakOptions } from "./soak_options.ts";
 
+/** The exit code of a soak that was stopped by a signal. */
+export const EXIT_STOPPED = 130;
+
 /** Runs one seed with the options of the soak. */
 export function runSeed(seed: number, options: SoakOptions, marks?: MarkCounts): Promise<RunResult> {
   return simulate(seed, { ...drawOptionsOf(options), marks });
@@ -41,14 +44,14 @@ export async function runShare(options: SoakOptions, share: number): Promise<voi
  */
 const V8_FLAGS = "--v8-flags=--min-semi-space-size=32,--max-semi-space-size=64,--single-threaded-gc";
 
-/** The worker processes of one soak test. */
-export class SoakProcesses {
+/** The worker processes of one soak test. `Run` is what they print in each line. */
+export class SoakProcesses<Run = RunSummary> {
   readonly #children: readonly Deno.ChildProcess[];
-  readonly #onRun: (run: RunSummary) => void;
+  readonly #onRun: (run: Run) => void;
   #isStopped = false;
 
   /** Starts the processes, which run `script` with `--share`. */
-  constructor(script: URL, options: SoakOptions, onRun: (run: RunSummary) => void) {
+  constructor(script: URL, options: SoakOptions, onRun: (run: Run) => void) {
     this.#onRun = onRun;
     const args = ["run", "-A", "--no-check", V8_FLAGS, fromFileUrl(script), ...runFlags(options), "--share"];
     this.#children = Array.from(
@@ -58,22 +61,27 @@ export class SoakProcesses {
     );
   }
 
-  /** Ends all processes. The runs in progress are lost. */
-  stop(): void {
-    this.#isStopped = true;
-    // `kill` throws if the process has already exited.
-    for (const child of this.#children) attempt(() => child.kill("SIGTERM"));
+  /** Lets Ctrl-C and SIGTERM end the workers, whose runs in progress are lost. A second signal exits at once. */
+  stopOnSignal(): void {
+    const stop = (): void => {
+      if (this.#isStopped) Deno.exit(EXIT_STOPPED);
+      this.#isStopped = true;
+      // `kill` throws if the process has already exited.
+      for (const child of this.#children) attempt(() => child.kill("SIGTERM"));
+    };
+    for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, stop);
   }
 
-  /**
-   * Resolves when all processes have ended. The result is false if a process failed and `stop` was not
-   * called.
-   */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** Resolves when all processes have ended. The result is false if one failed without being stopped. */
   async ended(): Promise<boolean> {
     const successes = await Promise.all(this.#children.map(async (child) => {
       for await (const line of linesOf(child.stdout)) {
         // The last line of a process that was stopped may be incomplete.
-        const run = attempt((): RunSummary => JSON.parse(line));
+        const run = attempt((): Run => JSON.parse(line));
         if (run !== undefined) this.#onRun(run);
       }
       return (await child.status).success;

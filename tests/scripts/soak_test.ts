@@ -76,9 +76,10 @@ Deno.test("Soak rejects wrong flags, and its processes get the same options", as
     [["--planted", "--bug", "forget_owed", "--from", "3", "--json"], "--bug with --planted"],
   ];
   for (const [args, words] of refusals) assertThrows(() => parseSoakOptions(args), UsageError, words);
-  const flags = "--seconds 9 --from 3 --bug forget_owed --strong --moves --cores 2".split(" ");
-  const options = parseSoakOptions(flags);
-  assertEquals(parseSoakOptions(runFlags(options)), options);
+  for (const flags of ["--seconds 9 --bug forget_owed --strong --moves", "--planted"]) {
+    const options = parseSoakOptions(`${flags} --from 3 --cores 5`.split(" "));
+    assertEquals(parseSoakOptions([...runFlags(options), "--share", "1"]), { ...options, share: 1 });
+  }
 });
 
 Deno.test("A soak finds its script when the path of the repository contains spaces", async () => {
