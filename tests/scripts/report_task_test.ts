@@ -3,7 +3,6 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
 import { renderReport } from "../../scripts/report/page.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
-import { ROOT } from "../../scripts/repository.ts";
 import { runCommand } from "../harness/processes.ts";
 import { shapeOf, WELL } from "./report_sample.ts";
 
@@ -53,10 +52,13 @@ Deno.test("A report that is interrupted ends with its first part, and leaves no 
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
     const output = join(directory, "report.md");
-    const flags = ["--tests", "tests/base/", "--seeds", "1", "--no-planted", "--output", output];
+    await using copy = await PlantedCopy.make([]);
+    const endless = 'Deno.test("waits", () => new Promise(() => setInterval(() => {}, 1000)));';
+    await Deno.writeTextFile(join(copy.root, "tests/base/endless_test.ts"), endless);
+    const flags = ["--tests", "endless_test", "--seeds", "1", "--no-planted", "--output", output];
     const child = new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "--no-check", "scripts/report.ts", ...flags],
-      cwd: ROOT,
+      cwd: copy.root,
       stdout: "piped",
       stderr: "null",
       env: { NO_COLOR: "1" },
@@ -65,7 +67,6 @@ Deno.test("A report that is interrupted ends with its first part, and leaves no 
     let isKilled = false;
     for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
       shown += text;
-      // The first files have ended, and more follow.
       if (!isKilled && / of \d+ files/.test(shown)) {
         isKilled = true;
         child.kill("SIGTERM");
