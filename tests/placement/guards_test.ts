@@ -17,10 +17,19 @@ const KNOWN_TO_ALL = `
   siblings siblings_max coordination
 `.trim().split(/\s+/);
 
-/** For each later setting: the part of a file that uses it, and the facts of a member that cannot read that. */
-const LATER_SETTINGS: Record<string, { readonly uses: object; readonly older: Partial<MemberFacts> }> = {
+interface LaterSetting {
+  /** The part of a file that uses the setting. */
+  readonly uses: object;
+  /** The same part, with the default value written out. */
+  readonly atDefault: object;
+  /** The facts of a member that cannot read the setting. */
+  readonly older: Partial<MemberFacts>;
+}
+
+const LATER_SETTINGS: Record<string, LaterSetting> = {
   leader_lease: {
-    uses: { keyspace: { ledger: { mode: "strong", leader_lease: true } } },
+    uses: { keyspace: { main: { mode: "strong", leader_lease: true } } },
+    atDefault: { keyspace: { main: { mode: "strong", leader_lease: false } } },
     older: { mayBeOld: true },
   },
 };
@@ -125,6 +134,21 @@ Deno.test("Every setting that an older replica cannot read is refused while a me
     const next = { content: { ...present.content, ...uses } };
     assert(configOf(next).ok, name);
     assertEquals(changeProblem(present, next, [member]), undefined);
-    assertStringIncludes(changeProblem(present, next, [{ ...member, ...older }])?.message ?? "", name);
+    // A new directory can have the key from its file, before any change.
+    for (const before of [present, next]) {
+      assertStringIncludes(changeProblem(before, next, [{ ...member, ...older }])?.message ?? "", name);
+    }
+  }
+});
+
+Deno.test("A setting that an older replica cannot read leaves no key at its default, also during a move", () => {
+  for (const [name, { uses, atDefault }] of Object.entries(LATER_SETTINGS)) {
+    assertStringIncludes(JSON.stringify(atDefault), name);
+    const present = { content: { ...contentOf("r1 r2"), ...uses } };
+    for (const ids of ["r1 r2", "r1 r2 r3"]) {
+      const next = afterChange(present, { content: { ...contentOf(ids), ...atDefault } });
+      assert(next.ok, name);
+      assert(!JSON.stringify(next.value).includes(name), JSON.stringify(next.value));
+    }
   }
 });
