@@ -20,15 +20,16 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const surroundings = lookAround(output);
   const stepCount = isPlanted ? 4 : 3;
-  print(`report 1/${stepCount}  tests`);
+  // Each commit has new seeds, so these are the most likely to fail, and come first.
+  print(`report 1/${stepCount}  ${seeds} simulated clusters`);
+  const soak = await runSoak(seeds);
+  const operators = await runOperators(Math.ceil(seeds / 10));
+  print(`report 2/${stepCount}  tests`);
   const beganMs = performance.now();
   Deno.env.set("QUARTET_FULL", "1");
   const texts = readTestFiles();
   const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), { shipped });
   const testSeconds = (performance.now() - beganMs) / 1000;
-  print(`report 2/${stepCount}  ${seeds} simulated clusters`);
-  const soak = await runSoak(seeds);
-  const operators = await runOperators(Math.ceil(seeds / 10));
   print(`report 3/${stepCount}  scores of a strong keyspace`);
   const scores = await runScores();
   if (isPlanted) print(`report 4/${stepCount}  planted bugs`);

@@ -9,7 +9,7 @@ import type { Ended, Scores } from "./report_data.ts";
 /** The exit codes after Ctrl-C and SIGTERM. */
 const INTERRUPTED = [130, 143];
 
-/** The tests in `tests/soak/` have run the fresh seeds before this one. */
+/** The tests in `tests/soak/` run the fresh seeds before this one. */
 function firstSeed(): number {
   return freshSeed() + 1000;
 }

@@ -13,7 +13,7 @@ export const SIMULATED_FOLDER = "tests/sim/";
 export const GATE_FOLDERS = ["tests/smoke/", SIMULATED_FOLDER];
 
 /** The folders that only `deno task test --all` and `deno task report` run, in this order. */
-export const LONG_FOLDERS = ["tests/cluster/", "tests/browser/", "tests/scripts/", "tests/soak/"];
+export const LONG_FOLDERS = ["tests/soak/", "tests/cluster/", "tests/browser/", "tests/scripts/"];
 
 export interface Selection {
   readonly paths: readonly string[];

@@ -126,7 +126,7 @@ export class SimRun {
         onAcknowledged: (coordinator) => this.nemesis.onAcknowledged(coordinator),
         onSent: (message) => meter?.onSent(message),
         onSync: (replica) => this.nemesis.onSync(replica),
-        onStored: (writes) => this.#library?.stored.onStored(writes),
+        onStored: (writes) => this.#library?.stored.onStored(id, writes),
         onCorrupt: (replica) => this.nemesis.onCorrupt(replica),
         onLeftOut: (replica) => this.nemesis.onLeftOut(replica),
         onLost: (replica) => this.nemesis.onLost(replica),
@@ -453,6 +453,7 @@ export class SimRun {
     const histories = this.histories();
     const judged = judgeRun(this, histories, operations);
     findings.push(...judged.findings, ...this.#judgeCalls(histories));
+    this.#moves.stopUnwanted();
     if (restMs !== undefined) findings.push(...await rest.atEnd(lastSeconds, restMs));
     for (const { sentence } of findings) world.trace(`VIOLATED ${sentence}`);
     return {

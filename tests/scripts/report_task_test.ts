@@ -48,7 +48,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
   }
 });
 
-Deno.test("A report that is interrupted ends with its first part, and leaves no page", async () => {
+Deno.test("A report that is interrupted begins no further part, and leaves no page", async () => {
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
     const output = join(directory, "report.md");
@@ -72,9 +72,9 @@ Deno.test("A report that is interrupted ends with its first part, and leaves no 
         child.kill("SIGTERM");
       }
     }
-    assertMatch(shown, /^report 1\/3 {2}tests/);
+    assertMatch(shown, /^report 2\/3 {2}tests/m);
     assertEquals((await child.status).code, 143);
-    assert(!shown.includes("report 2/3"), shown);
+    assert(!shown.includes("report 3/3"), shown);
     assertEquals([...Deno.readDirSync(directory)], []);
   } finally {
     await Deno.remove(directory, { recursive: true });

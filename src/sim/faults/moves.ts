@@ -30,6 +30,7 @@ export class Moves {
   readonly #gone = new Set<ReplicaId>();
   /** Whether a machine was lost. Raft groups count it until the move ends, even if a later change wants it back. */
   #hasLost = false;
+  readonly #founders: readonly ReplicaId[];
   #members: readonly ReplicaId[];
   /** The change that is repeated until it is made or refused. */
   #open: Change | undefined;
@@ -40,7 +41,7 @@ export class Moves {
     this.#replicas = replicas;
     this.#watch = watch;
     this.#random = world.draw("moves");
-    this.#members = membersOf(watch.newest.value);
+    this.#members = this.#founders = membersOf(watch.newest.value);
   }
 
   /** Why the cluster has not come to rest; undefined if it has. */
@@ -89,6 +90,16 @@ export class Moves {
       const file = parseClusterConfig({ ...value.content, replica: replicas } satisfies ClusterTable);
       if (file.ok) replica.onAdded(file.value);
       this.#start(replica.id);
+    }
+  }
+
+  /**
+   * Stops the newcomers whose addition was cancelled before they heard of it. They cannot tell that from having been
+   * started early, and so would wait for ever. A replica that has been a member must leave by itself.
+   */
+  stopUnwanted(): void {
+    for (const replica of this.#replicas.filter(({ isMember, isReady }) => !isMember && isReady)) {
+      if (!this.#founders.includes(replica.id) && !replica.config.agreement?.number) replica.crash("kill");
     }
   }
 

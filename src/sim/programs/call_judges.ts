@@ -131,10 +131,11 @@ function excusesIn(run: JudgedCalls, keyspace: string): Excuses {
 }
 
 /** Whether a write's stamp is further ahead than a client can push a coordinator that has not heard of it. */
-function isOutOfReach({ operation }: Call, write: StoredWrite, { disturbances }: JudgedCalls): boolean {
+function isOutOfReach({ operation }: Call, write: StoredWrite, run: JudgedCalls): boolean {
   const { version, coordinator, invokedMs } = operation;
-  return wallMsOf(write.stamp) - wallMsOf(version!.stamp) > PUSH_RESERVE_MS &&
-    disturbances.wasCutOff(write.origin.split(".")[0]!, coordinator, invokedMs);
+  if (wallMsOf(write.stamp) - wallMsOf(version!.stamp) <= PUSH_RESERVE_MS) return false;
+  return run.disturbances.wasCutOff(write.origin.split(".")[0]!, coordinator, invokedMs) ||
+    run.stored.isLost(write, run.nemesis.diskLosses.filter(({ atMs }) => atMs <= invokedMs));
 }
 
 /** Whether several directories went back together, so that a strong keyspace may have two histories. */

@@ -1,5 +1,7 @@
 /** Collects every version that a replica stores or a Raft group applies, also those that no client ever sees. @module */
 import type { StoredWrite } from "../../checker/calls/call.ts";
+import type { DiskLoss } from "../../checker/history/history.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Command } from "../../messages/command.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { keyspaceOfDataKey } from "../../placement/store_keys.ts";
@@ -16,6 +18,8 @@ export class StoredWrites {
   readonly #placedIn: (keyspace: string) => Keyspace | undefined;
   /** By store key, and then by version. */
   readonly #writes = new Map<string, Map<string, StoredWrite>>();
+  /** When each replica last stored a version of an eventual keyspace. */
+  readonly #holders = new Map<StoredWrite, Map<ReplicaId, number>>();
   /** The sequences that each registered client has used, and the one below which it repeats none. */
   readonly #clients = new Map<string, { readonly sequences: Set<number>; ackedBelow: number }>();
 
@@ -29,12 +33,22 @@ export class StoredWrites {
     return [...this.#writes.get(this.#storeKeyOf(keyspace, key))?.values() ?? []];
   }
 
-  onStored(writes: readonly StoreWrite[]): void {
+  /** Whether these losses took every copy of a version, and no replica has stored it since. */
+  isLost(write: StoredWrite, losses: readonly DiskLoss[]): boolean {
+    const holders = this.#holders.get(write);
+    return holders !== undefined && [...holders].every(([id, storedMs]) => {
+      const loss = losses.findLast(({ replica }) => replica === id);
+      return loss !== undefined && storedMs < loss.atMs && (loss.copiedMs ?? -Infinity) < write.atMs;
+    });
+  }
+
+  onStored(replica: ReplicaId, writes: readonly StoreWrite[]): void {
     for (const { key, value: record } of writes) {
       if (key[0] !== "d" || record === undefined || isCollect(record) || isDrop(record)) continue;
       if (this.#placedIn(keyspaceOfDataKey(key))?.config.mode !== "eventual") continue;
       for (const { stamp, origin, value = null } of decodeRecord(record)) {
-        this.#add(key, { stamp, origin, value });
+        const write = this.#add(key, { stamp, origin, value });
+        this.#holders.set(write, (this.#holders.get(write) ?? new Map()).set(replica, this.#queue.nowMs));
       }
     }
   }
@@ -42,7 +56,7 @@ export class StoredWrites {
   /** Leaves out conditional writes, whose effect only the state machine knows. A stamp alone orders a log. */
   onCommitted(keyspace: string, command: Command): void {
     if (command.op !== "write" && command.op !== "txn" || !this.#isNew(command.once)) return;
-    const add = (key: WireKey, value: string | null = null): void =>
+    const add = (key: WireKey, value: string | null = null): StoredWrite =>
       this.#add(this.#storeKeyOf(keyspace, key), { stamp: command.stamp, origin: "", value });
     if (command.op === "write" && command.expect === undefined) add(command.key, command.value);
     if (command.op === "write" || command.if.length > 0) return;
@@ -66,11 +80,12 @@ export class StoredWrites {
     return true;
   }
 
-  #add(storeKey: string, write: Omit<StoredWrite, "atMs">): void {
+  #add(storeKey: string, write: Omit<StoredWrite, "atMs">): StoredWrite {
     const versions = this.#writes.get(storeKey) ?? new Map<string, StoredWrite>();
     this.#writes.set(storeKey, versions);
     const name = `${write.origin}@${write.stamp}`;
     if (!versions.has(name)) versions.set(name, { ...write, atMs: this.#queue.nowMs });
+    return versions.get(name)!;
   }
 
   #storeKeyOf(keyspace: string, key: WireKey): string {

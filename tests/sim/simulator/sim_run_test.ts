@@ -229,3 +229,33 @@ Deno.test("A run counts although the only copy refuses most writes because its c
   assert(refused.length > STEPS_MIN / 2);
   assertEquals(result.findings, []);
 });
+
+Deno.test("The operator stops a newcomer that never heard of its cancelled addition, and no other replica", async () => {
+  const { result, lines } = await story([
+    { kind: "partition", at_ms: 2000, for_ms: 6000, replicas: ["r4"] },
+    { kind: "move", at_ms: 3000, change: 1 },
+    { kind: "move", at_ms: 5000, change: 2 },
+  ], {
+    cluster: { replicas: 3, spares: 1, keyspace: { main: { replication: 2 } } },
+    change: [{ members: ["r1", "r2", "r3", "r4"] }, { members: ["r1", "r2"] }],
+  });
+  assertEquals(result.findings, []);
+  assertEquals(lines.filter((line) => /^kill | leaves$/.test(line)), ["r3 leaves", "kill r4"]);
+});
+
+Deno.test("A program's write need not have a greater stamp than an earlier one whose only copy is lost", async () => {
+  const put = { client: 1, op: "put", key: 7, coordinator: "r1", level: "ONE" };
+  const { result, operations: [first, second] } = await story([
+    { kind: "copy", at_ms: 1000, replicas: ["r1", "r2", "r3", "r4"] },
+    { kind: "partition", at_ms: 3000, for_ms: 8000, replicas: ["r1"] },
+    { kind: "clock", at_ms: 6000, replicas: ["r1"], skew_ms: 3_600_000 },
+    { kind: "clock", at_ms: 8000, replicas: ["r1"], skew_ms: 0 },
+    { kind: "restore", at_ms: 9000, for_ms: 300, replicas: ["r1", "r2", "r3", "r4"] },
+  ], {
+    phases: { faults_ms: 20_000 },
+    clients: { library: true },
+    step: [{ ...put, at_ms: 7000, value: "lost" }, { ...put, at_ms: 17_000, value: "kept" }],
+  });
+  assert(first!.version!.stamp > second!.version!.stamp, JSON.stringify([first, second]));
+  assertEquals(result.findings, []);
+});
