@@ -23,9 +23,9 @@ const WORKER_FAILED = "a worker process failed; see its error on stderr";
 await runTask("soak", async (args) => {
   const options = parseSoakOptions(args);
   if (options.isHelp) print(USAGE);
-  else if (options.share !== undefined) {
-    await (options.isPlanted ? searchShare : runShare)(options, options.share);
-  } else if (options.isPlanted) return await soakPlanted(options);
+  else if (options.share !== undefined && options.isPlanted) await searchShare(options, options.share);
+  else if (options.share !== undefined) await runShare(options, options.share);
+  else if (options.isPlanted) return await soakPlanted(options);
   else if (options.bugs.length > 0 && !isPlantedHere()) {
     await using copy = await PlantedCopy.make(options.bugs);
     return await copy.run("scripts/soak.ts", args);
@@ -105,6 +105,6 @@ async function soakPlanted(options: SoakOptions): Promise<number> {
   say(`${rows.length - escapedCount} passed, ${escapedCount} failed`);
   rows.sort((a, b) => SEARCHED_BUGS.indexOf(a.bug) - SEARCHED_BUGS.indexOf(b.bug));
   if (options.isJson) print(JSON.stringify(rows));
-  if (processes.isStopped) return EXIT_STOPPED;
+  if (processes.isStopped && escapedCount === 0) return EXIT_STOPPED;
   return escapedCount > 0 || !isComplete ? 1 : 0;
 }
