@@ -337,6 +337,13 @@ Deno.test("No flag is offered for quotes that are escaped with a backslash, and 
   await assertRejects(() => imported('key,value\na,"C:\\"\nb,5" disk\n', {}), InputError, "--quotes csv");
 });
 
+Deno.test("A quoted cell that ends in a backslash keeps the advice on spaces and separators", async () => {
+  const file = 'key,value\n"C:\\dir\\" ,v\n';
+  await assertRejects(() => imported(file, {}), InputError, "--spaces trim");
+  assertStringIncludes(JSON.stringify(await imported(file, { spaces: "trim" })), JSON.stringify("C:\\dir\\"));
+  await assertRejects(() => imported('key,value\n"C:\\dir\\"|v\n', {}), InputError, "--delimiter");
+});
+
 Deno.test("Rows are sorted as scans sort keys, and a key with two values is found in any two runs", async () => {
   const rows = fc.array(
     fc.tuple(fc.constantFrom("a", "ab", "b", "\uff21", "😀", "😁", "é"), fc.constantFrom("1", "2")),

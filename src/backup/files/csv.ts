@@ -95,6 +95,9 @@ interface CsvRecord {
   readonly line: number;
 }
 
+const AFTER_QUOTE_ADVICE =
+  "If spaces follow quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter";
+
 const CSV_PROBLEMS: Readonly<Record<string, string>> = {
   CSV_QUOTE_NOT_CLOSED:
     "a quote is opened and never closed; if quotes are ordinary text in this file, add --quotes none",
@@ -103,13 +106,13 @@ const CSV_PROBLEMS: Readonly<Record<string, string>> = {
     "If spaces precede quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter",
   CSV_INVALID_CLOSING_QUOTE:
     'text follows a closing quote; write "" for a quote inside a cell, or add --quotes none if no cell is quoted. ' +
-    "If spaces follow quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter",
+    AFTER_QUOTE_ADVICE,
 };
 
 const BACKSLASH_PROBLEM =
   'a quoted cell has \\", but a backslash is no escape in CSV, and no flag makes it one. ' +
   'If it is one in this file, export the data as JSON, or write "" for each \\" and \\ for each \\\\. ' +
-  "Otherwise check the quotes of this row";
+  `Otherwise check the quotes of this row. ${AFTER_QUOTE_ADVICE}`;
 
 /** Explains an error of the parser. `raw` is the text of the record, at least up to the error. */
 function parserProblem(code: string | undefined, raw: string): string {
