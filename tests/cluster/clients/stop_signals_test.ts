@@ -1,5 +1,6 @@
 /** A verb that listens for signals must not outlast them, nor obey one that its caller has turned off. @module */
 import { assert, assertEquals } from "@std/assert";
+import { attempt } from "../../../src/base/attempt.ts";
 import { ProcessInterrupt } from "../../../src/cli/text/interrupt.ts";
 import { inputChunks } from "../../../src/cli/verbs/backup/job.ts";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
@@ -29,9 +30,10 @@ clusterTest(
     const client = [Deno.execPath(), "run", "-A", "main.ts", "client", "--config", cluster.config];
     await Promise.all((["SIGHUP", "SIGINT"] as const).map(async (signal) => {
       const job = await start(`trap "" ${signal}; exec "$@" import - --format csv --no-header`, client, ROWS);
-      job.kill(signal);
       await job.stdin.close();
-      const { code } = await job.output();
+      // An import would listen only while it writes, so the signal is repeated until its end.
+      const timer = setInterval(() => attempt(() => job.kill(signal)), 5);
+      const { code } = await job.output().finally(() => clearInterval(timer));
       assertEquals(code, 0, signal);
     }));
 
@@ -43,6 +45,20 @@ clusterTest(
     const { code } = await script.status;
     await reader.cancel();
     assertEquals(code, 130);
+  },
+);
+
+clusterTest(
+  unless(WHY_NOT_LINUX, "the signal itself ends an import that reads, so a cut pipe is never imported"),
+  LEDGER,
+  async (cluster) => {
+    const client = [Deno.execPath(), "run", "-A", "main.ts", "client", "--config", cluster.config];
+    const script = `exec env --default-signal=INT "$@" import - --format csv --no-header 2>&1`;
+    const job = await start(script, client, ROWS);
+    job.kill("SIGINT");
+    await job.stdin.close();
+    const { signal, stdout } = await job.output();
+    assertEquals([signal, new TextDecoder().decode(stdout)], ["SIGINT", ""]);
   },
 );
 

@@ -213,12 +213,11 @@ EXAMPLES
       runJob(call, path, async (job) => {
         const part = { ...partOf(job.keyspace(), flags.prefix, flags.level), replaces: flags.replace };
         using draft = Draft.temporary();
-        const source = await job.beforeWriting(() =>
-          spool(job, part, {
-            options: importOptions(path, flags),
-            sorted: new SortedRows(draft, { keepsLast: flags["keep-last"] }),
-          })
-        );
+        // No listener here: Ctrl-C also ends the writer of a pipe, and that end of input can arrive before the signal.
+        const source = await spool(job, part, {
+          options: importOptions(path, flags),
+          sorted: new SortedRows(draft, { keepsLast: flags["keep-last"] }),
+        });
         if (part.replaces && source.live === 0) {
           const way = part.prefix ? "use quartet client delete --prefix" : EMPTYING_ADVICE;
           throw new InputError(
