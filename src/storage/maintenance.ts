@@ -580,12 +580,13 @@ export class Maintenance {
    * smallest step is enough for that, so that a heavy load loses no speed.
    */
   #steps(pace: number): NextStep {
-    const { disk, loggedBytes } = this.#options;
+    const { disk, entries, loggedBytes } = this.#options;
     let restsLeft = 0;
     return async () => {
       const logged = loggedBytes();
-      // An operator or a full disk waits for a pass, and delayed writes wait for a compaction.
-      const isAwaited = this.#reclaimer.pass !== undefined || this.delayMs > 0;
+      // An operator or a full disk waits for a pass, and writes are delayed if level 0 keeps growing.
+      const isBehind = entries.levels.levels[0]!.length > NEWEST_TABLES_MAX;
+      const isAwaited = this.#reclaimer.pass !== undefined || isBehind;
       await disk.pause(restsLeft > 0 && !isAwaited ? REST_MS : 0);
       if (this.#isStopped) return undefined;
       const dueBytes = pace * (loggedBytes() - logged);

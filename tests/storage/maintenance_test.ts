@@ -227,3 +227,21 @@ Deno.test("a flush rests between its steps only under a light load", async () =>
   assertEquals(await restsOfFlush([20_000]), 0, "beside a heavy load");
   assertEquals(await restsOfFlush([10], { compacts: true }), 0, "while somebody waits for compact");
 });
+
+Deno.test("compactions keep up with steady small writes, although they rest", async () => {
+  const store = await StoreUnderTest.opened({ segmentBytes: 2 ** 18, memoryBytes: 2 ** 20 });
+  store.disk.syncMs = { first: 1, last: 1 };
+  const pause = store.disk.pause.bind(store.disk);
+  store.disk.pause = (ms = 0) => pause(ms + 0.4);
+  const writeOf = (i: number): ReturnType<typeof write> =>
+    write(`k${i * 48_271 % 1_000_003}`, "x".repeat(40));
+  let tablesMax = 0;
+  for (let ms = 0; ms < 4000; ms++) {
+    store.time.after(ms, () => {
+      store.submit(...Array.from({ length: 8 }, (_, i) => writeOf(8 * ms + i)));
+      tablesMax = Math.max(tablesMax, store.engine.size.levels[0]!.tables);
+    });
+  }
+  await store.time.run();
+  assert(tablesMax <= 6, `${tablesMax} tables in level 0`);
+});
