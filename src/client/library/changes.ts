@@ -31,7 +31,8 @@ export interface WatchOptions {
   readonly onReset?: () => void;
   /**
    * Called after the application has handled a whole batch of changes, and every few seconds without changes. If `signal`
-   * or `close` cuts a batch of a strong keyspace, a last call covers the writes and transactions that were handled whole.
+   * or `close` cuts a batch of a strong keyspace, and the loop asks for another change, a last call covers the writes and
+   * transactions that were handled whole before the cut.
    */
   readonly onProgress?: (progress: WatchProgress) => void;
   /** Called when no replica can serve the watch. The watch keeps trying, then calls `onProgress` again. */
@@ -157,26 +158,21 @@ async function* changesOf(
         onReset?.();
       }
       const changes: readonly NumberedChange[] = item.changes;
-      // A change counts as handled once the program asks for the next, because `break` and an exception look alike here.
+      // A loop that is left gets no cursor, even after a cut: it may have earlier changes in a queue of its own.
       let handledCount = 0;
-      try {
-        for (const { revision: _, ...change } of changes) {
-          if (renewals || isNews(change, expiring)) {
-            if (isCut()) return;
-            buffer.onTaken();
-            yield change;
-          }
-          handledCount++;
+      for (const { revision: _, ...change } of changes) {
+        if (renewals || isNews(change, expiring)) {
+          if (isCut()) break;
+          buffer.onTaken();
+          yield change;
+          // The cut may also have ended the work on this change. A batch that was taken to its end always gets its cursor.
+          if (isCut() && handledCount + 1 < changes.length) break;
         }
-      } catch (error) {
-        // A stream calls `throw` when it is destroyed, and drops the changes that it has read ahead.
-        handledCount = 0;
-        throw error;
-      } finally {
-        // A loop that is left without a cut may have failed, with earlier changes still in a queue of its own.
-        const next = handledCount === changes.length || isCut() ? cursorAfter(item, handledCount) : undefined;
-        if (next !== undefined) onProgress?.({ next, ...(item.isStale && { maybe_stale: true }) });
+        handledCount++;
       }
+      const next = cursorAfter(item, handledCount);
+      if (next !== undefined) onProgress?.({ next, ...(item.isStale && { maybe_stale: true }) });
+      if (handledCount < changes.length) return;
     }
   } finally {
     end.abort();

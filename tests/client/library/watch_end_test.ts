@@ -76,18 +76,17 @@ jobsTest("A watch reports a failure after the progress that came before it", asy
 });
 
 const CUTS = [
-  { end: "abort", at: "d", rest: "e f g" },
+  { end: "abort", at: "d", rest: "d e f g" },
   { end: "abort", at: "e", rest: "e f g" },
-  { end: "close", at: "f", rest: "g" },
-  { end: "abort and break", at: "d", rest: "d e f g" },
-  { end: "abort and break", at: "f", rest: "e f g" },
-  { end: "abort and break", at: "g", rest: "g" },
+  { end: "close", at: "f", rest: "e f g" },
+  { end: "abort", at: "g", rest: "" },
+  { end: "abort and break", at: "g", rest: "d e f g" },
   { end: "break", at: "g", rest: "d e f g" },
 ] as const;
 
 for (const { end, at, rest } of CUTS) {
   jobsTest(
-    `After ${end} at ${at} in the batch d (e f) g, a watch resumes with ${rest}`,
+    `After ${end} at ${at} in the batch d (e f) g, a watch resumes with ${rest || "nothing"}`,
     async (kv, cluster) => {
       let after = (await ask(cluster, {})).next;
       await kv.put("d", "job");
