@@ -6,7 +6,7 @@ import { Caller } from "../../client/caller.ts";
 import type { Attempt, AttemptEnd } from "../../client/client.ts";
 import { pause } from "../../client/clock.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
-import { configOf, isWithout, membersOf } from "../../config/agreed.ts";
+import { configOf, contentHash, isWithout, membersOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { Known } from "../../messages/configuration.ts";
@@ -204,13 +204,9 @@ export class Lab implements Surroundings {
     // Once nothing is left of a cluster, whichever the operator founds next takes its place.
     const hasRemains = directories.some(({ chosen, values }) => isSame(chosen) && values.length > 0) ||
       this.members.some(({ directory }) => isSame(directory.chosen));
-    const candidates = directories.filter(({ chosen, hasJoined }) => hasRemains ? isSame(chosen) : hasJoined)
-      .map(({ chosen }) => chosen!);
-    const newest = candidates.reduce(
-      (one, other) => other.number > one.number ? other : one,
-      candidates[0] ?? before,
-    );
-    if (newest.number === before.number && isSame(newest)) return;
+    const candidates = directories.filter(({ chosen, hasJoined }) => hasRemains ? isSame(chosen) : hasJoined);
+    const newest = successorOf(before, candidates);
+    if (newest === undefined) return;
     const [placements, former] = [this.#placements, this.directories()];
     this.newest = newest;
     const config = configOf(newest.value);
@@ -341,6 +337,18 @@ class Process extends Application {
     }
     this.after(1, () => done(this.nowMs(), { kind: "unreachable", reason: "no route to the host" }));
   }
+}
+
+/** The newest configuration in these directories, or undefined if that is still `before`. */
+function successorOf(before: Known, directories: readonly Directory[]): Known | undefined {
+  const stored = directories.map(({ chosen }) => chosen!);
+  const newest = stored.reduce((one, other) => other.number > one.number ? other : one, stored[0] ?? before);
+  if (newest.number !== before.number || !isSameCluster(newest, before)) return newest;
+  if (newest.number > 0) return undefined;
+  // The same founders may have begun again with another file, which is then their configuration 0.
+  const founded = directories.filter(({ hasJoined }) => hasJoined).map(({ chosen }) => chosen!);
+  const hash = contentHash(before.value.content);
+  return founded.some(({ value }) => contentHash(value.content) === hash) ? undefined : founded[0];
 }
 
 function isSameCluster({ value: one }: Known, { value: other }: Known): boolean {
