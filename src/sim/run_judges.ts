@@ -277,7 +277,8 @@ export function judgeRun(
   }));
   const { phases, cluster } = run.scenario;
   for (const [keyspace, history] of phases.healthy && cluster.withoutFile ? histories : []) {
-    findings.push(...judgeOwnWrites(history).map((violation) => findingOf(keyspace, violation, history)));
+    const violations = judgeOwnWrites(history, ttlsIn(run, keyspace));
+    findings.push(...violations.map((violation) => findingOf(keyspace, violation, history)));
   }
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {

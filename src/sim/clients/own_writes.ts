@@ -4,15 +4,21 @@ import { compareVersions, type History, type Operation } from "../../checker/his
 import { describeOperation } from "../../checker/history/operation_text.ts";
 import type { Violation } from "../../checker/verdict.ts";
 
-/** Requires: the cluster had no fault and equal clocks, and the keyspace has no siblings. */
-export function judgeOwnWrites({ operations }: History): Violation[] {
+/**
+ * `ttls` has the shortest time to live of each key that expires. Requires: the cluster had no fault and equal clocks, and
+ * the keyspace has no siblings.
+ */
+export function judgeOwnWrites(
+  { operations }: Pick<History, "operations">,
+  ttls: ReadonlyMap<string, number>,
+): Violation[] {
   const succeeded = operations.filter(({ outcome }) => outcome === "ok");
   const groups = groupBy(succeeded, ({ client, coordinator, key }) => `${client} ${coordinator} ${key}`);
   const violations: Violation[] = [];
   for (const group of groups.values()) {
     let written: Operation | undefined;
     for (const operation of group) {
-      if (written !== undefined && isBehind(operation, written, succeeded)) {
+      if (written !== undefined && isBehind(operation, written, succeeded, ttls.get(operation.key))) {
         const sentence = `${describeOperation(operation)}, with an older version than the same client ` +
           `had written through the same replica: ${describeOperation(written)}`;
         violations.push({ judge: "sessions", kind: "own_write", sentence, operations: [written, operation] });
@@ -27,11 +33,13 @@ function isBehind(
   { version, key, endedMs }: Operation,
   written: Operation,
   all: readonly Operation[],
+  ttlMs = Infinity,
 ): boolean {
   if (version !== undefined) return compareVersions(version, written.version!) < 0;
-  // A get finds no version once the tombstone of a later delete has been collected.
+  // A get finds no version once the tombstone of a later delete has been collected, or the value has expired.
   return !all.some((other) =>
-    other.op === "delete" && other.key === key && other.invokedMs <= endedMs &&
+    other.op !== "get" && other.key === key &&
+    other.invokedMs + (other.op === "delete" ? 0 : ttlMs) <= endedMs &&
     compareVersions(other.version!, written.version!) >= 0
   );
 }
