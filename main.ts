@@ -1,4 +1,5 @@
 /** The entry point of the `quartet` command. @module */
+import "./src/cli/nohup.ts";
 import { checkDeno } from "./src/cli/deno_version.ts";
 
 checkDeno({ runsReplicas: Deno.args[0] === "replica" });

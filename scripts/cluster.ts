@@ -1,4 +1,5 @@
 /** `deno task cluster`: `quartet replica --local` under the name, and with the exit codes, of a task. @module */
+import "../src/cli/nohup.ts";
 import { join } from "@std/path";
 import { checkDeno } from "../src/cli/deno_version.ts";
 import { ClusterFileError, localCommand } from "../src/cli/local/local_command.ts";

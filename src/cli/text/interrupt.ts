@@ -6,9 +6,9 @@
  * @module
  */
 import { unlessAborted } from "../../base/abort.ts";
-import { attempt } from "../../base/attempt.ts";
 import { withoutEchoes } from "../../base/interrupts.ts";
 import { printable } from "../../base/printable.ts";
+import { ignoresSignal, IS_UNDER_NOHUP } from "../nohup.ts";
 import type { Output } from "./output.ts";
 import { EXIT_STOPPED, StopSignal } from "./stop_signal.ts";
 
@@ -98,14 +98,12 @@ export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
 
 /**
  * Whether the process may have been started to outlast SIGHUP or SIGINT, by `nohup` or by `&` in a shell script. In Deno
- * 2.8, a listener for any signal makes both of them fatal again. Only Linux tells: they are the lowest bits of a mask.
+ * 2.8, a listener for any signal makes both of them fatal again. Only Linux tells; elsewhere, redirected streams are the sign.
  */
 function mayIgnoreSignals(): boolean {
   if (Deno.build.os === "windows") return false;
-  const status = attempt(() => Deno.readTextFileSync("/proc/self/status")) ?? "";
-  const lastDigit = /^SigIgn:.*(.)$/m.exec(status)?.[1];
-  if (lastDigit === undefined) return !Deno.stdin.isTerminal() || !Deno.stderr.isTerminal();
-  return (parseInt(lastDigit, 16) & 0b11) !== 0;
+  if (IS_UNDER_NOHUP) return true;
+  return ignoresSignal("self", "SIGINT") ?? (!Deno.stdin.isTerminal() || !Deno.stderr.isTerminal());
 }
 
 /** The part of a verb's `Call` that is needed here. */

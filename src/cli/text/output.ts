@@ -5,6 +5,7 @@
 import { withReadableIds } from "../../base/readable_ids.ts";
 import type pc from "picocolors";
 import { escaped, printable, printableLines, UNSAFE } from "../../base/printable.ts";
+import { preserveNohup } from "../nohup.ts";
 import { colours } from "./late_packages.cjs";
 import { wrapLine } from "./table.ts";
 import type { Invocation } from "./remedy_text.ts";
@@ -46,8 +47,8 @@ export class Output {
     this.#options = options;
     this.isJson = isJson;
     this.invocation = options.invocation ?? { flags: new Map() };
-    this.paintOut = hasColour(Deno.stdout) ? colours() : NO_COLOURS;
-    this.paintErr = hasColour(Deno.stderr) ? colours() : NO_COLOURS;
+    this.paintOut = paintFor(Deno.stdout);
+    this.paintErr = paintFor(Deno.stderr);
     this.widthOut = widthOfTerminal(Deno.stdout);
     this.widthErr = widthOfTerminal(Deno.stderr);
   }
@@ -128,6 +129,13 @@ export class Output {
     if (this.#options.aside === undefined) write();
     else this.#options.aside(write);
   }
+}
+
+function paintFor(stream: { isTerminal(): boolean }): Paint {
+  if (!hasColour(stream)) return NO_COLOURS;
+  // The package opens Node's stdout, which listens for SIGWINCH on a terminal.
+  if (Deno.stdout.isTerminal()) preserveNohup();
+  return colours();
 }
 
 /**

@@ -139,3 +139,18 @@ clusterTest(
     }
   },
 );
+
+clusterTest(
+  unless(NO_TERMINAL, "lock: after Ctrl-C in a step under timeout, a script does not run its next step"),
+  LEDGER,
+  async (cluster) => {
+    // The first sleep makes the step too old to be taken for a clean-up.
+    const job = "timeout 1h sh -c 'sleep 0.3; echo working; exec sleep 60'; echo published";
+    const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", "bash", "-c", job];
+    await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
+    await terminal.shows("working");
+    await terminal.type(KEYS.ctrlC);
+    assertEquals(await terminal.ended(), 130);
+    assert(!terminal.text.includes("published"));
+  },
+);

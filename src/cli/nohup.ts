@@ -1,0 +1,42 @@
+/**
+ * Preserves the effect of `nohup`, which starts a process with SIGHUP ignored.
+ *
+ * In Deno, the first listener for any signal makes SIGHUP fatal again, also for child processes. Node's streams add such
+ * a listener on a terminal. So an entry point must load this module before those that may listen.
+ * @module
+ */
+import { attempt } from "../base/attempt.ts";
+
+const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2 } as const;
+const SIG_IGN = 1n;
+
+/** Whether this process was started with SIGHUP ignored. Known only on Linux. */
+export const IS_UNDER_NOHUP: boolean = ignoresSignal("self", "SIGHUP") ?? false;
+
+/** Undefined if the system does not tell. Only Linux does. */
+export function ignoresSignal(pid: number | "self", name: keyof typeof SIGNAL_NUMBERS): boolean | undefined {
+  const status = attempt(() => Deno.readTextFileSync(`/proc/${pid}/status`)) ?? "";
+  const lastDigit = /^SigIgn:.*(.)$/m.exec(status)?.[1];
+  if (lastDigit === undefined) return undefined;
+  return (parseInt(lastDigit, 16) & (1 << (SIGNAL_NUMBERS[name] - 1))) !== 0;
+}
+
+/** Call this before listening for a signal. Under `nohup`, no listener for SIGHUP runs afterwards. */
+export function preserveNohup(): void {
+  if (!IS_UNDER_NOHUP) return;
+  // Deno installs its handler now, and never again. The listener also protects this process if libc cannot be loaded.
+  Deno.addSignalListener("SIGHUP", doNothing);
+  attempt(ignoreHangup);
+}
+
+function doNothing(): void {}
+
+/**
+ * A child inherits an ignored signal, but Deno has no call to ignore one. Starting the child through `nohup` or `sh` would
+ * change its streams or its environment, and the exit code if it cannot be run.
+ */
+function ignoreHangup(): void {
+  const libc = Deno.dlopen("libc.so.6", { signal: { parameters: ["i32", "usize"], result: "usize" } });
+  libc.symbols.signal(SIGNAL_NUMBERS.SIGHUP, SIG_IGN);
+  libc.close();
+}
