@@ -40,7 +40,7 @@ const GOOD = {
     stragglerPerMille: 0,
     bytesPerSecond: undefined,
   },
-  disk: { wanderMs: undefined, shortWritesPerMille: 0 },
+  disk: { wanderMs: undefined, shortWritesPerMille: 0, pieceBytes: undefined },
 } as const;
 
 /**

@@ -133,6 +133,7 @@ export class SimRun {
         onAcknowledged: (coordinator) => this.nemesis.onAcknowledged(coordinator),
         onSent: (message) => meter?.onSent(message),
         onSync: (replica) => this.nemesis.onSync(replica),
+        onPiece: (replica) => this.nemesis.onPiece(replica),
         onStored: (writes) => this.#library?.stored.onStored(id, writes),
         onCorrupt: (replica) => this.nemesis.onCorrupt(replica),
         onLeftOut: (replica) => this.nemesis.onLeftOut(replica),

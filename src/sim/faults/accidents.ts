@@ -35,6 +35,12 @@ export interface SkippedFault extends Pick<Strike, "index" | "kind" | "replicas"
   readonly reason: string;
 }
 
+/** A fault that waits for `count` more events on the disk of the first replica in its list. */
+interface Countdown {
+  readonly fault: Strike;
+  count: number;
+}
+
 export const TOO_LATE = "the faults ended before its time";
 
 export class Accidents {
@@ -48,8 +54,8 @@ export class Accidents {
   readonly #options: AccidentOptions;
   /** Faults that wait for an acknowledged write. Each acknowledged write triggers one fault. */
   readonly #armed: Strike[] = [];
-  /** Faults that wait for syncs on the first replica in their list, with the number of syncs left. */
-  #awaitingSync: { readonly fault: Strike; count: number }[] = [];
+  readonly #awaitingSync: Countdown[] = [];
+  readonly #awaitingPiece: Countdown[] = [];
   /** Faults that wait for a time, each with the reason to report if that time never comes. */
   readonly #postponed = new Set<{ readonly fault: Strike; readonly reason: string }>();
   /** Incremented by `cancel`, which thereby cancels the scheduled starts and ends of faults. */
@@ -79,6 +85,7 @@ export class Accidents {
         if (!this.#admit(fault)) return;
         if (fault.onAck) this.#armed.push(fault);
         else if (fault.onSync) this.#awaitingSync.push({ fault, count: fault.count });
+        else if (fault.onPiece) this.#awaitingPiece.push({ fault, count: fault.count });
         else this.strike(fault);
       });
     }
@@ -98,9 +105,18 @@ export class Accidents {
 
   /** Called when a disk starts a sync. Triggers the fault that waits for this sync. */
   onSync({ id }: SimReplica): void {
-    const waiting = this.#awaitingSync.find(({ fault }) => fault.replicas[0] === id);
+    this.#countDown(this.#awaitingSync, id);
+  }
+
+  /** Called when a disk writes a piece of a new segment. A fault without a delay strikes when the WAL next waits. */
+  onPiece({ id }: SimReplica): void {
+    this.#countDown(this.#awaitingPiece, id);
+  }
+
+  #countDown(countdowns: Countdown[], id: string): void {
+    const waiting = countdowns.find(({ fault }) => fault.replicas[0] === id);
     if (waiting === undefined || --waiting.count > 0) return;
-    this.#awaitingSync = this.#awaitingSync.filter((other) => other !== waiting);
+    countdowns.splice(countdowns.indexOf(waiting), 1);
     const { fault } = waiting;
     this.postpone(fault, { ms: fault.delayMs, reason: TOO_LATE }, () => {
       if (this.#admit(fault)) this.strike(fault);
@@ -112,6 +128,7 @@ export class Accidents {
     this.#era++;
     for (const fault of this.#armed.splice(0)) this.skip(fault, "no write was acknowledged in time");
     for (const { fault } of this.#awaitingSync.splice(0)) this.skip(fault, "the disk did not sync in time");
+    for (const { fault } of this.#awaitingPiece.splice(0)) this.skip(fault, "no segment was filled in time");
     for (const { fault, reason } of this.#postponed) this.skip(fault, reason);
     this.#postponed.clear();
   }

@@ -183,9 +183,28 @@ const NETWORK: Shape<NetworkProfile> = {
   },
 };
 
+/** The first piece must hold the header of the file. */
+const PIECE_BYTES: FieldKind<number> = {
+  is: (value): value is number => WHOLE.is(value) && value >= 512 && value <= 1_048_576,
+  allowed: "an integer from 512 to 1048576",
+  blank: 512,
+};
+
 const DISK: Shape<DiskProfile> = {
-  kinds: { syncFirstMs: DURATION, syncLastMs: DURATION, wanderMs: DURATION, shortWritesPerMille: PER_MILLE },
-  defaults: { syncFirstMs: 1, syncLastMs: 3, wanderMs: undefined, shortWritesPerMille: 0 },
+  kinds: {
+    syncFirstMs: DURATION,
+    syncLastMs: DURATION,
+    wanderMs: DURATION,
+    shortWritesPerMille: PER_MILLE,
+    pieceBytes: PIECE_BYTES,
+  },
+  defaults: {
+    syncFirstMs: 1,
+    syncLastMs: 3,
+    wanderMs: undefined,
+    shortWritesPerMille: 0,
+    pieceBytes: undefined,
+  },
 };
 
 /** `batches` and `steers` are other names for `library`. */
@@ -236,6 +255,7 @@ const FAULT: Shape<Fault> = {
     peers: IDS,
     onAck: FLAG,
     onSync: FLAG,
+    onPiece: FLAG,
     delayMs: DURATION,
     skewMs: NUMBER,
     firstMs: WHOLE,
@@ -247,7 +267,7 @@ const FAULT: Shape<Fault> = {
     change: WHOLE,
     seed: WHOLE,
   },
-  defaults: NO_FAULT,
+  defaults: { ...NO_FAULT, onPiece: undefined },
 };
 
 /** The fields of a step that need the library. */

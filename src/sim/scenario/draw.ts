@@ -19,6 +19,7 @@ import { withLeaseFaults } from "./draw_lease.ts";
 import { withLocks } from "./draw_locks.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
 import { withFailFast, withOutage } from "./draw_outage.ts";
+import { withPieces } from "./draw_pieces.ts";
 import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram, withCounters, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
@@ -235,7 +236,7 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (Random.of(seed, "is crowded").chance(CROWDED_PER_MILLE)) return drawCrowded(seed);
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
-  return isBusy ? withBusyProgram(scenario) : scenario;
+  return isBusy ? withBusyProgram(scenario) : withPieces(scenario);
 }
 
 function drawLoaded(seed: number, given: DrawOptions): Scenario {

@@ -136,6 +136,8 @@ export interface DiskProfile {
   /** The maximum of a further delay of syncs, which wanders over time on each disk; 0 if absent. */
   readonly wanderMs?: number;
   readonly shortWritesPerMille: number;
+  /** See `Disk.pieceBytes`. */
+  readonly pieceBytes?: number;
 }
 
 /** The options of all clients. */
@@ -253,6 +255,8 @@ export interface Fault {
    * for another `delayMs`. If the power fails during a sync, the data may be only partly stored.
    */
   readonly onSync: boolean;
+  /** Like `onSync`, but counts the writes that fill a new log segment. */
+  readonly onPiece?: boolean;
   readonly delayMs: number;
   readonly skewMs: number;
   readonly firstMs: number;
@@ -262,7 +266,7 @@ export interface Fault {
   readonly bytes: number;
   /** Number of bytes by which files may still grow on a full disk. */
   readonly growthBytes: number;
-  /** The number of failing syncs, or of syncs to wait for. */
+  /** The number of failing syncs, or of syncs or pieces to wait for. */
   readonly count: number;
   readonly change: number;
   /** The seed for details, such as the bit that flips. */

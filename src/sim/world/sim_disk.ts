@@ -6,6 +6,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Random } from "../../base/random.ts";
 import { type Disk, type DiskFile, DiskFullError } from "../../ports.ts";
+import { UNFINISHED_SEGMENT } from "../../storage/log/wal.ts";
 import { SECTOR_BYTES, SimInode } from "./sim_inode.ts";
 
 /** The options of a disk. */
@@ -20,6 +21,10 @@ export interface SimDiskOptions {
   onUse?(): void;
   /** Called when a sync starts on a file that has unsynced data. */
   onSync?(): void;
+  /** Called for each write that fills a new log segment. */
+  onPiece?(): void;
+  /** See `Disk`. */
+  readonly pieceBytes?: number;
   onRead?(bytes: number): void;
   onWrite?(bytes: number): void;
   /** A delay that is added to each sync: its maximum, and its present value. */
@@ -47,10 +52,13 @@ type DirectoryChange =
  * One directory on a simulated disk. Fields marked as knobs inject faults, and may be changed at any time.
  */
 export class SimDisk implements Disk {
+  /** See `Disk`. */
+  readonly pieceBytes: number | undefined;
   readonly #random: Random;
   readonly #after: (delayMs: number, fn: () => void) => void;
   readonly #onUse: () => void;
   readonly #onSync: () => void;
+  readonly #onPiece: SimDiskOptions["onPiece"];
   readonly #onRead: SimDiskOptions["onRead"];
   readonly #onWrite: SimDiskOptions["onWrite"];
   readonly #wander: SimDiskOptions["wander"];
@@ -80,10 +88,11 @@ export class SimDisk implements Disk {
    */
   failingSyncs = 0;
 
-  constructor(
-    { random, after, onUse = (): void => {}, onSync = (): void => {}, onRead, onWrite, wander }:
-      SimDiskOptions,
-  ) {
+  constructor(options: SimDiskOptions) {
+    const { random, after, onUse = (): void => {}, onSync = (): void => {}, onRead, onWrite, wander } =
+      options;
+    this.pieceBytes = options.pieceBytes;
+    this.#onPiece = options.onPiece;
     this.#wander = wander;
     this.#random = random;
     this.#after = after;
@@ -112,6 +121,7 @@ export class SimDisk implements Disk {
       freeBytes: () => this.freeBytes(),
       lock: (name) => ifAlive(() => this.lock(name)),
       pause: (ms) => ifAlive(() => this.pause(ms)),
+      pieceBytes: this.pieceBytes,
     };
   }
 
@@ -308,6 +318,7 @@ export class SimDisk implements Disk {
     const taken = isShort ? this.#random.between(1, room - 1) : room;
     if (!isPaid) this.writableBytes -= taken;
     this.#onWrite?.(taken);
+    if (inode === this.#names.get(UNFINISHED_SEGMENT)) this.#onPiece?.();
     return taken;
   }
 

@@ -91,6 +91,8 @@ export interface SimReplicaOptions {
   readonly onAcknowledged: (coordinator: SimReplica) => void;
   /** Called when a sync of unsynced data starts, which is a bad moment for a crash. */
   readonly onSync: (replica: SimReplica) => void;
+  /** Called for each write that fills a new log segment. */
+  readonly onPiece?: (replica: SimReplica) => void;
   /**
    * Called when the process correctly refuses to start because of a damaged file. An operator must intervene.
    */
@@ -823,6 +825,8 @@ export class SimReplica implements SimEndpoint {
       wander,
       onUse,
       onSync: () => this.#options.onSync(this),
+      onPiece: () => this.#options.onPiece?.(this),
+      pieceBytes: this.#options.disk.pieceBytes,
       onRead: (bytes) => this.#reads.onRead(bytes),
       onWrite: (bytes) => this.#world.activity.onWritten(this.id, bytes),
     });
