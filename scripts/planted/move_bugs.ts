@@ -37,6 +37,16 @@ export const MOVE_BUGS = {
     test: "tests/sim/changes/partitioner_change_test.ts",
     testName: "any two partitioners",
   },
+  /** A replica that has deleted its Raft log votes for any candidate when the keyspace returns to it. */
+  deleted_log_forgotten: {
+    changes: [{
+      file: "replica/strong/groups.ts",
+      find: "isOutdatedCandidate(this.#core.store, message)",
+      put: "false",
+    }],
+    test: "tests/sim/changes/moves_test.ts",
+    testName: "has deleted its log",
+  },
   /** A move ends before the former replicas have checked their records. */
   audit_not_awaited: {
     changes: [{ file: MOVER, find: 'if (step === "hand over") this.#tickAudit(awaited);', put: "" }],

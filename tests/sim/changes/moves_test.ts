@@ -1,7 +1,7 @@
 /** Simulated clusters whose members and copies change under load and faults (H26, H28). @module */
 import { assert, assertEquals } from "@std/assert";
 import { parseScenario } from "../../../src/sim/scenario/document.ts";
-import { NO_FAULT } from "../../../src/sim/scenario/scenario.ts";
+import { type Fault, NO_FAULT } from "../../../src/sim/scenario/scenario.ts";
 import { SimRun } from "../../../src/sim/sim_run.ts";
 import { simulate } from "../../../src/sim/simulation.ts";
 import { sized } from "../../harness/sized.ts";
@@ -18,41 +18,41 @@ Deno.test("H17: a replica that has deleted its log does not elect a member that 
   const put = (at_ms: number, client: number, coordinator: string): object => ({
     ...{ at_ms, client, coordinator, op: "put", key: "a", value: `at ${at_ms}`, level: "LINEARIZABLE" },
   });
-  // The second change moves the group from r3, r4 and r5 to r1, r2 and r3.
-  const fault: object[] = [{ kind: "move", change: 1, at_ms: 3000 }, {
-    kind: "move",
-    change: 2,
-    at_ms: 11_000,
-  }];
-  const step = [put(2000, 1, "r3"), put(10_000, 1, "r3")];
-  const runWith = (onTrace?: (atMs: number, line: string) => void): SimRun => {
-    const scenario = parseScenario({
-      ...{ name: "return", seed: 1, phases: { faults_ms: 30_000 }, change, fault, step },
-      cluster: { replicas: 5, keyspace: { main: { mode: "strong", keys: "text", replication: 3 } } },
-    });
-    assert(scenario.ok, JSON.stringify(scenario));
-    return new SimRun(scenario.value, { onTrace });
-  };
-  /** The time at which the second move reaches a step, with the faults so far. */
-  const timeOf = async (name: string): Promise<number> => {
-    let foundMs: number | undefined;
-    await runWith((atMs, line) => {
-      if (atMs > 11_000 && line.startsWith("configuration ") && line.endsWith(name)) foundMs ??= atMs;
-    }).run();
-    assert(foundMs !== undefined, `the move reaches the step ${name}`);
-    return Math.ceil(foundMs);
-  };
-  // r5 misses its removal, and is down while r4 deletes its log.
-  fault.push({ kind: "partition", replicas: ["r5"], at_ms: await timeOf("hand over") + 1, for_ms: 6000 });
-  const endMs = await timeOf("stable");
-  fault.push(
-    { kind: "kill", replicas: ["r5"], at_ms: endMs + 1, for_ms: 1500 },
-    { kind: "move", change: 3, at_ms: endMs + 1000 },
-    { kind: "partition", replicas: ["r4", "r5"], at_ms: endMs + 1001, for_ms: 6400 },
-  );
-  step.push(put(endMs + 5000, 2, "r3"), put(endMs + 6500, 1, "r4"));
-  const { findings } = await runWith().run();
+  const scenario = parseScenario({
+    name: "return",
+    seed: 1,
+    phases: { faults_ms: 30_000 },
+    cluster: { replicas: 5, keyspace: { main: { mode: "strong", keys: "text", replication: 3 } } },
+    change,
+    // The second change moves the group from r3, r4 and r5 to r1, r2 and r3. The third brings it back to r4.
+    fault: [{ kind: "move", change: 1, at_ms: 3000 }, { kind: "move", change: 2, at_ms: 11_000 }],
+    step: [put(2000, 1, "r3"), put(10_000, 1, "r3"), put(24_000, 2, "r3"), put(25_500, 1, "r4")],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  // The lines of the trace to wait for, in order. The times of the faults count from their line.
+  const cues: { line: RegExp; faults: (Pick<Fault, "kind"> & Partial<Fault>)[] }[] = [
+    // r5 misses its removal, and is down while r4 deletes its log.
+    { line: /^configuration .*hand over$/, faults: [{ kind: "partition", replicas: ["r5"], forMs: 6000 }] },
+    {
+      line: /^configuration .*stable$/,
+      faults: [{ kind: "kill", replicas: ["r5"], forMs: 1500 }, { kind: "move", change: 3, atMs: 1000 }],
+    },
+    // r4 can vote again once it learns of the next hand-over. It is cut off with r5 before it gets any entry.
+    { line: /^configuration .*hand over$/, faults: [] },
+    {
+      line: /^r4 logs: the configuration has changed/,
+      faults: [{ kind: "partition", replicas: ["r4", "r5"], forMs: 6400 }],
+    },
+  ];
+  const run = new SimRun(scenario.value, {
+    onTrace: (atMs, line) => {
+      if (atMs <= 11_000 || !cues[0]?.line.test(line)) return;
+      run.nemesis.start(cues.shift()!.faults.map((fault) => ({ ...NO_FAULT, ...fault })));
+    },
+  });
+  const { findings } = await run.run();
   assertEquals(findings.map(({ sentence }) => sentence), []);
+  assertEquals(cues, [], "the moves did not reach every step");
 });
 
 Deno.test("New members without keys that hear only each other can receive keys in the next move", async () => {
