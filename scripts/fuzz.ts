@@ -41,6 +41,7 @@ ${flagLines(FLAGS).join("\n")}
 A run fails in these cases, among others:
   - A replica dies or does not answer.
   - A false replica, which answers at the address of a fifth member, gets a token or is accepted over TLS.
+  - A replica refuses new clients after connections were reset before it accepted them.
   - A polite request fails or returns a wrong value.
   - An acknowledged write of a polite client is lost, or the replicas of a key do not converge.
   - The memory of a replica grows to more than 1.2 times its size after the warm-up.

@@ -90,7 +90,7 @@ export async function findDamage(
 }
 
 /** Calls `look` until no problems remain, or until `withinMs` have passed. Returns the last problems. */
-async function problemsAfter(withinMs: number, look: () => Promise<string[]>): Promise<string[]> {
+export async function problemsAfter(withinMs: number, look: () => Promise<string[]>): Promise<string[]> {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
     const problems = await look();

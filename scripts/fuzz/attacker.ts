@@ -11,7 +11,7 @@ import { parseServerHello } from "../../src/transport/hello.ts";
 import { ATTACKS } from "./attacks.ts";
 import { Budget, sleep } from "./budget.ts";
 import { helloAs } from "./hellos.ts";
-import { HostileConnection } from "./hostile_connection.ts";
+import { HostileConnection, openAndReset } from "./hostile_connection.ts";
 
 /** The parameters of the attacker thread. */
 export interface AttackerOrder {
@@ -49,8 +49,10 @@ async function attack({ config, replicas, seed, rate, logFile }: AttackerOrder):
 }
 
 async function connect(name: string, replica: Member, random: Random, config: ClusterConfig): Promise<void> {
-  const { as, steps, check, neverReads, staysPlain } = ATTACKS[name]!;
-  const connection = await HostileConnection.open(as === "http" ? replica.http! : replica, budget);
+  const { as, steps, check, neverReads, staysPlain, resetsAtOnce } = ATTACKS[name]!;
+  const place = as === "http" ? replica.http! : replica;
+  if (resetsAtOnce) return await openAndReset(place, budget);
+  const connection = await HostileConnection.open(place, budget);
   if (connection === undefined) return;
   const isOrderly = random.chance(500);
   const reads = !neverReads && (check !== undefined || random.chance(800));

@@ -56,6 +56,8 @@ export interface Attack {
   readonly neverReads?: boolean;
   /** If set, the steps are sent without TLS. Otherwise nine connections of ten use it, where the cluster has it. */
   readonly staysPlain?: boolean;
+  /** If set, each connection is reset as soon as it is open, and has no steps. */
+  readonly resetsAtOnce?: boolean;
 }
 
 /** Sends `content` 1 to `max` times, and then waits for up to `stayMs`. */
@@ -164,6 +166,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   half_first_line: { weight: 2, as: "stranger", steps: sayHalf(halfPut, '"}\n') },
   idle: { weight: 4, as: "stranger", steps: sayHalf(() => ""), connections: 10 },
   storm: { weight: 6, as: "stranger", steps: () => ["x"], connections: 40 },
+  early_reset: { weight: 6, as: "stranger", steps: () => [], connections: 20, resetsAtOnce: true },
   half_handshake: {
     weight: 3,
     as: "stranger",
@@ -195,6 +198,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   http_slow_reader: { weight: 2, as: "http", steps: say(30, proved(largeGet), 12_000), neverReads: true },
   http_idle: { weight: 2, as: "http", steps: sayHalf(drawn(oneOf("", HEALTH))), connections: 20 },
   http_storm: { weight: 6, as: "http", steps: () => ["GET / HT"], connections: 40 },
+  http_early_reset: { weight: 6, as: "http", steps: () => [], connections: 20, resetsAtOnce: true },
   http_half_handshake: {
     weight: 3,
     as: "http",

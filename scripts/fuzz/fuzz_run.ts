@@ -21,6 +21,7 @@ import type { DiskRecord } from "./disk_probe.ts";
 import { ABSENT_ID } from "./faults.ts";
 import { VALUE_BYTES_MAX } from "./wire.ts";
 import { judge, type Summary } from "./judge.ts";
+import { findLockouts } from "./lockouts.ts";
 import { ANSWER_WITHIN_MS, PoliteClient, PoliteRecord } from "./polite_client.ts";
 import { Thread } from "./thread.ts";
 import { Vitals } from "./vitals.ts";
@@ -124,6 +125,10 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
   }
   if (leak !== undefined) complaints.push(`a false replica was sent ${leak}`);
   if (cluster.deaths.length === 0) complaints.push(...await findDamage(caller, config, replicas, clients));
+  if (cluster.deaths.length === 0) {
+    const lockouts = replicas.map((replica) => findLockouts(config, replica, cluster.pid(replica.id)));
+    complaints.push(...(await Promise.all(lockouts)).flat());
+  }
   const spent = attacker.last ?? new Budget().spent;
   const disk = probe.hasFailed ? undefined : probe.last;
   const judged = judge({ complaints, spent, polite: record, vitals, disk }, run.seconds);

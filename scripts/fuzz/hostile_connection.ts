@@ -3,6 +3,7 @@
  * the connection without throwing.
  * @module
  */
+import { connect } from "node:net";
 import type { Place } from "../../src/config/cluster.ts";
 import type { Socket } from "../../src/transport/connection/line_channel.ts";
 import { parseCertificate } from "../../src/transport/tls/certificate.ts";
@@ -13,6 +14,23 @@ const CONNECT_TIMEOUT_MS = 5000;
 /** The lifetime of a connection is limited. Why: if the replica stops reading, a write never ends. */
 const LASTS_MS_MAX = 30_000;
 const PIECE_BYTES = 64 * 1024;
+
+/**
+ * Opens a connection and ends it with a TCP reset, as some health checks do. The kernel completes the handshake, so
+ * in a burst some resets arrive before the replica accepts. This uses `node:net`, because `Deno.TcpConn` has no reset.
+ */
+export async function openAndReset({ host, port }: Place, budget: Budget): Promise<void> {
+  budget.openCount++;
+  const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS });
+  socket.on("connect", () => {
+    budget.spent.opened++;
+    socket.resetAndDestroy();
+  });
+  socket.on("timeout", () => socket.destroy(new Error("the replica did not answer")));
+  socket.on("error", () => budget.spent.unopened++);
+  await new Promise((resolve) => socket.on("close", resolve));
+  budget.openCount--;
+}
 
 /** A connection that sends arbitrary bytes. The caller decides whether to read the responses. */
 export class HostileConnection {

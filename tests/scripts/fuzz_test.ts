@@ -2,11 +2,12 @@
  * Tests of the parts of `deno task fuzz`: what attackers send, the checks of answers, and the judge.
  * @module
  */
-import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { parseFuzzOptions } from "../../scripts/fuzz.ts";
 import { ATTACKS, type Scene } from "../../scripts/fuzz/attacks.ts";
 import { Budget } from "../../scripts/fuzz/budget.ts";
 import { faultObjection, faultThatIs } from "../../scripts/fuzz/faults.ts";
+import { openAndReset } from "../../scripts/fuzz/hostile_connection.ts";
 import { costly, drawHttp, GUARDED, OPEN, proofOf, SMUGGLED } from "../../scripts/fuzz/http.ts";
 import { growthOf, judge, type Observations } from "../../scripts/fuzz/judge.ts";
 import { isExplained, Latencies, type Undone } from "../../scripts/fuzz/latencies.ts";
@@ -114,6 +115,18 @@ function sceneOf(secret?: string, seed = 5): Scene {
   assert(config.ok, JSON.stringify(config));
   return { random: new Random(seed), config: config.value, usedHello: "", server: undefined as never };
 }
+
+Deno.test("An early reset reaches the listener as an error, not as the end of the input", async () => {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const budget = new Budget();
+  await openAndReset({ host: "127.0.0.1", port: listener.addr.port }, budget);
+  assertEquals([budget.spent.opened, budget.openCount], [1, 0]);
+  // Which of the two calls fails depends on the system.
+  await assertRejects(async () => {
+    using socket = await listener.accept();
+    await socket.read(new Uint8Array(1));
+  });
+});
 
 Deno.test("The same seed makes the same attacks", () => {
   for (const [name, { as, steps }] of Object.entries(ATTACKS)) {
