@@ -33,6 +33,7 @@ import { Ticker } from "../replica/ticker.ts";
 import { digestOf } from "../config/digest.ts";
 import { OldSecretUsers } from "../transport/secret_users.ts";
 import { TcpTransport } from "../transport/tcp_transport.ts";
+import { WarningLog } from "../transport/warning_log.ts";
 import { Certificates } from "./certificates.ts";
 import { Chores } from "./chores.ts";
 import { runningCommit } from "./commit.ts";
@@ -310,7 +311,6 @@ export class Host {
       repeat: this.#chores.repeat,
       connectionsMax: this.#places.wire,
       socketsMax: this.#places.sockets,
-      onShortage: () => this.#http?.onShortage(),
       onMessages: (from, messages) => this.#feed({ kind: "messages", from, messages }),
       onLink: (peer, state, version) => this.#feed({ kind: "link", peer, state, version }),
       onSilent: (peer) => this.#feed({ kind: "link", peer, state: "silent" }),
@@ -329,6 +329,7 @@ export class Host {
     this.#api = this.#newApi();
     const refusal = (asked: HttpHead): HttpResponse | undefined =>
       this.#api!.refusal(asked) ?? (failure && errorInFormatOf(asked, errorResponse(failure)));
+    const warningLog = new WarningLog(log, () => performance.now());
     this.#http = await HttpServer.start({
       place: local,
       ...{ refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
@@ -340,6 +341,8 @@ export class Host {
       secureContext: () => this.#certificates.offer?.context,
       headersFor: (headers) => corsHeaders(config, headers),
       answer: async (asked) => failure && refusal(asked) || await this.#answerHttp(asked),
+      onShortage: () =>
+        warningLog.warn("new HTTP connections must wait", { reason: "no file descriptor is free" }),
       onError: (cause) => {
         const text = cause instanceof Error ? cause.stack ?? cause.message : String(cause);
         log.write("error", `an HTTP request failed because of a bug: ${text}`);

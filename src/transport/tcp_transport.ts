@@ -23,6 +23,7 @@ import type { WireId } from "./codec/request.ts";
 import { AnswerTurns, type Expected } from "./connection/answer_turns.ts";
 import { Claims } from "./connection/claims.ts";
 import { ConnectionRoom } from "./connection/connection_room.ts";
+import { isShortage } from "./connection/descriptors.ts";
 import { Dials } from "./connection/dials.ts";
 import { InboundConnection, type InboundContext } from "./connection/inbound_connection.ts";
 import { weightOf } from "./connection/request_queue.ts";
@@ -45,8 +46,10 @@ interface PendingRequest {
 
 const SWEEP_INTERVAL_MS = 200;
 const HEARD_INTERVAL_MS = 20;
-/** Pause after a failed accept. The usual cause is a lack of file descriptors. */
+/** Pause after an accept has failed for a lack of file descriptors. */
 const ACCEPT_PAUSE_MS = 50;
+/** Other errors cause a pause only when this many come in a row, so that one that lasts does not take a whole core. */
+const FAILURES_PER_PAUSE = 256;
 
 /** When TLS is switched on, the links take this many turns to dial again. */
 const ENCRYPT_TURNS = 49;
@@ -113,7 +116,7 @@ export class TcpTransport {
     );
     this.#context = this.#makeContext();
     this.configure();
-    this.#track(this.#accept(this.#context));
+    this.#track(this.#accept());
   }
 
   /** Dials the members that have no link yet, and drops the links to former members and addresses. */
@@ -319,36 +322,52 @@ export class TcpTransport {
     await Promise.all(this.#tasks);
   }
 
-  async #accept(context: InboundContext): Promise<void> {
+  async #accept(): Promise<void> {
+    let failureCount = 0;
     while (!this.#isStopping) {
-      let socket: Deno.TcpConn;
+      let socket: Deno.TcpConn | undefined;
       try {
         socket = await this.#listener.accept();
-        const { socketsMax = 2 * this.#room.usualMax + CONNECTIONS_BEYOND_MAX } = this.#options;
-        if (this.#isStopping || this.#connections.size + this.#lingering.size >= socketsMax) {
-          this.#turnAway(socket);
-          continue;
-        }
         socket.setNoDelay();
         socket.setKeepAlive();
       } catch (error) {
-        if (this.#isStopping) return;
-        this.#room.onShortage(error, performance.now());
-        await new Promise<void>((resolve) => setTimeout(resolve, ACCEPT_PAUSE_MS));
+        socket?.close();
+        if (!this.#isStopping) await this.#onAcceptFailed(error, ++failureCount);
         continue;
       }
-      const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
-      // Closes the oldest connection beyond the limit. Why: a peer identifies itself immediately, so the
-      // oldest connection is probably an idle client.
-      const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
-      oldest?.close("closed to accept a connection that may be from a peer");
-      const offer = this.#options.certificates?.offer;
-      const accepted = offer && new AcceptedSocket(socket, offer.context, () => connection.onSecure());
-      const connection: InboundConnection = new InboundConnection(accepted ?? socket, context, offer?.hello);
-      this.#connections.add(connection);
-      if (isFull) this.#beyond.add(connection);
-      this.#track(this.#serve(connection, isFull));
+      failureCount = 0;
+      this.#admit(socket);
     }
+  }
+
+  /** Most errors concern one connection, such as a health check that was reset while it waited in the backlog. */
+  async #onAcceptFailed(error: unknown, countInRow: number): Promise<void> {
+    this.#warningLog.warn("accept failed", { reason: String(error) });
+    if (isShortage(error)) this.#room.onShortage(performance.now());
+    else if (countInRow % FAILURES_PER_PAUSE !== 0) return;
+    await new Promise<void>((resolve) => setTimeout(resolve, ACCEPT_PAUSE_MS));
+  }
+
+  #admit(socket: Deno.TcpConn): void {
+    const { socketsMax = 2 * this.#room.usualMax + CONNECTIONS_BEYOND_MAX } = this.#options;
+    if (this.#isStopping || this.#connections.size + this.#lingering.size >= socketsMax) {
+      return this.#turnAway(socket);
+    }
+    const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
+    // Closes the oldest connection beyond the limit. Why: a peer identifies itself immediately, so the
+    // oldest connection is probably an idle client.
+    const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
+    oldest?.close("closed to accept a connection that may be from a peer");
+    const offer = this.#options.certificates?.offer;
+    const accepted = offer && new AcceptedSocket(socket, offer.context, () => connection.onSecure());
+    const connection: InboundConnection = new InboundConnection(
+      accepted ?? socket,
+      this.#context,
+      offer?.hello,
+    );
+    this.#connections.add(connection);
+    if (isFull) this.#beyond.add(connection);
+    this.#track(this.#serve(connection, isFull));
   }
 
   /**
@@ -499,7 +518,7 @@ export class TcpTransport {
 
   #sweep(nowMs: number): void {
     this.turns.sweep();
-    this.#room.onRoom();
+    this.#room.onRoom(nowMs);
     // A paused replica applies no timeouts to its connections.
     if (this.#options.faults?.isPaused) return;
     for (const connection of this.#connections) {

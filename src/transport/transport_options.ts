@@ -63,8 +63,6 @@ export interface TransportOptions {
   onRejected?(reason: string): void;
   /** Handles a request. Requires: the host calls `reply` once with the same id, and checks the rights of a `bearer`. */
   onRequest(id: RequestId, request: Request, bearer?: Bearer): void;
-  /** Called when a connection could not be accepted, usually because no file descriptor was left. */
-  onShortage?(): void;
   /** Stops the replica after a bug. */
   halt(cause: unknown): void;
 }

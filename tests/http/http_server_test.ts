@@ -6,35 +6,10 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { encodeHead } from "../../src/http/server/response_head.ts";
 import { AnswerTurns } from "../../src/transport/connection/answer_turns.ts";
-import type { Repeat } from "../../src/transport/repeat.ts";
+import { SweepClock } from "../harness/sweep_clock.ts";
 import { EchoServer, type RawHttp } from "./raw_http.ts";
 
 const GET = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n";
-
-/** Moves the clock forward. A server that is given `repeat` checks its timeouts only then, however slow the machine is. */
-class Clock implements Disposable {
-  readonly #now = performance.now;
-  #aheadMs = 0;
-  #sweep = (): void => {};
-
-  constructor() {
-    performance.now = () => this.#now.call(performance) + this.#aheadMs;
-  }
-
-  readonly repeat: Repeat = (_intervalMs, sweep) => {
-    this.#sweep = sweep;
-    return () => {};
-  };
-
-  advance(ms: number): void {
-    this.#aheadMs += ms;
-    this.#sweep();
-  }
-
-  [Symbol.dispose](): void {
-    performance.now = this.#now;
-  }
-}
 
 Deno.test("Requests of one connection are answered in order, however their bytes are split", async () => {
   await using echo = await EchoServer.start();
@@ -123,7 +98,7 @@ Deno.test("HEAD of a response in parts has no length, like GET", async () => {
 });
 
 Deno.test("An error for HEAD has no body either", async () => {
-  using clock = new Clock();
+  using clock = new SweepClock();
   await using echo = await EchoServer.start({ timeouts: { headMs: 300 }, repeat: clock.repeat });
   for (
     const [text, status] of [
@@ -213,7 +188,7 @@ Deno.test("A head with a bare line feed is rejected at once", async () => {
 });
 
 Deno.test("A client that is too slow with a head or a body gets an error and is disconnected", async () => {
-  using clock = new Clock();
+  using clock = new SweepClock();
   await using echo = await EchoServer.start({
     repeat: clock.repeat,
     timeouts: { headMs: 100, bodyMs: 100, bodyBytesPerSecond: 1e9, idleMs: 400, lingerMs: 100 },
@@ -254,7 +229,7 @@ Deno.test("A client that is too slow with a head or a body gets an error and is 
 Deno.test("A client that never reads its responses is disconnected", async () => {
   const body = "x".repeat(4 * 1024 * 1024);
   const heldBytes: number[] = [];
-  using clock = new Clock();
+  using clock = new SweepClock();
   await using echo = await EchoServer.start({
     repeat: clock.repeat,
     timeouts: { stallMs: 300 },
@@ -327,7 +302,7 @@ Deno.test("Memory for clients is limited: the connection that uses the most is c
 });
 
 Deno.test("An idle connection outlasts the period of a job, or is closed well before its next request", async () => {
-  using clock = new Clock();
+  using clock = new SweepClock();
   await using echo = await EchoServer.start({ repeat: clock.repeat });
   using client = await echo.open();
   await client.send(GET);
@@ -347,7 +322,7 @@ Deno.test("An idle connection outlasts the period of a job, or is closed well be
 });
 
 Deno.test("A paused server reads nothing, closes no connection, and then continues", async () => {
-  using clock = new Clock();
+  using clock = new SweepClock();
   await using echo = await EchoServer.start({ timeouts: { headMs: 400, idleMs: 500 }, repeat: clock.repeat });
   using client = await echo.open();
   using other = await echo.open();

@@ -8,6 +8,7 @@ import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { isAnswer, type Message } from "../../src/messages/envelope.ts";
 import type { LineFaults } from "../../src/transport/connection/obstruction.ts";
+import type { Repeat } from "../../src/transport/repeat.ts";
 import { TcpTransport } from "../../src/transport/tcp_transport.ts";
 
 /** Changes to the default test cluster. */
@@ -102,6 +103,7 @@ export class FakeReplica implements AsyncDisposable {
       readonly socketsMax?: number;
       readonly heldBytesMax?: number;
       readonly faults?: LineFaults;
+      readonly repeat?: Repeat;
     } = {},
   ) {
     this.transport = TcpTransport.start({

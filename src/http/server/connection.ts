@@ -146,6 +146,8 @@ export class HttpConnection {
   #refusal: HttpResponse | undefined;
   /** The client is known to have been connected at this time or later. If a pause ends after it, a write is checked. */
   #connectedMs = -Infinity;
+  /** Whether the next write is checked even without a pause. */
+  #isHangUpSuspected = false;
   /** The running or finished check of the current request. */
   #hangUpCheck: HangUpCheck | undefined;
   /** Number of bytes of the next response that `#hangUpCheck` has already sent. */
@@ -435,9 +437,14 @@ export class HttpConnection {
     return true;
   };
 
-  /** Whether the replica was paused since the client was last known to be connected. */
+  /** Treats the first write like one after a pause. The client may have given up before its connection was accepted. */
+  suspectHangUp(): void {
+    this.#isHangUpSuspected = true;
+  }
+
+  /** Whether the client was kept waiting since it was last known to be connected. */
   #mayHaveHungUp(): boolean {
-    return this.#context.isPaused || this.#connectedMs < this.#context.resumedMs();
+    return this.#isHangUpSuspected || this.#context.isPaused || this.#connectedMs < this.#context.resumedMs();
   }
 
   /** Schedules `#next` again, unless the client has hung up. In that case the connection closes. */
@@ -451,6 +458,7 @@ export class HttpConnection {
       },
       onConnected: () => {
         this.#connectedMs = this.#context.nowMs();
+        this.#isHangUpSuspected = false;
         this.#guard(() => this.#schedule());
       },
     });

@@ -37,6 +37,8 @@ export interface HttpServerOptions {
   readonly secureContext?: ConnectionContext["secureContext"];
   /** Answers a request. The promise rejects only because of a bug. */
   answer(request: HttpRequest): Promise<HttpResponse>;
+  /** Called again and again while no file descriptor is free for a new connection. */
+  onShortage?(): void;
   /** Called when a request failed because of a bug. The replica continues. */
   onError(cause: unknown): void;
   /** Called when an invariant of the replica is violated. The replica must stop. */
@@ -119,7 +121,8 @@ export class HttpServer {
     try {
       server.#listener = await Listener.start({
         place: options.place,
-        onSocket: (socket) => server.#onSocket(socket),
+        onSocket: (socket, { mayHaveWaited }) => server.#onSocket(socket, mayHaveWaited),
+        onShortage: () => options.onShortage?.(),
       });
       return server;
     } catch (cause) {
@@ -145,11 +148,6 @@ export class HttpServer {
   /** Memory held for all clients, in bytes. */
   get heldBytes(): number {
     return this.#heldBytes;
-  }
-
-  /** Called when the process has run out of file descriptors. */
-  onShortage(): void {
-    this.#listener?.onFlood();
   }
 
   /** Stops answering new requests until `resume` is called. */
@@ -202,10 +200,10 @@ export class HttpServer {
     }
   }
 
-  #onSocket(socket: Socket): void {
+  #onSocket(socket: Socket, mayHaveWaited: boolean): void {
     const connection = new HttpConnection(socket, this.#context);
     if (this.#isStopping) connection.drainAfterResponse();
-    if (this.#connections.size >= this.#connectionsMax) this.#listener?.onFlood();
+    if (mayHaveWaited) connection.suspectHangUp();
     if (this.#hasRoom()) return void this.#connections.add(connection);
     this.counters.refused++;
     if (this.#refused.size >= this.#refusedMax) {
@@ -317,7 +315,7 @@ export class HttpServer {
     this.#ranMs = nowMs;
     // Clients do not time out while the replica is paused.
     if (this.#isPaused) return;
-    this.#listener?.sweep(nowMs);
+    this.#listener?.sweep();
     if (this.#options.turns === undefined) this.#context.turns.sweep();
     for (const connection of this.#connections) connection.sweep(nowMs);
     for (const connection of this.#refused) connection.sweep(nowMs);

@@ -1,42 +1,46 @@
 /**
  * Accepts connections at one address.
  *
- * After a period without connections, the listener probes its own port and replaces the listening socket if
- * the probe is not accepted. Why: if the process runs out of file descriptors, even briefly, a `node:net`
- * listener silently stops accepting connections forever.
+ * On Deno, a `node:net` listener ignores a failed accept, for example for a lack of file descriptors, and then never
+ * looks at its socket again. So a listener that has accepted nothing since the last sweep is woken. That makes no
+ * difference to a healthy one, and the clients in the backlog of a stalled one keep their connections.
  * @module
  */
 import { createServer, type Server, type Socket } from "node:net";
-import { setImmediate } from "node:timers";
+import { clearImmediate, setImmediate } from "node:timers";
 import type { Place } from "../../config/cluster.ts";
+import { countFreeDescriptors } from "../../transport/connection/descriptors.ts";
 
-/** The listener is tested after this time without a connection; sooner after a flood of connections. */
-const QUIET_MS = 10_000;
-const QUIET_AFTER_FLOOD_MS = 500;
-/** A test checks up to `CHECKS` times, `CHECK_MS` apart, whether its probe connection was accepted. */
-const CHECKS = 5;
-const CHECK_MS = 200;
+const BACKLOG = 511;
 const BACKLOG_TURNS_MAX = 10;
 
 /** Options of a listener. */
 export interface ListenerOptions {
   readonly place: Place;
-  onSocket(socket: Socket): void;
+  /** With `mayHaveWaited`, the connection may have been in the backlog for long. */
+  onSocket(socket: Socket, arrival: { readonly mayHaveWaited: boolean }): void;
+  /** Called with each sweep that finds no file descriptor for a new connection. */
+  onShortage(): void;
 }
 
-/** Accepts connections, and replaces a `node:net` listener that has stopped. */
+/** Accepts connections, and wakes a `node:net` listener that has stalled. */
 export class Listener {
   readonly #options: ListenerOptions;
-  #server: Server;
+  readonly #server: Server & { readonly _handle?: { listen(backlog: number): number } | null };
   #port = 0;
-  #acceptedMs = performance.now();
-  #hadFlood = false;
-  #isTesting = false;
-  #isClosed = false;
+  #acceptedCount = 0;
+  #countAtSweep = 0;
+  /** Set for the turn of the event loop in which a woken listener accepts its backlog. */
+  #waking: ReturnType<typeof setImmediate> | undefined;
 
   private constructor(options: ListenerOptions) {
     this.#options = options;
-    this.#server = this.#makeServer();
+    // Connections may be half open, because a client may close its side after its last request, and still read the
+    // response.
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (socket) => {
+      this.#acceptedCount++;
+      options.onSocket(socket, { mayHaveWaited: this.#waking !== undefined });
+    });
   }
 
   /** Starts listening. Usually throws the same errors as `Deno.listen`. */
@@ -55,19 +59,15 @@ export class Listener {
     return this.#port;
   }
 
-  /** Brings the next test forward. Called when there are too many connections or no free file descriptors. */
-  onFlood(): void {
-    this.#hadFlood = true;
-  }
-
-  /** Tests the listener if a test is due. */
-  sweep(nowMs: number): void {
-    const quietMs = this.#hadFlood ? QUIET_AFTER_FLOOD_MS : QUIET_MS;
-    if (this.#isClosed || this.#isTesting || nowMs - this.#acceptedMs < quietMs) return;
-    this.#isTesting = true;
-    this.#test().catch(() => {
-      // A test can fail, for example if no file descriptor is free. A later sweep retries.
-    }).finally(() => this.#isTesting = false);
+  /** Wakes the listener, unless it has accepted a connection since the last call. */
+  sweep(): void {
+    const isQuiet = this.#acceptedCount === this.#countAtSweep;
+    this.#countAtSweep = this.#acceptedCount;
+    if (!isQuiet || !this.#server.listening) return;
+    if (countFreeDescriptors(1) === 0) return this.#options.onShortage();
+    // As in libuv, listening again only makes the event loop poll the socket. `Server` has no public method for that.
+    this.#server._handle?.listen(BACKLOG);
+    this.#waking ??= setImmediate(() => this.#waking = undefined);
   }
 
   /**
@@ -76,57 +76,24 @@ export class Listener {
    */
   async acceptBacklog(): Promise<void> {
     for (let turn = 0; turn < BACKLOG_TURNS_MAX; turn++) {
-      const sinceMs = this.#acceptedMs;
+      const count = this.#acceptedCount;
       // The event loop polls for connections between its timers and `setImmediate`.
       await new Promise((resolve) => setTimeout(() => setImmediate(resolve)));
-      if (this.#acceptedMs === sinceMs) return;
+      if (this.#acceptedCount === count) return;
     }
   }
 
   /** Stops accepting connections. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    clearImmediate(this.#waking);
     await new Promise<void>((resolve) => this.#server.close(() => resolve()));
-  }
-
-  async #test(): Promise<void> {
-    if (this.#server.listening && await this.#accepts()) {
-      this.#hadFlood = false;
-      return;
-    }
-    if (this.#isClosed) return;
-    // Closing the listener does not close the accepted connections.
-    if (this.#server.listening) this.#server.close();
-    this.#server = this.#makeServer();
-    await this.#listen(this.#port);
-  }
-
-  /** Whether the listener accepts a connection; also true if the listener was closed in the meantime. */
-  async #accepts(): Promise<boolean> {
-    const sinceMs = this.#acceptedMs;
-    using _probe = await Deno.connect({ hostname: this.#options.place.host, port: this.#port });
-    // The test checks several times. Why: a process that was paused needs time to accept the waiting
-    // connections.
-    for (let check = 0; check < CHECKS && this.#acceptedMs === sinceMs && !this.#isClosed; check++) {
-      await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
-    }
-    return this.#acceptedMs !== sinceMs || this.#isClosed;
-  }
-
-  #makeServer(): Server {
-    // Connections may be half open. Why: a client may close its side after its last request, and still read
-    // the response.
-    return createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (socket) => {
-      this.#acceptedMs = performance.now();
-      this.#options.onSocket(socket);
-    });
   }
 
   async #listen(port: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    // Errors after the start are ignored here: a later test replaces a listener that has stopped.
+    // Errors after the start concern one connection each, and are ignored.
     this.#server.on("error", reject);
-    this.#server.listen({ host: this.#options.place.host, port, backlog: 511 }, resolve);
+    this.#server.listen({ host: this.#options.place.host, port, backlog: BACKLOG }, resolve);
     await promise;
     this.#port = (this.#server.address() as { readonly port: number }).port;
   }

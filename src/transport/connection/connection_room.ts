@@ -3,10 +3,17 @@ import type { Failure } from "../../protocol/failure.ts";
 import { CLIENTS_HELD_BYTES_MAX, CONNECTIONS_MAX } from "../../protocol/limits.ts";
 import type { TransportCounters, TransportOptions } from "../transport_options.ts";
 import type { WarningLog } from "../warning_log.ts";
+import { countFreeDescriptors } from "./descriptors.ts";
 import type { InboundConnection } from "./inbound_connection.ts";
 
 /** Minimum time between two rounds of closing connections to free file descriptors. */
 const SHORTAGE_MS = 1000;
+/** In a shortage, this share of the connections that fit is served. */
+const SERVED_SHARE = 7 / 8;
+/** While the limit is lowered, the free file descriptors are counted this often. */
+const RECOUNT_MS = 2000;
+/** This many free descriptors raise no limit, because files and HTTP connections come and go. */
+const SPARE_DESCRIPTORS = 16;
 
 /** Closes connections when their number or their memory use is too high. */
 export class ConnectionRoom {
@@ -18,6 +25,7 @@ export class ConnectionRoom {
   /** The current limit on connections. */
   max: number;
   #shortageMs = -Infinity;
+  #countedMs = -Infinity;
   readonly #heldBytesMax: number;
   /** The total memory that is held for all clients. */
   #heldBytes = 0;
@@ -74,22 +82,15 @@ export class ConnectionRoom {
   }
 
   /**
-   * Handles a failed accept. Usually lowers the connection limit and closes some connections, so that file
+   * Handles an accept that found no file descriptor. Lowers the connection limit and closes some connections, so that
    * descriptors remain for peers, status requests and error replies to new clients.
    */
-  onShortage(error: unknown, nowMs: number): void {
-    this.#warningLog.warn("accept failed", { reason: String(error) });
-    this.#options().onShortage?.();
+  onShortage(nowMs: number): void {
     // Connections beyond the limit, and recently closed connections, release their file descriptors soon.
     if (this.#beyond.size > 0 || nowMs - this.#shortageMs < SHORTAGE_MS) return;
     this.#shortageMs = nowMs;
-    const count = this.#connections.size;
-    this.max = Math.max(1, count - Math.ceil(count / 8));
-    this.#options().warnings?.set(
-      "open_files",
-      `this process has probably run out of file descriptors and serves only ${this.max} connections; ` +
-        "close some, or raise the limit (ulimit -n) and restart it",
-    );
+    this.#countedMs = nowMs;
+    this.#setMax(limitWithin(this.#connections.size));
     while (this.#connections.size > this.max && this.makeRoom());
     const clients = [...this.#connections].filter(({ peerId }) => peerId === "");
     const excess = Math.max(0, this.#connections.size - this.max);
@@ -97,12 +98,36 @@ export class ConnectionRoom {
   }
 
   /** Clears the warnings about too many connections, and restores the limit, when there is room again. */
-  onRoom(): void {
+  onRoom(nowMs: number): void {
     const count = this.#connections.size - this.#beyond.size;
     if (count < this.max) this.#options().warnings?.clear("connections");
-    if (this.max === this.usualMax || count > this.max / 2) return;
-    this.max = this.usualMax;
-    this.#options().warnings?.clear("open_files");
+    if (this.max === this.usualMax) return;
+    if (count <= this.max / 2) this.#setMax(this.usualMax);
+    else if (nowMs - this.#countedMs >= RECOUNT_MS) {
+      this.#countedMs = nowMs;
+      this.#raiseMax(count);
+    }
+  }
+
+  /**
+   * Raises the limit as far as the free file descriptors allow. If it rose with time alone, a lasting shortage would
+   * admit and close clients again and again.
+   */
+  #raiseMax(count: number): void {
+    const enough = Math.ceil(this.usualMax / SERVED_SHARE) - count + SPARE_DESCRIPTORS;
+    const max = limitWithin(count + countFreeDescriptors(enough) - SPARE_DESCRIPTORS);
+    if (max > this.max) this.#setMax(max);
+  }
+
+  #setMax(max: number): void {
+    const { warnings } = this.#options();
+    this.max = Math.min(max, this.usualMax);
+    if (this.max === this.usualMax) return warnings?.clear("open_files");
+    warnings?.set(
+      "open_files",
+      `this process has run out of file descriptors and serves only ${this.max} connections until more are free; ` +
+        "close some, or raise the limit (ulimit -n) and restart it",
+    );
   }
 
   /** The failure that clients receive when the replica is at its connection limit. */
@@ -130,4 +155,9 @@ export class ConnectionRoom {
     }
     return false;
   }
+}
+
+/** The limit on connections if there are file descriptors for only `count` of them. */
+function limitWithin(count: number): number {
+  return Math.max(1, Math.floor(SERVED_SHARE * count));
 }
