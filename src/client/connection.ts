@@ -49,6 +49,8 @@ export interface ConnectOptions extends Credentials {
   readonly timeoutMs: number;
   /** Aborts the attempt. */
   readonly signal?: AbortSignal;
+  /** Opens the socket in place of `connectTcp`. */
+  readonly openSocket?: typeof connectTcp;
   /** Called when the server's first hello has arrived, which proves nothing about its identity. */
   readonly onHello?: (hello: ServerHello) => void;
   /** The reason not to use a server. Called before the server gets a token or a proof. */
@@ -470,7 +472,7 @@ function channelOver(socket: Socket): LineChannel {
 
 async function dial(options: ConnectOptions, address: string, signal: AbortSignal): Promise<Deno.TcpConn> {
   try {
-    return await connectTcp(options, signal);
+    return await (options.openSocket ?? connectTcp)(options, signal);
   } catch (error) {
     const reason = String(error).replace(/^Error: /, "");
     throw new ConnectError(

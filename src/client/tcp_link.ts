@@ -14,7 +14,7 @@ import { connectTcp, unrefSoon } from "../transport/connection/tcp_connect.ts";
 import { unlessAborted } from "../base/abort.ts";
 import type { Attempt, AttemptEnd, Dialer, Link, Opening } from "./client.ts";
 import { pause } from "./clock.ts";
-import { ConnectError, Connection } from "./connection.ts";
+import { ConnectError, Connection, type ConnectOptions } from "./connection.ts";
 import { KnownCluster } from "./known_cluster.ts";
 import { REAL_CLOCK } from "./real_clock.ts";
 
@@ -28,7 +28,7 @@ export interface ReplicaAddress {
 }
 
 /** Options of a TCP link. */
-export interface TcpLinkOptions extends Credentials {
+export interface TcpLinkOptions extends Credentials, Pick<ConnectOptions, "openSocket"> {
   /** The expected cluster; absent if only an address is known. The first contact then decides. */
   readonly cluster?: string;
   /**

@@ -13,6 +13,7 @@ import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
 import type { Known } from "../messages/configuration.ts";
+import { connectSharingLookup } from "../transport/connection/lookups.ts";
 
 /** Connections are closed this long after the timeout of the last request. */
 const IDLE_MS = 10_000;
@@ -40,7 +41,7 @@ export class MemberClient {
     if (this.#isClosed) return fail(STOPPED);
     clearTimeout(this.#idleTimer);
     this.#idleTimer = setTimeout(() => this.#disconnect(), timeoutMs + IDLE_MS);
-    this.#caller ??= this.#connect();
+    this.#caller ??= memberCaller(this.#config);
     return (await this.#caller.ask(member, request, timeoutMs)).result;
   }
 
@@ -55,21 +56,22 @@ export class MemberClient {
     this.#disconnect();
   }
 
-  #connect(): Caller {
-    const { cluster, members, settings } = this.#config;
-    return new Caller({
-      link: new TcpLink({ cluster, ...credentialsOf(this.#config) }),
-      replicas: members,
-      areAllMembers: true,
-      timeoutMs: settings.requestTimeoutMs,
-    });
-  }
-
   #disconnect(): void {
     clearTimeout(this.#idleTimer);
     this.#caller?.close();
     this.#caller = undefined;
   }
+}
+
+/** The client with which a replica asks the members of `config`. */
+export function memberCaller(config: ClusterConfig): Caller {
+  const { cluster, members, settings } = config;
+  return new Caller({
+    link: new TcpLink({ cluster, ...credentialsOf(config), openSocket: connectSharingLookup }),
+    replicas: members,
+    areAllMembers: true,
+    timeoutMs: settings.requestTimeoutMs,
+  });
 }
 
 /** The configuration in an answer to `config`. */

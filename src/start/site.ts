@@ -1,8 +1,8 @@
 /** What the checks before the start of a replica see of its machine: a real one, or a simulated one. @module */
-import { Caller } from "../client/caller.ts";
-import { TcpLink } from "../client/tcp_link.ts";
-import { type ClusterConfig, credentialsOf } from "../config/cluster.ts";
+import type { Caller } from "../client/caller.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
 import type { Disk } from "../ports.ts";
+import { memberCaller } from "../host/member_client.ts";
 import { ReadOnlyDisk } from "../host/read_only_disk.ts";
 
 export interface Site {
@@ -15,15 +15,5 @@ export interface Site {
 }
 
 export function siteAt(directory: string): Site {
-  return {
-    directory,
-    disk: new ReadOnlyDisk(directory),
-    callerOf: (config) =>
-      new Caller({
-        link: new TcpLink({ cluster: config.cluster, ...credentialsOf(config) }),
-        replicas: config.members,
-        areAllMembers: true,
-        timeoutMs: config.settings.requestTimeoutMs,
-      }),
-  };
+  return { directory, disk: new ReadOnlyDisk(directory), callerOf: memberCaller };
 }

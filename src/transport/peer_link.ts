@@ -41,7 +41,7 @@ export interface LinkContext {
   drawNonce(): string;
   /** Returns a random integer from 0 to 2^32 − 1, used as jitter for the reconnect backoff. */
   uint32(): number;
-  /** Connects to a member. Rejects if there is no connection after `timeoutMs`. */
+  /** Connects to a member. Rejects if there is no connection `timeoutMs` after the lookup of its name. */
   connect(member: Member, timeoutMs: number): Promise<Socket>;
   /** Begins TLS where it is offered; see `tls/dial.ts`. */
   secure(socket: Socket, hello: ServerHello, member: Member): ReturnType<Greeter["secure"]>;

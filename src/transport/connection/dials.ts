@@ -1,12 +1,15 @@
 /** Opens TCP connections to other replicas, with a timeout. @module */
 import type { Member } from "../../config/cluster.ts";
 import type { Socket } from "./line_channel.ts";
+import { lookUp } from "./lookups.ts";
 import { isSilent, type Obstacle } from "./obstruction.ts";
-import { connectTcp } from "./tcp_connect.ts";
+import { connectToAny } from "./tcp_connect.ts";
 
 /** Tracks the connection attempts in progress, so that the attempts can be aborted. */
 export class Dials {
   readonly #attempts = new Set<AbortController>();
+  /** The names whose lookup has outlasted a dial, until one succeeds. */
+  readonly #slowNames = new Set<string>();
 
   /** Connects to a replica. `obstacle` is the injected fault between the two replicas, if any. */
   async connect(
@@ -14,11 +17,14 @@ export class Dials {
     { timeoutMs, obstacle }: { readonly timeoutMs: number; readonly obstacle: Obstacle | undefined },
   ): Promise<Socket> {
     const attempt = new AbortController();
-    const timer = setTimeout(() => attempt.abort(`no connection within ${timeoutMs} ms`), timeoutMs);
+    let timer: ReturnType<typeof setTimeout> | undefined;
     this.#attempts.add(attempt);
     try {
+      const addresses = await this.#lookUp(member.host, timeoutMs, attempt);
+      attempt.signal.throwIfAborted();
+      timer = setTimeout(() => attempt.abort(`no connection within ${timeoutMs} ms`), timeoutMs);
       if (isSilent(obstacle)) await aborted(attempt.signal);
-      return await connectTcp(member, attempt.signal);
+      return await connectToAny(addresses, member.port, attempt.signal);
     } finally {
       clearTimeout(timer);
       this.#attempts.delete(attempt);
@@ -28,6 +34,20 @@ export class Dials {
   /** Aborts all connection attempts. */
   abort(): void {
     for (const attempt of this.#attempts) attempt.abort();
+  }
+
+  /**
+   * The first dial that meets a slow lookup fails in time, so that the log names the cause and a start is not delayed.
+   * Later ones wait for the resolver: otherwise its answer could fall into the pause between two dials every time.
+   */
+  async #lookUp(host: string, timeoutMs: number, attempt: AbortController): Promise<readonly string[]> {
+    const timer = this.#slowNames.has(host) ? undefined : setTimeout(() => {
+      this.#slowNames.add(host);
+      attempt.abort(`no answer to the lookup of ${host} within ${timeoutMs} ms; check the name servers`);
+    }, timeoutMs);
+    const addresses = await lookUp(host, attempt.signal).finally(() => clearTimeout(timer));
+    this.#slowNames.delete(host);
+    return addresses;
   }
 }
 

@@ -7,8 +7,29 @@ import type { Place } from "../../config/cluster.ts";
 const HEAD_START_MS = 250;
 
 /** Connects to whichever address of the host answers first. `Deno.connect` alone tries only one. */
-export async function connectTcp(place: Place, signal: AbortSignal): Promise<Deno.TcpConn> {
-  if (isIpAddress(place.host)) return await connectOnce(place, signal);
+export function connectTcp(place: Place, signal: AbortSignal): Promise<Deno.TcpConn> {
+  if (isIpAddress(place.host)) return connectOnce(place, signal);
+  const findOthers = (): Promise<string[]> =>
+    addressesOf(place.host).then((all) => all.length > 1 ? all : []);
+  return connectWithHeadStart(place, findOthers, signal);
+}
+
+/** The same for a host whose addresses are known. Requires: there is at least one. */
+export function connectToAny(
+  [first, ...others]: readonly string[],
+  port: number,
+  signal: AbortSignal,
+): Promise<Deno.TcpConn> {
+  const place = { host: first!, port };
+  if (others.length === 0) return connectOnce(place, signal);
+  return connectWithHeadStart(place, () => Promise.resolve(others), signal);
+}
+
+async function connectWithHeadStart(
+  place: Place,
+  findOthers: () => Promise<readonly string[]>,
+  signal: AbortSignal,
+): Promise<Deno.TcpConn> {
   const race = new AbortController();
   const end = (): void => race.abort(signal.reason);
   signal.throwIfAborted();
@@ -21,8 +42,8 @@ export async function connectTcp(place: Place, signal: AbortSignal): Promise<Den
     timer = setTimeout(resolve, HEAD_START_MS);
     first.catch(resolve);
   }).then(async () => {
-    const hosts = race.signal.aborted ? [] : await addressesOf(place.host);
-    return await Promise.any(hosts.length > 1 ? hosts.map(attempt) : []);
+    const hosts = race.signal.aborted ? [] : await findOthers();
+    return await Promise.any(hosts.map(attempt));
   });
   try {
     return await Promise.any([first, others]).catch(() => first);
