@@ -1,8 +1,8 @@
 /** Errors of the file system, with advice for the operator. @module */
 
 /** The numbers of errors for which Deno has no code. */
-const LINUX_CODES = { 23: "ENFILE", 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
-const BSD_CODES = { 23: "ENFILE", 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
+const LINUX_CODES = { 12: "ENOMEM", 23: "ENFILE", 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
+const BSD_CODES = { 12: "ENOMEM", 23: "ENFILE", 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
 const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows"
   ? { 1295: "EDQUOT" }
   : ["linux", "android"].includes(Deno.build.os)
@@ -81,6 +81,7 @@ function remedyFor(code: string | undefined): string {
     return "make the user who runs the replica the owner of the directory, with write permission, and start again";
   }
   if (code === "ENOSPC" || code === "EDQUOT") return "make room, and start again";
+  if (code === "ENOMEM") return "the machine is short of memory: close some programs, and start again";
   if (code === "EMFILE") return "raise the limit on open files (ulimit -n), and start again";
   if (code === "ENFILE") return "the machine has too many open files: close some programs, and start again";
   return "check the system log (dmesg); start again when the disk works, or choose another directory with --data DIR, " +

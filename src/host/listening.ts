@@ -8,6 +8,9 @@ export interface Listening {
   readonly http?: Place | undefined;
 }
 
+/** The address last chosen for each name. A replica restarts itself for some settings, also while DNS is down. */
+const CHOSEN = new Map<string, string>();
+
 /** The places to listen on. A name that resolves is replaced by one of its addresses. */
 export async function findListening(member: Member, { wire, http }: Listen = {}): Promise<Listening> {
   // An HTTP address on another host, such as loopback, was chosen to be reached differently.
@@ -23,7 +26,9 @@ async function resolved({ host, port }: Place): Promise<Place> {
   if (isIpAddress(host) || isLoopback(host)) return { host, port };
   const all = await addressesOf(host);
   const outer = all.filter((each) => !isLoopback(each));
-  return { host: outer.find(isOwn) ?? outer[0] ?? all[0] ?? host, port };
+  const address = outer.find(isOwn) ?? outer[0] ?? all[0] ?? CHOSEN.get(host) ?? host;
+  CHOSEN.set(host, address);
+  return { host: address, port };
 }
 
 function isOwn(hostname: string): boolean {

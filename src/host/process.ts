@@ -1,4 +1,5 @@
 /** Runs one replica as a process, with signals and exit codes. @module */
+import { attempt } from "../base/attempt.ts";
 import { type ClusterConfig, placeText } from "../config/cluster.ts";
 import { withStartOf } from "../config/live.ts";
 import { type ConfigurationStart, runningConfig } from "../replica/configuration/stored.ts";
@@ -42,6 +43,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   const process = new ReplicaProcess(options);
   const signal = Promise.race([firstSignal(() => Deno.exit(EXIT.secondSignal)), process.removed]);
   haltOnUncaught(process.halt);
+  warmUpCompiler();
   const { config, port, httpPort, epoch } = await process.begin();
   const member = config.members.find((candidate) => candidate.id === id)!;
   const address = placeText({ host: member.host, port: member.port || port });
@@ -230,6 +232,17 @@ function firstSignal(onSecond: () => void): Promise<string> {
     Deno.addSignalListener(name, name === "SIGINT" ? withoutEchoes(performance, onSignal) : onSignal);
   }
   return promise;
+}
+
+/**
+ * For the stack of an error, Deno reads a source map from its cache, and without a free file descriptor compiles the
+ * source again. The compiler's first run needs a descriptor itself, and would abort the process. Bundles have no maps.
+ */
+function warmUpCompiler(): void {
+  if (!import.meta.url.endsWith(".ts")) return;
+  attempt(() =>
+    globalThis.process.getBuiltinModule("node:module").stripTypeScriptTypes("if (a) { b(1) } else c()")
+  );
 }
 
 function haltOnUncaught(halt: (cause: unknown) => void): void {

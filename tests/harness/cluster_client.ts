@@ -15,11 +15,15 @@ export class ClusterClient implements Disposable {
   readonly #caller: Caller;
 
   constructor(
-    { places, secret }: { readonly places: readonly Place[]; readonly secret?: string },
+    { places, secret, authority }: {
+      readonly places: readonly Place[];
+      readonly secret?: string;
+      readonly authority?: string;
+    },
     timeoutMs = TIMEOUT_MS,
     cluster = "test",
   ) {
-    const link = new TcpLink({ cluster, secret });
+    const link = new TcpLink({ cluster, secret, authority });
     this.#caller = new Caller({ link, replicas: places, areAllMembers: true, timeoutMs });
   }
 

@@ -68,6 +68,13 @@ Deno.test("A long shortage of descriptors fails a start, but a running replica r
     (await disk.open("b")).close();
   }));
 
+Deno.test("A check of the directory for which the kernel has no memory leaves the decision to the next", () =>
+  withDisk(async (disk) => {
+    await disk.lock("LOCK");
+    using _system = imitate("linux", { readDir: failing(Deno.readDir, { count: 1, number: 12 }) });
+    assertEquals(await disk.findLoss().finally(() => disk.close()), undefined);
+  }));
+
 Deno.test("On macOS the limit on open files comes from a shell", () => {
   const need = { peerCount: 3, hasHttp: true };
   for (const [answer, filesMax] of [["256\n", 256], ["unlimited\n", Infinity], ["", Infinity]] as const) {
