@@ -239,7 +239,7 @@ function firstSignal(onSecond: () => void): Promise<string> {
  * source again. The compiler's first run needs a descriptor itself, and would abort the process. Bundles have no maps.
  */
 function warmUpCompiler(): void {
-  if (!import.meta.url.endsWith(".ts")) return;
+  if (!Deno.mainModule.endsWith(".ts")) return;
   attempt(() =>
     globalThis.process.getBuiltinModule("node:module").stripTypeScriptTypes("if (a) { b(1) } else c()")
   );
