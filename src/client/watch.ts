@@ -80,7 +80,7 @@ export interface WatchPorts {
   hasRoomForPage?(): boolean;
   /** While this returns true, a request for the next batch does not wait for changes. */
   needsAnswerNow?(): boolean;
-  /** Set by a reader that uses `cursorAfter`. A listing of the current state has no revisions even then. */
+  /** Set by a reader that uses `cursorsOf`. A listing of the current state has no revisions even then. */
   readonly wantsRevisions?: true;
   /** Sends the next request to another replica, because the current replica has failed. */
   turnAway?(): void;
@@ -127,16 +127,19 @@ export async function* watchKeys(
 }
 
 /**
- * The cursor after the revisions that lie wholly within the first `count` changes of a batch. Within a batch, it is
- * undefined if there is no such revision, or the changes have none.
+ * For each change of a batch, the latest cursor that skips no later change. A cursor cannot point into a revision, so
+ * it is undefined until the first revision ends. If the changes have no revisions, only the last one has a cursor.
  */
-export function cursorAfter(batch: WatchBatch, count: number): string | undefined {
+export function cursorsOf(batch: WatchBatch): (string | undefined)[] {
   const changes: readonly NumberedChange[] = batch.changes;
-  if (count === changes.length) return batch.next;
-  const unfinished = changes[count]!.revision;
-  const revision = changes.slice(0, count).findLast((change) => change.revision !== unfinished)?.revision;
-  const cursor = parseCursor(batch.next);
-  return revision === undefined || cursor === undefined ? undefined : encodeCursor({ ...cursor, revision });
+  const next = changes.length > 1 ? parseCursor(batch.next) : undefined;
+  let cursor: string | undefined;
+  return changes.map(({ revision }, index) => {
+    if (index === changes.length - 1) return batch.next;
+    const endsRevision = revision !== undefined && revision !== changes[index + 1]!.revision;
+    if (endsRevision && next !== undefined) cursor = encodeCursor({ ...next, revision });
+    return cursor;
+  });
 }
 
 /** Whether an answer has a reason to come early: the first cursor, changes, or a change of `maybe_stale`. */

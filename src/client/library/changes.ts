@@ -1,15 +1,17 @@
 /** Watches keys for applications, and yields the changes from `client/watch.ts` one at a time. @module */
+import { FIRST_CURSOR } from "../../protocol/cursor.ts";
 import type { Change, NumberedChange } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { onAbort } from "../../base/abort.ts";
-import { cursorAfter, watchKeys, type WatchPorts } from "../watch.ts";
+import { warnOnceOf } from "../warning.ts";
+import { cursorsOf, watchKeys, type WatchPorts } from "../watch.ts";
 import type { Calls } from "./calls.ts";
 import { QuartetError } from "./quartet_error.ts";
 import { type IsEventual, WatchBuffer } from "./watch_buffer.ts";
 import { isTemporary } from "./retry_policy.ts";
 import { leaderProbe } from "./keyspaces.ts";
 
-/** The keys to watch. */
+/** The keys to watch. No callback is awaited, so an async one must catch its own errors. */
 export interface WatchOptions {
   /** One key. */
   readonly key?: WireKey;
@@ -17,7 +19,7 @@ export interface WatchOptions {
   readonly prefix?: string;
   /**
    * "0" begins with the current state, as if each key had just changed. Without `after`, the watch begins
-   * with the next change. A cursor from `onProgress` continues an earlier watch.
+   * with the next change. The cursor of a change, or one from `onProgress`, continues an earlier watch.
    */
   readonly after?: string;
   /** With `false`, a write is not reported if it leaves an expiring key with the value that was reported last. */
@@ -26,17 +28,28 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
   /**
    * Called before the watch reports the current state: at the start with `after: "0"`, and whenever changes
-   * may have been missed. The application should then discard all cached keys.
+   * may have been missed. The application should then discard all cached keys. The watch does not wait for a
+   * returned promise, and warns of it once.
    */
   readonly onReset?: () => void;
   /**
-   * Called after the application has handled a whole batch of changes, and every few seconds without changes. If `signal`
-   * or `close` cuts a batch of a strong keyspace, and the loop asks for another change, a last call covers the writes and
-   * transactions that were handled whole before the cut.
+   * Called when the loop has taken a whole batch of changes and asks for more, and every few seconds without changes. If
+   * `signal` or `close` cuts a batch of a strong keyspace, and the loop asks for another change, a last call covers the
+   * whole writes and transactions before the last change taken. Save its cursor only once the changes taken are done.
    */
   readonly onProgress?: (progress: WatchProgress) => void;
   /** Called when no replica can serve the watch. The watch keeps trying, then calls `onProgress` again. */
   readonly onFailure?: (error: QuartetError) => void;
+}
+
+/** A change that a watch yields. */
+export interface WatchChange extends Change {
+  /**
+   * Save this once the change and all earlier ones are done, and pass it as `after` to resume. Several changes may share
+   * a cursor, and then come again. It is not enumerable, so `{ ...change }` and `JSON.stringify` leave it out.
+   * A watch always sets it; it is optional so that such a copy has the same type.
+   */
+  readonly cursor?: string;
 }
 
 /** The position of a watch. */
@@ -55,7 +68,7 @@ export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,
   options: WatchOptions,
-): AsyncGenerator<Change, void, void> {
+): AsyncGenerator<WatchChange, void, void> {
   const { onFailure, signal, key, prefix, after } = options;
   const end = new AbortController();
   for (const each of [signal, calls.draining, calls.closed]) {
@@ -140,9 +153,10 @@ interface RunningWatch {
 
 async function* changesOf(
   { buffer, reading, end, isCut }: RunningWatch,
-  { onReset, onProgress, onFailure, renewals = true }: WatchOptions,
-): AsyncGenerator<Change, void, void> {
+  { after, onReset, onProgress, onFailure, renewals = true }: WatchOptions,
+): AsyncGenerator<WatchChange, void, void> {
   const expiring = new Map<WireKey, string>();
+  let batchStart = after ?? FIRST_CURSOR;
   try {
     for (;; buffer.removeFirst()) {
       const item = await buffer.first();
@@ -155,28 +169,47 @@ async function* changesOf(
       }
       if (item.isReset) {
         expiring.clear();
-        onReset?.();
+        batchStart = FIRST_CURSOR;
+        warnOfAsyncReset(onReset?.());
       }
       const changes: readonly NumberedChange[] = item.changes;
-      // A loop that is left gets no cursor, even after a cut: it may have earlier changes in a queue of its own.
+      const cursors = cursorsOf(item);
+      // A loop that is left gets no progress, even after a cut: it may have earlier changes in a queue of its own.
       let handledCount = 0;
       for (const { revision: _, ...change } of changes) {
         if (renewals || isNews(change, expiring)) {
           if (isCut()) break;
           buffer.onTaken();
-          yield change;
+          yield withCursor(change, cursors[handledCount] ?? batchStart);
           // The cut may also have ended the work on this change. A batch that was taken to its end always gets its cursor.
           if (isCut() && handledCount + 1 < changes.length) break;
         }
         handledCount++;
       }
-      const next = cursorAfter(item, handledCount);
+      const next = handledCount === changes.length ? item.next : cursors[handledCount - 1];
       if (next !== undefined) onProgress?.({ next, ...(item.isStale && { maybe_stale: true }) });
       if (handledCount < changes.length) return;
+      batchStart = item.next;
     }
   } finally {
     end.abort();
   }
+}
+
+/** The cursor is not enumerable, so that a change compares and serializes alike in whichever batch it came. */
+function withCursor(change: Change, cursor: string): WatchChange {
+  const property = { value: cursor, writable: true, configurable: true };
+  return Object.defineProperty(change, "cursor", property);
+}
+
+/** Awaiting the result of `onReset` would stall a program whose promise waits for the next changes. */
+function warnOfAsyncReset(result: unknown): void {
+  if (typeof (result as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return;
+  warnOnceOf(
+    "async onReset",
+    "a watch does not await the promise that onReset returns, so it may erase values that arrive meanwhile; " +
+      'await it in your loop instead of returning it: see "Keep a copy in another store" in `quartet help applications`',
+  );
 }
 
 /** Whether a change is more than a renewal. Keeps the values of the keys that expire in `expiring`. */

@@ -1,5 +1,5 @@
 /** The manual's recipes for lists and indexes, as they are printed. @module */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { manualPage } from "../../../src/manual/manual.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
@@ -11,7 +11,11 @@ const CODE = [...SECTION.matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code]) => c
 
 interface Recipes {
   addPost(post: { id: string; at: number }): Promise<void>;
-  pageOf(prefix: string, size: number, after?: string): Promise<{ items: { id: string }[]; next?: string }>;
+  pageOf(
+    prefix: string,
+    size: number,
+    last?: string | null,
+  ): Promise<{ items: { id: string }[]; next?: string }>;
   saveUser(id: number, user: { email: string; city: string } | null): Promise<boolean>;
 }
 
@@ -37,9 +41,12 @@ Deno.test("The manual's pages show each post once, newest first, while posts com
   await addPost({ id: "newer", at: 3e12 });
   await kv.delete(first.next!);
   const second = await pageOf("post/", 2, first.next);
-  assertEquals([...first.items, ...second.items].map(({ id }) => id), ["a", "b", "c", "d"]);
+  assertEquals([...first.items, ...second.items].map(({ id }) => id), ["a", "c", "b", "d"]);
   assertEquals(second.next, undefined);
-  assertEquals(await pageOf("post/", 2, "a"), await pageOf("post/", 2), "a cursor cannot leave the prefix");
+  for (const last of [null, "", "z"]) {
+    assertEquals(await pageOf("post/", 2, last), await pageOf("post/", 2), `the first page for ${last}`);
+  }
+  assertEquals((await pageOf("post/", 2, "f")).items, [], "a cursor cannot leave the prefix");
 });
 
 Deno.test("The manual's indexes match their records after concurrent and repeated calls", async () => {
@@ -57,4 +64,24 @@ Deno.test("The manual's indexes match their records after concurrent and repeate
   assertEquals(await kv.get(`email/${email}`), "user/7");
   await Promise.all([saveUser(7, null), saveUser(7, null)]);
   assertEquals(await Array.fromAsync(kv.keys()), before);
+});
+
+Deno.test("The manual's saveUser copes with keys that were changed by other means", async () => {
+  await using cluster = await SimCluster.start(SETUP);
+  const kv = await cluster.connect();
+  const { saveUser } = await runExamples(kv);
+  const user = { email: "x", city: "Oslo" };
+  await saveUser(7, user);
+  const keys = await Array.fromAsync(kv.keys());
+  const edits = {
+    "a deleted record": () => kv.delete("user/7"),
+    "a deleted index key": () => kv.delete("email/x"),
+    "another city": () => kv.putJson("user/7", { ...user, city: "Rome" }),
+    "the address of another user": () => kv.putJson("user/7", { ...user, email: "ann@example.com" }),
+  };
+  for (const [name, edit] of Object.entries(edits)) {
+    await edit();
+    assert(await Promise.race([saveUser(7, user), cluster.advance(1000)]), name);
+    assertEquals(await Array.fromAsync(kv.keys()), keys, name);
+  }
 });
