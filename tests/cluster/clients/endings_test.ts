@@ -154,3 +154,22 @@ clusterTest(
     assert(!terminal.text.includes("published"));
   },
 );
+
+clusterTest(
+  unless(
+    NO_TERMINAL ?? await whyNoProgram("perl"),
+    "lock: leaves it to timeout to pass Ctrl-C on, because a second one would end a clean-up",
+  ),
+  LEDGER,
+  async (cluster) => {
+    // Two signals in a row may count as one. So this leader of a group only has the name, and passes nothing on.
+    const leader = "trap : INT; sh -c 'sleep 0.3; echo working; sleep 2; echo undisturbed'; exit";
+    const job = ["perl", "-e", 'setpgrp; exec {"sh"} "timeout", "-c", @ARGV', leader];
+    const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", ...job];
+    await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
+    await terminal.shows("working");
+    await terminal.type(KEYS.ctrlC);
+    await terminal.ended();
+    assert(terminal.text.includes("undisturbed"), terminal.text);
+  },
+);
