@@ -10,7 +10,7 @@ export function denoProblem(version: string = Deno.version.deno): string | undef
 export function checkDeno({ runsReplicas }: { readonly runsReplicas: boolean }): void {
   const problem = Deno.build.standalone ? undefined : denoProblem();
   if (problem === undefined) return;
-  const isFatal = runsReplicas && import.meta.url.endsWith(".ts");
+  const isFatal = runsReplicas && Deno.mainModule.endsWith(".ts");
   Deno.stderr.writeSync(new TextEncoder().encode(`${isFatal ? "error" : "warning"}: ${problem}\n`));
   if (isFatal) Deno.exit(1);
 }
