@@ -13,6 +13,9 @@ export interface Cursor {
   next(): void;
 }
 
+/** Entries with descending keys, including removed keys. Requires: their source does not change meanwhile. */
+export type Descending = Generator<StoreWrite, undefined>;
+
 /**
  * Merges sources. If several sources have the same key, the first source wins.
  * Requires: newer sources come first.

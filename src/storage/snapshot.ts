@@ -6,6 +6,7 @@
  * The saved values take at most about as much memory as one memtable.
  * @module
  */
+import { assert } from "../base/assert.ts";
 import type { ByteString } from "../base/bytes.ts";
 import type { EntryPage, EntryRange, StoreSnapshot } from "../ports.ts";
 import { type Cursor, MergeCursor, readPage } from "./cursor.ts";
@@ -73,6 +74,7 @@ export class Snapshot implements StoreSnapshot {
 
   /** See `StoreReader`. Throws `CorruptionError`. */
   scan(range: EntryRange): EntryPage {
+    assert(!range.isReverse, "a snapshot is read only forwards");
     const { memtable, frozen, levels } = this.#sources;
     const { begin } = range;
     const changed = this.#changed;

@@ -167,8 +167,9 @@ export class StageDisk implements Store {
   }
 }
 
-function scan(all: Entries, { begin, end, countMax, bytesMax }: EntryRange): EntryPage {
+function scan(all: Entries, { begin, end, countMax, bytesMax, isReverse }: EntryRange): EntryPage {
   const keys = all.sortedKeys.slice(all.countBelow(begin), all.countBelow(end));
+  if (isReverse) keys.reverse();
   const entries: StoreWrite[] = [];
   let bytes = 0;
   for (const key of keys) {

@@ -3,7 +3,10 @@ import { assert, assertEquals } from "@std/assert";
 import { type ByteString, decodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
 import { endOf } from "../../src/placement/store_pages.ts";
-import type { KeyRange, StoreReader, StoreSnapshot } from "../../src/ports.ts";
+import type { KeyRange, StoreReader, StoreSnapshot, StoreWrite } from "../../src/ports.ts";
+import { readPageBackwards } from "../../src/storage/backwards.ts";
+import type { Descending } from "../../src/storage/cursor.ts";
+import { DELETED } from "../../src/storage/deleted.ts";
 import { Gaps } from "../../src/storage/gaps.ts";
 import { key, StoreUnderTest, write } from "./tested_store.ts";
 import { sized } from "../harness/sized.ts";
@@ -180,6 +183,8 @@ Deno.test("overlapping gaps skip all of a new range, and never a value", () => {
       gaps.skip(key(nameOf(from))) <= nameOf(hasValue.findIndex((has, i) => has && i >= from)),
       `step ${step}`,
     );
+    const lastValue = hasValue.findLastIndex((has, i) => has && i < from);
+    assert(lastValue < 0 || gaps.skipBack(key(nameOf(from))) > nameOf(lastValue), `step ${step}, backwards`);
   }
 });
 
@@ -217,18 +222,42 @@ Deno.test("scans find all entries, whatever was removed and added again", async 
 
 type Model = ReadonlyMap<string, string>;
 
-/** Reads a random range in pages of random sizes, and compares it with the model. */
+function readForwards(reader: StoreReader, { begin, end }: KeyRange, random: Random): StoreWrite[] {
+  const limits = { countMax: random.pick([3, 5000]), bytesMax: 1e9, passedMax: random.pick([20, 300, 5000]) };
+  const found: StoreWrite[] = [];
+  while (begin < end) {
+    const page = reader.scan({ begin, end, ...limits });
+    found.push(...page.entries);
+    begin = endOf(page, end);
+  }
+  return found;
+}
+
+/** Returns the entries in ascending order. */
+function readBackwards(reader: StoreReader, { begin, end }: KeyRange, random: Random): StoreWrite[] {
+  const limits = { countMax: random.pick([7, 5000]), bytesMax: random.pick([500, 1e9]) };
+  const found: StoreWrite[] = [];
+  for (;;) {
+    const page = reader.scan({
+      begin,
+      end: found.at(-1)?.key ?? end,
+      ...limits,
+      isReverse: true,
+      mayShare: true,
+    });
+    found.push(...page.entries);
+    if (!page.more) return found.reverse();
+  }
+}
+
+/** Reads a random range in pages of random sizes and in either direction, and compares it with the model. */
 function compare(reader: StoreReader, model: Model, random: Random, message: string): void {
+  const isSnapshot = "end" in reader;
   const first = random.pick([0, random.below(KEY_COUNT)]);
   const end = random.pick([KEY_COUNT, random.between(first, KEY_COUNT)]);
   const range: KeyRange = { begin: key(nameOf(first)), end: key(nameOf(end)) };
-  const limits = { countMax: random.pick([3, 5000]), bytesMax: 1e9, passedMax: random.pick([20, 300, 5000]) };
-  const found: string[] = [];
-  for (let { begin } = range; begin < range.end;) {
-    const page = reader.scan({ begin, end: range.end, ...limits });
-    found.push(...page.entries.map((entry) => `${entry.key}=${decodeText(entry.value)}`));
-    begin = endOf(page, range.end);
-  }
+  const read = !isSnapshot && random.chance(500) ? readBackwards : readForwards;
+  const found = read(reader, range, random).map((entry) => `${entry.key}=${decodeText(entry.value)}`);
   const names = numbers(first, end).map(nameOf).filter((name) => model.has(name));
   assertEquals(found.join(), names.map((name) => `${name}=${model.get(name)}`).join(), message);
 }
@@ -286,5 +315,44 @@ Deno.test("a gap that ends at a removed key hides no longer key that begins with
     await store.put(`a/${nameOf(count - 1)}/77777`, "x");
     await finish(store, "a/", numbers(0, count));
     for (const _ of ["records the gap", "uses it"]) assertEquals(poll(store, "a/", 5), [77777]);
+  }
+});
+
+Deno.test("reverse scans find large values, and keys that begin with a removed one", async () => {
+  const random = new Random(1);
+  const store = await withJobs([""], 600);
+  const model = [0, 7, 8, 300, 301, 599].map((i) => write(`${nameOf(i)}\0`, "x".repeat(i % 2 ? 20_000 : 1)));
+  await store.apply(...model);
+  await store.close();
+  await store.open();
+  await finish(store, "", numbers(0, 600));
+  const outline = (entry: StoreWrite): string => `${entry.key} ${entry.value.length}`;
+  for (const end of [key("l"), ...model.map((entry) => entry.key)]) {
+    for (const read of [readBackwards, readForwards]) {
+      const found = read(store.engine.reader, { begin: key("k"), end }, random);
+      assertEquals(found.map(outline), model.filter((entry) => entry.key < end).map(outline));
+    }
+  }
+});
+
+Deno.test("the consumer of a stack reads few removed items each time, and leaves few gaps", () => {
+  const count = 90_000;
+  const gaps = new Gaps(Infinity);
+  let top = 1000;
+  let readCount = 0;
+  function* itemsBefore(end: ByteString): Descending {
+    for (let i = Number(end.slice(1)) - 1; i >= 0; i--) {
+      readCount++;
+      yield { key: key(nameOf(i)), value: i > top ? DELETED : Uint8Array.of(1) };
+    }
+  }
+  const range = { begin: key("k"), end: key(nameOf(count)), countMax: 1, bytesMax: 1e6, mayShare: true };
+  const peek = (): string => readPageBackwards((end) => [itemsBefore(end)], range, gaps).entries[0]!.key;
+  peek();
+  assert(gaps.bytes < 30_000, `${gaps.bytes} bytes for one stack`);
+  for (; top > 400; top--) {
+    readCount = 0;
+    assertEquals(peek(), nameOf(top));
+    assert(readCount < 20, `${readCount} items were read for one`);
   }
 });
