@@ -35,6 +35,12 @@ export function keyspacesOf(config: ClusterConfig): ReadonlyMap<string, Keyspace
   return keyspaces;
 }
 
+/** Both bounds are exclusive, and open if absent. */
+interface KeyBounds {
+  readonly after?: ByteString | undefined;
+  readonly before?: ByteString | undefined;
+}
+
 /** Replicas, and the number of them that must answer. Invariant: `replicas` is in id order. */
 export interface Quorum {
   readonly replicas: readonly ReplicaId[];
@@ -209,17 +215,18 @@ export class Keyspace {
   }
 
   /**
-   * The replica lists of all keys greater than `after`, each in id order. The result may contain duplicates.
-   * `after` is ignored for text keys, and if there is only one list.
+   * The replica lists of all keys between `after` and `before`, each in id order. The result may contain duplicates.
+   * The bounds are ignored for text keys, and if there is only one list.
    */
-  replicasAfter(after: ByteString | undefined): readonly (readonly ReplicaId[])[] {
-    return this.#listsAfter(this.#placement, after);
+  replicasAfter(after: ByteString | undefined, before?: ByteString): readonly (readonly ReplicaId[])[] {
+    return this.#listsIn(this.#placement, { after, before });
   }
 
-  #listsAfter(placement: Placement, after: ByteString | undefined): readonly (readonly ReplicaId[])[] {
+  #listsIn(placement: Placement, { after, before }: KeyBounds): readonly (readonly ReplicaId[])[] {
     if (this.config.keys === "text" || placement.replicas.length === 1) return placement.replicas;
     const lists = new Set<readonly ReplicaId[]>();
-    for (let byte = after === undefined ? 0 : after.charCodeAt(0) + 1; byte < 256; byte++) {
+    const end = before?.charCodeAt(0) ?? 256;
+    for (let byte = after === undefined ? 0 : after.charCodeAt(0) + 1; byte < end; byte++) {
       lists.add(this.#listIn(placement, String.fromCharCode(byte) as ByteString));
     }
     return [...lists];
@@ -234,11 +241,11 @@ export class Keyspace {
     return this.#next && quorumIn(this.#listIn(this.#next, key), level);
   }
 
-  /** The results of `nextQuorumOf` for all keys greater than `after`; see `replicasAfter`. */
-  nextQuorumsAfter(after: ByteString | undefined, level: Level): readonly Quorum[] {
+  /** The results of `nextQuorumOf` for all keys between the bounds; see `replicasAfter`. */
+  nextQuorumsIn(bounds: KeyBounds, level: Level): readonly Quorum[] {
     return this.#next === undefined
       ? []
-      : this.#listsAfter(this.#next, after).map((list) => quorumIn(list, level));
+      : this.#listsIn(this.#next, bounds).map((list) => quorumIn(list, level));
   }
 
   /** Whether requests need the replica as one of the next replicas. */

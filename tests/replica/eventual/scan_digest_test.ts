@@ -1,7 +1,7 @@
 /** Tests of `src/replica/eventual/scan_digest.ts`. @module */
 import { assertEquals } from "@std/assert";
 import { utf8ByteString } from "../../../src/base/bytes.ts";
-import type { HeldEntry } from "../../../src/replica/core/pages.ts";
+import { type HeldEntry, orderOf } from "../../../src/replica/core/pages.ts";
 import { withShared } from "../../../src/replica/eventual/scan_digest.ts";
 
 function entries(...keys: string[]): HeldEntry[] {
@@ -10,6 +10,6 @@ function entries(...keys: string[]): HeldEntry[] {
 
 Deno.test("A peer's page gets back the keys that it has left out, and is refused if one then comes twice", () => {
   const page = { entries: entries("b", "d"), more: false };
-  assertEquals(withShared(page, entries("a", "c"))?.entries, entries("a", "b", "c", "d"));
-  assertEquals(withShared(page, entries("a", "d")), undefined);
+  assertEquals(withShared(page, entries("a", "c"), orderOf({}))?.entries, entries("a", "b", "c", "d"));
+  assertEquals(withShared(page, entries("a", "d"), orderOf({})), undefined);
 });

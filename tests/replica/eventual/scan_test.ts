@@ -40,15 +40,18 @@ function scan(cluster: StagedCluster, through: string, asked: Asked = {}): numbe
 /** Scans all keys page by page, and counts the pages. */
 function scanAll(cluster: StagedCluster, through: string, asked: Asked = {}): [WireKey[], number] {
   const keys: WireKey[] = [];
-  let after: WireKey | undefined;
+  let last: WireKey | undefined;
   for (let count = 1; count < 1000; count++) {
     const page = pageOf(
       cluster.stage(through),
-      scan(cluster, through, { ...asked, ...(after === undefined ? {} : { after }) }),
+      scan(cluster, through, {
+        ...asked,
+        ...(last === undefined ? {} : { [asked.reverse ? "before" : "after"]: last }),
+      }),
     );
     keys.push(...page.entries.map(({ key }) => key));
     if (!page.more) return [keys, count];
-    after = page.last;
+    last = page.last;
   }
   throw new Error("a scan does not end");
 }
@@ -68,6 +71,7 @@ Deno.test("A scan returns all keys in byte order, with values and versions, for 
   for (const limit of [1, 2, 5, 6, 256]) {
     for (const level of ["ONE", "QUORUM", "ALL"] as const) {
       assertEquals(scanAll(cluster, "r2", { limit, level }), [ordered, Math.ceil(6 / limit)]);
+      assertEquals(scanAll(cluster, "r2", { limit, level, reverse: true })[0], ordered.toReversed());
     }
   }
   const page = pageOf(cluster.stage("r1"), scan(cluster, "r1", { limit: 1, level: "TWO" }));
@@ -95,6 +99,7 @@ for (const partitioner of ["byte-ordered", "consistent-hash"]) {
     for (const through of ["r1", "r2", "r3", "r4"]) {
       assertEquals(scanAll(cluster, through, { limit: 2, level: "ONE" })[0], [0, 3, 63, 64, 100, 200, 255]);
       assertEquals(scanAll(cluster, through, { level: "ALL", after: 63 })[0], [64, 100, 200, 255]);
+      assertEquals(scanAll(cluster, through, { limit: 1, reverse: true, before: 65 })[0], [64, 63, 3, 0]);
     }
     assertEquals(scanAll(cluster, "r1", { after: 255 }), [[], 1]);
   });
@@ -247,6 +252,20 @@ Deno.test("A scan fails with a definite failure if a replica is late, refuses, d
   const [orphan] = begin();
   stage.lose("r2");
   assertEquals(stage.outcome(orphan), "timeout definite acked=r1");
+});
+
+Deno.test("A reverse scan counts no page that ascends, or that does not confirm its direction", () => {
+  const stage = ReplicaStage.whole({ memberCount: 2, main: { keys: "text" } });
+  const scanWith = (keys: string[], confirmation: { reverse?: true } = { reverse: true }): number => {
+    const id = stage.request({ op: "scan", level: "ALL", reverse: true, before: "c" });
+    const { round } = stage.takeSent("scan")[0]!.message;
+    const entries = keys.map((key) => ({ key, versions: [] }));
+    stage.deliver("r2", { type: "scanned", round, entries, more: true, ...confirmation });
+    return id;
+  };
+  assertMatch(stage.failure(scanWith(["a"], {})).message, /r2 runs an earlier release/);
+  for (const keys of [["a", "b"], ["c"]]) assertMatch(stage.failure(scanWith(keys)).message, /invalid page/);
+  assertEquals(pageOf(stage, scanWith(["b", "a"])).last, "a");
 });
 
 Deno.test("A page has as many keys as fit into a line, at least one; with keys_only the values do not count", () => {

@@ -40,17 +40,25 @@ for (const replicas of [3, 5]) {
     for (let turn = 0; turn < 30; turn++) {
       const [level, limit] = [random.pick(["QUORUM", "ALL"] as const), random.pick([2, 5, 11, undefined])];
       const [through, keys_only] = [`r${1 + turn % replicas}`, random.chance(300) || undefined];
+      const reverse = turn % 2 === 1 || undefined;
       const found = [];
       for await (
-        const page of scanPages((after) =>
-          cluster.request({ op: "scan", level, limit, keys_only, after }, { through })
+        const page of scanPages((last) =>
+          cluster.request({
+            op: "scan",
+            level,
+            limit,
+            keys_only,
+            reverse,
+            [reverse ? "before" : "after"]: last,
+          }, { through })
         )
       ) {
         assert(page.ok);
         found.push(...page.value.entries.map(({ key, value }) => [key, value]));
       }
       assertEquals(
-        found,
+        reverse ? found.reverse() : found,
         [...expected.keys()].sort().map((key) => [key, keys_only ? undefined : expected.get(key)]),
       );
     }

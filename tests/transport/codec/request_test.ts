@@ -43,6 +43,9 @@ const request: fc.Arbitrary<Request> = fc.oneof(
     level,
     keys_only: fc.constant(true as const),
   }, { requiredKeys: ["op"] }),
+  fc.record({ op: fc.constant("scan" as const), reverse: fc.constant(true as const), before: key }, {
+    requiredKeys: ["op", "reverse"],
+  }),
   fc.record({ op: fc.constantFrom("status" as const, "compact" as const) }),
   fc.record({
     op: fc.constant("repair" as const),
@@ -53,6 +56,13 @@ const request: fc.Arbitrary<Request> = fc.oneof(
     requiredKeys: ["op"],
   }),
 );
+
+Deno.test("A reverse scan is refused with a field that only forward scans obey", () => {
+  for (const field of ["after", "watch", "snapshot"]) {
+    const parsed = one(JSON.stringify({ id: 1, op: "scan", reverse: true, [field]: "a" }));
+    assert(JSON.stringify(parsed).includes("only without"), field);
+  }
+});
 
 Deno.test("A line may begin with a byte-order mark, once", () => {
   assertEquals(one('\uFEFF{"id":1,"op":"status"}'), { id: 1, request: { op: "status" } });

@@ -181,8 +181,11 @@ function readOn({ view: { values }, read }: Reading, about: string): void {
 /** All keys with their values, read in pages of random size. */
 function listed(state: StateMachine, random: Random): string[] {
   const all: HeldEntry[] = [];
+  const isReverse = random.chance(500);
   for (let more = true; more;) {
-    const range = { prefix: "" as ByteString, after: all.at(-1)?.key, limit: 1, isKeysOnly: false };
+    const last = all.at(-1)?.key;
+    const start = isReverse ? { after: undefined, before: last } : { after: last };
+    const range = { prefix: "" as ByteString, ...start, isReverse, limit: 1, isKeysOnly: false };
     const bounds = { countMax: 1 + random.below(4), bytesMax: 50 + random.below(200) };
     const page = readPage(state, STRONG_KEYSPACE, range, bounds);
     assert(page.entries.length <= bounds.countMax);
@@ -190,6 +193,7 @@ function listed(state: StateMachine, random: Random): string[] {
     all.push(...page.entries);
     ({ more } = page);
   }
+  if (isReverse) all.reverse();
   return all.map(({ key, held }) => `${key}=${held[0]!.value}`);
 }
 
