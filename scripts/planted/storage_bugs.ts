@@ -224,6 +224,24 @@ export const STORAGE_BUGS = {
     test: "tests/storage/gaps_test.ts",
     testName: "whenever keys are written into gaps",
   },
+  /** The same in a reverse scan, whose gaps forward scans trust. */
+  reverse_gap_covers_value: {
+    changes: [{ file: "storage/backwards.ts", find: "gapScan.endAt(key);", put: "" }],
+    test: "tests/storage/gaps_test.ts",
+    testName: "whenever keys are written into gaps",
+  },
+  /** A reverse page leaves out its first key. */
+  reverse_page_skips_key: {
+    changes: [{
+      file: "storage/backwards.ts",
+      find: "let source = merged(open(start));",
+      put: "let source = merged(open(start)); source.next();",
+    }],
+    draw: { scans: true, moves: true },
+    judge: "simulator",
+    test: "tests/storage/gaps_test.ts",
+    testName: "whenever keys are written into gaps",
+  },
   /** A backup with doubt makes an earlier one without doubt superfluous. */
   doubt_displaces_backup: {
     changes: [{

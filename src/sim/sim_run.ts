@@ -13,6 +13,7 @@ import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import type { Message } from "../messages/envelope.ts";
 import type { Command } from "../messages/command.ts";
 import { cleanUp } from "./clients/cleanup.ts";
+import { Scanner } from "./clients/scanner.ts";
 import { Workload } from "./clients/workload.ts";
 import { ConfigurationWatch } from "./configuration_watch.ts";
 import { Disturbances } from "./faults/disturbances.ts";
@@ -425,6 +426,7 @@ export class SimRun {
     programs?.startBacklogs(scenario.backlogs ?? []);
     if (scenario.clients.counters) programs?.startCounting(faultsMs);
     programs?.startStreams(scenario.streams ?? [], faultsMs);
+    if (scenario.clients.scans) this.#startScanner();
     await world.runUntil(faultsMs);
     if (quietMs !== undefined || cleansUp) workload.stop();
     const findings = quietMs === undefined ? [] : await rest.underFaults(quietMs);
@@ -477,6 +479,19 @@ export class SimRun {
       faultCounts: nemesis.counts,
       judgedCounts: this.#judgedCounts(histories),
     };
+  }
+
+  #startScanner(): void {
+    const { world, workload, nemesis } = this;
+    new Scanner({
+      world,
+      workload,
+      untilMs: this.scenario.phases.faultsMs,
+      keyspaces: () => [...this.#config.keyspaces.values()],
+      hasLostData: () =>
+        nemesis.diskLosses.length > 0 || nemesis.rollbacks.length > 0 ||
+        this.replicas.some(({ id }) => this.#moves.isGone(id)),
+    }).run().catch((error) => world.violate("throw", `uncaught error: ${error}`));
   }
 
   #judgeCalls(histories: ReadonlyMap<string, History>): Finding[] {

@@ -24,6 +24,7 @@ import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram, withCounters, withPrograms } from "./draw_programs.ts";
 import { withRegions } from "./draw_regions.ts";
 import { drawCrowded, drawLasting, type LastingFault, type Shortage } from "./draw_room.ts";
+import { withScans } from "./draw_scans.ts";
 import { withSickness } from "./draw_sickness.ts";
 import { withWander } from "./draw_wander.ts";
 import {
@@ -76,6 +77,8 @@ export interface DrawOptions {
   readonly regions?: boolean;
   /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
   readonly lease?: boolean;
+  /** Whether most seeds scan in both directions. By default only if no option is given. */
+  readonly scans?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
   /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
@@ -223,12 +226,13 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (given.shortage) return drawCrowded(seed, given.shortage);
   if (given.load) return drawLoaded(seed, given);
   if (given.lease) return drawLeased(seed, given);
+  if (given.scans) return withScans(drawWithOptions(seed, given));
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
   if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) return drawLoaded(seed, { load: "backlogs" });
   if (Random.of(seed, "has outage").chance(OUTAGE_PER_MILLE)) return drawLoaded(seed, { load: "outage" });
   if (Random.of(seed, "calm").chance(CALM_WITHOUT_FILE_PER_MILLE)) return drawCalmWithoutFile(seed);
   if (Random.of(seed, "has lease").chance(LEASE_PER_MILLE)) return drawLeased(seed, { lease: true });
-  if (Random.of(seed, "has calm moves").chance(CALM_MOVES_PER_MILLE)) return drawCalmMoves(seed);
+  if (Random.of(seed, "has calm moves").chance(CALM_MOVES_PER_MILLE)) return withScans(drawCalmMoves(seed));
   if (Random.of(seed, "has fail fast").chance(FAIL_FAST_PER_MILLE)) {
     return drawLoaded(seed, { load: "fail_fast" });
   }
@@ -236,7 +240,7 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (Random.of(seed, "is crowded").chance(CROWDED_PER_MILLE)) return drawCrowded(seed);
   const scenario = drawWithOptions(seed, {});
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
-  return isBusy ? withBusyProgram(scenario) : withPieces(scenario);
+  return isBusy ? withBusyProgram(scenario) : withScans(withPieces(scenario));
 }
 
 function drawLoaded(seed: number, given: DrawOptions): Scenario {

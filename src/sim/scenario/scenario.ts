@@ -157,6 +157,8 @@ export interface ClientProfile {
   readonly failFast?: boolean;
   /** Whether further programs count with `update` in the strong keyspace `counters`, and then drain. */
   readonly counters?: boolean;
+  /** Whether a further client lists the keyspaces in both directions, and compares the listings. */
+  readonly scans?: boolean;
   /** Whether programs know only the address of a load balancer, and connect with `discover: false`. */
   readonly balancer?: boolean;
   /** The balancer silently forgets a connection that is idle for longer; never if 0. */
