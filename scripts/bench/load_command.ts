@@ -36,6 +36,8 @@ export interface LoadCommand extends Run {
   readonly operationCount?: number;
   /** Only for the libraries: reads all keys once instead. */
   readonly isScan?: true;
+  /** With `isScan`, for quartet: begins with the greatest key. */
+  readonly isReverse?: true;
   /** Only for the libraries: sends puts on this schedule instead. With `mix`, every other call is a get. */
   readonly phases?: readonly Phase[];
   /** Only for the libraries: runs this workload instead. `level` then only chooses the keyspace. */

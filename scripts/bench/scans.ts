@@ -38,6 +38,7 @@ export async function measureScans(options: BenchOptions): Promise<Report> {
       return name === "scan at ONE" ? [name, work, scanRedis] : [name, work];
     });
     if (other) pairs.push(["scan at ONE; other: Redis", own.works["scan at ONE"]!, scanRedis]);
+    pairs.push(["reverse scan at QUORUM; other: forward", own.reverseScan, own.works["scan at QUORUM"]!]);
     const runs = pairs.map(([name, ...works]) =>
       works.map((work) => ({ name, take: async () => ({ perSecond: await work() }) }))
     );
@@ -110,7 +111,7 @@ async function start(
   build: string,
   replicas: number,
   options: BenchOptions,
-): Promise<{ works: Record<string, Work> } & AsyncDisposable> {
+): Promise<{ works: Record<string, Work>; reverseScan: Work } & AsyncDisposable> {
   const launcher = join(build, "quartet");
   const keyspaces = { [KEYSPACE]: { keys: "text", partitioner: "consistent-hash", replication: 3 } };
   const cluster = await LocalCluster.create({ replicas, launcher, keyspaces });
@@ -160,5 +161,5 @@ async function start(
     backup: verb(...backup),
     "others during a backup, %": besideBackup,
   };
-  return { ...ending, works };
+  return { ...ending, works, reverseScan: () => run({ isScan: true, isReverse: true }) };
 }

@@ -36,7 +36,7 @@ const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library 
       async range(after, limit): Promise<void> {
         for await (const _ of kv.scan({ after, limit }));
       },
-      scan: () => kv.scan(),
+      scan: (isReverse) => kv.scan(isReverse ? { reverse: true } : {}),
       async watch(key, onChange): Promise<void> {
         for await (const { value } of kv.watch({ prefix: key })) onChange(String(value));
       },
@@ -139,7 +139,9 @@ async function scan(command: LoadCommand): Promise<void> {
   const library = await LIBRARIES[command.store](command);
   const beganMs = performance.now();
   let count = 0;
-  for await (const found of library.scan!()) count += Array.isArray(found) ? found.length : 1;
+  for await (const found of library.scan!(command.isReverse)) {
+    count += Array.isArray(found) ? found.length : 1;
+  }
   const perSecond = count / (performance.now() - beganMs) * 1000;
   library.close();
   if (count !== command.keyCount) throw new Error(`the scan has found ${count} of ${command.keyCount} keys`);

@@ -14,7 +14,7 @@ export interface Calls {
 /** A connected client library. */
 export interface Library extends Calls {
   /** Yields entries, or arrays of them. */
-  scan?(): AsyncIterable<unknown>;
+  scan?(isReverse?: boolean): AsyncIterable<unknown>;
   /** Reports the new values of a key until the client is closed. */
   watch?(key: string, onChange: (value: string) => void): Promise<void>;
   close(): unknown;
