@@ -13,9 +13,9 @@
  */
 import type { WireKey } from "../protocol/request.ts";
 import { orThrow } from "./library/quartet_error.ts";
-import { greatestKeyIn, type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
+import { greatestKeyIn, isBefore, type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
 
-type KeyRange = Pick<Range, "keyspace" | "prefix" | "level">;
+export type KeyRange = Pick<Range, "keyspace" | "prefix" | "after" | "before" | "level">;
 
 /** Reads a page of keys. Throws `QuartetError`. */
 type ReadPage = (part: Pick<Range, "prefix" | "after" | "before" | "limit">) => Promise<RangePage>;
@@ -44,8 +44,11 @@ export async function* existingKeys(
   range: KeyRange,
   { first, aheadBytes = () => AHEAD_BYTES_MAX }: { first?: RangePage; aheadBytes?: () => number } = {},
 ): AsyncGenerator<WireKey[]> {
-  const read: ReadPage = async (part) =>
-    orThrow(await rangePage(send, { ...range, ...part, keys_only: true }));
+  const read: ReadPage = async (part) => {
+    // A part must not reach beyond the range, because the caller deletes what is listed.
+    const before = earlierEnd(part.before, range.before);
+    return orThrow(await rangePage(send, { ...range, ...part, before, keys_only: true }));
+  };
   const ahead: WireKey[][] = [];
   let bytes = 0;
   for await (const { entries } of boundedPages(read, range.prefix ?? "", first ?? await read({}))) {
@@ -56,6 +59,11 @@ export async function* existingKeys(
     bytes = 0;
   }
   yield* ahead;
+}
+
+function earlierEnd(one: WireKey | undefined, other: WireKey | undefined): WireKey | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  return isBefore(one, other) ? one : other;
 }
 
 async function* boundedPages(read: ReadPage, prefix: string, first: RangePage): AsyncGenerator<RangePage> {
@@ -87,8 +95,9 @@ function branchOf(key: string, other: string): string | undefined {
 }
 
 /**
- * Finds the greatest key with a prefix, although scans only go forwards. Each round extends `stem`, so the search ends
- * whatever is written meanwhile. No key that existed at the start is greater than all keys that begin with `stem`.
+ * Finds the greatest key with a prefix. It scans only forwards, which replicas of all releases can do. Each round extends
+ * `stem`, so the search ends whatever is written meanwhile. No key that existed at the start is greater than all keys
+ * that begin with `stem`.
  */
 async function lastKey(read: ReadPage, prefix: string): Promise<string> {
   let stem = prefix;

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { utf8ByteString, utf8Length } from "../../src/base/bytes.ts";
 import { ok } from "../../src/base/failure.ts";
 import { Random } from "../../src/base/random.ts";
-import { deletePrefix } from "../../src/client/delete_prefix.ts";
+import { deletePrefix, deleteRange } from "../../src/client/delete_range.ts";
 import type { SendScan } from "../../src/client/ranges.ts";
 import { TEXT_KEY_BYTES_MAX } from "../../src/protocol/limits.ts";
 import type { Receipt } from "../../src/protocol/reply.ts";
@@ -118,4 +118,21 @@ Deno.test("A delete by prefix does not list all keys of a large range before it 
   }, { prefix: "log/", level: "ALL" });
   assertEquals(deleted, 200);
   assert(listedMax < 100, `${listedMax} keys`);
+});
+
+Deno.test("A delete of a long range keeps its bounds on every page", async () => {
+  const all = Array.from({ length: 1200 }, (_, at) => numbered(at));
+  // These ranges end before the listing looks up a greatest key, after it has done so once, and twice.
+  for (const end of [30, 150, 1150]) {
+    const keys = new Keys();
+    for (const key of all) keys.put(key);
+    await deleteRange({
+      send: keys.scan,
+      delete(key): Promise<Receipt> {
+        keys.live.delete(String(key));
+        return Promise.resolve(WRITTEN);
+      },
+    }, { after: all[9], before: all[end], level: "ALL" });
+    assertEquals([...keys.live], [...all.slice(0, 10), ...all.slice(end)]);
+  }
 });

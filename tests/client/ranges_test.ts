@@ -1,10 +1,10 @@
-/** End keys, folders, counts and deletes by prefix. @module */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+/** Bounds, reverse listings, folders, counts and deletes of many keys. @module */
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { utf8ByteString } from "../../src/base/bytes.ts";
 import { ok } from "../../src/base/failure.ts";
-import { deletedCount, deletePrefix } from "../../src/client/delete_prefix.ts";
+import { deletedCount, deletePrefix } from "../../src/client/delete_range.ts";
 import { orThrow, QuartetError } from "../../src/client/library/quartet_error.ts";
-import { countRange, rangePage, type SendScan } from "../../src/client/ranges.ts";
+import { countRange, type Range, rangePage, restOf, type SendScan } from "../../src/client/ranges.ts";
 import type { Receipt } from "../../src/protocol/reply.ts";
 import type { WireKey } from "../../src/protocol/request.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
@@ -14,9 +14,10 @@ const WRITTEN = RECEIPT as unknown as Receipt;
 
 /** Answers scans from sorted keys. Deleted keys take up room in a page. */
 function scansOf(keys: string[], { deleted = [] as string[], read = [] as string[] } = {}): SendScan {
-  return ({ after = "", limit = 3 }) => {
+  return ({ after = "", before, reverse, limit = 3 }) => {
     const start = utf8ByteString(String(after));
-    const rest = keys.filter((key) => key > start);
+    const rest = keys.filter((key) => key > start && (before === undefined || key < before));
+    if (reverse) rest.reverse();
     const covered = rest.slice(0, limit);
     read.push(...covered);
     const entries = covered.filter((key) => !deleted.includes(key)).map((key) => ({
@@ -24,7 +25,7 @@ function scansOf(keys: string[], { deleted = [] as string[], read = [] as string
       version: WRITTEN.version!,
     }));
     const more = rest.length > limit;
-    const page = { ...WRITTEN, entries, more, last: more ? covered.at(-1) : undefined };
+    const page = { ...WRITTEN, entries, more, reverse, last: more ? covered.at(-1) : undefined };
     return Promise.resolve(ok({ kind: "page", page }));
   };
 }
@@ -38,22 +39,50 @@ Deno.test("A listing of folders reads as many keys of large folders as of small 
   }
 });
 
-Deno.test("Pages name each folder once, whichever keys are deleted", async () => {
+async function listedKeys(send: SendScan, range: Range & { limit: number }): Promise<WireKey[]> {
+  const listed: WireKey[] = [];
+  let last: WireKey | undefined;
+  do {
+    const page = orThrow(await rangePage(send, restOf(range, last)));
+    assert(page.entries.length <= range.limit);
+    listed.push(...page.entries.map(({ key }) => key));
+    last = page.last;
+  } while (last !== undefined);
+  return listed;
+}
+
+Deno.test("Pages name each folder once in both directions, whichever keys are deleted", async () => {
   const keys = ["a", "a/1", "b", "c/", "c/1", "c/2", "d"];
   for (let mask = 0; mask < 2 << keys.length; mask++) {
     const deleted = keys.filter((_, at) => mask & 2 << at);
-    const listed: WireKey[] = [];
-    let after: WireKey | undefined;
-    do {
-      const range = { separator: "/", after, limit: 1 + mask % 2 };
-      const page = orThrow(await rangePage(scansOf(keys, { deleted }), range));
-      assert(page.entries.length <= range.limit);
-      listed.push(...page.entries.map(({ key }) => key));
-      after = page.last;
-    } while (after !== undefined);
-    assertEquals(listed, [
-      ...new Set(keys.filter((key) => !deleted.includes(key)).map((key) => key.slice(0, 2))),
-    ]);
+    const send = scansOf(keys, { deleted });
+    const range = { separator: "/", limit: 1 + mask % 2 };
+    const expected = [...new Set(keys.filter((key) => !deleted.includes(key)).map((key) => key.slice(0, 2)))];
+    assertEquals(await listedKeys(send, range), expected);
+    assertEquals(await listedKeys(send, { ...range, reverse: true }), expected.toReversed());
+  }
+});
+
+Deno.test("The bounds of a reverse listing select the same keys and folders", async () => {
+  const keys = ["a", "a/1", "b", "c/", "c/1", "c/2", "d"];
+  const send = scansOf(keys);
+  const bounds = [undefined, "a/", ...keys];
+  for (const ends of bounds.flatMap((after) => bounds.map((before) => ({ after, before })))) {
+    for (const separator of [undefined, "/"]) {
+      const range = { ...ends, separator, limit: 2 };
+      const expected = (await listedKeys(send, range)).toReversed();
+      assertEquals(await listedKeys(send, { ...range, reverse: true }), expected, JSON.stringify(range));
+    }
+  }
+});
+
+Deno.test("A page that does not confirm reverse is refused with the reason", async () => {
+  const ignoring: SendScan = ({ op, limit }) => scansOf(["a", "b"])({ op, limit });
+  // With `before: "a"`, the page also seems not to advance the listing.
+  for (const range of [{}, { before: "a" }, { separator: "/" }]) {
+    const page = await rangePage(ignoring, { ...range, limit: 1, reverse: true });
+    assert(!page.ok);
+    assertStringIncludes(page.failure.message, "earlier release");
   }
 });
 
@@ -103,5 +132,41 @@ Deno.test("The library lists, counts and deletes ranges in each kind of keyspace
     await assertRejects(() => kv.deletePrefix("a", { before: "a0" } as object), QuartetError, "no option");
     assertEquals(await usual.deletePrefix("a/"), 4);
     assertEquals(await kv.count("a"), 2);
+    assertEquals(await Array.fromAsync(kv.keys({ reverse: true, limit: 3 })), ["😀", "\uffff", "a0"]);
+    assertEquals(await usual.deleteRange({ after: "a", before: "😀" }), 2);
+    assertEquals(await usual.deleteRange({ prefix: "a" }), 1);
+    assertEquals(await usual.deleteRange({ all: true }), 1);
+    assertEquals(await kv.count(), 0);
   }
+});
+
+Deno.test("deleteRange refuses whatever could delete more than was meant", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: { items: { keys: "text" } } });
+  const kv = await cluster.connect();
+  await kv.put("b", "v");
+  const cases: [unknown, string][] = [
+    [undefined, "needs an object"],
+    ["b", "needs an object"],
+    [{ level: "ONE" }, "needs an object"],
+    [{ after: "a", before: undefined }, "before is undefined"],
+    [{ after: null, before: "c" }, "after is null"],
+    [{ prefix: "" }, 'prefix is ""'],
+    [{ prefix: 0 }, "prefix is 0"],
+    [{ prefix: false }, "prefix is false"],
+    [{ prefix: () => "a" }, "prefix"],
+    [{ after: () => "c" }, "after"],
+    [{ after: NaN }, "after"],
+    [{ after: new Date(0) }, "after"],
+    [{ all: "no" }, 'all is "no"'],
+    [{ all: true, after: "a" }, "cannot be used together"],
+    [{ all: true, keyspace: "other" }, "cannot choose its keyspace"],
+    [{ after: "a", end: undefined }, 'no option "end"'],
+    [{ after: "a", limit: 1 }, 'no option "limit"'],
+    [{ after: "a", separator: "/" }, 'no option "separator"'],
+    [{ after: "a", reverse: true }, 'no option "reverse"'],
+  ];
+  for (const [options, reason] of cases) {
+    await assertRejects(() => kv.deleteRange(options as object), QuartetError, reason);
+  }
+  assertEquals(await kv.count(), 1);
 });

@@ -34,6 +34,16 @@ Deno.test("Keys are listed in order, one page at a time", async () => {
   ]);
 });
 
+Deno.test("A reverse listing continues with before, which may be empty at first", async () => {
+  const http = await filled();
+  const page = async (before: string): Promise<unknown> => {
+    const { json } = await http.ask("GET", `${ITEMS}?reverse=true&limit=3&before=${before}`);
+    return { keys: json.entries.map(({ key }: { key: string }) => key), last: json.last };
+  };
+  assertEquals(await page(""), { keys: ["😀", "c", "b"], last: "b" });
+  assertEquals(await page("b"), { keys: ["a/b"], last: undefined });
+});
+
 Deno.test("A listing accepts values, prefix and level in the query, in headers or in the body", async () => {
   const http = await filled();
   const page = await http.ask("GET", `${ITEMS}?values=true&prefix=a%2F&level=one`);
@@ -69,7 +79,7 @@ Deno.test("An invalid listing gets an error with its code and the allowed values
     ],
     [
       `${ITEMS}?page=2`,
-      /^400 malformed_request the query has the unknown field "page"; known here: prefix, after, before, separator, limit, level, values$/,
+      /^400 malformed_request the query has the unknown field "page"; known here: prefix, after, before, separator, limit, reverse, level, values$/,
     ],
     [
       `${ITEMS}?prefix=${"p".repeat(1025)}`,
@@ -84,6 +94,7 @@ Deno.test("An invalid listing gets an error with its code and the allowed values
       /^400 key_out_of_range "after": key "256" is out of range; allowed: 0 to 255$/,
     ],
     [`${ITEMS}?before=`, /^400 malformed_request "before" is ""/],
+    [`${ITEMS}?reverse=maybe`, /^400 malformed_request "reverse" is "maybe"/],
     [`${ITEMS}?separator=`, /^400 malformed_request "separator" is ""/],
     ["/v1/keyspaces/none/keys", /^404 unknown_keyspace no keyspace "none"; known: main, items$/],
   ];
@@ -122,7 +133,9 @@ Deno.test("Byte keys end before a number, and have no separator", async () => {
     await http.ask("PUT", `/v1/keyspaces/main/keys/${key}`, { body: { value: "x" } });
   }
   assertEquals((await http.ask("GET", "/v1/keyspaces/main/count?before=10")).json.count, 1);
-  for (const query of ["before=x", "separator=1"]) {
+  const reversed = await http.ask("GET", "/v1/keyspaces/main/keys?reverse=true&after=8&before=256");
+  assertEquals(reversed.json.entries.map(({ key }: { key: number }) => key), [10, 9]);
+  for (const query of ["before=x", "reverse=true&after=x", "reverse=true&before=x", "separator=1"]) {
     assertEquals((await http.ask("GET", `/v1/keyspaces/main/keys?${query}`)).status, 400);
   }
 });

@@ -10,8 +10,10 @@ import { buildText } from "../../src/base/quartet_version.ts";
 import { findProcess } from "../../src/cli/local/os_process.ts";
 import { commitOf } from "../../src/host/commit.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
+import { LocalCluster } from "../harness/processes.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { RealCluster } from "../../src/testing/real_cluster.ts";
+import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { useInApplication } from "./package_application.ts";
 import { makeFolder, run } from "./package_folder.ts";
 
@@ -56,6 +58,26 @@ await kv.put(7, "real");
 const entry: Entry | undefined = await kv.entry(7);
 await Deno.writeTextFile("served.html", await (await fetch(cluster.url("r1") + "/playground")).text());
 console.log(await simulated.get(7), entry?.value);
+`;
+
+const RANGES = `
+import process from "node:process";
+import { connect } from "quartet-kv";
+const kv = await connect({ config: process.argv[2], tls: "required" });
+await kv.put("log/1", "x");
+const changes = kv.watch("log/", { after: "0" });
+await changes.next();
+await kv.put("log/2", "x");
+const { cursor } = (await changes.next()).value;
+await changes.return();
+await kv.put("log/3", "x");
+for await (const { key } of kv.watch("log/", { after: cursor, signal: AbortSignal.timeout(30000) })) {
+  console.log("resumed at", key);
+  break;
+}
+for await (const key of kv.keys("log/", { reverse: true, limit: 2 })) console.log(key);
+console.log(await kv.deleteRange({ prefix: "log/", before: "log/3" }), await kv.deleteRange({ all: true }));
+kv.close();
 `;
 
 /** Tests for `node --test`. The worker is that of the queue in `src/manual/applications.md`. */
@@ -241,6 +263,19 @@ Deno.test(
       assertEquals(
         await run(folder, "node", "--input-type=module", "--eval", INTERRUPTING, strong.config),
         "7 7 cleaned\n",
+      );
+    });
+    await t.step("a change's cursor, reverse and deleteRange work on Node with TLS", async () => {
+      await using secured = await LocalCluster.start({
+        replicas: 1,
+        top: { secret: generateSecret() },
+        settings: { tls: "required" },
+        keyspaces: { main: { keys: "text", mode: "strong", replication: 1 } },
+      });
+      await Deno.writeTextFile(join(folder, "ranges.mjs"), RANGES);
+      assertEquals(
+        await run(folder, "node", "ranges.mjs", secured.config),
+        "resumed at log/3\nlog/3\nlog/2\n2 1\n",
       );
     });
     await useInApplication(t, folder);

@@ -63,7 +63,7 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
     exit: 6,
     codes: ["timeout", "connection_lost", "session_expired"],
     meaning:
-      "no answer in time; a write may have been applied, or may still be applied. For restore, import and delete --prefix: " +
+      "no answer in time; a write may have been applied, or may still be applied. For restore, import and a delete of many keys: " +
       "any failure that leaves the work half done. For wait: its time ran out",
   },
   {

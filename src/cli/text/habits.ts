@@ -1,12 +1,8 @@
 /** Advice for commands that users know from other stores. @module */
 import { shellWord } from "./shell.ts";
 
-/** Unlike a drop, this works for the default keyspace, and keeps its options. 0 is both a text key and a byte key. */
-export const EMPTYING_ADVICE =
-  "to empty the keyspace NAME for good, replace all its keys with one, and delete that one. " +
-  "In a shell, with your --config or --connect in both commands: " +
-  "echo 0,x | quartet client import - --format csv --no-header --replace --keyspace NAME && " +
-  "quartet client delete 0 --keyspace NAME";
+/** Unlike a drop, this works for the default keyspace, and keeps its options. */
+export const EMPTYING_ADVICE = "to empty the keyspace NAME for good, use delete --all --keyspace NAME";
 
 /** The warning for a watch of a prefix such as `job:*`, which is valid, but was probably meant as a pattern. */
 export function watchPatternWarning(

@@ -2,6 +2,7 @@
 export { connect, type ConnectOptions } from "./connect.ts";
 export {
   type BatchResult,
+  type DeleteRangeOptions,
   type Entry,
   type IncrementOptions,
   type KeysOptions,
@@ -16,7 +17,7 @@ export {
   type WriteOptions,
 } from "./kv_client.ts";
 export type { CallOptions } from "./call.ts";
-export type { WatchOptions, WatchProgress } from "./changes.ts";
+export type { WatchChange, WatchOptions, WatchProgress } from "./changes.ts";
 export type { Lease } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";
 export type { Registration } from "./registration.ts";

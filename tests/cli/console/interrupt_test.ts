@@ -7,7 +7,7 @@ import { ok } from "../../../src/base/failure.ts";
 import { lostContext } from "../../../src/cli/console/lost_context.ts";
 import { SessionState } from "../../../src/cli/console/session_state.ts";
 import { Interrupt } from "../../../src/cli/text/interrupt.ts";
-import { deletePrefix } from "../../../src/client/delete_prefix.ts";
+import { deletePrefix } from "../../../src/client/delete_range.ts";
 import type { KeyspaceConfig } from "../../../src/config/keyspace.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
 import { RECEIPT } from "../../client/library/scripted_replica.ts";

@@ -58,7 +58,7 @@ Deno.test("A listing with an option of another store points to a recipe", async 
   await using cluster = await SimCluster.start(SETUP);
   const kv = await cluster.connect();
   const cases: [object, string][] = [
-    [{ reverse: true }, "oldest"],
+    [{ descending: true }, "reverse: true"],
     [{ offset: 10 }, "Paging"],
     [{ MATCH: "a*" }, "Keys by pattern"],
   ];

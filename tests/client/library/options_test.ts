@@ -12,11 +12,11 @@ import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
 
-/** A call of each method that leaves the client open, with these options. */
+/** A call of each method that leaves the client open, with these options. `deleteRange` refuses instead of warning. */
 function callsWith(
   kv: KvClient,
   options: object,
-): Record<Exclude<Method, "connect" | "drain">, () => unknown> {
+): Record<Exclude<Method, "connect" | "drain" | "deleteRange">, () => unknown> {
   return {
     keyspace: () => kv.keyspace("ledger", options),
     session: () => Reflect.apply(kv.session, kv, ["", options]),

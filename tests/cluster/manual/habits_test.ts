@@ -19,9 +19,7 @@ clusterTest(
     const refusal = await cluster.client("keyspace", "drop", "main", "--purge", "--yes");
     assertEquals(refusal.code, 2);
     assertStringIncludes(refusal.stderr, "main is the default keyspace");
-    const [advice, input, ...commands] = /echo (\S+) \| quartet client (.*) && quartet client (.*)/.exec(
-      refusal.stderr,
-    )!;
+    const [advice] = /delete --all .*/.exec(refusal.stderr)!;
     for (
       const line of [
         "FLUSHDB",
@@ -33,14 +31,11 @@ clusterTest(
     }
     assertStringIncludes((await cluster.client("delete", "--prefix", "")).stderr, "help troubleshooting");
     const page = await Deno.readTextFile(new URL("../../../src/manual/troubleshooting.md", import.meta.url));
-    for (const command of advice.split(" && ")) assertStringIncludes(page, command);
+    assertStringIncludes(page, advice);
     await cluster.clientWithInput("put 7 a\nuse items\nput ann a\n");
     for (const keyspace of ["main", "items"]) {
       assertEquals((await cluster.client("count", "--keyspace", keyspace)).stdout, "1\n");
-      for (const command of commands) {
-        const { code, stderr } = await piped(`${input}\n`, command.replace("NAME", keyspace));
-        assertEquals(code, 0, stderr);
-      }
+      await cluster.expectExit(`${advice.replace("NAME", keyspace)} --yes`, 0);
       assertEquals((await cluster.client("count", "--keyspace", keyspace)).stdout, "0\n");
     }
   },

@@ -1,14 +1,17 @@
-/** `count` and `delete --prefix`. @module */
+/** `count`, and `delete` for many keys. @module */
 import { persist, sendPatiently } from "../../../backup/cluster.ts";
 import type { Part } from "../../../backup/read.ts";
 import { writeLevel } from "../../../backup/write.ts";
-import { deletePrefix, type Deleter } from "../../../client/delete_prefix.ts";
-import { orThrow } from "../../../client/library/quartet_error.ts";
-import { countRange, type Range } from "../../../client/ranges.ts";
+import { type Deleter, deleteRange } from "../../../client/delete_range.ts";
+import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
+import { countRange } from "../../../client/ranges.ts";
+import { ERRORS } from "../../../protocol/error_codes.ts";
+import { isDefinite } from "../../../protocol/failure.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EMPTYING_ADVICE } from "../../text/habits.ts";
 import { defineVerb, OPTIONAL_WORD, OTHER_WORDS } from "../../text/syntax.ts";
+import { cut } from "../../text/table.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { quoteKey } from "../../console/words.ts";
 import { DELETE as DELETE_KEY, levelOf } from "../data/keys.ts";
@@ -32,7 +35,7 @@ EXAMPLES
     return (call) =>
       runJob(call, "-", async (job) => {
         const part = askedPart(job, prefix || undefined, level);
-        const count = await countKeys(job, part, { after, before, separator });
+        const count = await countKeys(job, { ...part, after, before }, separator);
         job.report(
           { keyspace: part.keyspace.name, count },
           [String(count)],
@@ -42,11 +45,33 @@ EXAMPLES
   },
 });
 
-/** The verb that deletes one key, with `--prefix` added. */
+/** The flags that make `delete` work on many keys. */
+const SELECTING_FLAGS = ["all", "after", "before", "prefix"];
+
+/** The progress line truncates the bounds to this width, which leaves room for its numbers. */
+const BOUNDS_WIDTH_MAX = 40;
+
+const RANGE_HELP =
+  `With --prefix, --after or --before there is no KEY: it deletes what the verb keys lists with the same prefix and bounds.
+--all empties the keyspace that --keyspace names. Both forms count the keys and ask first, and then delete them one by one,
+by default at QUORUM or above. This is not atomic, and also deletes the keys of locks. After a failure or Ctrl-C, run the
+same command again.`;
+
+/** The ends of a range, which includes neither. */
+interface Bounds {
+  readonly after?: string;
+  readonly before?: string;
+}
+
+type BoundedPart = Part & Bounds;
+
+/** The verb that deletes one key, with the forms for many keys added. */
 export const DELETE: Verb = defineVerb({
   ...DELETE_KEY,
-  details: `${DELETE_KEY.details}
-  quartet client delete --prefix session: --keyspace items --yes`,
+  details: `${DELETE_KEY.details.replace("EXAMPLES", `${RANGE_HELP}\n\nEXAMPLES`)}
+  quartet client delete --prefix session: --keyspace items --yes
+  quartet client delete --prefix log/ --before log/2026 --keyspace items
+  quartet client delete --all --keyspace items`,
   operands: { words: OTHER_WORDS },
   flags: {
     ...DELETE_KEY.flags,
@@ -54,39 +79,57 @@ export const DELETE: Verb = defineVerb({
       ...PREFIX_FLAG.prefix,
       help: "instead of KEY: delete all keys that start with this text, at QUORUM or above",
     },
-    yes: { help: "with --prefix: do not ask for confirmation", needs: "prefix" },
+    after: { value: "KEY", help: "instead of KEY: delete the keys after this one", excludes: "all" },
+    before: { value: "KEY", help: "instead of KEY: delete the keys before this one", excludes: "all" },
+    all: { help: "instead of KEY: delete all keys of the keyspace; needs --keyspace", excludes: "prefix" },
+    yes: { help: "with --prefix, --after, --before or --all: do not ask for confirmation" },
   },
-  prepare({ words }, { prefix, yes }, given): Action {
-    if (prefix === undefined) return DELETE_KEY.parse(given);
+  prepare({ words }, { prefix, after, before, all, yes }, given): Action {
+    const selector = SELECTING_FLAGS.find((flag) => given.flags.has(flag));
+    if (selector === undefined) {
+      if (yes) throw new UsageError("--yes needs --prefix, --after, --before or --all");
+      return DELETE_KEY.parse(given);
+    }
     if (prefix === "") {
       throw new UsageError(`--prefix is empty, which would delete all keys; ${EMPTYING_ADVICE}`);
     }
     const foreign = Object.keys(DELETE_KEY.flags).find((flag) => given.flags.has(flag));
     if (foreign !== undefined) {
-      throw new UsageError(`--${foreign} is for one key, and cannot be used with --prefix`);
+      throw new UsageError(`--${foreign} is for one key, and cannot be used with --${selector}`);
     }
-    if (words.length > 1) throw wordCountError({ name: "delete --prefix", words: "only a LEVEL" }, words);
-    const level = levelOf(words[0], "; with --prefix there is no KEY");
-    return (call) => confirmAndDelete(call, { prefix, level, isAgreed: yes });
+    const level = levelBeside(selector, words);
+    if (all && !given.flags.has("keyspace")) {
+      throw new UsageError("--all deletes all keys of a keyspace; name that keyspace with --keyspace");
+    }
+    return (call) => confirmAndDelete(call, { prefix, after, before, level, isAgreed: yes });
   },
 });
+
+/** Parses the operands of a delete of many keys. Throws `UsageError`. */
+function levelBeside(selector: string, words: readonly string[]): Level | undefined {
+  if (words.length > 1) throw wordCountError({ name: `delete --${selector}`, words: "only a LEVEL" }, words);
+  const [word] = words;
+  const hint = `with --${selector} there is no KEY`;
+  // A number can be a level, but `delete 1 --all` more likely means the key 1 at the level ALL.
+  if (selector !== "prefix" && word !== undefined && !/[a-z]/i.test(word)) {
+    throw new UsageError(`${hint}, and a LEVEL must be a name; to delete one key, leave out --${selector}`);
+  }
+  return levelOf(word, `; ${hint}`);
+}
 
 /** Unless `isAgreed`, counts the keys and asks first. */
 function confirmAndDelete(
   call: Call,
-  { prefix, level, isAgreed }: {
-    readonly prefix: string;
+  { prefix, after, before, level, isAgreed }: Bounds & {
+    readonly prefix: string | undefined;
     readonly level: Level | undefined;
     readonly isAgreed: boolean;
   },
 ): Promise<number> {
   return runJob(call, "-", async (job) => {
     const keyspace = job.keyspace();
-    const part = askedPart(
-      job,
-      prefix,
-      level ?? job.call.level ?? writeLevel({ keyspace }) ?? "LINEARIZABLE",
-    );
+    const usedLevel = level ?? job.call.level ?? writeLevel({ keyspace }) ?? "LINEARIZABLE";
+    const part = { ...askedPart(job, prefix, usedLevel), after, before };
     const total = isAgreed ? undefined : await countKeys(job, part);
     job.progress.clear();
     if (total !== undefined && total > 0) {
@@ -118,10 +161,13 @@ function askedPart(job: Job, prefix: string | undefined, level: Level | undefine
   return partOf(keyspace, prefix, level ?? job.call.level ?? keyspace.defaultLevel);
 }
 
-async function countKeys(job: Job, part: Part, bounds: Range = {}): Promise<number> {
-  const { keyspace: { name: keyspace }, prefix, level } = part;
-  const show = job.progress.begin(job.phaseOf("count", part));
-  const range = { ...bounds, keyspace, prefix, level };
+async function countKeys(job: Job, part: BoundedPart, separator?: string): Promise<number> {
+  const { keyspace: { name: keyspace }, prefix, after, before, level } = part;
+  const phase = job.phaseOf("count", part);
+  // The estimate is that of the whole keyspace.
+  if (after !== undefined || before !== undefined) phase.total = undefined;
+  const show = job.progress.begin(phase);
+  const range = { keyspace, prefix, after, before, separator, level };
   let counted = 0;
   const onCount = (count: number): boolean => {
     counted = count;
@@ -142,11 +188,12 @@ async function countKeys(job: Job, part: Part, bounds: Range = {}): Promise<numb
   );
 }
 
-async function deleteKeys(job: Job, part: Part, total: number | undefined): Promise<number> {
+async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined): Promise<number> {
   const { cluster, progress } = job;
-  const { keyspace: { name: keyspace }, prefix, level } = part;
+  const { keyspace: { name: keyspace }, prefix, after, before, level } = part;
   const client = cluster.client.keyspace(keyspace, { level: writeLevel(part) });
-  const show = progress.begin({ title: `delete ${keyspace}`, unit: "keys", total });
+  const title = `delete ${keyspace}${cut(boundsText(part), BOUNDS_WIDTH_MAX)}`;
+  const show = progress.begin({ title, unit: "keys", total });
   let deleted = 0;
   const deleter: Deleter = {
     stop: cluster.stop,
@@ -159,16 +206,25 @@ async function deleteKeys(job: Job, part: Part, total: number | undefined): Prom
     },
   };
   await job.writeUntilStopped(async () => {
-    const { failure } = await deletePrefix(deleter, { keyspace, prefix, level });
-    if (failure !== undefined) throw new HalfDoneError(failure);
+    const { failure } = await deleteRange(deleter, { keyspace, prefix, after, before, level });
+    if (failure === undefined) return;
+    // Running the command again cannot help if, for example, a bound is not a key of this keyspace.
+    const isInvalid = isDefinite(failure) && ERRORS[failure.code].exit === ERRORS.malformed_request.exit;
+    throw isInvalid ? new QuartetError(failure) : new HalfDoneError(failure);
   }, () => `deleted ${partText(deleted, part)}`);
   return deleted;
 }
 
-function partText(count: number, { keyspace, prefix }: Part): string {
-  return `${keysText(count)} of ${keyspace.name}${
-    prefix === undefined ? "" : ` with the prefix ${quoteKey(prefix)}`
-  }`;
+function partText(count: number, part: BoundedPart): string {
+  const prefixText = part.prefix === undefined ? "" : ` with the prefix ${quoteKey(part.prefix)}`;
+  return `${keysText(count)} of ${part.keyspace.name}${prefixText}${boundsText(part)}`;
+}
+
+function boundsText({ after, before }: Bounds): string {
+  const texts: string[] = [];
+  if (after !== undefined) texts.push(` after ${quoteKey(after)}`);
+  if (before !== undefined) texts.push(` before ${quoteKey(before)}`);
+  return texts.join(" and");
 }
 
 function patternText(count: number, { prefix }: Part): string {

@@ -1,4 +1,4 @@
-/** Deletes all keys with a prefix, one by one, for the library, HTTP and the command line. @module */
+/** Deletes all keys of a range, one by one, for the library, HTTP and the command line. @module */
 import { counted } from "../base/counted.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type Failure, isDefinite } from "../protocol/failure.ts";
@@ -7,7 +7,7 @@ import { type Level, requiredCount } from "../protocol/level.ts";
 import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
-import { AHEAD_BYTES_MAX, existingKeys } from "./existing_keys.ts";
+import { AHEAD_BYTES_MAX, existingKeys, type KeyRange } from "./existing_keys.ts";
 import { orThrow, QuartetError } from "./library/quartet_error.ts";
 import { type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
 
@@ -31,10 +31,7 @@ export interface Deletion {
 
 const CONCURRENCY = 256;
 
-/**
- * Deletes every key that exists at the start, and perhaps some that are written meanwhile. Stops at the first failure.
- * Without a level, takes that of the keyspace, but at least a majority.
- */
+/** Like `deleteRange`, but refuses a prefix that would select all keys. */
 export async function deletePrefix(
   deleter: Deleter,
   range: Pick<Range, "keyspace" | "prefix" | "level">,
@@ -42,6 +39,14 @@ export async function deletePrefix(
   if (typeof range.prefix !== "string" || range.prefix === "") {
     return { deleted: 0, failure: wrongField("prefix", range.prefix, "text that is not empty") };
   }
+  return await deleteRange(deleter, range);
+}
+
+/**
+ * Deletes every key that exists at the start, and perhaps some that are written meanwhile. Stops at the first failure.
+ * Without a level, takes that of the keyspace, but at least a majority. Without a prefix or a bound, empties the keyspace.
+ */
+export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<Deletion> {
   let deleted = 0;
   let mayHaveDeleted = false;
   try {
@@ -62,11 +67,14 @@ export async function deletePrefix(
 }
 
 /** The number of deleted keys, or a failure that says whether the work is half done. */
-export function deletedCount({ deleted, failure }: Deletion): Result<number, Failure> {
+export function deletedCount(
+  { deleted, failure }: Deletion,
+  selection: "prefix" | "range" = "prefix",
+): Result<number, Failure> {
   if (failure === undefined) return ok(deleted);
   if (isDefinite(failure)) return fail(failure);
   const message = `${failure.message}. The work is incomplete, with at least ${counted(deleted, "key")} ` +
-    "deleted; remove the cause, and delete the prefix again";
+    `deleted; remove the cause, and delete the ${selection} again`;
   return fail({ code: failure.code, message, definite: false });
 }
 

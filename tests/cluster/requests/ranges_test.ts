@@ -1,0 +1,42 @@
+/** Reverse listings and deletes of ranges on the command line. @module */
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { clusterTest } from "../../harness/processes.ts";
+
+const OPTIONS = {
+  inProcess: true,
+  replicas: 1,
+  keyspaces: { main: { keys: "byte", partitioner: "all", replication: 1 } },
+} as const;
+
+clusterTest("keys --reverse says how to continue", OPTIONS, async (cluster) => {
+  for (const key of [0, 9, 10, 255]) await cluster.expectExit(`put ${key} x`, 0);
+  const { stdout, stderr } = await cluster.expectExit("keys --reverse --limit 2", 0);
+  assertEquals(stdout, "255\n10\n");
+  assertEquals(stderr, "2 keys, maybe more; continue with --before 10\n");
+  assertEquals((await cluster.expectExit("scan --reverse --before 10", 0)).stdout, "9\tx\n0\tx\n");
+});
+
+clusterTest("A delete of a range names its bounds, and a slip deletes nothing", OPTIONS, async (cluster) => {
+  for (const key of [0, 9, 10, 255]) await cluster.expectExit(`put ${key} x`, 0);
+  const refusals = {
+    "--after 0 --before 255": "2 keys of main after 0 and before 255 without a question",
+    "--all --keyspace main": "4 keys of main without a question",
+    "--all --yes": "name that keyspace",
+    "1 --all --keyspace main --yes": "there is no KEY",
+    "1 --before 10 --yes": "there is no KEY",
+    "--all --after 9 --keyspace main --yes": "cannot be used together",
+    "--after 0 --before= --yes": "needs a value",
+    "--after x --yes": "not a byte key",
+    "--before x --yes": "a number from 0",
+    "--after 0 --limit 1 --yes": "--limit",
+    "--after 0 --reverse --yes": "--reverse",
+    "--after 0 --if-value x --yes": "is for one key",
+    "9 --yes": "--yes needs",
+  };
+  for (const [words, reason] of Object.entries(refusals)) {
+    assertStringIncludes((await cluster.expectExit(`delete ${words}`, 2)).stderr, reason);
+  }
+  const { stderr } = await cluster.expectExit("delete ALL --after 0 --before 255 --yes", 0);
+  assertStringIncludes(stderr, "deleted 2 keys of main after 0 and before 255");
+  assertEquals((await cluster.expectExit("keys", 0)).stdout, "0\n255\n");
+});
