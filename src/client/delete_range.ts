@@ -52,6 +52,10 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
   try {
     for await (const { keys, level } of portions(deleter, { ...range, keys_only: true })) {
       deleter.stop?.throwIfAborted();
+      // A listing compares such a bound as text, and so has "10" before 5.
+      if (typeof range.before === "number" && typeof keys[0] === "string") {
+        throw new QuartetError(wrongField("before", range.before, "text, like the keys of this keyspace"));
+      }
       const results = await Promise.all(keys.map((key) => deleteKey(deleter, key, level)));
       const failures = results.flatMap((failure) => failure ?? []);
       deleted += keys.length - failures.length;

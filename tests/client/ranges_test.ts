@@ -143,6 +143,7 @@ Deno.test("The library lists, counts and deletes ranges in each kind of keyspace
 Deno.test("deleteRange refuses whatever could delete more than was meant", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: { items: { keys: "text" } } });
   const kv = await cluster.connect();
+  await kv.put("10", "v");
   await kv.put("b", "v");
   const cases: [unknown, string][] = [
     [undefined, "needs an object"],
@@ -157,6 +158,8 @@ Deno.test("deleteRange refuses whatever could delete more than was meant", async
     [{ after: () => "c" }, "after"],
     [{ after: NaN }, "after"],
     [{ after: new Date(0) }, "after"],
+    [{ before: 5 }, '"before" is 5'],
+    [{ all: true, keyspace: undefined }, 'no option "keyspace"'],
     [{ all: "no" }, 'all is "no"'],
     [{ all: true, after: "a" }, "cannot be used together"],
     [{ all: true, keyspace: "other" }, "cannot choose its keyspace"],
@@ -168,5 +171,5 @@ Deno.test("deleteRange refuses whatever could delete more than was meant", async
   for (const [options, reason] of cases) {
     await assertRejects(() => kv.deleteRange(options as object), QuartetError, reason);
   }
-  assertEquals(await kv.count(), 1);
+  assertEquals(await kv.count(), 2);
 });

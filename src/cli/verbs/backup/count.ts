@@ -49,7 +49,7 @@ EXAMPLES
 const SELECTING_FLAGS = ["all", "after", "before", "prefix"];
 
 /** The progress line truncates the bounds to this width, which leaves room for its numbers. */
-const BOUNDS_WIDTH_MAX = 40;
+const BOUNDS_WIDTH_MAX = 20;
 
 const RANGE_HELP =
   `With --prefix, --after or --before there is no KEY: it deletes what the verb keys lists with the same prefix and bounds.
@@ -110,9 +110,11 @@ function levelBeside(selector: string, words: readonly string[]): Level | undefi
   if (words.length > 1) throw wordCountError({ name: `delete --${selector}`, words: "only a LEVEL" }, words);
   const [word] = words;
   const hint = `with --${selector} there is no KEY`;
-  // A number can be a level, but `delete 1 --all` more likely means the key 1 at the level ALL.
-  if (selector !== "prefix" && word !== undefined && !/[a-z]/i.test(word)) {
-    throw new UsageError(`${hint}, and a LEVEL must be a name; to delete one key, leave out --${selector}`);
+  // `1` and `one` can be levels, but `delete 1 --all` more likely means the key 1 at the level ALL.
+  if (selector !== "prefix" && word !== undefined && !/^[A-Z]+$/.test(word)) {
+    throw new UsageError(
+      `${hint}, and a LEVEL must be a name in capitals; to delete one key, leave out --${selector}`,
+    );
   }
   return levelOf(word, `; ${hint}`);
 }
