@@ -26,11 +26,13 @@ _quartet() {
       word=$piece kept=
       words+=("$word")
     fi
-    # Bash replaces only the text after the last : or =.
-    [[ $piece =~ ^[:=]+$ ]] && kept=$word
+    # Bash replaces only the text after the last : or =, or from the last @ on.
+    [[ $piece =~ ^[:=@]+$ ]] && kept=${D}{word%@}
     rest=${D}{rest#*"$piece"}
   done
   kept=${D}{kept#--*=}
+  # The candidates have no escapes.
+  kept=${D}{kept//\\/}
   while read -r line; do
     if [[ $line == ${FILES_MARK} ]]; then
       compopt -o filenames 2>/dev/null

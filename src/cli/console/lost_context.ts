@@ -1,12 +1,19 @@
 /** Recognizes failed lines that were to change the meaning of the lines after them. @module */
 import { nearestOf } from "../../base/nearest.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
-import { findVerb, LINE_VERBS } from "../verb_table.ts";
+import { ALIASES, findVerb, LINE_VERBS } from "../verb_table.ts";
 import type { SessionState } from "./session_state.ts";
-import { findSessionVerb, SESSION_VERBS } from "./session_verbs.ts";
+import { findSessionVerb, SESSION_ALIASES, SESSION_VERBS } from "./session_verbs.ts";
 
 /** Words that begin a transaction or one of its branches, here or in other databases. */
 const TRANSACTION_WORDS = ["if", "then", "else", "multi", "begin"];
+
+/** A command that starts the client from a shell, perhaps with the prompt before it. */
+const SHELL_COMMAND = /^\W*((npx|sudo)\s+(-\S+\s+)*)?(\S*quartet\S*|deno\s+task)\s+client\b/;
+/** A redirection, a pipe or a comment after a command. */
+const SHELL_TAIL = /(?<=\S)\s+[<>|#].*/s;
+/** A flag, with its value if it is a flag of the client that takes one. */
+const FLAG = /--(keyspace|timeout|coordinator|connect|config|authority)[=\s]+("[^"]*"|'[^']*'|\S+)|--[\w-]+/g;
 
 /** Says what holds for later lines instead of what the command intended; undefined if they do not depend on it. */
 export function lostContext(command: string, exitCode: number, state: SessionState): string | undefined {
@@ -29,12 +36,36 @@ export function lostContext(command: string, exitCode: number, state: SessionSta
   }
 }
 
-/** The verb of a line that may be misspelt, malformed, or copied from a shell. */
+/** The verb that does what a line intended. The line may be misspelt, malformed, or copied from a shell. */
 function intendedVerb(command: string): string | undefined {
-  const rest = command.toLowerCase().replace(/^\W*quartet\s+client\b/, "")
-    .replaceAll(/--(keyspace|timeout)[=\s]+\S+|--json/g, "");
-  const [word = ""] = rest.match(/\w[\w-]*/) ?? [];
+  const line = command.toLowerCase().replace(SHELL_COMMAND, "").replace(SHELL_TAIL, "");
+  const [word, operand] = line.replaceAll(FLAG, " ").match(/\w[\w-]*/g) ?? [];
+  if (word === undefined) {
+    // Without a verb, the line was to open another console.
+    if (/--(coordinator|connect|config)\b/.test(line)) return "coordinator";
+    return /--keyspace\b/.test(line) ? "use" : undefined;
+  }
   if (TRANSACTION_WORDS.includes(word)) return "txn";
-  const verb = findSessionVerb(word) ?? findVerb(word);
-  return verb?.name ?? nearestOf(word, [...LINE_VERBS, ...SESSION_VERBS].map(({ name }) => name));
+  const verb = verbNamed(word) ?? misspeltVerb(word);
+  const namesKeyspace = operand !== undefined && operand !== "create" && operand !== "drop";
+  return verb === "keyspace" && namesKeyspace ? "use" : verb;
+}
+
+function verbNamed(word: string): string | undefined {
+  return (findSessionVerb(word) ?? findVerb(word))?.name;
+}
+
+function misspeltVerb(word: string): string | undefined {
+  const verbs = [...LINE_VERBS, ...SESSION_VERBS].map(({ name }) => name);
+  const names = [...verbs, ...SESSION_ALIASES.keys(), ...ALIASES.keys()];
+  const letters = sortedLetters(word);
+  const nearest = names.find((name) => sortedLetters(name) === letters) ?? nearestOf(word, names);
+  if (nearest === undefined) return undefined;
+  // Two edits turn a short verb into an unrelated word, such as `txn` into `ttl`.
+  const sharedLetters = [...nearest].filter((letter) => word.includes(letter));
+  return sharedLetters.length > 1 ? verbNamed(nearest) : undefined;
+}
+
+function sortedLetters(word: string): string {
+  return [...word].sort().join("");
 }

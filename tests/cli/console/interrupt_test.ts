@@ -87,3 +87,45 @@ Deno.test("a failed line ends a paste only if it was to change the meaning of la
   }
   assertEquals(lostContext("txn transfer.txt", 3, state), undefined);
 });
+
+Deno.test("a word ends a paste if it is a misspelt txn or use, and not if it only has their length", () => {
+  const state = new SessionState({ replicas: ["r1"], keyspaces: new Map() }, "r1");
+  for (const line of ["ttl x", "TTL x", "run x", "len x", "ssh host", "mset a 1 b 2"]) {
+    assertEquals(lostContext(line, 2, state), undefined, line);
+  }
+  for (const line of ["tx", "tnx", "trx", "transacton", "ues x", "selct x", "consistancy all"]) {
+    assert(lostContext(line, 2, state), line);
+  }
+});
+
+Deno.test("a paste ends at any failed attempt to choose a keyspace or a cluster", () => {
+  const state = new SessionState({ replicas: ["r1"], keyspaces: new Map() }, "r1");
+  state.keyspace = "main";
+  const attempts = [
+    "keyspace items",
+    "KEYSPACE use items;",
+    "keyspce items",
+    "keyspace drop-box",
+    "--keyspace items",
+    "quartet client --keyspace items",
+    "$ ./quartet client --keep-going --keyspace=items <<'END'",
+    "npx quartet-kv client --config 'my lab.toml' --keyspace items # the console",
+    "deno task client --keyspace items",
+    "quartet client --connect localhost:7411",
+    "quartet client --coordinator r2",
+  ];
+  for (const line of attempts) {
+    assert(lostContext(line, 2, state)?.endsWith("the keyspace in use is main"), line);
+  }
+  const others = [
+    "keyspace create items",
+    "keyspace --purge drop items",
+    "keyspaces",
+    "--keyspace items get a",
+    "get client --keyspace items",
+    "get quartet client --keyspace items",
+    "quartet client --keyspace items get a",
+    "quartet client",
+  ];
+  for (const line of others) assertEquals(lostContext(line, 2, state), undefined, line);
+});

@@ -7,6 +7,9 @@ import { writeClusterToml } from "../../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, runCommand, runQuartet } from "../../harness/processes.ts";
 import { KEYS, Terminal } from "../../harness/terminal.ts";
 
+/** Ctrl-A. */
+const LINE_START = "\x01";
+
 /** A directory with a `cluster.toml`, and with a `quartet` command that comes first on PATH. */
 class Home implements AsyncDisposable {
   readonly directory = Deno.makeTempDirSync({ prefix: "quartet-completion-" });
@@ -86,6 +89,7 @@ Deno.test({
     await using home = new Home();
     const setup = join(home.directory, "rc:file");
     await Deno.writeTextFile(setup, `PS1='ready> '; cd; source '${await home.script("bash")}'`);
+    for (const name of ["x@y.gz", "u@h:1.gz"]) await Deno.writeTextFile(join(home.directory, name), "");
     await using terminal = Terminal.open("bash", ["--rcfile", setup, "-i"], {
       env: { PATH: home.path, HOME: home.directory, HISTFILE: "" },
     });
@@ -104,6 +108,19 @@ Deno.test({
       await terminal.type(`quartet client ${typed}`, KEYS.tab);
       await terminal.shows(`${typed}${added} `);
       await terminal.type(KEYS.ctrlU);
+    }
+    // Bash may escape the name, so let it print the word that the command would get.
+    for (
+      const [typed, word] of [
+        ["restore x@", "x@y.gz"],
+        ["--config=x@y", "--config=x@y.gz"],
+        ["restore u\\@h:", "u@h:1.gz"],
+      ]
+    ) {
+      await terminal.type(`quartet client ${typed}`, KEYS.tab);
+      await terminal.shows(".gz ");
+      await terminal.type(LINE_START, "printf '<%s>' ", KEYS.enter);
+      await terminal.shows(`<${word}>`);
     }
   },
 });
