@@ -344,6 +344,18 @@ Deno.test("A quoted cell that ends in a backslash keeps the advice on spaces and
   await assertRejects(() => imported('key,value\n"C:\\dir\\"|v\n', {}), InputError, "--delimiter");
 });
 
+Deno.test("A key that is neither text nor a number is refused with advice that fits the file", async () => {
+  const cases = [
+    ['[{"key":["a",1],"value":"v"}]', "key", "jq -c '.[].key |= tostring'"],
+    ['{"key":["a",1],"value":"v"}', "key", "jq -c '.key |= tostring'"],
+    ['{"my id":{"S":"a"},"value":"v"}', "my id", `jq -c '."my id" |= tostring'`],
+    ['[{"key":null,"value":"v"}]', "key", "--key-column NAME, or give this entry a key"],
+  ] as const;
+  for (const [file, keyColumn, advice] of cases) {
+    await assertRejects(() => imported(file, { keyColumn }), InputError, advice);
+  }
+});
+
 Deno.test("Rows are sorted as scans sort keys, and a key with two values is found in any two runs", async () => {
   const rows = fc.array(
     fc.tuple(fc.constantFrom("a", "ab", "b", "\uff21", "😀", "😁", "é"), fc.constantFrom("1", "2")),
@@ -357,7 +369,7 @@ Deno.test("Rows are sorted as scans sort keys, and a key with two values is foun
     };
     const last = new Map(pairs);
     if (!keepsLast && pairs.some(([key, value]) => last.get(key) !== value)) {
-      await assertRejects(read, InputError, "--keep-last");
+      await assertRejects(read, InputError, "--keep-last, which drops all rows of a key but the last");
     } else {assertEquals(
         await read(),
         [...last].sort(([a], [b]) => compareBytes(encodeText(a), encodeText(b))),

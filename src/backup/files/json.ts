@@ -5,7 +5,7 @@ import { type Fields, isFields } from "../../protocol/fields.ts";
 import { parseValues } from "../entry.ts";
 import { Base64Check, isListing, Listings } from "./listings.ts";
 import { firstObject, type Item, Nesting, objectsOf } from "./objects.ts";
-import { HEAD_CHARS, isOutside, namesText, type Row, type RowOptions } from "./rows.ts";
+import { HEAD_CHARS, isOutside, jqField, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, lineError, linesOf, peek, tooLong } from "./text.ts";
 import { WrapperCheck } from "./wrapped_rows.ts";
 
@@ -24,7 +24,7 @@ const { rawJSON, isRawJSON } = JSON as unknown as {
 
 /** Yields the rows of objects that follow each other, usually one on each line. */
 export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
-  const records = new Records(options, "add --format json for");
+  const records = new Records(options, "ndjson");
   const [begin, whole] = await peek(pieces, HEAD_CHARS);
   const head = begin.join("");
   const [first, isWrapped] = [firstObject(head), isListing(head, options)];
@@ -49,7 +49,7 @@ export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOpt
 
 /** Yields the rows of one object of keys and values, or of one array of entries. */
 export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
-  const records = new Records(options, "remove the [ ] around");
+  const records = new Records(options, "array");
   const items = new Items(options.skipped + 1);
   const wrapper = new WrapperCheck();
   // A field such as `"next":null` may precede the rows, which the warning is to name.
@@ -87,10 +87,13 @@ class Records {
   readonly #options: RowOptions;
   readonly #listings: Listings;
   readonly #keyAdvice: string;
+  /** The filter of jq that selects the objects of the file. */
+  readonly #jqObjects: string;
   #keyspace: unknown;
 
-  /** `remedy` says how to have the file read as one object of keys and values. */
-  constructor(options: RowOptions, remedy: string) {
+  constructor(options: RowOptions, layout: "ndjson" | "array") {
+    const remedy = layout === "array" ? "remove the [ ] around" : "add --format json for";
+    this.#jqObjects = layout === "array" ? ".[]" : "";
     this.#keyAdvice = `choose one with --key-column NAME, or ${remedy} one object of keys and values`;
     this.#options = options;
     this.#listings = new Listings(options, this.base64);
@@ -116,7 +119,10 @@ class Records {
     };
     const given = field(keyColumn, this.#keyAdvice);
     if (typeof given !== "string" && !isRawJSON(given)) {
-      throw lineError(line, `"${keyColumn}" is neither text nor a number`);
+      throw lineError(
+        line,
+        `"${keyColumn}" is neither text nor a number; ${this.#keyTypeAdvice(keyColumn, given)}`,
+      );
     }
     const key = valueText(given, line);
     if (isOutside(key, this.#options)) return { key, values: [], line };
@@ -132,6 +138,15 @@ class Records {
       (valueColumn ?? "value") === "value";
     const keyspace = isNamed ? valueText(fields.keyspace, line) : undefined;
     return { key, values: this.#valuesOf({ ...kept, value }, line), line, keyspace };
+  }
+
+  #keyTypeAdvice(keyColumn: string, key: unknown): string {
+    const otherField = "choose another field with --key-column NAME";
+    if (key === null) return `${otherField}, or give this entry a key`;
+    // Joining the parts of an array could turn two keys into one.
+    const filter = `${this.#jqObjects}${jqField(keyColumn)} |= tostring`;
+    return `${otherField}, or use its JSON as the key: pass the input through jq -c '${filter}' first ` +
+      "(jq 1.7 or later, since earlier ones round long numbers)";
   }
 
   #valuesOf(fields: Fields, line: number): Row["values"] {

@@ -43,3 +43,8 @@ export function namesText(names: readonly string[]): string {
   const shown = names.slice(0, 12).map((name) => JSON.stringify(name.slice(0, 40)));
   return shown.join(", ") + (names.length > shown.length ? ", …" : "");
 }
+
+/** The filter of jq that selects a field, for use between the single quotes of a shell. */
+export function jqField(name: string): string {
+  return `.${/^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name).replaceAll("'", "\\u0027")}`;
+}

@@ -81,7 +81,9 @@ export class SortedRows {
     if (this.#keepsLast || JSON.stringify(first.values) === JSON.stringify(second.values)) return second;
     throw lineError(
       second.line,
-      `key ${keyText(second.key)} has another value on line ${first.line}; remove one, or add --keep-last`,
+      `key ${keyText(second.key)} has another value on line ${first.line}; ` +
+        "if it takes several columns to identify a row, join them into a new column, and name it with --key-column; " +
+        "otherwise remove one of the rows, or add --keep-last, which drops all rows of a key but the last",
     );
   }
 }

@@ -1,6 +1,6 @@
 /** Notices a JSON object that wraps an array of rows, as CouchDB and many APIs write it. @module */
 import { type Fields, isFields } from "../../protocol/fields.ts";
-import type { RowOptions } from "./rows.ts";
+import { jqField, type RowOptions } from "./rows.ts";
 
 /** An object with more fields than this is taken to hold keys and values. */
 const FIELDS_MAX = 16;
@@ -39,16 +39,14 @@ export class WrapperCheck {
     const { path, rows, isUsual } = this.#best;
     const hasOnlyLists = this.#fieldCount > 1 && this.#fieldsWithRows === this.#fieldCount;
     if (hasOnlyLists && !isUsual) return;
-    const filter = path.map((name) => `.${/^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name)}`).join("");
+    const filter = path.map(jqField).join("");
     const keyName = KEY_NAMES.find((name) => isKey(name, rows)) ?? "NAME";
     const jq = rows.some(hasLongNumber)
       ? " with jq 1.7 or later, since earlier ones round its long numbers"
       : "";
     warn?.(
       `each field of the object becomes one key, but ${filter} looks like a list of rows; for one key for each row${jq}: ` +
-        `jq '${
-          filter.replaceAll("'", "\\u0027")
-        }' FILE | quartet client import - --key-column ${keyName} --row-as-json`,
+        `jq '${filter}' FILE | quartet client import - --key-column ${keyName} --row-as-json`,
     );
   }
 }

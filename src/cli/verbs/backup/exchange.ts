@@ -148,7 +148,7 @@ const IMPORT_FLAGS = {
     help: "the column or field with the value (default: value); others are left out",
   },
   "row-as-json": { help: "store the whole row as a JSON object", excludes: "value-column" },
-  "keep-last": { help: "if a key is repeated with another value, take the last one" },
+  "keep-last": { help: "if a key is repeated with another value, take its last row and drop the others" },
   "skip-lines": {
     value: "COUNT",
     help: "pass over this many lines first, such as a title",
