@@ -10,6 +10,7 @@
 import { utf8ByteString } from "../base/bytes.ts";
 import { ok, type Result } from "../base/failure.ts";
 import { hash64, hexOf } from "../base/hash64.ts";
+import { plainWord } from "../base/typed_text.ts";
 import type { Agreed } from "../protocol/agreed.ts";
 import { requiredCount } from "../protocol/level.ts";
 import { type ClusterConfig, parseClusterConfig, parseMembers } from "./cluster.ts";
@@ -114,6 +115,15 @@ export function droppedPlace(
   if (!Object.hasOwn(dropped, name)) return undefined;
   const { partitioner, replication, on } = dropped[name]!;
   return { partitioner, replication, on };
+}
+
+/**
+ * Whether clients must insist on TLS. This also reads the content of a newer release, which `configOf` may refuse.
+ * A mode that this release does not know counts as required, so that it never weakens a token.
+ */
+export function isTlsRequired(content: ClusterTable): boolean {
+  const { tls = "off" } = (content.settings ?? {}) as ClusterTable;
+  return !["off", "preferred"].includes(plainWord(String(tls)));
 }
 
 /** The tables of the replicas in a valid content. */

@@ -4,6 +4,7 @@
  * @module
  */
 import { ADDRESS, isAddress, splitAddress } from "../base/address.ts";
+import { LOCAL_KEYS } from "../protocol/local_keys.ts";
 import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -111,16 +112,6 @@ export const TLS_MODES = ["off", "preferred", "required"] as const;
 export type TlsFiles = Readonly<Record<typeof TLS_FILES[number], string>>;
 
 const TLS_FILES = ["certificate", "key", "authority"] as const;
-
-/** The keys of the file that belong to one machine, and are never agreed. */
-const LOCAL_KEYS = [
-  "secret",
-  "secret_file",
-  "old_secret",
-  "old_secret_file",
-  ...TLS_FILES.map((name) => `tls_${name}`),
-  "http_origins",
-];
 
 /** How to tell a cluster on loopback from its neighbours; see `local.ts`. */
 export interface LocalCluster {

@@ -4,6 +4,7 @@
  * real shell.
  * @module
  */
+import { KEEP_LOCAL_KEYS } from "./local_keys.ts";
 import { list, record, type Shape, text, word } from "./shape.ts";
 
 /** See `REMEDY` for the fields. The type is written out because the package's declarations are not inferred. */
@@ -153,9 +154,8 @@ export function freeName(keyspace: string, command: string): Remedy {
 /** Writes another file, because the shell would empty the cluster file, and its secret, before the client reads it. */
 export function useAgreedFile(on: readonly string[]): Remedy {
   return {
-    text:
-      "saves the agreed configuration; add the cluster file's lines for the secret and certificates at its top, " +
-      "give it mode 600, copy it over the cluster file of the replica, and start the replica",
+    text: `saves the agreed configuration; ${KEEP_LOCAL_KEYS}; ` +
+      "then copy it over the cluster file of the replica, and start the replica",
     command: "quartet client config > agreed.toml",
     on,
   };
@@ -164,11 +164,8 @@ export function useAgreedFile(on: readonly string[]): Remedy {
 /** Until the first change, the client takes the members from its own file. */
 export function updateClientFile(strangers: readonly string[]): Remedy {
   return {
-    text:
-      `saves the agreed configuration, which has no ${
-        strangers.join(" ")
-      }; add the lines for the secret and ` +
-      "certificates at its top, give it mode 600, and copy it over the cluster file of this client",
+    text: `saves the agreed configuration, which has no ${strangers.join(" ")}; ${KEEP_LOCAL_KEYS}; ` +
+      "then copy it over the cluster file of this client",
     command: useAgreedFile([]).command,
   };
 }

@@ -34,9 +34,11 @@ import { afterChange } from "../../placement/changes.ts";
 import { abandonedCopies } from "../../placement/dropped.ts";
 import { changeProblem, forceProblem, type Objection } from "../../placement/guards.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
-import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
+import { answered, askConfigurations, newestConfiguration, newestOf, wholeConfiguration } from "./newest.ts";
 import { OperatorStepWatch } from "./operator_step.ts";
 import { presentCluster } from "./present.ts";
+import { recheck } from "./recheck.ts";
+import { unreadableText } from "./unreadable.ts";
 import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf, singleCopyLines } from "../view/change_plan.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
@@ -116,6 +118,8 @@ export async function changeConfiguration(
   const [newest, views] = await Promise.all([newestConfiguration(call), askAllStatuses(call)]);
   if (!newest.ok) return reportFailure(newest.failure, output);
   const current = newest.value;
+  const readable = configOf(current.step === "copy" ? current : { content: current.content });
+  if (!readable.ok) return refuse(unreadableText(readable.failure));
   const content = edit(current, views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id));
   if (!content.ok) return refuse(content.failure);
   const planned = await planChange(
@@ -361,7 +365,7 @@ function majorityProblem(
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {
-  const cluster = await presentCluster(call);
+  const cluster = await presentCluster({ caller: call.caller, timeoutMs: call.timeoutMs });
   return cluster.ok ? await askStatuses(call.caller, cluster.value.members, silenceMs(call, ANSWER_MS)) : [];
 }
 
@@ -382,18 +386,19 @@ export async function findMove(
   const silent = views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
   const known = answered(await askConfigurations(call, silent));
   const newest = newestOf(known);
-  const config = newest?.step && configOf(newest);
-  if (!config || !config.ok) return undefined;
+  if (newest?.step === undefined) return undefined;
+  const config = configOf(newest);
+  const members = config.ok ? config.value.members : [];
   // The client's cluster file may not list newly added members.
-  const others = config.value.members.filter(({ id }) => !views.some(({ replica }) => replica.id === id));
+  const others = members.filter(({ id }) => !views.some(({ replica }) => replica.id === id));
   call.caller.link.learn(others);
   const statuses = statusesIn([
     ...views,
     ...await askStatuses(call.caller, others, silenceMs(call, ANSWER_MS)),
   ]);
-  const waitsFor = known.find((each) => each.number === newest!.number && each.waits_for)?.waits_for;
+  const waitsFor = known.find((each) => each.number === newest.number && each.waits_for)?.waits_for;
   const waiting = waitsFor === undefined ? {} : { waits_for: waitsFor };
-  return { step: newest!.step!, ...waiting, copies: copyProgress(newest!, statuses) };
+  return { step: newest.step, ...waiting, copies: config.ok ? copyProgress(newest, statuses) : [] };
 }
 
 /** Proposes the change, and waits until it is in effect. */
@@ -493,6 +498,7 @@ export async function propose(
   first: ConfigureRequest,
   endMs: number,
 ): Promise<Result<number, Failure>> {
+  const needsWhole = first.tokens !== undefined || first.certificates !== undefined;
   let request = first;
   for (let mayHaveHappened = false;;) {
     // Another replica may be a newcomer that knows only its own file.
@@ -503,14 +509,23 @@ export async function propose(
     ) {
       result = answerTo("configure", (await call.caller.request(request)).result);
     }
+    // A replica that has skipped a configuration reports success if the content matches, whatever the tokens are.
+    if (result.ok && needsWhole && result.value.config.number > request.number + 1) {
+      const message = "other changes were made at the same time, and this one may or may not have happened";
+      result = fail({ code: "timeout", message });
+    }
     if (result.ok) return ok(result.value.config.number);
     const isConflict = result.failure.code === "conflict";
     mayHaveHappened ||= !isDefinite(result.failure);
     if (!mayHaveHappened && !isConflict) return result;
-    const known = answered(await askConfigurations(call));
-    const newest = newestOf(known);
+    const answers = needsWhole ? [await wholeConfiguration(call)] : await askConfigurations(call);
+    const newest = newestOf(answered(answers));
     if (newest !== undefined && newest.number > request.number) {
-      if (mayHaveHappened && hasChange(newest, request)) return ok(newest.number);
+      if (needsWhole) {
+        const state = recheck(request, { base, newest });
+        if (!state.ok) return state;
+        if (state.value === "done") return ok(newest.number);
+      } else if (mayHaveHappened && hasChange(newest, request)) return ok(newest.number);
       // A move goes back and forth within its step, which changes nothing that the person has agreed to.
       if (!isSameContent(newest.content, base.content) || newest.step !== base.step) return result;
       request = { ...request, number: newest.number };
@@ -520,9 +535,8 @@ export async function propose(
   }
 }
 
-/** Tokens and certificates cannot be seen here. Their change is repeated, which does no harm. */
 function hasChange({ content, restores = {} }: ConfigStatus, request: ConfigureRequest): boolean {
-  return !request.tokens && !request.certificates && isSameContent(content, request.content) &&
+  return isSameContent(content, request.content) &&
     Object.entries(request.restores ?? {}).every(([name, id]) =>
       id === (Object.hasOwn(restores, name) ? restores[name] : null)
     );

@@ -4,14 +4,17 @@
  * @module
  */
 import { ok, type Result } from "../../base/failure.ts";
+import { printable } from "../../base/printable.ts";
 import { ask, silenceMs } from "../../client/ask.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import type { Output } from "../text/output.ts";
 import type { Asking, Call } from "../text/verb.ts";
 import { newestOf, strangerCount } from "./newest.ts";
+import { unreadableText } from "./unreadable.ts";
 
 /** Timeout of the request to each replica. */
 const ANSWER_MS = 1000;
@@ -21,6 +24,9 @@ const ANSWER_MS = 1000;
  * never answers.
  */
 const OTHERS_MS = 100;
+
+/** The outputs that have warned of an unreadable configuration. A command that polls warns only once. */
+const warned = new WeakSet<Output>();
 
 /** Like `reportedConfig`, but also undefined if no replica reports a change. */
 export async function changedConfig(
@@ -71,16 +77,22 @@ export interface PresentCluster {
 
 /**
  * The newest members and configuration that the replicas report. Falls back to what the client already knows
- * if no replica reports a change. Afterwards, `caller` can send requests to all returned members.
+ * if no replica reports a change, or, with a warning, if the client cannot read it.
+ * Afterwards, `caller` can send requests to all returned members.
  */
 export async function presentCluster(
-  { caller, config, timeoutMs }: Pick<Call, "caller" | "config" | "timeoutMs">,
+  { caller, config, timeoutMs, output }: Asking & Partial<Pick<Call, "config" | "output">>,
 ): Promise<Result<PresentCluster, Failure>> {
   const known = await caller.members();
   if (!known.ok) return known;
   const newest = await reportedConfig({ caller, timeoutMs }, known.value.map(({ id }) => id));
   if (newest === undefined) return ok({ members: known.value, config, isAssumed: true });
   const present = newest.number > 0 ? configOf(newest) : undefined;
+  if (present?.ok === false && config !== undefined && output !== undefined && !warned.has(output)) {
+    warned.add(output);
+    const cause = printable(unreadableText(present.failure));
+    output.note(`warning: using the members and keyspaces of the cluster file, because ${cause}`);
+  }
   if (!present?.ok) return ok({ members: known.value, config });
   const { members } = present.value;
   caller.follow(newest.number, members);

@@ -16,6 +16,7 @@ import {
 import { type FileProblem, loadConfigFile } from "../../config/file/config_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
+import { REPLACE_FILE } from "../../protocol/local_keys.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
 import { DamagedConfigurationError, findStart } from "../../start/find_cluster.ts";
@@ -106,9 +107,7 @@ function agreementFindings({ stored, file }: ConfigurationStart, config: Cluster
   const isOld = stored.voter === undefined && !stored.mayFound;
   const old = `the directory was last used by quartet 0.1.0, or has lost ${CONFIGURATION_FILE}`;
   return [
-    ...differences === ""
-      ? []
-      : [warning("config", text, "quartet client config prints a file to replace it")],
+    ...differences === "" ? [] : [warning("config", text, REPLACE_FILE)],
     ...isOld ? [warning("data", old, `to upgrade from 0.1.0, ${STOP_ONCE}`)] : [],
   ];
 }

@@ -1,5 +1,6 @@
 /** `config`: shows the configuration on which the replicas have agreed. @module */
 import { stringify } from "smol-toml";
+import { KEEP_LOCAL_KEYS, KEEP_LOCAL_LINES, LOCAL_KEYS } from "../../protocol/local_keys.ts";
 import { findMove } from "../cluster/change.ts";
 import { askConfigurations, newestConfiguration } from "../cluster/newest.ts";
 import { defineVerb } from "../text/syntax.ts";
@@ -13,12 +14,14 @@ export const CONFIG: Verb = defineVerb({
   words: "",
   summary: "shows the configuration on which the replicas have agreed",
   details:
-    `The output is a cluster file, without the secret and http_origins. The first lines are comments: the number of the
+    `The output is a cluster file, without the lines that belong to one machine. The first lines are comments: the number of the
 configuration, which grows with each change, any replicas that run a different configuration, and the progress while keys move.
+
+Before the output replaces a cluster file, ${KEEP_LOCAL_KEYS}.
 
 EXAMPLES
   quartet client config
-  quartet client config > new.toml    then add the secret, if there is one, and use it as the cluster file`,
+  quartet client config > new.toml    then add the lines named below, and use it as the cluster file`,
   operands: {},
   flags: {},
   prepare: () => showConfig,
@@ -44,6 +47,8 @@ async function showConfig(call: Call): Promise<number> {
     if (number !== config.number) output.line(`# ${replica} runs with configuration ${number}`);
   }
   if (move !== undefined) { for (const line of moveLines(move)) output.line(`# ${line}`); }
+  output.line(`# To replace a cluster file, ${KEEP_LOCAL_LINES}:`);
+  output.line(`# ${LOCAL_KEYS.join(", ")}`);
   output.verbatim(stringify(config.content).trimEnd());
   return 0;
 }

@@ -1,8 +1,8 @@
 /** `setting`: lists the settings of the running cluster, or changes one. @module */
-import { configOf } from "../../config/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration } from "../cluster/change.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
 import { withSetting } from "../cluster/edits.ts";
+import { requireConfig } from "../cluster/unreadable.ts";
 import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { defineVerb, OPTIONAL_WORD } from "../text/syntax.ts";
@@ -38,8 +38,8 @@ async function listSettings(call: Call): Promise<number> {
   const { output } = call;
   const newest = await newestConfiguration(call);
   if (!newest.ok) return reportFailure(newest.failure, output);
-  const config = configOf({ content: newest.value.content });
-  const settings = Object.entries(config.ok ? config.value.settings : {}).map(([name, value]) =>
+  const config = requireConfig({ content: newest.value.content });
+  const settings = Object.entries(config.settings).map(([name, value]) =>
     [name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), value] as const
   );
   if (output.isJson) output.json({ ok: true, settings: Object.fromEntries(settings) });

@@ -1,12 +1,11 @@
 /** `show`: the mechanisms of the running cluster. @module */
 import { printable } from "../../base/printable.ts";
-import { configOf } from "../../config/agreed.ts";
-import { problemsText } from "../../config/table.ts";
 import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
 import { MECHANISMS, show } from "../../view/mechanisms.ts";
 import type { Table } from "../../view/table.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
-import { UsageError, wordCountError } from "../text/arguments.ts";
+import { requireConfig } from "../cluster/unreadable.ts";
+import { wordCountError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
@@ -46,12 +45,8 @@ EXAMPLES
       const { caller, output, timeoutMs } = call;
       const agreed = await newestConfiguration(call);
       if (!agreed.ok) return reportFailure(agreed.failure, output);
-      const config = configOf(agreed.value);
-      if (!config.ok) {
-        throw new UsageError(`this client cannot read the configuration: ${problemsText(config.failure)}`);
-      }
       const shown = await show(mechanism, {
-        config: config.value,
+        config: requireConfig(agreed.value),
         keyspace: call.keyspace ?? agreed.value.foreign_default,
         key: keys[0],
         ask: async (id, request) =>

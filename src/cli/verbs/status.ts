@@ -3,6 +3,7 @@ import { ok, type Result } from "../../base/failure.ts";
 import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { REPLACE_FILE } from "../../protocol/local_keys.ts";
 import { lacksMonitor } from "../../protocol/rights.ts";
 import type { Status } from "../../protocol/status.ts";
 import { UsageError } from "../text/arguments.ts";
@@ -139,7 +140,7 @@ function fileLines(
 ): string[] {
   const [source, advice] = views.some(({ result }) => result.ok && result.value.start?.file === false)
     ? ["VIEW or K", "the agreed one counts, and quartet client config prints it"]
-    : ["the cluster file", "quartet client config prints a file to replace it"];
+    : ["the cluster file", REPLACE_FILE];
   return files.map(({ replicas, differs }) => {
     const text = `${
       replicas.join(" ")

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { ok, type Result } from "../../base/failure.ts";
 import { until } from "../../client/clock.ts";
-import { configOf, membersOf } from "../../config/agreed.ts";
+import { isTlsRequired, membersOf } from "../../config/agreed.ts";
 import type { ConfigStatus, Grant } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { encodeToken, TOKEN_NAME } from "../../protocol/rights.ts";
@@ -10,6 +10,8 @@ import { bearerOf } from "../../transport/secret_proof.ts";
 import { parseCertificate } from "../../transport/tls/certificate.ts";
 import { propose } from "../cluster/change.ts";
 import { answered, askConfigurations, wholeConfiguration } from "../cluster/newest.ts";
+import { requireFreeName } from "../cluster/recheck.ts";
+import { requireConfig } from "../cluster/unreadable.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
 import { printable } from "../../base/printable.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -101,22 +103,15 @@ async function create(
   { name, rights }: { readonly name: string; readonly rights: Omit<Grant, "hash"> },
 ): Promise<number> {
   const { output, credentials = {} } = call;
-  const config = configOf(base);
-  const known = config.ok ? [...config.value.keyspaces.keys()] : [];
-  const unknown = [...rights.read, ...rights.write].find((keyspace) => !known.includes(keyspace));
-  if (unknown !== undefined) {
-    throw new UsageError(`there is no keyspace "${unknown}"; known: ${known.join(" ")}`);
-  }
+  requireKeyspaces(base, [...rights.read, ...rights.write]);
   if (credentials.secret === undefined) {
     throw new UsageError(
       "this cluster has no secret, so anybody may do everything; quartet client secret makes one",
     );
   }
-  if (Object.hasOwn(base.tokens ?? {}, name)) {
-    throw new UsageError(`the token ${name} exists; revoke it first, or choose another name`);
-  }
+  requireFreeName(base, name);
   const fingerprint = parseCertificate(await authorityOf(call) ?? "")?.fingerprint;
-  const requiresTls = config.ok && config.value.settings.tls === "required";
+  const requiresTls = isTlsRequired(base.content);
   const token = encodeToken({ name, random: randomBytes(32).toString("hex"), fingerprint, requiresTls });
   const late = await change(call, base, { [name]: { hash: bearerOf(token)!.hash, ...rights } }, {
     waitsForAll: false,
@@ -129,6 +124,16 @@ async function create(
     : "";
   output.note(`${output.paintErr.green("ok")}  this is the only time that the token is shown${limit}`);
   return 0;
+}
+
+/** A token for monitoring names no keyspace, so even a client that cannot read the configuration can create it. */
+function requireKeyspaces(base: ConfigStatus, names: readonly string[]): void {
+  if (names.length === 0) return;
+  const known = [...requireConfig(base).keyspaces.keys()];
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw new UsageError(`there is no keyspace "${unknown}"; known: ${known.join(" ")}`);
+  }
 }
 
 /** A token that is gone already is still checked on all replicas, so that the command can be repeated. */

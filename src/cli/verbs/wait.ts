@@ -10,6 +10,7 @@ import { configOf } from "../../config/agreed.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
 import { OperatorStepWatch } from "../cluster/operator_step.ts";
 import { presentCluster } from "../cluster/present.ts";
+import { unreadableText } from "../cluster/unreadable.ts";
 import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
@@ -44,7 +45,7 @@ with 6. With a token that lacks the right monitor, up checks only the keyspaces 
 EXAMPLES
   quartet client wait up --timeout 30s
   quartet client wait converged --replica r1,r3
-  quartet client wait safe-to-stop r2 --timeout 1m`,
+  quartet client wait safe-to-stop r2 --timeout 10m`,
   operands: { words: OTHER_WORDS },
   flags: { replica: { value: "IDS", help: "only these replicas, such as r1,r3" } },
   prepare({ words }, flags): Action {
@@ -162,7 +163,8 @@ async function missingForStop(
   if (!newest.ok) return newest;
   if (views.some(({ isLimited }) => isLimited)) return fail(lacksMonitor("wait safe-to-stop"));
   const config = configOf(newest.value);
-  if (!config.ok || newest.value.step !== undefined) return ok(["keys move; see quartet client config"]);
+  if (!config.ok) return ok([unreadableText(config.failure)]);
+  if (newest.value.step !== undefined) return ok(["keys move; see quartet client config"]);
   return ok(majorityProblems(config.value, statusesIn(views), stopping));
 }
 

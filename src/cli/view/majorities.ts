@@ -12,9 +12,8 @@ export function majorityProblems(
   return [...keyspacesOf(config).values()].flatMap((keyspace) => {
     const others = statuses.filter(({ id }) => !stopping.includes(id));
     const behind = behindTheLog(statuses, keyspace.name);
-    const able = others.filter((status) =>
-      status.ready && !status.disk_full && counts(status, keyspace.name) && !behind.includes(status.id)
-    );
+    const obstacles = new Map(others.map((status) => [status.id, obstacleOf(status, keyspace.name, behind)]));
+    const able = others.filter(({ id }) => obstacles.get(id) === undefined);
     for (let place = 0; place < keyspace.placeCount; place++) {
       const replicas = keyspace.replicasOfPlace(place);
       if (!replicas.some((id) => stopping.includes(id))) continue;
@@ -23,11 +22,14 @@ export function majorityProblems(
         1 + peers.filter(({ id, alive }) => alive && left.some((other) => other.id === id)).length;
       if (left.some((status) => 2 * reaches(status) > replicas.length)) continue;
       const rest = left.map(({ id }) => id).join(" ") || "none";
-      return [
-        `${keyspace.name} needs a majority of ${
-          replicas.join(" ")
-        } that reach each other; left would be ${rest}`,
-      ];
+      const reasons = replicas.filter((id) => !stopping.includes(id)).flatMap((id) => {
+        const obstacle = obstacles.has(id) ? obstacles.get(id) : "does not answer";
+        return obstacle === undefined ? [] : [`${id} ${obstacle}`];
+      });
+      // The links are to blame only if enough replicas are left.
+      const links = 2 * left.length > replicas.length ? " that reach each other" : "";
+      const need = `${keyspace.name} needs a majority of ${replicas.join(" ")}${links}`;
+      return [[need, `left would be ${rest}`, ...reasons].join("; ")];
     }
     return [];
   });
@@ -66,9 +68,19 @@ function lastValid({ last, last_term, term, commit }: GroupStatus): number {
   return last_term === term ? last : commit;
 }
 
-function counts({ recovering, groups = [] }: Status, keyspace: string): boolean {
+/** Why a replica does not count towards a majority of the keyspace; undefined if it counts. */
+function obstacleOf(
+  { id, ready, disk_full, recovering, groups = [] }: Status,
+  keyspace: string,
+  behind: readonly string[],
+): string | undefined {
+  if (disk_full) return "has a full disk";
+  if (!ready) return "is not ready";
   const group = groups.find((each) => each.keyspace === keyspace);
-  if (group === undefined) return !recovering;
+  if (group === undefined) return recovering ? "is recovering" : undefined;
+  if (!group.voter) return "has no vote yet";
+  if (group.leader === undefined) return "knows no leader";
   // A voter that is getting a snapshot has no copy, and acknowledges no write.
-  return group.voter && group.leader !== undefined && group.applied > 0;
+  const lags = group.applied === 0 || behind.includes(id);
+  return lags ? "lags too far behind (wait longer, or reduce the write load)" : undefined;
 }

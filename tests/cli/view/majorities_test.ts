@@ -21,8 +21,18 @@ function problems(
   return majorityProblems(cluster.stage("r1").config, statuses, stopping);
 }
 
-const line = (name: string): string =>
-  `${name} needs a majority of r1 r2 r3 that reach each other; left would be r3`;
+const line = (name: string, ...reasons: string[]): string =>
+  [`${name} needs a majority of r1 r2 r3; left would be r3`, ...reasons].join("; ");
+
+Deno.test("The links are blamed if enough replicas are left, but do not reach each other", () => {
+  const statuses = [...cluster.stages.values()].map((stage) => ({ ...stage.status(), peers: [] }));
+  assertEquals(
+    majorityProblems(cluster.stage("r1").config, statuses, ["r1"]).sort(),
+    ["ledger", "main"].map((name) =>
+      `${name} needs a majority of r1 r2 r3 that reach each other; left would be r2 r3`
+    ),
+  );
+});
 
 Deno.test("Replicas may stop as long as every key keeps a majority", () => {
   assertEquals([problems(["r1"]), problems(["r1", "r4"])], [[], []]);
@@ -30,12 +40,15 @@ Deno.test("Replicas may stop as long as every key keeps a majority", () => {
 });
 
 Deno.test("A replica that is full, recovers or has no vote is no part of a majority", () => {
-  assertEquals(problems(["r1"], () => ({ disk_full: true })).sort(), [line("ledger"), line("main")]);
-  assertEquals(problems(["r1"], () => ({ recovering: true })), [line("main")]);
+  assertEquals(problems(["r1"], () => ({ disk_full: true })).sort(), [
+    line("ledger", "r2 has a full disk"),
+    line("main", "r2 has a full disk"),
+  ]);
+  assertEquals(problems(["r1"], () => ({ recovering: true })), [line("main", "r2 is recovering")]);
   const learner = ({ groups }: Status): Partial<Status> => ({
     groups: groups!.map((group) => ({ ...group, voter: false })),
   });
-  assertEquals(problems(["r1"], learner), [line("ledger")]);
+  assertEquals(problems(["r1"], learner), [line("ledger", "r2 has no vote yet")]);
   assertEquals(problems(["r4"], () => ({ disk_full: true })), [], "r4 has no keys");
 });
 
@@ -82,7 +95,7 @@ for (
     });
     assertEquals(
       majorityProblems(cluster.stage("r1").config, statuses, ["r1"]),
-      isSafe ? [] : [line("ledger")],
+      isSafe ? [] : [line("ledger", "r2 lags too far behind (wait longer, or reduce the write load)")],
     );
   });
 }

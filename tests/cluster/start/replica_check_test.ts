@@ -1,5 +1,6 @@
 /** Tests of `quartet replica --check` on real processes: it finds problems, and changes nothing. @module */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { REPLACE_FILE } from "../../../src/protocol/local_keys.ts";
 import { join } from "@std/path";
 import { ROOT } from "../../../scripts/repository.ts";
 import { StartError } from "../../../src/cli/local/replica_process.ts";
@@ -358,7 +359,7 @@ Deno.test("--check only warns if commands have changed the cluster since the fil
   const result = await check(cluster, "r3");
   assertEquals([result.code, troubles(result)], [0, [
     "warn  config  the file differs from the agreed configuration (cluster test, replicas r1 r2 r3, keyspaces main carts) " +
-    "in: no keyspace carts; quartet client config prints a file to replace it",
+    `in: no keyspace carts; ${REPLACE_FILE}`,
   ]]);
   await cluster.start("r3");
   const { host, port } = cluster.places[0]!;

@@ -13,7 +13,11 @@ import { Output } from "../../../src/cli/text/output.ts";
 import { timeoutIn } from "../../../src/cli/verb_run.ts";
 import { VERBS } from "../../../src/cli/verb_table.ts";
 import { CONFIG } from "../../../src/cli/verbs/config.ts";
+import type { Caller } from "../../../src/client/caller.ts";
 import { parseClusterConfig } from "../../../src/config/cluster.ts";
+import { isTlsRequired } from "../../../src/config/agreed.ts";
+import { LOCAL_KEYS } from "../../../src/protocol/local_keys.ts";
+import { updateClientFile, useAgreedFile } from "../../../src/protocol/remedy.ts";
 import type { Lab } from "../../../src/testing/operator/lab.ts";
 import { runClient } from "../../../src/testing/operator/terminal.ts";
 import { inLab } from "../../harness/lab.ts";
@@ -39,10 +43,9 @@ class Captured extends Output {
 }
 
 /** Runs a verb with the cluster file of the first day. It must end with the exit code `expected`. */
-async function run(lab: Lab, line: string, expected = 0): Promise<Captured> {
+async function run(lab: Lab, line: string, expected = 0, caller = lab.callerOf(lab.file)): Promise<Captured> {
   const { verb, given } = plainCall(line.split(" "), VERBS)!;
   const output = new Captured();
-  const caller = lab.callerOf(lab.file);
   const flags = { keyspace: given.flags.get("keyspace"), timeoutMs: timeoutIn(given.flags) };
   const code = await verb.parse(given)({ caller, output, config: lab.file, isStdinTaken: true, ...flags })
     .catch((cause) => cause instanceof UsageError ? reportUsage(cause, output) : Promise.reject(cause))
@@ -142,7 +145,7 @@ Deno.test("A change does not wait for a replica that was down before, and that r
     r3.stop();
     assertStringIncludes(
       (await run(lab, "wait safe-to-stop r2 --timeout 300ms", 6)).stderr,
-      "needs a majority of r1 r2 r3 that reach each other; left would be r1",
+      "needs a majority of r1 r2 r3; left would be r1; r3 does not answer",
     );
     const changed = await run(lab, "setting hints_per_second 100 --timeout 20s");
     assertStringIncludes(changed.stderr, "r3 is down, and follows when it is back");
@@ -153,3 +156,63 @@ Deno.test("A change does not wait for a replica that was down before, and that r
     const { replicas } = await runClient(lab, "config");
     assertEquals((replicas as { number: number }[]).map(({ number }) => number), [2, 2, 2]);
   }));
+
+Deno.test("The output of config, its help, the advice and the manual name every line to keep", () =>
+  inLab(PLAN, async (lab) => {
+    await run(lab, "setting hint_count_max 5000");
+    const page = await Deno.readTextFile(new URL("../../../src/manual/configuration.md", import.meta.url));
+    const texts = [
+      (await run(lab, "config")).stdout,
+      (await run(lab, "status")).stdout,
+      CONFIG.details,
+      useAgreedFile(["r1"]).text,
+      updateClientFile(["r4"]).text,
+      page.slice(page.indexOf("### Update a cluster file"), page.indexOf("## Replicas")),
+    ];
+    for (const text of texts) assertEquals(LOCAL_KEYS.filter((key) => !text.includes(key)), [], text);
+  }));
+
+/** A client to which the replicas report a setting of a later release. */
+function olderCaller(lab: Lab): Caller {
+  const caller = lab.callerOf(lab.file);
+  const ask = caller.ask.bind(caller);
+  caller.ask = async (replica, request, timeoutMs) => {
+    const outcome = await ask(replica, request, timeoutMs);
+    if (request.op !== "config") return outcome;
+    return JSON.parse(JSON.stringify(outcome).replaceAll("hint_count_max", "later_count_max"));
+  };
+  return caller;
+}
+
+Deno.test("Commands say that they cannot read a newer configuration", () =>
+  inLab(PLAN, async (lab) => {
+    await run(lab, "setting hint_count_max 5000");
+    const exitCodes = {
+      "setting": 2,
+      "show ring": 2,
+      "token create shop --read main": 2,
+      "setting later_count_max 1": 2,
+      "keyspace create carts": 2,
+      "wait safe-to-stop r2 --timeout 300ms": 6,
+      "wait up": 0,
+      "status": 0,
+      "locate 1": 0,
+    };
+    for (const [line, code] of Object.entries(exitCodes)) {
+      const { stderr } = await run(lab, line, code, olderCaller(lab));
+      const causes = stderr.replaceAll(/\s+/g, " ").match(
+        /newer than the client \(settings.later_count_max: unknown key\)/g,
+      );
+      // The wait also warns that it takes the members from the file.
+      assertEquals(causes?.length, code === 6 ? 2 : 1, `${line}: ${stderr}`);
+    }
+  }));
+
+Deno.test("The TLS requirement of a token is read from a newer configuration too", () => {
+  for (const tls of ["required", " Required", "later"]) {
+    assert(isTlsRequired({ settings: { tls, later: 1 } }), tls);
+  }
+  for (const tls of [undefined, "off", "Preferred"]) {
+    assert(!isTlsRequired({ settings: { tls, later: 1 } }), tls);
+  }
+});

@@ -16,10 +16,9 @@ import { isTemporary } from "../../../client/library/retry_policy.ts";
 import type { KvClient } from "../../../client/library/kv_client.ts";
 import { ATTEMPT_MS, openClient } from "../../../client/library/open_client.ts";
 import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
-import { configOf } from "../../../config/agreed.ts";
 import type { ClusterConfig } from "../../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
-import { problemsText } from "../../../config/table.ts";
+import { requireConfig } from "../../cluster/unreadable.ts";
 import { isDiskFull, reasonOf } from "../../../host/disk_error.ts";
 import { heldCounters } from "../../../placement/copies.ts";
 import type { ConfigStatus } from "../../../protocol/agreed.ts";
@@ -153,11 +152,8 @@ export class Job {
   #wait = { beganMs: -Infinity, lastMs: -Infinity, isReported: false };
 
   constructor({ call, caller, client, progress, statuses, offsetMs }: JobParts, agreed: ConfigStatus) {
-    const config = configOf({ content: agreed.content });
-    if (!config.ok) {
-      throw new UsageError(`this client cannot read the configuration: ${problemsText(config.failure)}`);
-    }
-    [this.call, this.progress, this.agreed, this.config] = [call, progress, agreed, config.value];
+    const config = requireConfig({ content: agreed.content });
+    [this.call, this.progress, this.agreed, this.config] = [call, progress, agreed, config];
     this.#statuses = statuses;
     // A smaller offset is the time that the answers took.
     const aheadMs = Math.abs(offsetMs) > 2 * SILENT_MS ? offsetMs : 0;
