@@ -16,10 +16,13 @@ export interface Lifetimes {
   readonly ttls: ReadonlyMap<string, number>;
   /** How early a value may expire. */
   readonly earlyMsMax: number;
+  /** The skew that the clocks accumulate in each millisecond of the history. It adds to `earlyMsMax`. */
+  readonly drift?: number;
 }
 
 /** Reports, for each key, a get that found the value gone too early. */
-export function judgeExpiry(history: History, { ttls, earlyMsMax }: Lifetimes): Violation[] {
+export function judgeExpiry(history: History, { ttls, earlyMsMax, drift = 0 }: Lifetimes): Violation[] {
+  const allowedMs = ({ endedMs }: Operation): number => earlyMsMax + Math.ceil(drift * endedMs);
   const violations: Violation[] = [];
   for (const [key, operations] of groupBy(history.operations, ({ key }) => key)) {
     const ttlMs = ttls.get(key);
@@ -28,11 +31,13 @@ export function judgeExpiry(history: History, { ttls, earlyMsMax }: Lifetimes): 
     // The TTL starts at some time during the put, so the value must live at least until then.
     const deadlineMs = put.invokedMs + ttlMs;
     const get = operations.find((each) =>
-      each.endedMs < deadlineMs - earlyMsMax && showsRemoval(each, put, history)
+      showsRemoval(each, put, history) && each.endedMs < deadlineMs - allowedMs(each)
     );
     if (get === undefined) continue;
     const sentence = `a value with a TTL of ${ttlMs} ms expired ${Math.floor(deadlineMs - get.endedMs)} ms ` +
-      `early, and at most ${earlyMsMax} ms are allowed: ${describeOperation(put)}; ${describeOperation(get)}`;
+      `early, and at most ${allowedMs(get)} ms are allowed: ${describeOperation(put)}; ${
+        describeOperation(get)
+      }`;
     const headline = `${tell(get)}, ${
       Math.floor(deadlineMs - get.endedMs)
     } ms before its value was to expire.`;

@@ -15,6 +15,7 @@ import { judgeOwnWrites } from "./clients/own_writes.ts";
 import type { Nemesis } from "./faults/nemesis.ts";
 import type { FaultKind, Scenario } from "./scenario/scenario.ts";
 import {
+  driftOf,
   judgeStrongOrder,
   judgeStrongSessions,
   mayMostClocksBeWrong,
@@ -40,6 +41,8 @@ export interface Finding {
   readonly history?: History;
   /** Whether it was found at the end of the calm phase. */
   readonly isBeforeReads?: boolean;
+  /** The error code of a final read or call that failed. */
+  readonly code?: string;
 }
 
 /** The result of one run. */
@@ -66,6 +69,8 @@ export interface RunResult {
 /** The parts of a run that the checkers use. */
 export interface JudgedRun {
   readonly scenario: Scenario;
+  /** See `InternalRunOptions.isFile`. */
+  readonly isFile?: boolean;
   readonly config: ClusterConfig;
   /** Every configuration that a replica may have run. */
   readonly configs: readonly ClusterConfig[];
@@ -265,14 +270,16 @@ export function judgeRun(
   operations: readonly Operation[],
 ): Judged {
   const skewMaxMs = Math.max(...run.configs.map(({ settings }) => settings.clockSkewMaxMs));
+  const drift = run.isFile ? driftOf(run.scenario, skewMaxMs) : 0;
   const { findings: [...findings], overBudgetCount } = judgeHistories(histories, (keyspace) => ({
     judges: judgesOf(run, keyspace),
     isMonotonic: isMonotonic(run, keyspace),
     mayDiffer: !judgesOf(run, keyspace).includes("convergence"),
     ttls: ttlsIn(run, keyspace),
     earlyMsMax: mayMostClocksBeWrong(run.scenario, skewMaxMs) ? Infinity : skewMaxMs,
+    drift,
     strong: run.config.keyspaces.get(keyspace)?.mode === "strong"
-      ? strongLoadOf(run.scenario, keyspace, skewMaxMs)
+      ? { ...strongLoadOf(run.scenario, keyspace, skewMaxMs), drift }
       : undefined,
   }));
   const { phases, cluster } = run.scenario;

@@ -3,6 +3,7 @@ import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import type { StepLog } from "./clients/step_log.ts";
 import type { SkippedFault } from "./faults/accidents.ts";
 import type { Nemesis } from "./faults/nemesis.ts";
+import { faultName, faultWarnings } from "./faults/warnings.ts";
 import {
   counts,
   type Finding,
@@ -17,7 +18,7 @@ import type { SimWorld } from "./world/sim_world.ts";
 /** The parts of a run that its report uses. */
 export interface ReportedRun extends Pick<JudgedRun, "scenario" | "config"> {
   readonly world: Pick<SimWorld, "complaints">;
-  readonly nemesis: Pick<Nemesis, "diskLosses" | "skipped">;
+  readonly nemesis: Pick<Nemesis, "diskLosses" | "skipped" | "redundant">;
   readonly workload: { readonly stepLog: StepLog };
 }
 
@@ -27,7 +28,10 @@ export function reportOf(
   judged: readonly Finding[],
 ): Pick<RunResult, "findings" | "warnings"> {
   const { scenario, world, nemesis, workload: { stepLog } } = run;
-  const own = world.complaints.map(({ kind, sentence }) => simulatorFinding(kind, sentence));
+  const own = world.complaints.map(({ kind, sentence, code }): Finding => ({
+    ...simulatorFinding(kind, sentence),
+    ...code !== undefined && { code },
+  }));
   let findings = [...own, ...judged].filter((finding) => counts(scenario, finding));
   const cause = stepLog.whyAllInvalid(scenario);
   if (cause !== undefined) {
@@ -47,7 +51,11 @@ export function reportOf(
     findings,
     warnings: [
       ...stepLog.warnings(scenario),
-      ...nemesis.skipped.map(faultWarning),
+      ...faultWarnings(scenario),
+      ...nemesis.skipped.map(skipWarning),
+      ...nemesis.redundant.map(({ index = 0, kind, replicas }) =>
+        `${faultName(index, kind)} found ${replicas.join(", ")} already down`
+      ),
     ],
   };
 }
@@ -67,7 +75,7 @@ function followsFromLoss({ judge, kind, keyspace }: Finding, { name, copies }: K
   return ["not_ready", "calm_read", "calm_call"].includes(kind);
 }
 
-function faultWarning({ index = 0, kind, replicas, reason }: SkippedFault): string {
+function skipWarning({ index = 0, kind, replicas, reason }: SkippedFault): string {
   const spared = replicas.length > 0 ? ` for ${replicas.join(", ")}` : "";
-  return `[[fault]] number ${index + 1} (${kind}) was skipped${spared}: ${reason}`;
+  return `${faultName(index, kind)} was skipped${spared}: ${reason}`;
 }

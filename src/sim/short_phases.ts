@@ -1,49 +1,118 @@
-/** Tells violations from findings that only show that a scenario file left too little time. @module */
-import { finalStates, type Operation } from "../checker/history/history.ts";
+/**
+ * Tells violations from findings that only show that a scenario file left too little time. Such a run still fails,
+ * but as `unknown`. Not for seeds, whose settings always leave enough time.
+ * @module
+ */
+import { judgeConvergence } from "../checker/convergence.ts";
+import { finalStates, type History, type Operation } from "../checker/history/history.ts";
 import { judgeKeptWrites } from "../checker/kept_writes.ts";
+import type { PendingRepair, PendingRepairs } from "./pending_repairs.ts";
 import { ANYWHERE, type Finding, provesNothing, type RunResult } from "./run_judges.ts";
-import { configsOf } from "./scenario/scenario.ts";
+import { configsOf, type Scenario } from "./scenario/scenario.ts";
 
 /** The kinds of the simulator's findings which say that the cluster has not healed. */
 const UNHEALED = ["not_ready", "move", "surplus", "calm_read", "calm_call"];
 
-/**
- * Replaces the findings that more time might have prevented with one that says so. The run still fails.
- * Not for seeds, which may demand more than is promised.
- */
-export function excuseShortPhases(result: RunResult): RunResult {
-  const { scenario, findings } = result;
-  const { faultsMs, calmMs, readsMs } = scenario.phases;
-  const boundMs = Math.max(...configsOf(scenario).map(({ settings }) => settings.stalenessBoundMs));
-  const lost = keyspacesWithLoss(result);
+/** The errors of a request for which the replicas had no answer in time. */
+const UNANSWERED = ["timeout", "unavailable", "no_leader", "connection_lost", "overloaded"];
+
+/** Why a finding is no violation. Only the first excuse with each `topic` is reported. */
+interface Excuse {
+  readonly topic: "phase" | "answer" | "repair";
+  readonly reason: string;
+}
+
+/** The copies of a keyspace at one time. */
+interface Copies {
+  /** The acknowledged writes that no replica has, so that no time can bring them back. */
+  readonly lost: ReadonlySet<Operation>;
+  /** Names a pending repair, if the copies without one are complete and equal. */
+  readonly repair: string | undefined;
+}
+
+/** Replaces the findings that more time might have prevented with ones that say so. */
+export function excuseShortPhases(result: RunResult, pending: PendingRepairs): RunResult {
+  const boundMs = Math.max(...configsOf(result.scenario).map(({ settings }) => settings.stalenessBoundMs));
+  const copiesOf = copiesByFinding(result, pending);
+  const kept: Finding[] = [];
+  const excused = new Map<string, Finding>();
+  for (const finding of result.findings) {
+    const copies = isLag(finding) ? copiesOf(finding) : undefined;
+    const excuse = finding.operations.some((operation) => copies?.lost.has(operation))
+      ? undefined
+      : shortPhase(finding, result.scenario, boundMs) ?? noAnswer(finding, pending) ??
+        underWay(finding, copies);
+    if (excuse === undefined) kept.push(finding);
+    else if (!excused.has(excuse.topic)) {
+      excused.set(excuse.topic, { ...provesNothing(excuse.reason), keyspace: finding.keyspace });
+    }
+  }
+  return { ...result, findings: [...kept, ...excused.values()] };
+}
+
+/** Whether a finding says that a copy lacks a version. */
+function isLag({ judge, kind }: Finding): boolean {
+  return judge === "convergence" || (judge === "kept_writes" && kind.endsWith("lost"));
+}
+
+function shortPhase(finding: Finding, { phases }: Scenario, boundMs: number): Excuse | undefined {
+  const { judge, kind, operations, isBeforeReads, sentence } = finding;
+  const { faultsMs, calmMs, readsMs } = phases;
+  const excuse = (phase: string): Excuse => ({
+    topic: "phase",
+    reason: `${phase} is below staleness_bound_ms = ${boundMs}: ${sentence}`,
+  });
+  if (calmMs < boundMs && (isLag(finding) || UNHEALED.includes(kind))) return excuse(`calm_ms = ${calmMs}`);
   // The end of a run makes the open calls of programs time out.
   const isCutShort = ({ code, endedMs, gaveUpMs = endedMs }: Operation): boolean =>
     code === "timeout" && gaveUpMs >= faultsMs + calmMs + readsMs;
-  const shortPhaseOf = (
-    { judge, kind, keyspace, operations, isBeforeReads }: Finding,
-  ): string | undefined => {
-    const lags = judge === "convergence" ||
-      judge === "kept_writes" && kind.endsWith("lost") && !lost.has(keyspace!);
-    if (calmMs < boundMs && (lags || UNHEALED.includes(kind))) return `calm_ms = ${calmMs}`;
-    // The last reads repair copies, and programs write once more.
-    const isUnfinished = lags && !isBeforeReads && readsMs > 0 || kind === "calm_call" ||
-      ["availability", "healthy"].includes(judge) && operations.some(isCutShort);
-    if (readsMs < boundMs && isUnfinished) return `reads_ms = ${readsMs}`;
-  };
-  const first = findings.find(shortPhaseOf);
-  if (first === undefined) return result;
-  const reason = `${shortPhaseOf(first)} is below staleness_bound_ms = ${boundMs}: ${first.sentence}`;
-  const excuse = { ...provesNothing(reason), keyspace: first.keyspace };
-  return { ...result, findings: [...findings.filter((each) => !shortPhaseOf(each)), excuse] };
+  // The last reads repair copies, and programs write once more.
+  const isUnfinished = (isLag(finding) && !isBeforeReads && readsMs > 0) || kind === "calm_call" ||
+    (["availability", "healthy"].includes(judge) && operations.some(isCutShort));
+  return readsMs < boundMs && isUnfinished ? excuse(`reads_ms = ${readsMs}`) : undefined;
 }
 
-/** The keyspaces in which no replica has an acknowledged write, so that no time can bring it back. */
-function keyspacesWithLoss({ findings, histories }: RunResult): Set<string> {
-  // A replica that is still starting may have the write.
-  if (findings.some(({ kind }) => kind === "not_ready")) return new Set();
-  const withLoss = [...histories].filter(([name, history]) =>
-    findings.some(({ judge, keyspace }) => judge === "kept_writes" && keyspace === name) &&
-    judgeKeptWrites(history, finalStates(history), ANYWHERE).some(({ kind }) => kind === "lost")
-  );
-  return new Set(withLoss.map(([name]) => name));
+function noAnswer(finding: Finding, { readsFromMs }: PendingRepairs): Excuse | undefined {
+  const { judge, kind, sentence, operations: [operation] } = finding;
+  const isFinal = ["calm_read", "calm_call"].includes(kind) ||
+    (judge === "availability" && operation !== undefined && operation.invokedMs >= readsFromMs);
+  if (!isFinal || !UNANSWERED.includes(finding.code ?? operation?.code ?? "")) return undefined;
+  const request = kind === "calm_read" || operation?.op === "get" ? "read" : "call";
+  return { topic: "answer", reason: `a final ${request} got no answer: ${sentence}` };
+}
+
+function underWay({ kind, sentence, keyspace }: Finding, copies: Copies | undefined): Excuse | undefined {
+  if (kind === "not_ready" || kind === "move") return { topic: "repair", reason: sentence };
+  if (copies?.repair === undefined) return undefined;
+  return {
+    topic: "repair",
+    reason: `a repair of keyspace ${keyspace} was still under way: ${copies.repair}`,
+  };
+}
+
+/** Returns a lookup that examines each history once, although it may have thousands of findings. */
+function copiesByFinding({ histories }: RunResult, pending: PendingRepairs): (finding: Finding) => Copies {
+  const known = new Map<History, Copies>();
+  return ({ keyspace, isBeforeReads, history = histories.get(keyspace!)! }) => {
+    if (!known.has(history)) {
+      const repairs = isBeforeReads ? pending.beforeReads : pending.atEnd;
+      known.set(history, examine(history, repairs.filter((repair) => repair.keyspace === keyspace)));
+    }
+    return known.get(history)!;
+  };
+}
+
+function examine(history: History, repairs: readonly PendingRepair[]): Copies {
+  const finals = finalStates(history);
+  // A replica that is still starting may have any write.
+  const losses = repairs.some(({ isStarting }) => isStarting)
+    ? []
+    : judgeKeptWrites(history, finals, ANYWHERE);
+  const settled = new Map([...finals].filter(([id]) => !repairs.some(({ replica }) => replica === id)));
+  const isExplained = judgeConvergence(settled, history).length === 0 &&
+    !judgeKeptWrites(history, settled, { onlyWrites: true }).some(({ kind }) => kind === "lost");
+  return {
+    lost: new Set(losses.filter(({ kind }) => kind === "lost").flatMap(({ operations }) => operations)),
+    repair: isExplained ? repairs[0]?.reason : undefined,
+  };
 }

@@ -22,6 +22,7 @@ import { type Advise, Revivals } from "./faults/revivals.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { GroupWatch } from "./group_watch.ts";
 import { holdersIn } from "./holders.ts";
+import { type PendingRepair, RepairWatch } from "./pending_repairs.ts";
 import { callJudgesOf, judgeCalls } from "./programs/call_judges.ts";
 import { Programs } from "./programs/programs.ts";
 import { StoredWrites } from "./programs/stored_writes.ts";
@@ -38,6 +39,7 @@ import {
 } from "./run_judges.ts";
 import { reportOf } from "./run_report.ts";
 import { configOf, contentOf, replicaName, type Scenario } from "./scenario/scenario.ts";
+import { excuseShortPhases } from "./short_phases.ts";
 import type { ReleaseOf } from "./world/release.ts";
 import { settle } from "./world/settle.ts";
 import { SimClock } from "./world/sim_clock.ts";
@@ -59,6 +61,8 @@ export interface RunOptions {
 export interface InternalRunOptions extends RunOptions {
   /** Lets replicas run an earlier release. */
   readonly releaseOf?: ReleaseOf | undefined;
+  /** Whether the scenario is a user's file, whose settings may leave too little time, or let clocks drift far. */
+  readonly isFile?: boolean;
 }
 
 /** Receives the messages between replicas, and the committed commands of strong keyspaces. */
@@ -81,6 +85,7 @@ export class SimRun {
   readonly disturbances: Disturbances;
   readonly workload: Workload;
   readonly scenario: Scenario;
+  readonly isFile: boolean;
   /** Every configuration so far that was agreed, or written to the files. */
   readonly configs: ClusterConfig[] = [];
   /** Set if the clients use the library. */
@@ -99,6 +104,8 @@ export class SimRun {
   readonly #purged = new Set<string>();
   /** The highest replication factor so far, by keyspace. */
   readonly #copies = new Map<string, number>();
+  /** The keyspace of each final read that has not succeeded, by client. */
+  readonly #unread = new Map<number, string>();
   readonly #watches = new Map<string, GroupWatch<Command>>();
 
   /**
@@ -107,6 +114,7 @@ export class SimRun {
    */
   constructor(scenario: Scenario, options: InternalRunOptions & { readonly advise?: Advise } = {}) {
     const { onTrace, marks, meter, advise, releaseOf } = options;
+    this.isFile = options.isFile ?? false;
     this.#marks = marks;
     this.#meter = meter;
     const world = new SimWorld({ seed: scenario.seed, onTrace, releaseOf });
@@ -383,7 +391,8 @@ export class SimRun {
       for (const key of new Set(operations.map((operation) => operation.key))) {
         // After a purge, the name may belong to a keyspace with another kind of keys.
         if (!placed.parseKey(key).ok) continue;
-        client++;
+        const reader = ++client;
+        this.#unread.set(reader, keyspace);
         workload.turnTo(client, random.pick(replicas).id, { stays: true });
         const request = {
           op: "get",
@@ -392,9 +401,12 @@ export class SimRun {
           level: isStrong ? "LINEARIZABLE" : "ALL",
         } as const;
         workload.ask(client, request, ({ outcome, code }) => {
-          if (outcome === "ok") return;
+          if (outcome === "ok") {
+            this.#unread.delete(reader);
+            return;
+          }
           const read = `a get of key ${key} in keyspace ${keyspace} at ${request.level}`;
-          world.violate("calm_read", `after the faults, ${read} failed with ${code}`);
+          world.violate("calm_read", `after the faults, ${read} failed with ${code}`, code);
         });
       }
     }
@@ -432,6 +444,7 @@ export class SimRun {
     const findings = quietMs === undefined ? [] : await rest.underFaults(quietMs);
     if (cleansUp) await cleanUp(this, scenario.steps);
     const healedMs = world.queue.nowMs;
+    const repairs = this.isFile ? new RepairWatch(replicas, healedMs) : undefined;
     nemesis.heal();
     this.network.calm();
     clients.stop();
@@ -449,6 +462,7 @@ export class SimRun {
     }
     this.#expectAllReady(calmMs);
     findings.push(...judgeBeforeReads(this));
+    const beforeReads = repairs?.pending(this.#config, calmEndMs) ?? [];
     const operations = [...workload.operations.values()].flat();
     if (readsMs > 0) {
       // The reads all start at once, and their answers would time out in the queue of a slow link.
@@ -462,12 +476,13 @@ export class SimRun {
     programs?.finish();
     for (const replica of replicas) replica.verifyLeaves();
     const histories = this.histories();
+    const atEnd = [...repairs?.pending(this.#config, world.queue.nowMs) ?? [], ...this.#readRepairsLeft()];
     const judged = judgeRun(this, histories, operations);
     findings.push(...judged.findings, ...this.#judgeCalls(histories));
     this.#moves.stopUnwanted();
     if (restMs !== undefined) findings.push(...await rest.atEnd(lastSeconds, restMs));
     for (const { sentence } of findings) world.trace(`VIOLATED ${sentence}`);
-    return {
+    const result = {
       scenario,
       ...reportOf(this, findings),
       trace: world.traceHash,
@@ -479,6 +494,17 @@ export class SimRun {
       faultCounts: nemesis.counts,
       judgedCounts: this.#judgedCounts(histories),
     };
+    return this.isFile ? excuseShortPhases(result, { beforeReads, atEnd, readsFromMs: calmEndMs }) : result;
+  }
+
+  /** Without anti-entropy, the copies of an eventual keyspace need the final reads to become equal. */
+  #readRepairsLeft(): PendingRepair[] {
+    return [...new Set(this.#unread.values())].flatMap((keyspace) => {
+      const config = this.#config.keyspaces.get(keyspace);
+      if (config?.mode !== "eventual" || config.antiEntropy) return [];
+      const reason = "the final reads had not repaired every key";
+      return this.replicas.map(({ id }) => ({ keyspace, replica: id, reason }));
+    });
   }
 
   #startScanner(): void {

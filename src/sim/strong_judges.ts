@@ -16,6 +16,8 @@ export interface StrongLoad {
   readonly steps: readonly Step[];
   /** How early a value may expire. */
   readonly earlyMsMax: number;
+  /** See `Lifetimes.drift`. */
+  readonly drift?: number;
 }
 
 /** `skewMaxMs` is the highest `clock_skew_max_ms` of the run. */
@@ -70,7 +72,10 @@ export function judgeStrongSessions(history: History, load: StrongLoad): Judgeme
 }
 
 /** Finds the step of each put by its key and value. If several steps fit, the shortest TTL counts. */
-function expiriesOf(operations: readonly Operation[], { steps, earlyMsMax }: StrongLoad): Expiries {
+function expiriesOf(
+  operations: readonly Operation[],
+  { steps, earlyMsMax, drift = 0 }: StrongLoad,
+): Expiries {
   const expiring = groupBy(steps.filter(({ ttlMs }) => ttlMs > 0), ({ key }) => String(key));
   const due = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail").flatMap((put) => {
     const fitting = (expiring.get(put.key) ?? []).filter((step) => {
@@ -79,9 +84,23 @@ function expiriesOf(operations: readonly Operation[], { steps, earlyMsMax }: Str
     });
     if (fitting.length === 0) return [];
     const ttlMs = Math.min(...fitting.map((step) => step.ttlMs));
-    return { put, dueMs: put.invokedMs + Math.max(0, ttlMs - earlyMsMax) };
+    const dueMs = (put.invokedMs + (ttlMs - earlyMsMax)) / (1 + drift);
+    return { put, dueMs: Math.max(put.invokedMs, dueMs) };
   });
   return new Expiries(operations, due, new Set());
+}
+
+/**
+ * The skew that drift adds in each millisecond, among the clocks and true time. It is 0 if at least half of the clocks
+ * stay right, because the guarantee then holds in full.
+ */
+export function driftOf(scenario: Scenario, skewMaxMs: number): number {
+  const clocks = scenario.clocks.map((clock) =>
+    clock.driftPpm === 0 ? clock : { ...clock, skewMs: Infinity }
+  );
+  if (!mayMostClocksBeWrong({ ...scenario, clocks }, skewMaxMs)) return 0;
+  const rates = [0, ...clocks.map(({ driftPpm }) => driftPpm / 1_000_000)];
+  return Math.max(...rates) - Math.min(...rates);
 }
 
 /** Two right clocks differ by at most `skewMaxMs`. Each use of a role may strike other replicas. */

@@ -11,7 +11,6 @@ import {
   type RunResult,
   runVerdict,
 } from "../../sim/run_judges.ts";
-import { excuseShortPhases } from "../../sim/short_phases.ts";
 import { runScenario, simulate } from "../../sim/simulation.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
@@ -37,8 +36,8 @@ of Deno with diff.
 
 --trace prints every message, request and fault with its time in milliseconds. --timeline writes the history of one
 keyspace as a web page, if possible of a keyspace with a violation. Exits with 1 if the result is "violated" or
-"unknown", as when every request was invalid, and otherwise with 0. A step or fault of FILE.toml that never acts gets a
-warning.
+"unknown", as when every request was invalid or FILE.toml left no time for a repair, and otherwise with 0. A step or fault
+of FILE.toml that never acts gets a warning, and so does a field that its fault ignores.
 
 --score runs each FILE.toml, or all scenarios in a directory, and prints a table: messages between replicas by cause,
 unanswered requests, latencies, time without a leader. It exits with 1 if a checker finds a violation, if a scenario misses
@@ -82,11 +81,10 @@ EXAMPLES
       return runSeeds(range, output);
     }
     const scenario = await scenarioOf(name);
-    const judged = await runScenario(
-      scenario,
-      isTraced ? { onTrace: (atMs, line) => output.verbatim(traceLine(atMs, line)) } : {},
-    );
-    const result = isScenarioFile(name) ? excuseShortPhases(judged) : judged;
+    const result = await runScenario(scenario, {
+      isFile: isScenarioFile(name),
+      onTrace: isTraced ? (atMs, line) => output.verbatim(traceLine(atMs, line)) : undefined,
+    });
     const page = flags.get("timeline");
     if (page !== undefined) await writePage(page, result);
     // A seed draws more steps and faults than can act, and has no author to tell.

@@ -46,6 +46,8 @@ export const TOO_LATE = "the faults ended before its time";
 export class Accidents {
   /** What the faults have left undone. Those that still wait are added when the faults end. */
   readonly skipped: SkippedFault[] = [];
+  /** The crashes that found their replica down. They may still change the time of its restart. */
+  readonly redundant: Omit<SkippedFault, "reason">[] = [];
   onSkipped: ((skipped: SkippedFault) => void) | undefined;
   /** The faults injected so far, for the timeline. */
   readonly struck: HistoryFault[] = [];
@@ -209,6 +211,7 @@ export class Accidents {
     switch (fault.kind) {
       case "kill":
       case "power":
+        for (const { id, isDown } of victims) if (isDown) this.redundant.push({ ...fault, replicas: [id] });
         for (const replica of victims) this.crash(replica, fault.kind, fault);
         return;
       case "pause":

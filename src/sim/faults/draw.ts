@@ -173,6 +173,7 @@ function drawFault(
       };
     }
     case "wipe":
+      return { kind: drawn, replicas: [victim], forMs: 100 + random.below(1000) };
     case "rot":
       return { kind: drawn, replicas: [victim], forMs: 100 + random.below(1000), seed: random.uint32() };
     case "partition":

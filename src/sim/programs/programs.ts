@@ -190,7 +190,11 @@ export class Programs {
   #checkCounter(): void {
     this.#programOf({ client: FIRST_COUNTING, coordinator: "" }).whenConnected((kv) =>
       this.counter.check(kv).catch((error) =>
-        this.#options.world.violate("calm_call", `the counter cannot be read: ${failureOf(error).message}`)
+        this.#options.world.violate(
+          "calm_call",
+          `the counter cannot be read: ${failureOf(error).message}`,
+          failureOf(error).code,
+        )
       )
     );
   }
@@ -199,7 +203,11 @@ export class Programs {
     if (step === undefined) return;
     program?.call(step, (operation) => {
       if (!UNREACHABLE.includes(operation.code ?? "")) return this.#expectSuccess(program, rest);
-      this.#options.world.violate("calm_call", `after the faults, ${describeOperation(operation)}`);
+      this.#options.world.violate(
+        "calm_call",
+        `after the faults, ${describeOperation(operation)}`,
+        operation.code,
+      );
     });
   }
 

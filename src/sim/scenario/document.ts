@@ -558,7 +558,8 @@ function namesOf<T extends object>({ kinds }: Shape<T>): (keyof T & string)[] {
   return Object.keys(kinds) as (keyof T & string)[];
 }
 
-function snakeCase(name: string): string {
+/** The name of a field in a document. */
+export function snakeCase(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 

@@ -1,7 +1,6 @@
 /** Computes the score of a scenario, and compares the score with the goals. @module */
 import type { Operation } from "../../checker/history/history.ts";
 import { hasLost } from "../../checker/register/register.ts";
-import { excuseShortPhases } from "../short_phases.ts";
 import { SimRun } from "../sim_run.ts";
 import type { Scenario } from "./scenario.ts";
 import { type Cause, ScoreMeter } from "./score_meter.ts";
@@ -36,9 +35,9 @@ export async function scoreScenario(
   onWarning?: (warning: string) => void,
 ): Promise<Score> {
   const meter = new ScoreMeter();
-  const run = new SimRun(scenario, { meter });
+  const run = new SimRun(scenario, { meter, isFile: true });
   meter.watch(run);
-  const { findings, warnings, histories } = excuseShortPhases(await run.run());
+  const { findings, warnings, histories } = await run.run();
   for (const warning of warnings) onWarning?.(warning);
   // Later operations are the final reads, which do not count towards the score.
   const operations = [...histories.values()].flatMap((history) => history.operations)

@@ -12,6 +12,8 @@ export interface Complaint {
   /** The kind of the violation, such as `not_ready`. */
   readonly kind: string;
   readonly sentence: string;
+  /** The error code, if a request failed. */
+  readonly code?: string;
 }
 
 /**
@@ -68,9 +70,9 @@ export class SimWorld {
   }
 
   /** Reports a violation. */
-  violate(kind: string, sentence: string): void {
+  violate(kind: string, sentence: string, code?: string): void {
     this.trace(`VIOLATED ${sentence}`);
-    this.complaints.push({ kind, sentence });
+    this.complaints.push({ kind, sentence, ...code !== undefined && { code } });
   }
 
   /** The hash of the trace so far. */

@@ -1,11 +1,15 @@
 /** What `client sim` says about small scenarios, as a teacher would write them. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { judgeExpiry } from "../../../src/checker/expiry.ts";
 import { runLines } from "../../../src/cli/judge/sim.ts";
-import type { RunResult } from "../../../src/sim/run_judges.ts";
+import { faultWarnings } from "../../../src/sim/faults/warnings.ts";
+import type { PendingRepairs } from "../../../src/sim/pending_repairs.ts";
+import { type RunResult, simulatorFinding } from "../../../src/sim/run_judges.ts";
 import { parseScenario, scenarioDocument } from "../../../src/sim/scenario/document.ts";
-import type { Scenario } from "../../../src/sim/scenario/scenario.ts";
+import { NO_FAULT, type Scenario } from "../../../src/sim/scenario/scenario.ts";
 import { excuseShortPhases } from "../../../src/sim/short_phases.ts";
 import { runScenario } from "../../../src/sim/simulation.ts";
+import { driftOf } from "../../../src/sim/strong_judges.ts";
 
 const PHASES = { faults_ms: 4000, calm_ms: 3000, reads_ms: 200 };
 const PUT = { at_ms: 1500, client: 1, op: "put", key: 7, value: "old", coordinator: "r1" };
@@ -21,6 +25,10 @@ function scenarioOf(main: object, tables: object, replicas = 3): Scenario {
   });
   assert(parsed.ok, JSON.stringify(parsed));
   return parsed.value;
+}
+
+function runFile(main: object, tables: object, replicas?: number): Promise<RunResult> {
+  return runScenario(scenarioOf(main, tables, replicas), { isFile: true });
 }
 
 function run(main: object, tables: object, replicas?: number): Promise<RunResult> {
@@ -159,20 +167,97 @@ Deno.test("A run whose phases are too short fails without a violation", async ()
     { main: STRONG, tables: lastCalls(50), cause: /proves nothing, because reads_ms = 50 / },
   ];
   for (const { main, tables, cause } of cases) {
-    const { findings } = excuseShortPhases(await run(main, tables));
+    const { findings } = await runFile(main, tables);
     assertEquals(findings.length, 1);
     assertMatch(findings[0]!.sentence, cause);
   }
 });
 
+function repairsOf(...replicas: string[]): PendingRepairs {
+  const repairs = replicas.map((replica) => ({ keyspace: "main", replica, reason: "hints" }));
+  return { beforeReads: repairs, atEnd: repairs, readsFromMs: Infinity };
+}
+
 Deno.test("Copies that differ after enough time, and a write that no replica has, are violations", async () => {
   const result = await run({}, MISSED_WRITE);
   const scenario = scenarioOf({}, { phases: { calm_ms: 10_000 } });
-  assertEquals(excuseShortPhases({ ...result, scenario }).findings, result.findings);
+  for (const pending of [repairsOf(), repairsOf("r2")]) {
+    assertEquals(excuseShortPhases({ ...result, scenario }, pending).findings, result.findings);
+  }
+  assertMatch(runLines(excuseShortPhases({ ...result, scenario }, repairsOf("r3")))[0]!, /^unknown: /);
+  const findings = [{ ...simulatorFinding("calm_read", "a get failed"), code: "corrupt" }];
+  assertEquals(excuseShortPhases({ ...result, scenario, findings }, repairsOf("r3")).findings, findings);
   const history = result.histories.get("main")!;
   const snapshots = history.snapshots!.filter(({ replica }) => replica === "r3");
-  const lost = excuseShortPhases({ ...result, histories: new Map([["main", { ...history, snapshots }]]) });
+  const lost = excuseShortPhases(
+    { ...result, histories: new Map([["main", { ...history, snapshots }]]) },
+    repairsOf("r3"),
+  );
   assertMatch(runLines(lost)[0]!, /^violated \(kept_writes\)/);
+});
+
+Deno.test("Settings that leave no time make a file unknown, and a seed violated", async () => {
+  const phases = { faults_ms: 3000, calm_ms: 10_000, reads_ms: 0 };
+  const cases = [{
+    phases: { ...phases, reads_ms: 500 },
+    clients: { timeout_ms: 200 },
+    network: { sites: ["here", "here", "overseas"], distance_ms: 150 },
+    step: [PUT],
+    cause: /a final read got no answer: .* at ALL failed with timeout/,
+  }, {
+    phases,
+    cluster: { replicas: 3, keyspace: { main: { anti_entropy: false } }, settings: { hints_per_second: 1 } },
+    fault: MISSED_WRITE.fault,
+    step: Array.from({ length: 30 }, (_, key) => ({ ...PUT, key })),
+    cause: /still under way: r1 had \d+ hints for r3/,
+  }];
+  for (const { cause, ...tables } of cases) {
+    const file = await runFile({}, tables);
+    assertEquals(file.findings.map(({ kind }) => kind), ["proves_nothing"]);
+    assertMatch(runLines(file)[0]!, cause);
+    const seed = await run({}, tables);
+    assertMatch(runLines(seed)[0]!, /^violated/);
+    assertEquals(file.trace, seed.trace);
+  }
+});
+
+Deno.test("Only in a file, drift excuses early expiry, by the skew that it has accumulated", async () => {
+  const clock = [{ replica: "r1", drift_ppm: 9_000_000 }];
+  const tables = { clock, phases: { ...PHASES, calm_ms: 0 }, step: [{ ...PUT, ttl_ms: 14_000 }, GET] };
+  for (const main of [{}, STRONG]) {
+    assertEquals((await runFile(main, tables, 1)).findings, []);
+    const seed = await run(main, tables, 1);
+    assertMatch(runLines(seed)[0]!, /^violated \(expiry\)/);
+    const lifetimes = { ttls: new Map([["7", 14_000]]), earlyMsMax: 10_000, drift: 0.5 };
+    assertEquals(judgeExpiry(seed.histories.get("main")!, lifetimes).length, 1, "too little drift");
+  }
+  assertEquals(driftOf(scenarioOf({}, { clock }), 5000), 0, "most clocks are right");
+});
+
+Deno.test("A fault that cannot act, and a field that it ignores, get a warning", () => {
+  const cases: [fault: object, warning: RegExp][] = [
+    [{ kind: "slow_link" }, /cannot act: it needs delay_ms/],
+    [{ kind: "slow_disk", delay_ms: 50 }, /ignores delay_ms; .* cannot act: it needs first_ms/],
+    [{ kind: "short_writes" }, /needs per_mille/],
+    [{ kind: "failed_sync", count: 0 }, /needs count/],
+    [{ kind: "clock" }, /needs a skew_ms/],
+    [{ kind: "move", replicas: [] }, /needs change/],
+    [{ kind: "partition", replicas: ["r1", "r2", "r3"] }, /needs a peer/],
+    [{ kind: "one_way", peers: ["r1"] }, /needs a peer/],
+    [{ kind: "clock", skew_ms: 5, for_ms: 5 }, /ignores for_ms; this kind takes replicas and skew_ms$/],
+    [{ kind: "kill", on_ack: true, on_sync: true }, /ignores on_sync;/],
+    [{ kind: "kill", on_sync: true, count: 2, delay_ms: 1 }, /^$/],
+    [{ kind: "kill", peers: [], skew_ms: 0, count: NO_FAULT.count, on_piece: false }, /^$/],
+  ];
+  for (const [fault, warning] of cases) {
+    assertMatch(faultWarnings(scenarioOf({}, { fault: [{ replicas: ["r1"], ...fault }] })).join(), warning);
+  }
+});
+
+Deno.test("A kill of a replica that is down gets a warning", async () => {
+  const fault = [2000, 2100].map((at_ms) => ({ kind: "kill", at_ms, replicas: ["r1"] }));
+  const { warnings } = await runFile({}, { fault, step: [PUT] }, 1);
+  assertEquals(warnings, ["[[fault]] number 2 (kill) found r1 already down"]);
 });
 
 Deno.test("Leading zeros make no other byte key", () => {
