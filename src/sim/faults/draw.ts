@@ -173,7 +173,6 @@ function drawFault(
       };
     }
     case "wipe":
-      return { kind: drawn, replicas: [victim], forMs: 100 + random.below(1000) };
     case "rot":
       return { kind: drawn, replicas: [victim], forMs: 100 + random.below(1000), seed: random.uint32() };
     case "partition":

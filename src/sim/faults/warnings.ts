@@ -59,6 +59,8 @@ function fieldList(fields: readonly Field[]): string {
 function ignoredFields(fault: Fault): Field[] {
   const defaults = { ...NO_FAULT, onPiece: false };
   const used = ["atMs", ...triggerFields(fault), ...FIELDS[fault.kind]];
+  // The generator gives each wipe a seed, which a shrunk scenario keeps.
+  if (fault.kind === "wipe") used.push("seed");
   return (Object.keys(defaults) as Field[]).filter((field) =>
     !used.includes(field) && String(fault[field] ?? defaults[field]) !== String(defaults[field])
   );
