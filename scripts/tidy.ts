@@ -105,6 +105,7 @@ const IMPORTS: ImportTable = {
     "client/clock.ts",
     "client/freezes.ts",
     "client/library/kv_client.ts",
+    "client/library/kv_types.ts",
     "client/library/observer.ts",
     "client/library/open_client.ts",
     "client/watch.ts",

@@ -1,21 +1,21 @@
 /** The package `quartet-kv`: a client for applications on Deno and Node. @module */
 export { connect, type ConnectOptions } from "./connect.ts";
-export {
-  type BatchResult,
-  type DeleteRangeOptions,
-  type Entry,
-  type IncrementOptions,
-  type KeysOptions,
-  type KvClient,
-  type Operation,
-  type PutOptions,
-  type Reading,
-  type ReadOptions,
-  type ScanOptions,
-  type TransactionInput,
-  type TransactionResult,
-  type WriteOptions,
-} from "./kv_client.ts";
+export type { KvClient } from "./kv_client.ts";
+export type {
+  BatchResult,
+  DeleteRangeOptions,
+  Entry,
+  IncrementOptions,
+  KeysOptions,
+  Operation,
+  PutOptions,
+  Reading,
+  ReadOptions,
+  ScanOptions,
+  TransactionInput,
+  TransactionResult,
+  WriteOptions,
+} from "./kv_types.ts";
 export type { CallOptions } from "./call.ts";
 export type { WatchChange, WatchOptions, WatchProgress } from "./changes.ts";
 export type { Lease } from "./lease.ts";

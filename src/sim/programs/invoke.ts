@@ -1,6 +1,7 @@
 /** Makes the call of the library that stands for a request, and turns its result into the answer to that request. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import type { KvClient, ReadOptions } from "../../client/library/kv_client.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import type { ReadOptions } from "../../client/library/kv_types.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
 import type { KeyRequest } from "../clients/record.ts";

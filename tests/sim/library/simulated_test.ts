@@ -1,7 +1,7 @@
 /** Tests of the client library in simulated clusters: many calls, options, batches and watches. @module */
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
-import type { Operation } from "../../../src/client/library/kv_client.ts";
+import type { Operation } from "../../../src/client/library/kv_types.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { Application } from "../../../src/sim/clients/application.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
