@@ -13,7 +13,7 @@ interface Declaration {
   readonly name?: string;
   readonly kind?: string;
   readonly location: { readonly filename: string; readonly byteIndex: number };
-  readonly jsDoc?: { readonly doc?: string };
+  readonly jsDoc?: { readonly doc?: string; readonly tags?: { kind: string; doc?: string }[] };
   readonly def?: { readonly properties?: Declaration[]; readonly methods?: Declaration[] };
 }
 
@@ -67,6 +67,18 @@ const SOURCES: readonly Source[] = [
 /** These come first in their section; the others follow in alphabetical order. */
 const MAIN = ["connect", "ConnectOptions", "KvClient", "QuartetError", "RealCluster", "SimCluster"];
 
+/** Each method of these types has a section. Its heading begins with the usual name of an instance, as in `kv.get`. */
+const INSTANCES: Readonly<Record<string, string>> = {
+  KvClient: "kv",
+  Lease: "lease",
+  Registration: "registration",
+};
+
+const INTRODUCTION =
+  `[Applications](applications.md) shows the first steps. In the examples here, \`kv\` is a client
+  for an empty strong keyspace with text keys, and \`carts\` is an eventual keyspace with text keys and siblings.
+  A comment with \`=>\` shows the output. \`deno task reference\` makes this page from the sources.`;
+
 const WIRE = "[the protocol](protocol.md)";
 
 /** Types whose declaration would not help: they are derived from constants, or another page describes them. */
@@ -99,7 +111,7 @@ function oneOf(values: readonly string[]): string {
 export async function referencePage(): Promise<string> {
   const blocks = [
     "# Reference: the methods and types of the library",
-    "[Applications](applications.md) has examples. `deno task reference` makes this page from the types.",
+    wrap(INTRODUCTION),
   ];
   const rank = (name: string): string => MAIN.includes(name) ? String(MAIN.indexOf(name)) : name;
   // In one call, `deno doc` would not resolve the exports of the entries that the other modules declare.
@@ -130,15 +142,41 @@ async function readModules(sources: readonly Source[]): Promise<Record<string, M
 
 function describe(name: string, declaration: Declaration, rename: (code: string) => string): string[] {
   if (IN_WORDS[name]) return [wrap(IN_WORDS[name])];
-  const { properties = [], methods = [] } = declaration.def ?? {};
-  const members = [...properties, ...methods.filter(isImplementation)].map((member) => {
-    // The comment stands at the first overload.
-    const doc = (methods.find(({ name }) => name === member.name) ?? member).jsDoc?.doc;
+  const members = membersOf(declaration);
+  const hasSection = (member: Declaration): boolean => name in INSTANCES && isNamedMethod(member);
+  const items = members.filter((member) => !hasSection(member)).map((member) => {
+    const doc = member.jsDoc?.doc;
     return wrap(`- \`${rename(signatureOf(member))}\`${doc ? ` – ${doc}` : ""}`).replaceAll("\n", "\n  ");
   });
+  const sections = members.filter(hasSection).flatMap((method) => [
+    `### ${INSTANCES[name]}.${method.name}`,
+    wrap(`\`${rename(signatureOf(method))}\``),
+    ...commentOf(method),
+  ]);
   const signature = rename(signatureOf(declaration));
   const head = signature === `interface ${rename(name)}` ? "" : wrap(`\`${signature}\``);
-  return [head, wrap(declaration.jsDoc?.doc ?? ""), members.join("\n")];
+  return [head, ...commentOf(declaration), items.join("\n"), ...sections];
+}
+
+/** The properties and the methods. An overloaded method appears once, with the comment of its first overload. */
+function membersOf({ def }: Declaration): Declaration[] {
+  const { properties = [], methods = [] } = def ?? {};
+  const documented = methods.filter(isImplementation).map((method) => ({
+    ...method,
+    jsDoc: methods.find(({ name }) => name === method.name)!.jsDoc,
+  }));
+  return [...properties, ...documented];
+}
+
+/** The text of a doc comment, and then its examples. */
+function commentOf({ jsDoc }: Declaration): string[] {
+  const examples = jsDoc?.tags?.filter(({ kind }) => kind === "example") ?? [];
+  return [wrap(jsDoc?.doc ?? ""), ...examples.map(({ doc }) => doc!.trim())];
+}
+
+/** False for properties, and for methods such as `[Symbol.asyncDispose]`, which programs do not call by name. */
+function isNamedMethod({ kind, name }: Declaration): boolean {
+  return (kind === "method" || kind === "getter") && !name!.startsWith("[");
 }
 
 function isImplementation(method: Declaration, at: number, all: readonly Declaration[]): boolean {

@@ -7,6 +7,7 @@ import { type Figure, markdownToHtml, sectionsOf } from "../../src/http/pages/ma
 import { ManualSite } from "../../src/http/manual/site.ts";
 import { nextTurn } from "../../src/http/pages/sliced_jobs.ts";
 import { manualText, manualTopics } from "../../src/manual/manual.ts";
+import { METHODS } from "../client/library/doc_examples.ts";
 import { runQuartet } from "../harness/processes.ts";
 import { StagedApi } from "./staged_api.ts";
 import { eventually } from "../../src/testing/eventually.ts";
@@ -112,6 +113,13 @@ Deno.test("The search answers whole questions among its first results", async ()
   }
   assertMatch(await mainOf("/manual?q=exit+code+6"), /<p><mark>6<\/mark> – /);
   assertEquals(await search("xylophone"), []);
+});
+
+Deno.test("The search finds each method of the client among its first results", async () => {
+  for (const method of METHODS) {
+    const first = (await search(method)).slice(0, 3);
+    assert(first.includes(`reference#${method.replace(".", "").toLowerCase()}`), `${method} ${first}`);
+  }
 });
 
 Deno.test("A query stays text, and none is an error", async () => {

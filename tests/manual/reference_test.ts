@@ -1,20 +1,32 @@
 /** Tests of `scripts/reference.ts`. @module */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { referencePage } from "../../scripts/reference.ts";
-import { KvClient } from "../../src/client/library/kv_client.ts";
 import { manualPage } from "../../src/manual/manual.ts";
+import { EXAMPLES, METHODS } from "../client/library/doc_examples.ts";
 
-Deno.test("The reference is current, and has every method of the client", async () => {
-  const page = await referencePage();
-  assertEquals(manualPage("reference"), page, "run deno task reference");
-  for (const name of Object.getOwnPropertyNames(KvClient.prototype)) {
-    if (name !== "constructor") assertMatch(page, new RegExp(`^- \`(get )?${name}[(<]`, "m"));
+Deno.test("The reference is current", async () => {
+  assertEquals(manualPage("reference"), await referencePage(), "run deno task reference");
+});
+
+Deno.test("Each method of the library has a section in the reference, with an example that a test runs", () => {
+  const library = manualPage("reference")!.split(/^## /m)[1]!;
+  assertEquals(
+    library.match(/^- `(get )?\w+[(<]/gm),
+    null,
+    "add the type to INSTANCES in scripts/reference.ts",
+  );
+  const sections = library.split(/^### /m);
+  const headings = library.match(/(?<=^### )[a-z].*/gm)!;
+  for (const method of new Set([...METHODS, ...headings])) {
+    const example = EXAMPLES.find(({ name }) => name === method);
+    assert(example !== undefined, `the doc comment of ${method} needs an @example`);
+    assertStringIncludes(sections.find((text) => text.startsWith(`${method}\n`)) ?? "", example.code, method);
   }
 });
 
 Deno.test("The reference defines each type that it names, and each only once", () => {
-  const page = manualPage("reference")!;
-  const defined = Array.from(page.matchAll(/^### (\w+)/gm), ([, name]) => name!);
+  const page = manualPage("reference")!.replaceAll(/^```[^]*?^```$/gm, "");
+  const defined = Array.from(page.matchAll(/^### (.+)/gm), ([, name]) => name!);
   assertEquals(defined, [...new Set(defined)]);
   const ofTypeScript =
     /^(A(sync|waited)\w*|ArrayBufferView|Extract|Omit|Partial|Pick|Readonly\w*|Record|Required)$/;

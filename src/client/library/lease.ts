@@ -45,7 +45,16 @@ export interface Lease extends AsyncDisposable {
    * value, so it also holds for a successor with the same value.
    */
   readonly condition: Condition;
-  /** Deletes the key, after the earlier calls that name it. False if it was lost before, or is left to expire. */
+  /**
+   * Deletes the key, after the earlier calls that name it. False if it was lost before, or is left to expire.
+   *
+   * @example
+   * ```ts
+   * const lock = await kv.lock("report"); // A lock is a lease too.
+   * console.log(await lock.release()); // => true
+   * console.log(lock.signal.aborted); // => true
+   * ```
+   */
   release(): Promise<boolean>;
 }
 

@@ -13,7 +13,16 @@ export interface Registration extends AsyncDisposable {
   readonly key: WireKey;
   /** Why the key is not this program's now; undefined while it is. */
   readonly problem: Error | undefined;
-  /** Ends the registration, and deletes the key. False if it was not this program's, or is left to expire. */
+  /**
+   * Ends the registration, and deletes the key. False if it was not this program's, or is left to expire.
+   *
+   * @example
+   * ```ts
+   * const registration = await kv.register("api/1", "10.0.0.5:8080");
+   * console.log(await registration.release()); // => true
+   * console.log(await kv.get("api/1")); // => undefined
+   * ```
+   */
   release(): Promise<boolean>;
 }
 

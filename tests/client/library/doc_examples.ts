@@ -6,22 +6,34 @@
 import { assertEquals } from "@std/assert";
 import { join, toFileUrl } from "@std/path";
 import { ROOT } from "../../../scripts/repository.ts";
+import { KvClient } from "../../../src/client/library/kv_client.ts";
 
 export interface Example {
-  /** The function or method that the comment describes. */
+  /** The function or method that the comment describes, as the reference names it: `connect`, or `kv.get`. */
   readonly name: string;
   readonly code: string;
 }
 
 const LIBRARY = join(ROOT, "src/client/library");
 
+const PREFIXES: Readonly<Record<string, string>> = {
+  "kv_client.ts": "kv.",
+  "lease.ts": "lease.",
+  "registration.ts": "registration.",
+};
+
+/** The methods of the client, such as `kv.get`. */
+export const METHODS = Object.getOwnPropertyNames(KvClient.prototype)
+  .filter((name) => name !== "constructor")
+  .map((name) => `kv.${name}`);
+
 /** A tag, its block, the end of the comment, and the name in the next line. */
-const EXAMPLE = /@example\n *\* ```ts\n([^]*?) *\* ```\n *\*\/\n *(?:export |async |function )*(\w+)/g;
+const EXAMPLE = /@example\n *\* ```ts\n([^]*?) *\* ```\n *\*\/\n *(?:export |async |function |get )*(\w+)/g;
 
 function examplesIn(file: string): Example[] {
   const source = Deno.readTextFileSync(join(LIBRARY, file)).replaceAll("\r\n", "\n");
   const examples = Array.from(source.matchAll(EXAMPLE), ([, block, name]) => ({
-    name: name!,
+    name: (PREFIXES[file] ?? "") + name!,
     code: block!.replaceAll(/^ *\* ?/gm, ""),
   }));
   const tagCount = source.split("@example").length - 1;

@@ -2,7 +2,8 @@
  * Runs each `@example` in the doc comments of the library.
  *
  * An example is a block of TypeScript. Each of its comments `// => TEXT` claims one line of its output, in order.
- * The example of a method finds a client in `kv`, for an empty strong keyspace with text keys.
+ * The example of a method finds a client in `kv`, for an empty strong keyspace with text keys. The examples
+ * share the eventual keyspace `carts`, so each uses a key of its own there.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
@@ -14,6 +15,7 @@ import { clusterTest } from "../../harness/processes.ts";
 import { EXAMPLES, moduleOf } from "../../client/library/doc_examples.ts";
 
 const KEYSPACES = { ledger: { mode: "strong", keys: "text", replication: 3 } };
+const CARTS = { keys: "text", siblings: true, replication: 3 };
 
 async function assertPrintsItsClaims(code: string, kv?: KvClient): Promise<void> {
   const claimed = Array.from(code.matchAll(/\/\/ => (.*)/g), ([, line]) => line);
@@ -24,18 +26,16 @@ async function assertPrintsItsClaims(code: string, kv?: KvClient): Promise<void>
   assertEquals(printed, claimed);
 }
 
-Deno.test("The most used methods of the library have an example", () => {
-  const mostUsed = "connect get put delete cas update increment transaction lock scan watch".split(" ");
-  assertEquals(mostUsed.filter((method) => !EXAMPLES.some(({ name }) => name === method)), []);
+Deno.test("The example of each method prints what its comments claim", async (test) => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: { ...KEYSPACES, carts: CARTS } });
+  for (const { name, code } of EXAMPLES.filter(({ name }) => name !== "connect")) {
+    await test.step(name, async () => {
+      await using kv = await cluster.connect({ keyspace: "ledger" });
+      await kv.deleteRange({ all: true });
+      await assertPrintsItsClaims(code, kv);
+    });
+  }
 });
-
-for (const { name, code } of EXAMPLES.filter(({ name }) => name !== "connect")) {
-  Deno.test(`The example of ${name} prints what its comments claim`, async () => {
-    await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACES });
-    await using kv = await cluster.connect();
-    await assertPrintsItsClaims(code, kv);
-  });
-}
 
 // `connect` opens sockets, so its example needs real replicas. Their addresses replace the default ones.
 clusterTest(
