@@ -9,7 +9,7 @@ import { measureHttp } from "./bench/http_load.ts";
 import { disposable } from "./bench/interrupt.ts";
 import { measureLatency } from "./bench/latency.ts";
 import { installLibraries } from "./bench/library/install.ts";
-import { describeMachine } from "./bench/machine.ts";
+import { describeMachine, type Machine } from "./bench/machine.ts";
 import { measure } from "./bench/measurement.ts";
 import { type BenchOptions, HELP, parseBenchOptions } from "./bench/options.ts";
 import { publish, savedText } from "./bench/pages.ts";
@@ -19,6 +19,7 @@ import { spreadOf, spreadText } from "./bench/rounds.ts";
 import { measureScans } from "./bench/scans.ts";
 import { measureStalls } from "./bench/stalls.ts";
 import { measureOverload, measureSick } from "./bench/steady.ts";
+import { startStealMeter, stealLines } from "./bench/steal.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
 import { measureGrowth, measureYcsb } from "./bench/ycsb.ts";
 import { print } from "./print.ts";
@@ -60,16 +61,19 @@ async function bench(options: BenchOptions): Promise<number> {
   const directory = join(ROOT, "data");
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", directory);
-  const machine = await describeMachine(versions.join(", ") || undefined);
+  const machineBefore = await describeMachine(versions.join(", ") || undefined);
   const origin = ["scans", "ycsb", "grow"].includes(mode)
     ? "its script"
     : binary ?? (["endurance", "stalls", "latency"].includes(mode) ? "its script" : "source");
-  const show = ({ fields, lines, table, exitCode = 0 }: Report): number => {
+  const readSteal = startStealMeter();
+  const machineNow = (): Machine => ({ ...machineBefore, stolenShare: readSteal() });
+  const show = ({ fields, lines, table, exitCode = 0 }: Report, machine = machineNow()): number => {
     if (table && saveName !== undefined) publish(saveName, savedTableOf(machine, origin, table));
-    print(options.isJson ? JSON.stringify({ machine, options, ...fields }) : lines.join("\n"));
+    const text = [lines.join("\n"), ...stealLines(machine.stolenShare)].join("\n\n");
+    print(options.isJson ? JSON.stringify({ machine, options, ...fields }) : text);
     return exitCode;
   };
-  if (!options.isJson) print([...headerLines(machine, origin), ""].join("\n"));
+  if (!options.isJson) print([...headerLines(machineBefore, origin), ""].join("\n"));
   if (mode === "start") return show(await measureStart(binary));
   if (mode === "ycsb") return show(await measureYcsb(options));
   if (mode === "grow") return show(await measureGrowth(options));
@@ -84,9 +88,9 @@ async function bench(options: BenchOptions): Promise<number> {
   if (mode === "http") return show(await measureHttp(quartet, options));
   await using other = peer && await PEERS[peer].start({ ...options, isLibrary: isPeerOnNode });
   const rows = await measure(other ? [quartet, other] : [quartet], options);
-  const results = resultsOf(machine, options, rows);
+  const results = resultsOf(machineNow(), options, rows);
   if (saveName !== undefined) publish(saveName, results);
-  return show({ fields: results, lines: resultLines(results) });
+  return show({ fields: results, lines: resultLines(results) }, results.machine);
 }
 
 /** Measures how long a replica with an empty data directory takes to become ready. No other replica runs. */

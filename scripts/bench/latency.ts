@@ -15,6 +15,7 @@ import { type Report, tableReport } from "./report.ts";
 import { spreadOf, spreadText, takeTurns } from "./rounds.ts";
 import { build } from "./scans.ts";
 import { ETCD, EVENTUAL, putsOn, start, type Store, STRONG } from "./steady.ts";
+import { startStealMeter } from "./steal.ts";
 import { PEERS } from "./stores.ts";
 
 const STORES: readonly Store[] = [STRONG, EVENTUAL, ETCD, { name: "NATS", start: PEERS.nats.start }];
@@ -24,7 +25,7 @@ const SIGNALS = { killed: "SIGKILL", stopped: "SIGTERM", frozen: "SIGSTOP" } as 
 const SIGNAL_JITTER_MS = 200;
 
 /** One round on a healthy cluster. */
-type Sample = CallTimes & { readonly watchMs: number[] };
+type Sample = CallTimes & { readonly watchMs: number[]; readonly stolenShare?: number };
 
 export async function measureLatency(given: BenchOptions): Promise<Report> {
   const directory = await Deno.makeTempDir({ prefix: "quartet-bench-build-" });
@@ -53,8 +54,16 @@ export function healthyRows(stores: readonly (readonly Sample[])[]): string[][] 
     ["put, p50 / p99", ...cells("putMs", [0.5, 0.99])],
     ["get, p50 / p99", ...cells("getMs", [0.5, 0.99])],
     ["number of these calls that failed", ...failed.map(String)],
+    ["CPU time stolen during these calls, %", ...stores.map(stolenPercent)],
     ["watch at a follower, p50 / max", ...cells("watchMs", [0.5, 1])],
   ];
+}
+
+/** The mean of the rounds. */
+function stolenPercent(samples: readonly Sample[]): string {
+  const shares = samples.flatMap(({ stolenShare }) => stolenShare ?? []);
+  if (shares.length < samples.length) return "–";
+  return (100 * shares.reduce((a, b) => a + b) / shares.length).toFixed(1);
 }
 
 async function sampleHealthy(options: BenchOptions): Promise<Sample[][]> {
@@ -64,10 +73,16 @@ async function sampleHealthy(options: BenchOptions): Promise<Sample[][]> {
     const system = systems.use(await start(store, options));
     const command = await loadRecords(system, store, options);
     const take = async (): Promise<Sample> => {
+      const readSteal = startStealMeter();
       const times = await system.load.ask<CallTimes>({ ...command, probe: "calls" });
+      const stolenShare = readSteal();
       const leader = await leaderOf(system, command);
       const places = [system.places.find(({ id }) => id !== leader)!];
-      return { ...times, watchMs: await system.load.ask({ ...command, places, probe: "watch" }) };
+      return {
+        ...times,
+        stolenShare,
+        watchMs: await system.load.ask({ ...command, places, probe: "watch" }),
+      };
     };
     contenders.push({ name: store.name, take });
   }

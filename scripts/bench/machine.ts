@@ -16,6 +16,8 @@ export interface Machine {
   readonly fdatasyncUs: number;
   /** The load average before the measurement. A high value means that other programs used the machine. */
   readonly loadAverage: number;
+  /** The share of all CPU time that the host stole during the measurement. Absent if it was not measured. */
+  readonly stolenShare?: number;
 }
 
 const WRITE_BYTES = 512;

@@ -7,6 +7,7 @@ import type { Machine } from "./machine.ts";
 import { PAGES } from "./paths.ts";
 import { headerLines, tableOf, tableReport } from "./report.ts";
 import { loadResults, type Results, type SavedTable, saveResults, type Table } from "./results.ts";
+import { stealLines } from "./steal.ts";
 
 const BLOCK = /^(<!-- deno task bench --table (\S+) -->)$.*?^<!-- end -->$/gms;
 const SETUP_FIELDS = ["commit", "deno", "cpu", "cpuCount", "kernel"] as const;
@@ -36,7 +37,8 @@ export function markdownOf(saved: Results | SavedTable, known?: Machine): string
   const isKnown = SETUP_FIELDS.every((field) => machine[field] === known?.[field]);
   const versions = `quartet from ${binary}${machine.peer === undefined ? "" : `, ${machine.peer}`}`;
   const header = isKnown ? [versions] : headerLines(machine, binary);
-  return tableReport({ ...shown, remarks: [...header, ...shown.remarks] }).lines.join("\n");
+  const remarks = [...header, ...stealLines(machine.stolenShare), ...shown.remarks];
+  return tableReport({ ...shown, remarks }).lines.join("\n");
 }
 
 function setupLines(): string[] {

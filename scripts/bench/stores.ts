@@ -33,6 +33,9 @@ export const PEERS = {
   },
 };
 
+/** The first release whose Raft log obeys `sync_interval`: https://github.com/nats-io/nats-server/pull/6041 */
+const NATS_VERSION_MIN = "2.10.23";
+
 const ETCD_PACKAGES = "etcd-server golang-go golang-etcd-server-dev";
 /** The directory in which Debian packages install Go sources. */
 const GO_PATH = "/usr/share/gocode";
@@ -207,11 +210,24 @@ async function readMetrics(places: readonly Place[]): Promise<string[]> {
 }
 
 async function natsVersion(): Promise<string> {
-  const version = /v(\d\S*)/.exec(await outputOf("nats-server", ["--version"], "nats-server"))?.[1];
-  if (/^2\.\d\./.test(version ?? "")) {
-    throw new UsageError(`NATS ${version} cannot sync each write; put nats-server 2.10 or later on PATH`);
+  const output = await outputOf("nats-server", ["--version"], "nats-server");
+  return `NATS ${parseNatsVersion(output)}`;
+}
+
+/** Reads the output of `nats-server --version`. Throws `UsageError` unless that server can sync each write. */
+export function parseNatsVersion(output: string): string {
+  const version = /v(\d\S*)/.exec(output)?.[1];
+  const remedy = `put a release of nats-server, ${NATS_VERSION_MIN} or later, on PATH`;
+  if (version === undefined) {
+    throw new UsageError(`nats-server --version printed no version, but "${output.trim()}"; ${remedy}`);
   }
-  return `NATS ${version}`;
+  const isOlder = version.localeCompare(NATS_VERSION_MIN, "en", { numeric: true }) < 0;
+  // Both releases were in development at the time of the fix, so their previews may lack it.
+  const isEarlyPreview = [NATS_VERSION_MIN, "2.11.0"].some((release) => version.startsWith(`${release}-`));
+  if (isOlder || isEarlyPreview) {
+    throw new UsageError(`NATS ${version} may acknowledge a write before it syncs its Raft log; ${remedy}`);
+  }
+  return version;
 }
 
 /** Starts three servers with JetStream. They sync each write, which is not their default. */

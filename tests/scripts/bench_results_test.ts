@@ -66,6 +66,13 @@ Deno.test("The table has rows for quartet and the peer, and remarks on errors an
   assertStringIncludes(markdownOf({ ...results, rows: [spoiled] }), `- ${remarks[0]}\n- ${remarks[1]}\n`);
 });
 
+Deno.test("A table shows the stolen share only if it was measured", () => {
+  const textOf = (machine: Machine): string => markdownOf({ ...resultsAt(1, 1), machine }, MACHINE);
+  assertStringIncludes(textOf({ ...MACHINE, stolenShare: 0.034 }), "- the host stole 3.4 %");
+  assertStringIncludes(textOf({ ...MACHINE, stolenShare: 0 }), "- the host stole 0.0 %");
+  assert(!textOf(MACHINE).includes("stole"));
+});
+
 Deno.test("A table names its commit and machine unless the page has already named the same", () => {
   const results = resultsAt(1, 1);
   const firstLine = (known?: Machine): string => markdownOf(results, known).split("\n")[0]!;

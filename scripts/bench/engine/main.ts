@@ -13,6 +13,7 @@ import { parseBenchOptions } from "../options.ts";
 import { publish } from "../pages.ts";
 import { headerLines } from "../report.ts";
 import { savedTableOf } from "../results.ts";
+import { startStealMeter, stealLines } from "../steal.ts";
 import { loadLevelDb } from "./leveldb_store.ts";
 import { engineLines, engineTable, measureEngines } from "./measurement.ts";
 import { QUARTET } from "./quartet_store.ts";
@@ -23,15 +24,18 @@ await runTask("bench", async (args) => {
   // Avoids the default directory for temporary files. Why: /tmp may be in memory, where a sync costs nothing.
   await Deno.mkdir(join(ROOT, "data"), { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", join(ROOT, "data"));
-  const machine = await describeMachine();
-  if (!isJson) print(headerLines(machine, "source").join("\n"));
+  const machineBefore = await describeMachine();
+  if (!isJson) print(headerLines(machineBefore, "source").join("\n"));
   for (const valueBytes of valueSizes) {
     const load = { keyCount, valueBytes, rounds };
     const directory = await Deno.makeTempDir({ prefix: "quartet-engine-" });
     await using _removal = disposable(() => Deno.remove(directory, { recursive: true }));
+    const readSteal = startStealMeter();
     const rows = await measureEngines(engines, load, directory);
+    const machine = { ...machineBefore, stolenShare: readSteal() };
     if (saveName !== undefined) publish(saveName, savedTableOf(machine, "source", engineTable(load, rows)));
-    print(isJson ? JSON.stringify({ machine, load, rows }) : ["", ...engineLines(load, rows)].join("\n"));
+    const lines = ["", ...engineLines(load, rows), ...stealLines(machine.stolenShare)];
+    print(isJson ? JSON.stringify({ machine, load, rows }) : lines.join("\n"));
   }
   return 0;
 });
