@@ -5,9 +5,6 @@ on:
     tags: ["v*"]
   workflow_dispatch:
 permissions: {}
-env:
-  # Before 2.9.4, a binary for Windows may not start.
-  DENO_VERSION: 2.9.6
 defaults:
   run:
     shell: bash
@@ -37,9 +34,12 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      # Before Deno 2.9.4, a binary for Windows may not start.
+      - id: deno
+        run: echo "version=$(<.ci/release_deno_version)" >>"$GITHUB_OUTPUT"
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: ${{ env.DENO_VERSION }}
+          deno-version: ${{ steps.deno.outputs.version }}
       - name: Refuse a tag that differs from the version
         if: github.event_name == 'push'
         run: |
