@@ -346,9 +346,9 @@ Deno.test("A quoted cell that ends in a backslash keeps the advice on spaces and
 
 Deno.test("A key that is neither text nor a number is refused with advice that fits the file", async () => {
   const cases = [
-    ['[{"key":["a",1],"value":"v"}]', "key", "jq -c '.[].key |= tostring'"],
-    ['{"key":["a",1],"value":"v"}', "key", "jq -c '.key |= tostring'"],
-    ['{"my id":{"S":"a"},"value":"v"}', "my id", `jq -c '."my id" |= tostring'`],
+    ['[{"key":["a",1],"value":"v"}]', "key", "jq -c '(.[].key | values) |= tostring'"],
+    ['{"key":["a",1],"value":"v"}', "key", "jq -c '(.key | values) |= tostring'"],
+    ['{"my id":{"S":"a"},"value":"v"}', "my id", `jq -c '(."my id" | values) |= tostring'`],
     ['[{"key":null,"value":"v"}]', "key", "--key-column NAME, or give this entry a key"],
   ] as const;
   for (const [file, keyColumn, advice] of cases) {

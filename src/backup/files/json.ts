@@ -143,8 +143,8 @@ class Records {
   #keyTypeAdvice(keyColumn: string, key: unknown): string {
     const otherField = "choose another field with --key-column NAME";
     if (key === null) return `${otherField}, or give this entry a key`;
-    // Joining the parts of an array could turn two keys into one.
-    const filter = `${this.#jqObjects}${jqField(keyColumn)} |= tostring`;
+    // Joining the parts of an array could turn two keys into one. `values` keeps a missing key from becoming "null".
+    const filter = `(${this.#jqObjects}${jqField(keyColumn)} | values) |= tostring`;
     return `${otherField}, or use its JSON as the key: pass the input through jq -c '${filter}' first ` +
       "(jq 1.7 or later, since earlier ones round long numbers)";
   }

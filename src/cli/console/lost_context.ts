@@ -12,8 +12,9 @@ const TRANSACTION_WORDS = ["if", "then", "else", "multi", "begin"];
 const SHELL_COMMAND = /^\W*((npx|sudo)\s+(-\S+\s+)*)?(\S*quartet\S*|deno\s+task)\s+client\b/;
 /** A redirection, a pipe or a comment after a command. */
 const SHELL_TAIL = /(?<=\S)\s+[<>|#].*/s;
-/** A flag, with its value if it is a flag of the client that takes one. */
-const FLAG = /--(keyspace|timeout|coordinator|connect|config|authority)[=\s]+("[^"]*"|'[^']*'|\S+)|--[\w-]+/g;
+/** A flag of the client, with its value. An unknown flag, such as `--level`, may stand for a verb. */
+const FLAG =
+  /--(keyspace|timeout|coordinator|connect|config|authority)[=\s]+("[^"]*"|'[^']*'|\S+)|--(json|tls|failover|keep-going)/g;
 
 /** Says what holds for later lines instead of what the command intended; undefined if they do not depend on it. */
 export function lostContext(command: string, exitCode: number, state: SessionState): string | undefined {
@@ -39,16 +40,17 @@ export function lostContext(command: string, exitCode: number, state: SessionSta
 /** The verb that does what a line intended. The line may be misspelt, malformed, or copied from a shell. */
 function intendedVerb(command: string): string | undefined {
   const line = command.toLowerCase().replace(SHELL_COMMAND, "").replace(SHELL_TAIL, "");
-  const [word, operand] = line.replaceAll(FLAG, " ").match(/\w[\w-]*/g) ?? [];
-  if (word === undefined) {
+  const rest = line.replaceAll(FLAG, " ").trim();
+  const [word = "", ...operands] = rest.match(/\w[\w-]*/g) ?? [];
+  if (word === "" || rest.startsWith("-")) {
     // Without a verb, the line was to open another console.
     if (/--(coordinator|connect|config)\b/.test(line)) return "coordinator";
-    return /--keyspace\b/.test(line) ? "use" : undefined;
+    if (/--keyspace\b/.test(line)) return "use";
   }
   if (TRANSACTION_WORDS.includes(word)) return "txn";
   const verb = verbNamed(word) ?? misspeltVerb(word);
-  const namesKeyspace = operand !== undefined && operand !== "create" && operand !== "drop";
-  return verb === "keyspace" && namesKeyspace ? "use" : verb;
+  const hasAction = operands.some((operand) => ["create", "drop", "list"].includes(operand));
+  return verb === "keyspace" && operands.length > 0 && !hasAction ? "use" : verb;
 }
 
 function verbNamed(word: string): string | undefined {

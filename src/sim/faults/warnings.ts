@@ -80,21 +80,26 @@ function unmetNeed(fault: Fault, { cluster, clocks, faults, disk }: Scenario): s
       : new Set(replicas).size < cluster.replicas + cluster.spares;
     if (!hasLink) return "a peer that is not in replicas";
   }
+  // A fault with the amount 0 may end an earlier one of its kind.
+  const isSetSoFar = (hasAmount: (each: Fault) => boolean): boolean =>
+    faults.some((each) => each.kind === kind && each.atMs <= fault.atMs && hasAmount(each));
   switch (kind) {
     case "slow_link":
-      return fault.delayMs > 0 ? undefined : "delay_ms above 0";
+      return isSetSoFar(({ delayMs }) => delayMs > 0) ? undefined : "delay_ms above 0";
     case "slow_disk":
-      return fault.firstMs > 0 || fault.lastMs > 0 ? undefined : "first_ms or last_ms above 0";
+      return isSetSoFar(({ firstMs, lastMs }) => firstMs > 0 || lastMs > 0)
+        ? undefined
+        : "first_ms or last_ms above 0";
     case "short_writes":
-      return fault.perMille > 0 || disk.shortWritesPerMille > 0 ? undefined : "per_mille above 0";
+      return isSetSoFar(({ perMille }) => perMille > 0) || disk.shortWritesPerMille > 0
+        ? undefined
+        : "per_mille above 0";
     case "failed_sync":
-      return fault.count > 0 ? undefined : "count above 0";
-    case "clock": {
-      // Without a skew, the fault corrects a clock.
-      const mayCorrect = clocks.length > 0 ||
-        faults.some((each) => each.kind === "clock" && each.skewMs !== 0 && each.atMs <= fault.atMs);
-      return fault.skewMs !== 0 || mayCorrect ? undefined : "a skew_ms other than 0";
-    }
+      return isSetSoFar(({ count }) => count > 0) ? undefined : "count above 0";
+    case "clock":
+      return isSetSoFar(({ skewMs }) => skewMs !== 0) || clocks.length > 0
+        ? undefined
+        : "a skew_ms other than 0";
     case "move": {
       // Change 0 is the first configuration, to which a move may return.
       const hasChange = faults.some(({ change, atMs }) => change > 0 && atMs <= fault.atMs);

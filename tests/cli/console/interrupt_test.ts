@@ -105,6 +105,8 @@ Deno.test("a paste ends at any failed attempt to choose a keyspace or a cluster"
     "keyspace items",
     "KEYSPACE use items;",
     "keyspce items",
+    "--use items",
+    "quartet client --verbose --keyspace items",
     "keyspace drop-box",
     "--keyspace items",
     "quartet client --keyspace items",
@@ -117,10 +119,13 @@ Deno.test("a paste ends at any failed attempt to choose a keyspace or a cluster"
   for (const line of attempts) {
     assert(lostContext(line, 2, state)?.endsWith("the keyspace in use is main"), line);
   }
+  assert(lostContext("quartet client --level ALL --keyspace items", 2, state) !== undefined);
   const others = [
     "keyspace create items",
     "keyspace --purge drop items",
     "keyspaces",
+    "keyspace list",
+    "keyspace --mode strong create items",
     "--keyspace items get a",
     "get client --keyspace items",
     "get quartet client --keyspace items",

@@ -252,6 +252,9 @@ Deno.test("A fault that cannot act, and a field that it ignores, get a warning",
   for (const [fault, warning] of cases) {
     assertMatch(faultWarnings(scenarioOf({}, { fault: [{ replicas: ["r1"], ...fault }] })).join(), warning);
   }
+  const slow = { kind: "slow_disk", replicas: ["r1"] };
+  const undone = [{ ...slow, first_ms: 50, last_ms: 50 }, { ...slow, at_ms: 100 }];
+  assertEquals(faultWarnings(scenarioOf({}, { fault: undone })), []);
 });
 
 Deno.test("A kill of a replica that is down gets a warning", async () => {
