@@ -18,7 +18,7 @@ import type { GroupMessage } from "../../messages/group.ts";
 import { lostVoters, replicaOf, wantedReplicas } from "./members.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
 import { addedBytes } from "./promised_space.ts";
-import type { Waiting } from "./proposals.ts";
+import type { Waiting } from "./group_waits.ts";
 import { NO_COPY } from "./restored_copies.ts";
 import type { StateMachine } from "./state/state_machine.ts";
 import { commandChars } from "./state/log_record.ts";

@@ -24,7 +24,8 @@ import { hasManyUnstored, MemberSpace, roomToReport, unstoredBytesMax } from "./
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, raftOf } from "./options.ts";
-import { GroupWaits, Proposals } from "./proposals.ts";
+import { GroupWaits } from "./group_waits.ts";
+import { Proposals } from "./proposals.ts";
 import { Quiet } from "./quiet.ts";
 import { NO_COPY, type Ranked } from "./restored_copies.ts";
 import { StateMachine } from "./state/state_machine.ts";

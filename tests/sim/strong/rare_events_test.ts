@@ -1,7 +1,7 @@
 /** Tests of rare events in strong keyspaces: forced recovery, slow disks, dead members. @module */
 import { Random } from "../../../src/base/random.ts";
 import { NOTHING_APPLIED, type SnapshotPart } from "../../../src/messages/group.ts";
-import { GroupWaits, type Waiting } from "../../../src/replica/strong/proposals.ts";
+import { GroupWaits, type Waiting } from "../../../src/replica/strong/group_waits.ts";
 import { SendWindow } from "../../../src/replica/core/send_window.ts";
 import { SnapshotReceiver } from "../../../src/replica/strong/state/snapshot_receiver.ts";
 import { SnapshotSender } from "../../../src/replica/strong/state/snapshots.ts";
