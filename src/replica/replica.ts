@@ -208,7 +208,7 @@ export class Replica {
       repairs.isComparing || feedLog.hasBacklog || !lineage.hasListened ||
       configuration?.isAtRest === false;
     if (isBusy) return 0;
-    const soonMs = peers.agreedWallMs() + REST_MS_MAX;
+    const soonMs = peers.clocks.agreedWallMs() + REST_MS_MAX;
     if (this.#parts.expired.mayHave(soonMs)) return 0;
     return Math.min(peers.deadlineMs, groups.deadlineMs) - now.monotonicMs;
   }
@@ -467,7 +467,7 @@ export class Replica {
     return {
       ...status,
       ...healthOf(status, topology.keyspaces.values(), config.settings, {
-        leadMs: peers.computeLeadMs(),
+        leadMs: peers.clocks.computeLeadMs(),
         delays: peers.ownDelays(),
         slowness: this.#queue.slowness,
       }),

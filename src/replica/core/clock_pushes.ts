@@ -77,7 +77,7 @@ export class ClockPushes {
 
   tick(): void {
     const { peers, queue: { now: { monotonicMs } } } = this.#options;
-    const stamp = stampOf(peers.agreedWallMs());
+    const stamp = stampOf(peers.clocks.agreedWallMs());
     if (stamp >= this.#peak.stamp || monotonicMs - this.#peak.atMs > PEAK_MS) {
       this.#peak = { stamp, atMs: monotonicMs };
     }
@@ -141,7 +141,7 @@ export class ClockPushes {
   /** The time on the fastest live clock that may stamp writes, which is the one that moves the stamps. */
   #fastestWallMs(): number {
     const { config, peers, queue } = this.#options;
-    const offsetsMs = [0, ...peers.aliveOf(peers.ids()).map((id) => peers.clockOffsetMs(id))];
+    const offsetsMs = [0, ...peers.aliveOf(peers.ids()).map((id) => peers.clocks.clockOffsetMs(id))];
     const medianMs = offsetsMs.sort((a, b) => a - b)[Math.floor((offsetsMs.length - 1) / 2)]!;
     const greatestMs = medianMs + config.settings.clockSkewMaxMs;
     return queue.now.wallMs + Math.max(...offsetsMs.filter((ms) => ms <= greatestMs));
@@ -160,7 +160,7 @@ export class ClockPushes {
   /** The local clock alone would reject valid stamps while it is behind. */
   get #wallMs(): number {
     const { queue, peers } = this.#options;
-    return Math.max(queue.now.wallMs, peers.agreedWallMs());
+    return Math.max(queue.now.wallMs, peers.clocks.agreedWallMs());
   }
 
   get #front(): Stamp {

@@ -1,4 +1,4 @@
-/** The state of the other members: liveness, recovery, clock offset and data directory. @module */
+/** The state of the other members: liveness, recovery, delays and data directory. @module */
 import { namesStartFlag } from "../../protocol/older_sentences.ts";
 import type { Reason } from "./failures.ts";
 import { decodeText, encodeText } from "../../base/bytes.ts";
@@ -14,21 +14,14 @@ import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../protocol/limits.ts";
 import type { PeerStatus } from "../../protocol/status.ts";
 import { originOf } from "../../versions/version.ts";
-import { ClockReadings, type TtlStart } from "./clock_readings.ts";
-import { ClockWatch } from "./clock_watch.ts";
 import type { EffectQueue } from "./effect_queue.ts";
 import type { Effect } from "./event.ts";
+import { PeerClocks } from "./peer_clocks.ts";
 import { Reach } from "./reach.ts";
 import { type DelayKind, type Delays, medianOf, SLOW_MS_MIN } from "./slowness.ts";
 
 /** The maximum number of epochs that are remembered for each member. */
 const EPOCHS_MAX = 8;
-
-/** A replica that has received no clock reading from a peer trusts its own clock after this much uptime. */
-const CLOCK_SET_MS = 10 * 60_000;
-
-/** After such a jump of its wall clock a replica asks for the others, which may have jumped too. */
-const JUMP_MS_MIN = 1000;
 
 interface Peer {
   member: Member;
@@ -74,6 +67,7 @@ type OwnFields =
 
 /** Tracks the state of the other members, and exchanges heartbeats with them. */
 export class Peers {
+  readonly clocks: PeerClocks;
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
   readonly #config: ClusterConfig;
@@ -96,13 +90,8 @@ export class Peers {
    */
   #isRecovered = false;
   #isStopping = false;
-  #leadMs: number | undefined;
   /** The delays of this replica at the last tick. */
   #delays: Delays = {};
-  /** The wall clock at time 0 of the monotonic clock, according to the last tick. */
-  #zeroMs: number | undefined;
-  readonly #clocks = new ClockReadings();
-  readonly #clockWatch: ClockWatch;
 
   constructor(options: {
     readonly queue: EffectQueue;
@@ -130,7 +119,15 @@ export class Peers {
     readonly entropy: Entropy;
     readonly warnings: Warnings;
   }) {
-    this.#clockWatch = new ClockWatch(options.selfId, options.warnings);
+    this.clocks = new PeerClocks({
+      queue: options.queue,
+      config: options.config,
+      selfId: options.selfId,
+      peers: this.#peers,
+      isAlive: (id) => this.isAlive(id),
+      knowsAddedMembers: () => this.#isRecovered && this.#hasClusterChanged() && !this.#isRecovering(),
+      warnings: options.warnings,
+    });
     this.#reportFor = options.reportFor;
     this.#queue = options.queue;
     this.#store = options.store;
@@ -172,8 +169,8 @@ export class Peers {
     }
     const left = [...before.keys()].filter((id) => !this.#peers.has(id));
     if (left.length > 0 || before.size !== others.length) this.#detector.setPeers(this.ids());
-    for (const id of left) this.#clocks.forget(id);
-    this.#leadMs = undefined;
+    for (const id of left) this.clocks.forget(id);
+    this.clocks.invalidateLead();
   }
 
   /** Whether a replica is another member. */
@@ -315,7 +312,7 @@ export class Peers {
     const nowMs = this.#queue.now.monotonicMs;
     if (state === "heard") return this.#detector.onHeard(id, nowMs);
     if (state === "silent") return this.ping(id);
-    this.#leadMs = undefined;
+    this.clocks.invalidateLead();
     this.#detector.onLink(id, { isUp: state === "up" }, nowMs);
     const peer = this.#peers.get(id);
     if (peer && state === "up") {
@@ -337,8 +334,7 @@ export class Peers {
     if (!peer) return;
     if (!this.#isRecovered) return mark("peers: heartbeat ignored before known epochs were read");
     this.#detector.onHeartbeat(id, heartbeat.lives, this.#queue.now.monotonicMs);
-    this.#leadMs = undefined;
-    this.#clocks.hear(id, heartbeat.wall_ms, this.#queue.now);
+    this.clocks.hear(id, heartbeat.wall_ms);
     peer.roundTrip.hear(heartbeat.times ?? [], this.#queue.now.monotonicMs);
     this.#onTrip(peer);
     peer.delays = heartbeat.delays;
@@ -449,14 +445,12 @@ export class Peers {
 
   /** Sends due heartbeats, and reports the peers that have returned or died. */
   tick(): void {
-    this.#leadMs = undefined;
+    this.clocks.invalidateLead();
     const nowMs = this.#queue.now.monotonicMs;
     this.#reach.tick(nowMs);
     this.#delays = this.ownDelays();
     this.#queue.slowness.tick(this.#delays, this.#usualMs);
-    const zeroMs = this.#queue.now.wallMs - nowMs;
-    if (Math.abs(zeroMs - (this.#zeroMs ?? zeroMs)) >= JUMP_MS_MIN) this.#detector.hurry();
-    this.#zeroMs = zeroMs;
+    if (this.clocks.detectJump()) this.#detector.hurry();
     if (this.#detector.isLarge) { for (const id of this.#awaited()) this.#detector.onOwing(id, nowMs); }
     const due = this.#detector.due(nowMs, this.#isUninformed);
     const returned: ReplicaId[] = [];
@@ -476,82 +470,9 @@ export class Peers {
       peer.wasAlive = isAlive;
       peer.wasEverAlive ||= isAlive;
     }
-    this.#clockWatch.tick(nowMs, () => this.#liveOffsets());
+    this.clocks.warnOfSkew();
     for (const id of returned) this.#onPeer(id, "up");
     for (const id of died) this.#onPeer(id, "down");
-  }
-
-  /**
-   * The milliseconds by which the local clock is ahead of the median of the live peers' clocks; 0 while no
-   * such clock is known. Cached until the next tick, heartbeat or link change, since every put needs the
-   * value.
-   */
-  leadMs(): number {
-    return this.#leadMs ??= this.computeLeadMs();
-  }
-
-  /**
-   * The time that decides whether values have expired: the clocks of most members have passed it. It is 0
-   * until most of them have been heard. An arrow function, because it is passed on as a callback.
-   */
-  readonly agreedWallMs = (): number => this.#clocks.passedMs(this.#queue.now, this.#clockCount());
-
-  /** The time from which a TTL is measured. */
-  ttlStart(): TtlStart {
-    const { now } = this.#queue;
-    const start = this.#clocks.ttlStart(now, this.#clockCount());
-    // The local clock is a lower bound unless live peers contradict it. If this machine has slept, the
-    // clocks of dead peers are behind by that time, because the monotonic clock stood still.
-    const isAhead = this.leadMs() > this.#config.settings.clockSkewMaxMs;
-    return isAhead ? start : { ...start, wallMs: Math.max(start.wallMs, now.wallMs) };
-  }
-
-  /** The wall clock of a member minus the local one; 0 if it is not known. */
-  clockOffsetMs(id: ReplicaId): number {
-    return this.#clocks.offsetMs(id, this.#queue.now) ?? 0;
-  }
-
-  /** The peers whose clocks have not been heard since the start. */
-  unheardClocks(): ReplicaId[] {
-    return this.ids().filter((id) => !this.#clocks.has(id));
-  }
-
-  /**
-   * The number of members whose clocks count. An added member counts once it has been heard, so that one
-   * that never starts does not stop expiry (HAZARD H28).
-   */
-  #clockCount(): number {
-    if (!this.#isRecovered || !this.#hasClusterChanged() || this.#isRecovering()) return this.#peers.size + 1;
-    let count = 1;
-    for (const [id, { epochs }] of this.#peers) if (epochs.length > 0 || this.#clocks.has(id)) count++;
-    return count;
-  }
-
-  /**
-   * Whether the local clock could be checked. A machine may boot with a wrong clock, so a peer must have
-   * reported its time, or the process must have run long enough for the clock to be synchronized. A replica
-   * without peers always trusts its clock.
-   */
-  get isTimeConfirmed(): boolean {
-    return this.#clocks.count > 1 || this.#peers.size === 0 || this.#queue.now.monotonicMs >= CLOCK_SET_MS;
-  }
-
-  /** `leadMs` without its cache, for a status, which must not change what the next put sees. */
-  computeLeadMs(): number {
-    const offsets = [...this.#liveOffsets().values()];
-    if (offsets.length === 0) return 0;
-    offsets.sort((a, b) => a - b);
-    return -offsets[Math.floor(offsets.length / 2)]!;
-  }
-
-  /** The clock offset of each live peer: its clock minus the local clock. */
-  #liveOffsets(): Map<ReplicaId, number> {
-    const offsets = new Map<ReplicaId, number>();
-    for (const id of this.#peers.keys()) {
-      const offsetMs = this.#clocks.offsetMs(id, this.#queue.now);
-      if (offsetMs !== undefined && this.isAlive(id)) offsets.set(id, offsetMs);
-    }
-    return offsets;
   }
 
   /** The entry of one peer in `status`. */
@@ -560,7 +481,7 @@ export class Peers {
     const nowMs = this.#queue.now.monotonicMs;
     const heardMsAgo = this.#detector.heardMsAgo(id, nowMs);
     const isAlive = this.isAlive(id);
-    const offsetMs = this.#clocks.offsetMs(id, this.#queue.now);
+    const offsetMs = this.clocks.knownOffsetMs(id);
     const gossip = this.#detector.gossipOf(id, nowMs);
     const reachedBy = isAlive ? [] : this.#reach.reachedBy(id);
     // If the state has changed since the last tick, the time of the change is not known yet.

@@ -324,7 +324,11 @@ export class Copies {
       kind: "held",
       replica: this.#core.selfId,
       entries: entries.map(({ key, versions }) =>
-        shown(keyspace.wireKey(key), withoutExpired(versions, this.#core.peers.agreedWallMs), hasClocks)
+        shown(
+          keyspace.wireKey(key),
+          withoutExpired(versions, this.#core.peers.clocks.agreedWallMs),
+          hasClocks,
+        )
       ),
       more,
     });

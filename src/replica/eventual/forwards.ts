@@ -410,7 +410,8 @@ export class Forwards {
     const { request } = pending.forward;
     if (!this.#addsDeadline(pending, target)) return request;
     const { queue: { now }, peers } = this.#core;
-    const offsetMs = pending.clockOffsetMs ?? now.wallMs + peers.clockOffsetMs(target) - now.monotonicMs;
+    const offsetMs = pending.clockOffsetMs ??
+      now.wallMs + peers.clocks.clockOffsetMs(target) - now.monotonicMs;
     // The last stamp before the millisecond in which this replica stops waiting.
     const deadline = stampOf(Math.floor(pending.deadlineMs + offsetMs)) - 1;
     return { ...request, deadline_stamp: Math.max(0, Math.min(deadline, STAMP_MAX)) };
@@ -429,7 +430,7 @@ export class Forwards {
       return this.#pass(pending, fail(failures.missedDeadline(coordinator)));
     }
     mark("forwards: write sent again with a corrected deadline");
-    const leadMs = wallMsOf(clockStamp) - (wallMs + this.#core.peers.clockOffsetMs(coordinator));
+    const leadMs = wallMsOf(clockStamp) - (wallMs + this.#core.peers.clocks.clockOffsetMs(coordinator));
     // After a second refusal the clock is evidently moving.
     const isStanding = this.#pushes.isAhead && leadMs > leftMs && pending.clockOffsetMs === undefined;
     const aheadMs = isStanding ? Math.min(leftMs, STANDING_DEADLINE_MS) : leftMs;

@@ -217,7 +217,7 @@ export class Frames {
       const write = frame.writes[i]!;
       const { request, version, record } = write;
       const { old, new: held } = changes[begin + i]!;
-      write.isNew = !hasLiveValue(old, this.#core.peers.agreedWallMs);
+      write.isNew = !hasLiveValue(old, this.#core.peers.clocks.agreedWallMs);
       if (frame.isStoredFirst) {
         // All siblings are sent. Why: a context holds only the latest stamp that its reader saw from each
         // origin. A replica with a version must therefore have every earlier, unreplaced version of the same

@@ -54,7 +54,7 @@ export class NewVersions {
 
   /** The deadline of a value. The TTL never starts before the latest expiry that the session has seen. */
   #deadlineOf(ttlMs: number, { session }: Causal, stamp: Stamp): Pick<Version, "expires" | "extra"> {
-    const { wallMs, isCertain } = this.#core.peers.ttlStart();
+    const { wallMs, isCertain } = this.#core.peers.clocks.ttlStart();
     const startMs = Math.max(wallMs, session?.expiredMs ?? 0);
     if (isCertain) return { expires: startMs + ttlMs };
     // After startup the wall clock may be behind. Stamps never decrease, so their time improves the guess.

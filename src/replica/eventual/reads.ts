@@ -131,7 +131,7 @@ export class Reads {
   /** Notes that a client reads these versions, and returns them without expired values. */
   show(held: Held): Held {
     this.#observe(held);
-    return withoutExpired(held, this.#core.peers.agreedWallMs);
+    return withoutExpired(held, this.#core.peers.clocks.agreedWallMs);
   }
 
   /** Whether the keys still have the replicas that they have in `keyspace`. */
@@ -501,7 +501,7 @@ export class Reads {
     const { queue, selfId, peers } = this.#core;
     const causal = this.#withWritersOf(outcome.held, request);
     if (causal !== undefined) return this.start({ ...request, causal });
-    const held = withoutExpired(outcome.held, peers.agreedWallMs);
+    const held = withoutExpired(outcome.held, peers.clocks.agreedWallMs);
     const answer = readAnswer(request, { ...outcome, held }, {
       coordinator: selfId,
       addSeen: this.#coverage.addSeen,

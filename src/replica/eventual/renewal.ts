@@ -26,7 +26,7 @@ export function isOutdatedRenewal(request: WriteRequest, core: CollectingCore, f
   if (stored === undefined && renews.stamp <= core.collecting.deletedUntil(keyspace, key)) return true;
   const records = [...stored ? [stored] : [], ...core.queue.unstoredCopiesOf(storeKey)];
   const versions = [...records.flatMap((record) => decodeRecord(record)), ...frames.unstoredOf(request)];
-  const nowMs = core.peers.agreedWallMs();
+  const nowMs = core.peers.clocks.agreedWallMs();
   return versions.some((version) => {
     const order = compareVersions(version, renews);
     if (order < 0) return false;

@@ -249,7 +249,7 @@ export class Writes {
   /** The reason why this replica's clock must not stamp writes, if there is one. */
   #clockProblem(): Failure | undefined {
     const { queue, config, peers, selfId, command } = this.#core;
-    const leadMs = peers.leadMs();
+    const leadMs = peers.clocks.leadMs();
     const { clockSkewMaxMs } = config.settings;
     if (leadMs > clockSkewMaxMs) return failures.clockSkew(selfId, leadMs, clockSkewMaxMs);
     if (this.#clock.hasRoom(queue.now.wallMs)) return undefined;
@@ -262,7 +262,7 @@ export class Writes {
    */
   tick(): void {
     for (const id of this.#outdated.splice(0)) this.#core.queue.refuse(id, failures.OUTDATED_RENEWAL);
-    if (!this.#isPrepared && this.#core.peers.isTimeConfirmed) {
+    if (!this.#isPrepared && this.#core.peers.clocks.isTimeConfirmed) {
       // The first ceiling waits until the time is confirmed. Why: only the clocks of peers can show that the
       // local clock is wrong, and stamps never go back below a ceiling.
       this.#isPrepared = true;
@@ -288,7 +288,7 @@ export class Writes {
    */
   get #mayRenew(): boolean {
     const { peers } = this.#core;
-    return peers.isTimeConfirmed || !peers.ids().some((id) => peers.isAlive(id));
+    return peers.clocks.isTimeConfirmed || !peers.ids().some((id) => peers.isAlive(id));
   }
 
   /**

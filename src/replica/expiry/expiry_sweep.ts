@@ -86,7 +86,7 @@ export class ExpirySweep {
   #nextBatch(cursors: Cursors, isFirst: boolean): SweepBatch | undefined {
     if (isFirst) this.#taken.clear();
     const { peers, counters } = this.#core;
-    const nowMs = peers.agreedWallMs();
+    const nowMs = peers.clocks.agreedWallMs();
     const name = this.#firstDue(isFirst ? nowMs : nowMs - LATE_MS, this.#taken);
     if (name === undefined) return undefined;
     this.#names.delete(name);
@@ -135,6 +135,6 @@ export class ExpirySweep {
   #afterDeadline(version: Version): Version {
     if (!isProvisional(version)) return asDelete(version);
     // The deadline has passed, so most clocks are known, and the start is certain.
-    return withFinalDeadline(version, this.#core.peers.ttlStart().wallMs);
+    return withFinalDeadline(version, this.#core.peers.clocks.ttlStart().wallMs);
   }
 }

@@ -167,7 +167,7 @@ export class HintedHandoff {
     // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
     const bytesMax = Math.min(BATCH_BYTES_MAX, settings.valueBytesMax + PAGE_SLACK_BYTES);
     // The age is based on two clocks. Why: the local clock may be wrong now.
-    const wallMs = peers.isTimeConfirmed ? Math.min(now.wallMs, peers.agreedWallMs()) : 0;
+    const wallMs = peers.clocks.isTimeConfirmed ? Math.min(now.wallMs, peers.clocks.agreedWallMs()) : 0;
     const entries: NamedEntry[] = [];
     const sent: Missed[] = [];
     let bytes = 0;

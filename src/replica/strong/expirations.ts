@@ -66,7 +66,7 @@ export class Expirations {
     // This check comes first. Why: most keys never expire, and computing the agreed time is slow in large
     // clusters.
     if (expiring.length === 0) return then(undefined, 0);
-    const until = this.#core.peers.agreedWallMs();
+    const until = this.#core.peers.clocks.agreedWallMs();
     const expired = expiring.filter((key) => state.get(key)!.expires! <= until);
     let unsettled: Unsettled | undefined;
     let removedCount = 0;
@@ -91,11 +91,11 @@ export class Expirations {
    */
   refusalOf(proposal: Proposal, { isOpen }: { readonly isOpen: boolean }): Failure | undefined {
     const { peers, selfId } = this.#core;
-    if (!hasDeadline(proposal) || peers.ttlStart().isCertain) return undefined;
+    if (!hasDeadline(proposal) || peers.clocks.ttlStart().isCertain) return undefined;
     return {
       code: "clock_skew",
       message: `${selfId} needs the clocks of most members to set an expiry time, and has not heard ` +
-        `${peers.unheardClocks().join(" ")} since it started; start them, or write without a TTL`,
+        `${peers.clocks.unheardClocks().join(" ")} since it started; start them, or write without a TTL`,
       ...(isOpen && { definite: false }),
     };
   }
@@ -114,7 +114,10 @@ export class Expirations {
     if (sweep.isRunning || now.monotonicMs < sweep.notBeforeMs) return;
     const { keyspace } = group;
     const { after } = sweep;
-    const found = this.#index.due(keyspace.name, peers.agreedWallMs(), { countMax: EXPIRED_KEYS_MAX, after });
+    const found = this.#index.due(keyspace.name, peers.clocks.agreedWallMs(), {
+      countMax: EXPIRED_KEYS_MAX,
+      after,
+    });
     const due = firstBatchOf(found, ({ key }) => store.get(keyspace.storeKey(key)));
     sweep.after = due.at(-1)?.place;
     if (due.length === 0) {

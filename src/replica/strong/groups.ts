@@ -274,7 +274,7 @@ export class Groups {
 
   /** Values that expire before this time cannot wait for a rest or for the next sweep. */
   get #soonMs(): number {
-    return this.#core.peers.agreedWallMs() + this.#options.restMsMax;
+    return this.#core.peers.clocks.agreedWallMs() + this.#options.restMsMax;
   }
 
   #deadlineOf(group: Group, soonMs: number): number {

@@ -49,7 +49,7 @@ export class PageSnapshots {
       values: group.state.freezeValues(),
       index: group.appliedIndex,
       total: group.state.valuesRecord?.count,
-      wallMs: peers.agreedWallMs(),
+      wallMs: peers.clocks.agreedWallMs(),
       usedMs: queue.now.monotonicMs,
     });
   }

@@ -133,7 +133,7 @@ export class StoredChanges implements ChangeSource {
   stateOf({ storeKey, state }: KeptChange): ChangedState {
     if (state !== undefined) return state;
     const record = this.#core.store.get(storeKey);
-    const { agreedWallMs } = this.#core.peers;
+    const { agreedWallMs } = this.#core.peers.clocks;
     const held = record === undefined ? [] : withoutExpired(decodeRecord(record), agreedWallMs);
     const shown = shownFirst(held);
     if (shown === undefined) return {};

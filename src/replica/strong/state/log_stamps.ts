@@ -37,7 +37,7 @@ export class LogStamps {
 export function trustedWallMs(
   { config, peers, queue }: Pick<Core, "config" | "peers" | "queue">,
 ): number | undefined {
-  return peers.leadMs() <= config.settings.clockSkewMaxMs ? queue.now.wallMs : undefined;
+  return peers.clocks.leadMs() <= config.settings.clockSkewMaxMs ? queue.now.wallMs : undefined;
 }
 
 /** The stamp of the last write in a log. */
