@@ -35,9 +35,28 @@ interface InFlight {
   isStranded: boolean;
 }
 
-const HEDGED: ReadonlySet<Request["op"]> = new Set(
-  ["get", "get_many", "scan", "put", "put_many", "delete", "increment", "txn", "register"] as const,
-);
+/** Whether a request may also go to a second replica while the first is silent. It must be safe to send twice. */
+const HEDGED: Readonly<Record<Request["op"], boolean>> = {
+  get: true,
+  get_many: true,
+  scan: true,
+  put: true,
+  put_many: true,
+  delete: true,
+  increment: true,
+  txn: true,
+  register: true,
+  inspect: false,
+  watch: false,
+  transfer: false,
+  status: false,
+  repair: false,
+  compact: false,
+  config: false,
+  configure: false,
+  vote: false,
+  fault: false,
+};
 const NONE: readonly string[] = [];
 
 export class Executions {
@@ -70,7 +89,7 @@ export class Executions {
   /** Calls `done` once, possibly before returning. */
   start(execution: Execution, { mayHedge }: { readonly mayHedge: boolean }, done: OnExecuted): void {
     const { request, route, sentMs, timeoutMs, calls } = execution;
-    const isHedged = mayHedge && HEDGED.has(request.op);
+    const isHedged = mayHedge && HEDGED[request.op] === true;
     const entry: InFlight = { execution, done, hedgedTo: NONE, isStranded: false };
     if (isHedged) {
       this.#inFlight.set(entry, entry);

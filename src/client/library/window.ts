@@ -86,7 +86,32 @@ export class Window {
 
 /** The length of the values in a write, which may come from a program without type checks. */
 function charsOf(request: Request | Operation): number {
-  if (request?.op === "put") return typeof request.value === "string" ? request.value.length : 0;
-  if (request?.op !== "txn") return 0;
-  return [request.then, request.else].flat().reduce((sum, operation) => sum + charsOf(operation), 0);
+  switch (request?.op) {
+    case "put":
+      return typeof request.value === "string" ? request.value.length : 0;
+    case "txn":
+      return [request.then, request.else].flat().reduce((sum, operation) => sum + charsOf(operation), 0);
+    case "get":
+    case "delete":
+    case "put_many":
+    case "get_many":
+    case "increment":
+    case "inspect":
+    case "scan":
+    case "watch":
+    case "register":
+    case "transfer":
+    case "status":
+    case "repair":
+    case "compact":
+    case "config":
+    case "configure":
+    case "vote":
+    case "fault":
+      return 0;
+    default:
+      // A missing case is a compile error. At run time, an unknown `op` is left for the replica to refuse.
+      request satisfies never;
+      return 0;
+  }
 }

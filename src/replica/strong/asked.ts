@@ -1,9 +1,10 @@
 /** A client's request to a strong keyspace. @module */
+import { unreachable } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { parseCursor } from "../../protocol/cursor.ts";
 import type { Level } from "../../protocol/level.ts";
-import type { Request, RequestId, StrongRequest } from "../../protocol/request.ts";
+import type { Operation, RequestId, StrongRequest } from "../../protocol/request.ts";
 import { mayLackLog } from "../../protocol/tokens.ts";
 import type { Trace } from "../core/trace.ts";
 import type { Causal } from "../sessions/tokens.ts";
@@ -52,16 +53,27 @@ export function hasLevel({ op }: StrongRequest): boolean {
   return op !== "register" && op !== "transfer";
 }
 
-/** The total length of the values that a request writes. */
-export function valueChars(request: Request): number {
-  if (request.op === "put") return request.value.length;
-  if (request.op !== "txn") return 0;
-  const operations = [...request.then, ...request.else];
-  return operations.reduce((sum, each) => sum + (each.op === "put" ? each.value.length : 0), 0);
+/** The total length of the values that a request or an operation writes. */
+export function valueChars(request: StrongRequest | Operation): number {
+  switch (request.op) {
+    case "put":
+      return request.value.length;
+    case "txn":
+      return [...request.then, ...request.else].reduce((sum, each) => sum + valueChars(each), 0);
+    case "get":
+    case "delete":
+    case "increment":
+    case "scan":
+    case "register":
+    case "transfer":
+      return 0;
+    default:
+      return unreachable(request);
+  }
 }
 
 /** The total length of the values that a request writes or compares. */
-export function carriedChars(request: Request): number {
+export function carriedChars(request: StrongRequest): number {
   const expect = "expect" in request ? request.expect : undefined;
   const conditions = request.op === "txn" ? request.if : expect && [expect];
   let chars = valueChars(request);

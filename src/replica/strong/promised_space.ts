@@ -9,10 +9,11 @@
  * ```
  * @module
  */
+import { unreachable } from "../../base/assert.ts";
 import { utf8Length } from "../../base/bytes.ts";
 import type { Entry } from "../../consensus/messages.ts";
 import type { Command, Proposal } from "../../messages/command.ts";
-import type { WireKey } from "../../protocol/request.ts";
+import type { Operation, WireKey } from "../../protocol/request.ts";
 import type { DiskGuard } from "../core/disk_guard.ts";
 
 export const COPIES_ON_DISK = 2;
@@ -22,16 +23,32 @@ const RECORD_BYTES = 64;
 
 /** The size of one copy of the values that a command may store. It is 0 for deletes, which must pass on a full disk. */
 export function addedBytes(command: Proposal | undefined): number {
-  if (command?.op === "write") {
-    return command.value === undefined ? 0 : recordBytes(command.key, command.value);
+  if (command === undefined) return 0;
+  switch (command.op) {
+    case "write":
+      return command.value === undefined ? 0 : recordBytes(command.key, command.value);
+    case "txn":
+      return [...command.then, ...command.else].reduce((sum, each) => sum + operationBytes(each), 0);
+    case "register":
+    case "expire":
+      return 0;
+    default:
+      return unreachable(command);
   }
-  if (command?.op !== "txn") return 0;
-  let bytes = 0;
-  for (const step of [...command.then, ...command.else]) {
-    if (step.op === "put") bytes += recordBytes(step.key, step.value);
-    if (step.op === "increment") bytes += recordBytes(step.key, "");
+}
+
+function operationBytes(operation: Operation): number {
+  switch (operation.op) {
+    case "put":
+      return recordBytes(operation.key, operation.value);
+    case "increment":
+      return recordBytes(operation.key, "");
+    case "get":
+    case "delete":
+      return 0;
+    default:
+      return unreachable(operation);
   }
-  return bytes;
 }
 
 export function addedBytesOf(entries: readonly Entry<Command>[]): number {

@@ -5,20 +5,34 @@ import type { Level } from "../../protocol/level.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
 import { distinctTimes } from "../clients/record.ts";
 
-/** The requests that read or write keys. */
-const KEY_OPS = [
-  "get",
-  "put",
-  "delete",
-  "increment",
-  "txn",
-  "scan",
-  "watch",
-  "get_many",
-  "put_many",
-] as const;
+/** Whether a request reads or writes keys, so that the judges must see it. */
+const KEY_OPS = {
+  get: true,
+  put: true,
+  delete: true,
+  increment: true,
+  txn: true,
+  scan: true,
+  watch: true,
+  get_many: true,
+  put_many: true,
+  inspect: false,
+  register: false,
+  transfer: false,
+  status: false,
+  repair: false,
+  compact: false,
+  config: false,
+  configure: false,
+  vote: false,
+  fault: false,
+} as const satisfies Record<Request["op"], boolean>;
 
-export type LoggedRequest = Request & { readonly op: typeof KEY_OPS[number] };
+type KeyOp = {
+  [Op in keyof typeof KEY_OPS]: typeof KEY_OPS[Op] extends true ? Op : never;
+}[keyof typeof KEY_OPS];
+
+export type LoggedRequest = Request & { readonly op: KeyOp };
 
 export interface LoggedCall {
   readonly client: number;
@@ -105,5 +119,5 @@ function copyOf(answer: ObservedAnswer): ObservedAnswer {
 }
 
 function isLogged(request: Request): request is LoggedRequest {
-  return KEY_OPS.some((op) => op === request.op);
+  return KEY_OPS[request.op] === true;
 }

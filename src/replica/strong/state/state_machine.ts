@@ -3,6 +3,7 @@
  * has no log or clock: the same commands in the same order produce the same state.
  * @module
  */
+import { unreachable } from "../../../base/assert.ts";
 import { mark } from "../../../base/mark.ts";
 import type { Keyspace } from "../../../placement/keyspace.ts";
 import type { EntryPage, EntryRange, StoreView } from "../../../ports.ts";
@@ -199,13 +200,27 @@ export class StateMachine {
    */
   resultBytesMax(command: Command | undefined): number {
     if (command === undefined) return 0;
-    if (command.op === "expire") {
-      return command.keys.reduce<number>((bytes, key) => bytes + 2 * (this.get(key)?.value.length ?? 0), 0);
+    switch (command.op) {
+      case "write":
+        return command.once === undefined ? 0 : this.#clients.changeBytesMax(command.once.client, 0);
+      case "txn":
+        return this.#transactionBytesMax(command);
+      case "register":
+        return this.#clients.changeBytesMax(command.client, 0);
+      case "expire":
+        return command.keys.reduce<number>((bytes, key) => bytes + 2 * (this.get(key)?.value.length ?? 0), 0);
+      default:
+        return unreachable(command);
     }
-    const client = command.op === "register" ? command.client : command.once?.client;
-    if (client === undefined) return 0;
-    const bytes = command.op === "txn" ? resultBytesMax(command, (key) => this.get(key)) : 0;
-    return this.#clients.changeBytesMax(client, bytes);
+  }
+
+  #transactionBytesMax(command: TransactionCommand): number {
+    // `entryBytes` covers the values that these operations store. An operation that stores the present value again
+    // must add three bytes for each of its characters, even without `once`. Otherwise a batch of small entries may
+    // fit no segment, and the replica halts.
+    command.then satisfies readonly { op: "put" | "get" | "delete" | "increment" }[];
+    if (command.once === undefined) return 0;
+    return this.#clients.changeBytesMax(command.once.client, resultBytesMax(command, (key) => this.get(key)));
   }
 
   #change(command: WriteCommand | TransactionCommand): Outcome {

@@ -3,6 +3,7 @@
  * state, so all replicas compute the same result.
  * @module
  */
+import { unreachable } from "../../../base/assert.ts";
 import { utf8Length } from "../../../base/bytes.ts";
 import type { Condition, Operation, WireKey } from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
@@ -72,13 +73,40 @@ export function resultBytesMax(transaction: TransactionCommand, get: Get): numbe
   if (transaction.once === undefined) return 0;
   const operations = [...transaction.then, ...transaction.else];
   // A get may also return the value of an earlier put.
-  const written = Math.max(0, ...operations.map((each) => each.op === "put" ? each.value.length : 0));
+  const writtenMax = Math.max(0, ...operations.map(writtenChars));
   let bytes = 0;
-  for (const { op, key } of operations) {
-    const chars = op === "get" ? Math.max(written, get(key)?.value.length ?? 0) : 0;
-    bytes += RESULT_BYTES + JSON_BYTES_PER_UNIT_MAX * chars;
+  for (const operation of operations) {
+    bytes += RESULT_BYTES + JSON_BYTES_PER_UNIT_MAX * resultCharsMax(operation, writtenMax, get);
   }
   return Math.min(transaction.room, bytes);
+}
+
+/** The length of the value that an operation writes. The few digits of a counter are not counted. */
+function writtenChars(operation: Operation): number {
+  switch (operation.op) {
+    case "put":
+      return operation.value.length;
+    case "get":
+    case "delete":
+    case "increment":
+      return 0;
+    default:
+      return unreachable(operation);
+  }
+}
+
+/** The maximum length of the value in an operation's result, again without counters. */
+function resultCharsMax(operation: Operation, writtenMax: number, get: Get): number {
+  switch (operation.op) {
+    case "get":
+      return Math.max(writtenMax, get(operation.key)?.value.length ?? 0);
+    case "put":
+    case "delete":
+    case "increment":
+      return 0;
+    default:
+      return unreachable(operation);
+  }
 }
 
 function obstructed(obstacle: Obstacle, key: WireKey): Evaluation {
