@@ -35,8 +35,19 @@ const REFERENCES: ReadonlyMap<string, () => string> = new Map([
   ["environment", environmentPage],
 ]);
 
+/** The topics of the manual, each with its title. */
+function topicsWithTitles(): string[] {
+  return rowLines(manualTopics().map(({ name, title }) => [name, title]));
+}
+
+/** Only the names of the topics, so that `--help` fits on two screens. */
+function topicsBySection(): string[] {
+  const sections = [...Map.groupBy(manualTopics(), ({ section }) => section)];
+  return rowLines(sections.map(([section, topics]) => [section, topics.map(({ name }) => name).join(" ")]));
+}
+
 /** The page of `quartet help`. */
-export function topPage(): string {
+export function topPage(topics = topicsWithTitles()): string {
   const examples = rowLines([
     ["quartet replica --local 4", "start four replicas on this machine"],
     ["quartet client put 7 hi TWO", "store a value, and wait for two replicas"],
@@ -67,7 +78,7 @@ VERBS OF THE CLIENT
 ${verbOverview()}
 
 TOPICS
-${rowLines(manualTopics().map(({ name, title }) => [name, title])).join("\n")}
+${topics.join("\n")}
 
 MORE HELP
 ${more.join("\n")}
@@ -94,12 +105,16 @@ export function topCommand(args: readonly string[]): number {
     writeAll(Deno.stdout, `quartet ${buildText(QUARTET_VERSION, runningCommit())}\n`);
     return 0;
   }
-  if (word === "help" && unknownFlags.length === 0) return help(about, output);
+  if (word === "help" && unknownFlags.length === 0) {
+    if (!flags.help || about !== undefined) return help(about, output);
+    showHelp(topPage(topicsBySection()), output, { isAsked: true });
+    return 0;
+  }
   const wrong = unknownFlags[0] ?? args[0];
   if (wrong !== undefined) {
     output.note(`error: unknown subcommand "${printable(withoutSecrets(wrong))}"; ${hintFor(wrong)}\n`);
   }
-  showHelp(topPage(), output, { isAsked: false });
+  showHelp(topPage(topicsBySection()), output, { isAsked: false });
   return EXIT_MISUSE;
 }
 

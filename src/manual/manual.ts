@@ -9,9 +9,12 @@ import changelog from "./changelog.md" with { type: "text" };
 import client from "./client.md" with { type: "text" };
 import concepts from "./concepts.md" with { type: "text" };
 import configuration from "./configuration.md" with { type: "text" };
+import containers from "./containers.md" with { type: "text" };
 import course from "./course.md" with { type: "text" };
 import experiments from "./experiments.md" with { type: "text" };
+import failures from "./failures.md" with { type: "text" };
 import faults from "./faults.md" with { type: "text" };
+import frameworks from "./frameworks.md" with { type: "text" };
 import glossary from "./glossary.md" with { type: "text" };
 import guarantees from "./guarantees.md" with { type: "text" };
 import histories from "./histories.md" with { type: "text" };
@@ -20,9 +23,14 @@ import httpReference from "./http_reference.md" with { type: "text" };
 import install from "./install.md" with { type: "text" };
 import lab from "./lab.md" with { type: "text" };
 import limits from "./limits.md" with { type: "text" };
+import migration from "./migration.md" with { type: "text" };
+import monitoring from "./monitoring.md" with { type: "text" };
+import networking from "./networking.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
 import protocol from "./protocol.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
+import recipes from "./recipes.md" with { type: "text" };
+import reconfiguration from "./reconfiguration.md" with { type: "text" };
 import reference from "./reference.md" with { type: "text" };
 import scenarios from "./scenarios.md" with { type: "text" };
 import security from "./security.md" with { type: "text" };
@@ -30,6 +38,7 @@ import teaching from "./teaching.md" with { type: "text" };
 import tour from "./tour.md" with { type: "text" };
 import troubleshooting from "./troubleshooting.md" with { type: "text" };
 import upgrade from "./upgrade.md" with { type: "text" };
+import watches from "./watches.md" with { type: "text" };
 
 /** One page of the manual. */
 export interface Topic {
@@ -42,10 +51,21 @@ export interface Topic {
 
 /** The pages as Markdown, by section and topic, in reading order. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  Start: { tour, course, install, lab, experiments },
+  Start: { tour, course, install, lab, experiments, teaching },
   Concepts: { concepts, guarantees },
-  Build: { applications, http, protocol, proving, teaching },
-  Operate: { operation, security, backup, upgrade, troubleshooting },
+  Build: { applications, watches, failures, recipes, frameworks, http, protocol, proving },
+  Operate: {
+    operation,
+    monitoring,
+    reconfiguration,
+    security,
+    backup,
+    migration,
+    upgrade,
+    containers,
+    networking,
+    troubleshooting,
+  },
   Reference: {
     client,
     reference,

@@ -88,7 +88,7 @@ Deno.test("The search answers whole questions among its first results", async ()
   const questions: readonly (readonly [string, RegExp])[] = [
     ["Why can a get at ONE miss a put at QUORUM?", /^(concepts|guarantees)#.*(level|quorum)/],
     ["Why is QUORUM not linearizable?", /^(concepts|guarantees)#.*lineariz/],
-    ["My increment timed out; what now?", /^applications#/],
+    ["My increment timed out; what now?", /^failures#/],
     ["How do I delete a keyspace, and can I undo that?", /keyspace/],
     ["What does exit code 6 mean?", /#.*exit-code/],
     ["How do I back up my data?", /^backup/],
@@ -96,15 +96,15 @@ Deno.test("The search answers whole questions among its first results", async ()
     ["What is a term?", /^glossary#strong/],
     ["What does no_leader mean?", /^troubleshooting#what-no_leader/],
     ["How do I stop the cluster?", /^operation#stop/],
-    ["How do I change the number of copies?", /^operation#change-the-number/],
+    ["How do I change the number of copies?", /^reconfiguration#change-the-number/],
     ["Can I lose data at ONE?", /^guarantees#can-i-lose/],
     ["split brain", /^concepts#/],
     ["CAP theorem", /^concepts#/],
     ["connection refused", /^troubleshooting#connection-refused/],
     ["address already in use", /^troubleshooting#address/],
-    ["QuartetSlowSyncs", /^operation#alerts/],
+    ["QuartetSlowSyncs", /^monitoring#alerts/],
     ["SETNX", /^client#coming-from/],
-    ["hot reload", /^applications#one-client/],
+    ["hot reload", /^frameworks#one-client/],
     ["linearisable", /lineariz/],
   ];
   for (const [question, answer] of questions) {

@@ -94,3 +94,17 @@ Deno.test("quartet help lists the topics, and prints the page of one", async () 
   assertEquals(code, 64);
   assertStringIncludes(stderr, "did you mean guarantees?");
 });
+
+Deno.test("the README lists the pages in the sections and the order of the manual", () => {
+  const rows = Deno.readTextFileSync(join(ROOT, "README.md")).matchAll(/^\| (\w+) +\| (.*)/gm);
+  const listed = [...rows].flatMap(([, section, links]) =>
+    Array.from(links!.matchAll(/src\/manual\/(\w+)\.md/g), ([, name]) => `${section}: ${name}`)
+  );
+  assertEquals(listed, manualTopics().map(({ section, name }) => `${section}: ${name}`));
+});
+
+Deno.test("Applications links to the sections that the messages of 0.10.0 expect there", () => {
+  for (const section of ["Handle failures", "Newest first", "Paging", "Keys by pattern"]) {
+    assertStringIncludes(manualPage("applications")!, `[${section}](`);
+  }
+});

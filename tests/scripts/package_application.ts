@@ -215,7 +215,7 @@ export async function useInApplication(t: Deno.TestContext, folder: string): Pro
     await run(folder, "npx", "vitest", "run", "--testTimeout=60000", "--retry=3", "stores.test.mjs");
   });
   await t.step("the manual's service loses no session or count in a rolling restart", async () => {
-    save("shop.mjs", /^\/\/ shop\.mjs[^]*?(?=^```$)/m.exec(manualPage("applications")!)![0]);
+    save("shop.mjs", /^\/\/ shop\.mjs[^]*?(?=^```$)/m.exec(manualPage("frameworks")!)![0]);
     await visitDuringRestarts(folder, cluster);
   });
   await t.step(

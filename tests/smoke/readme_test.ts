@@ -152,14 +152,17 @@ Deno.test({
     await using clone = await Clone.make();
     const path = "README.md";
     const page = await clone.page(path);
-    const [start, ...requests] = blocksOf(page, "sh").flat();
+    const [start, test, compile, ...requests] = blocksOf(page, "sh").flat();
     assertStringIncludes(await check(clone, path, start!), "4 replicas ready");
     for (const example of consoleExamplesOf(page)) await check(clone, path, example);
-    const [stop, test] = [...page.matchAll(/`(deno task (?:cluster stop|test))`/g)]
+    const [stop] = [...page.matchAll(/`(deno task cluster stop)`/g)]
       .map(([, command]) => ({ line: 0, command: command! }));
     // This command would run this test again.
     assertEquals(test!.command, "deno task test");
     assertMatch(deno.tasks.test.command, /^deno run -A scripts\/\w+\.ts$/);
+    // This command needs a download.
+    assertEquals(compile!.command, "deno task compile");
+    assertStringIncludes(deno.tasks.compile.command, "scripts/compile.ts");
     assertStringIncludes(page, "`npx -y deno@2.8.3` in place of `deno`");
     for (const example of requests) {
       if (example.command.includes("| nc ") && !await hasProgram("nc")) continue;

@@ -4,7 +4,14 @@ import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
 
 /** The pages, by the letters with which `EXEMPTIONS.md` quotes them. */
-const PAGES = { G: "guarantees", O: "operation", T: "troubleshooting", B: "backup", C: "configuration" };
+const PAGES = {
+  G: "guarantees",
+  M: "monitoring",
+  R: "reconfiguration",
+  T: "troubleshooting",
+  B: "backup",
+  C: "configuration",
+};
 
 /** The words of a page as a reader sees them: on one line, without links and bold type. */
 function wordsOf(page: string): string {

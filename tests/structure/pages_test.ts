@@ -157,5 +157,5 @@ Deno.test("No page joins the steps of a numbered list into one paragraph", async
 
 Deno.test("The manual explains every alert rule", async () => {
   const alertsIn = async (path: string): Promise<unknown> => (await pageOf(path)).match(/\bQuartet[A-Z]\w+/g);
-  assertEquals(await alertsIn("src/manual/operation.md"), await alertsIn("scripts/lab/alerts.yml"));
+  assertEquals(await alertsIn("src/manual/monitoring.md"), await alertsIn("scripts/lab/alerts.yml"));
 });

@@ -208,7 +208,7 @@ function warnOfAsyncReset(result: unknown): void {
   warnOnceOf(
     "async onReset",
     "a watch does not await the promise that onReset returns, so it may erase values that arrive meanwhile; " +
-      'await it in your loop instead of returning it: see "Keep a copy in another store" in `quartet help applications`',
+      'await it in your loop instead of returning it: see "Keep a copy in another store" in `quartet help watches`',
   );
 }
 

@@ -65,7 +65,7 @@ Deno.test("A listing with an option of another store points to a recipe", async 
   for (const [options, advice] of cases) {
     const [warning = ""] = await warningsOf(() => kv.scan("a", options).next());
     assertStringIncludes(warning, advice);
-    assertStringIncludes(manualPage("applications")!, `# ${/see "(.*?)"/.exec(warning)![1]}\n`);
+    assertStringIncludes(manualPage("recipes")!, `# ${/see "(.*?)"/.exec(warning)![1]}\n`);
     await assertRejects(() => kv.keys(options).next(), QuartetError, advice);
   }
 });

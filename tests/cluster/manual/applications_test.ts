@@ -18,7 +18,8 @@ import { binaryUnderTest } from "../../harness/processes.ts";
 
 const LINES_MAX = 64;
 const README = Deno.readTextFileSync(join(ROOT, "README.md"));
-const PAGES = ["applications", "http", "teaching"].map((name) => manualPage(name)!).join("");
+const PAGES = ["applications", "watches", "failures", "recipes", "frameworks", "http", "teaching"]
+  .map((name) => manualPage(name)!).join("");
 const RUN = `deno run -A --config '${join(ROOT, "deno.json")}'`;
 const START = "quartet replica --local 4";
 

@@ -1,4 +1,4 @@
-/** Types the sessions that the pages on faults, the client and operation show into a shell. @module */
+/** Types the sessions that the pages on faults, the client and reconfiguration show into a shell. @module */
 import { assert } from "@std/assert";
 import { manualPage } from "../../../src/manual/manual.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
@@ -36,6 +36,6 @@ Deno.test(
 Deno.test(
   unless(WHY_NOT, "The manual's watch, and its drop of a keyspace, print what the pages show"),
   async () => {
-    await typeExamples([succeeding(START), ...examplesOf("client"), ...examplesOf("operation")]);
+    await typeExamples([succeeding(START), ...examplesOf("client"), ...examplesOf("reconfiguration")]);
   },
 );

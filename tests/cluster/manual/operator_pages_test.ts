@@ -21,7 +21,17 @@ const NOT_RUN = {
 const IDS = ["r1", "r2", "r3"];
 
 /** Each line of the shell blocks; that for Kubernetes and each other block as a whole. `client_pages_test.ts` runs console blocks. */
-const EXAMPLES = ["operation", "troubleshooting", "security", "backup", "configuration"]
+const EXAMPLES = [
+  "operation",
+  "monitoring",
+  "reconfiguration",
+  "containers",
+  "troubleshooting",
+  "security",
+  "backup",
+  "migration",
+  "configuration",
+]
   .flatMap((name) => [...manualPage(name)!.matchAll(/^```(\w*)\n([^]*?)\n```$/gm)])
   .filter(([, kind]) => kind !== "console")
   .flatMap(([, kind, code]) =>

@@ -47,7 +47,7 @@ function ask(cluster: LocalCluster, port: number, request: string, body?: unknow
 
 async function startProxy(name: ProxyName, program: string, cluster: LocalCluster): Promise<AsyncDisposable> {
   const { directory, places } = cluster;
-  const [, printed] = manualPage("http")!.match(new RegExp(`^\`\`\`${name}\n([^]*?)^\`\`\`$`, "m"))!;
+  const [, printed] = manualPage("networking")!.match(new RegExp(`^\`\`\`${name}\n([^]*?)^\`\`\`$`, "m"))!;
   // Each test cluster has the manual's ports on a loopback address of its own.
   const settings = printed!.replaceAll("127.0.0.1:", `${places[0]!.host}:`);
   const file = join(directory, `${name}.conf`);

@@ -80,7 +80,7 @@ Deno.test("H19: an increment that is resent with a condition on a version or a m
 });
 
 function countOnceOf(kv: KvClient): (key: string, id: string) => Promise<string> {
-  const [source] = /^async function countOnce[^]*?^}$/m.exec(manualPage("applications")!)!;
+  const [source] = /^async function countOnce[^]*?^}$/m.exec(manualPage("failures")!)!;
   return new Function("kv", "QuartetError", "console", `return ${source}`)(kv, QuartetError, {
     error: () => {},
   });
@@ -88,7 +88,7 @@ function countOnceOf(kv: KvClient): (key: string, id: string) => Promise<string>
 
 Deno.test("The manual's countOnce and its form for the command line count an event once between them", async () => {
   await using cluster = await start();
-  const [, lines] = /^quartet client txn .*<<END\n([^]*?)^END$/m.exec(manualPage("applications")!)!;
+  const [, lines] = /^quartet client txn .*<<END\n([^]*?)^END$/m.exec(manualPage("failures")!)!;
   const command = await parseTransactionFile(lines!, () => {});
   for (let run = 0; run < 2; run++) assert((await cluster.request(command)).ok);
   assertEquals(await cluster.get("sold"), "1");

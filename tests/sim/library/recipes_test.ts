@@ -6,7 +6,7 @@ import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../../harness/warnings.ts";
 
 const SETUP = { seed: 1, replicas: 1, keyspace: { ledger: { keys: "text", mode: "strong" } } };
-const [SECTION] = /^## Lists and indexes[^]*?^## /m.exec(manualPage("applications")!)!;
+const [SECTION] = /^## Lists and indexes[^]*?^## /m.exec(manualPage("recipes")!)!;
 const CODE = [...SECTION.matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code]) => code).join("");
 
 interface Recipes {

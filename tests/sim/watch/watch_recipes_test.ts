@@ -10,7 +10,7 @@ const SETUP = { replicas: 1, keyspace: { main: { keys: "text" } } };
 
 /** A function as the manual prints it. */
 function recipe(name: string, kv: KvClient): (...values: unknown[]) => Promise<void> {
-  const [source] = new RegExp(`^async function ${name}[^]*?^}$`, "m").exec(manualPage("applications")!)!;
+  const [source] = new RegExp(`^async function ${name}[^]*?^}$`, "m").exec(manualPage("watches")!)!;
   return new Function("kv", "Readable", `return ${source}`)(kv, Readable);
 }
 
@@ -45,7 +45,7 @@ Deno.test("A watch warns once of an onReset that returns a promise, and does not
   for (const result of [undefined, null, 1, new Map()]) assertEquals(await watchWith(() => result), []);
   const [warning = ""] = await watchWith(() => ({ then(): void {} }));
   assertMatch(warning, /does not await/);
-  assertMatch(manualPage("applications")!, new RegExp(`# ${/see "(.*?)"/.exec(warning)![1]}\n`));
+  assertMatch(manualPage("watches")!, new RegExp(`# ${/see "(.*?)"/.exec(warning)![1]}\n`));
   assertEquals(await watchWith(() => new Promise(() => {})), []);
 });
 

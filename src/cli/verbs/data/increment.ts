@@ -20,7 +20,7 @@ Needs a keyspace with mode = "strong". If the answer is lost, the command repeat
 once. Nothing is repeated in a console, in a script or with --trace.
 
 After a timeout (exit code 6) the increment may have happened, and may still happen, even if a get misses it. Running the
-command again is a new increment, so it may count twice. "Handle failures" in quartet help applications shows a
+command again is a new increment, so it may count twice. The page quartet help failures shows a
 transaction that is safe to repeat.
 
 EXAMPLES
