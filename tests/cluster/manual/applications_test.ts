@@ -167,7 +167,9 @@ async function sentences(terminal: Terminal): Promise<void> {
   for (const command of [...commands].sort()) {
     if ([ONLY_NAMED, FOR_OPERATORS, AFTER_A_LOSS].some((pattern) => pattern.test(command))) continue;
     const line = command.replace(" …", "").replaceAll(/[A-Z]+/g, (word) => PLACEHOLDERS[word] ?? word);
-    await terminal.run(line.replace(/client (apply|delete --prefix).*/, "$& --yes"));
+    // Without a verb, the client reads its commands from stdin.
+    const input = /^quartet client --keyspace \w+$/.test(line) ? "echo count | " : "";
+    await terminal.run(input + line.replace(/client (apply|delete --prefix|delete --all).*/, "$& --yes"));
   }
 }
 
