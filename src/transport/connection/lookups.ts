@@ -14,9 +14,11 @@ import { connectToAny } from "./tcp_connect.ts";
 /** The lookups under way, by name. Like the threads, they belong to the whole process. */
 const LOOKUPS = new Map<string, Promise<readonly string[]>>();
 
-/** The addresses of a host, the preferred one first. The signal ends only this caller's wait. */
+/** What to dial for a host, the preferred address first. The signal ends only this caller's wait. */
 export async function lookUp(host: string, signal: AbortSignal): Promise<readonly string[]> {
   if (isIpAddress(host)) return [host];
+  // A permission for some names, as with `--allow-net=db1:7411`, covers neither their lookup nor their addresses.
+  if (Deno.permissions.querySync({ name: "net" }).state !== "granted") return [host];
   signal.throwIfAborted();
   const lookup = LOOKUPS.get(host) ?? askResolver(host).finally(() => LOOKUPS.delete(host));
   LOOKUPS.set(host, lookup);

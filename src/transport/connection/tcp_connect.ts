@@ -21,7 +21,7 @@ export function connectToAny(
   signal: AbortSignal,
 ): Promise<Deno.TcpConn> {
   const place = { host: first!, port };
-  if (others.length === 0) return connectOnce(place, signal);
+  if (others.length === 0) return connectTcp(place, signal);
   return connectWithHeadStart(place, () => Promise.resolve(others), signal);
 }
 

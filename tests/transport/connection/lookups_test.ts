@@ -72,3 +72,11 @@ Deno.test("The requests that a replica relays to a member share the lookup too",
   members.close();
   assertEquals(peer.lookups.length, 1);
 });
+
+Deno.test("A replica that may connect only to some names dials by name", {
+  permissions: { net: ["localhost"] },
+}, async () => {
+  using listener = Deno.listen({ hostname: "localhost", port: 0 });
+  const member = { ...configOf({ ports: { r2: listener.addr.port } }).members[0]!, host: "localhost" };
+  (await new Dials().connect(member, { timeoutMs: PATIENT_MS, obstacle: undefined })).close();
+});
