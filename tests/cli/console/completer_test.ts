@@ -110,7 +110,7 @@ Deno.test("a shell's command line is completed from its first word on, with the 
   };
   assertEquals(shell(""), ["client", "replica", "help"]);
   assertEquals(shell("--v"), ["--version"]);
-  assertEquals(shell("help", "r"), ["replica", "reference"]);
+  assertEquals(shell("help", "r"), ["replica", "recipes", "reconfiguration", "reference"]);
   assertEquals(shell("client", "--fail"), ["--failover"]);
   assertEquals(shell("client", "get", "--fail"), []);
   assertEquals(shell("client", "completion", ""), ["bash", "zsh", "fish"]);
