@@ -59,7 +59,7 @@ class Student {
     if (this.#hasClone) {
       const { npmCache } = JSON.parse(await asRoot('"$1" info --json', Deno.execPath()));
       const copy =
-        'cp -r deno.json deno.lock main.ts cluster.toml src scripts "$1"; mkdir "$1/deno"; cp -r "$2" "$1/deno"';
+        'cp -r deno.json deno.lock main.ts cluster.toml src scripts "$1"; mkdir "$1/deno"; cp -RH "$2" "$1/deno"';
       await asRoot(copy, this.home, npmCache);
     }
     await asRoot('chown -R "$2:$2" "$1"; chmod 700 "$1"', this.home, String(FIRST_UID + this.index));
