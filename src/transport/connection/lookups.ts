@@ -17,8 +17,10 @@ const LOOKUPS = new Map<string, Promise<readonly string[]>>();
 /** What to dial for a host, the preferred address first. The signal ends only this caller's wait. */
 export async function lookUp(host: string, signal: AbortSignal): Promise<readonly string[]> {
   if (isIpAddress(host)) return [host];
-  // A permission for some names, as with `--allow-net=db1:7411`, covers neither their lookup nor their addresses.
-  if (Deno.permissions.querySync({ name: "net" }).state !== "granted") return [host];
+  // Deno checks a name only if it is dialled as one. `--allow-net=db1:7411` covers neither the lookup nor the
+  // addresses, and `--deny-net=db1:7411` would not stop a dial of an address.
+  const { state, partial } = Deno.permissions.querySync({ name: "net" });
+  if (state !== "granted" || partial) return [host];
   signal.throwIfAborted();
   const lookup = LOOKUPS.get(host) ?? askResolver(host).finally(() => LOOKUPS.delete(host));
   LOOKUPS.set(host, lookup);

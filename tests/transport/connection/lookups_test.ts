@@ -80,3 +80,22 @@ Deno.test("A replica that may connect only to some names dials by name", {
   const member = { ...configOf({ ports: { r2: listener.addr.port } }).members[0]!, host: "localhost" };
   (await new Dials().connect(member, { timeoutMs: PATIENT_MS, obstacle: undefined })).close();
 });
+
+Deno.test("A replica does not reach a denied name through its address", async () => {
+  using listener = Deno.listen({ hostname: "localhost", port: 0 });
+  const { port } = listener.addr;
+  const script = `
+    import { connectSharingLookup } from "${
+    import.meta.resolve("../../../src/transport/connection/lookups.ts")
+  }";
+    await connectSharingLookup({ host: "localhost", port: ${port} }, new AbortController().signal);`;
+  const { stderr } = await new Deno.Command(Deno.execPath(), {
+    args: [
+      "run",
+      "--allow-net",
+      `--deny-net=localhost:${port}`,
+      `data:text/javascript,${encodeURIComponent(script)}`,
+    ],
+  }).output();
+  assertStringIncludes(new TextDecoder().decode(stderr), `Requires net access to "localhost:${port}"`);
+});
