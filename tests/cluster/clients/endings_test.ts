@@ -145,13 +145,20 @@ clusterTest(
   LEDGER,
   async (cluster) => {
     // The first sleep makes the step too old to be taken for a clean-up.
-    const job = "timeout 1h sh -c 'sleep 0.3; echo working; exec sleep 60'; echo published";
-    const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", "bash", "-c", job];
-    await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
-    await terminal.shows("working");
-    await terminal.type(KEYS.ctrlC);
-    assertEquals(await terminal.ended(), 130);
-    assert(!terminal.text.includes("published"));
+    const step = "sleep 0.3; echo working; exec sleep 5";
+    const jobs = [
+      `timeout 1h sh -c '${step}'; echo published`,
+      // With job control this `timeout` leads a group, but it signals only its child.
+      `set -m; timeout -k 1h --foreground 1h bash -c 'sh -c "${step}"; echo published' & wait`,
+    ];
+    for (const job of jobs) {
+      const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", "bash", "-c", job];
+      await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
+      await terminal.shows("working");
+      await terminal.type(KEYS.ctrlC);
+      assertEquals(await terminal.ended(), 130, job);
+      assert(!terminal.text.includes("published"), job);
+    }
   },
 );
 
