@@ -30,6 +30,8 @@ export class Listener {
   #port = 0;
   #acceptedCount = 0;
   #countAtSweep = 0;
+  /** Set from a lack of descriptors until the backlog is empty. At other times no connection has waited for a wake. */
+  #isBehind = false;
   /** Set for the turn of the event loop in which a woken listener accepts its backlog. */
   #waking: ReturnType<typeof setImmediate> | undefined;
 
@@ -64,10 +66,17 @@ export class Listener {
     const isQuiet = this.#acceptedCount === this.#countAtSweep;
     this.#countAtSweep = this.#acceptedCount;
     if (!isQuiet || !this.#server.listening) return;
-    if (countFreeDescriptors(1) === 0) return this.#options.onShortage();
+    if (countFreeDescriptors(1) === 0) {
+      this.#isBehind = true;
+      return this.#options.onShortage();
+    }
     // As in libuv, listening again only makes the event loop poll the socket. `Server` has no public method for that.
     this.#server._handle?.listen(BACKLOG);
-    this.#waking ??= setImmediate(() => this.#waking = undefined);
+    if (!this.#isBehind) return;
+    this.#waking ??= setImmediate(() => {
+      this.#waking = undefined;
+      this.#isBehind = this.#acceptedCount !== this.#countAtSweep;
+    });
   }
 
   /**
