@@ -70,6 +70,19 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
   }
 }
 
+/** A warning if a bound lies outside the prefix, which is valid, but probably a slip. */
+export function boundOutsidePrefix(
+  { prefix, after, before }: Pick<Range, "prefix" | "after" | "before">,
+): string | undefined {
+  if (prefix === undefined) return undefined;
+  const bound = [after, before].find((each) => each !== undefined && !String(each).startsWith(prefix));
+  if (bound === undefined) return undefined;
+  return `the bound ${show(bound)} does not start with the prefix ${
+    show(prefix)
+  }, so it selects all keys of the ` +
+    `prefix or none; a bound is a whole key, such as ${show(prefix + bound)}`;
+}
+
 /** The number of deleted keys, or a failure that says whether the work is half done. */
 export function deletedCount(
   { deleted, failure }: Deletion,

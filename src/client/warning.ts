@@ -13,3 +13,8 @@ export function warnOnceOf(subject: string, text: string): void {
   warned.add(subject);
   warn(text);
 }
+
+/** Lets a test see each warning again. */
+export function forgetWarnings(): void {
+  warned.clear();
+}

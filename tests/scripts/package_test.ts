@@ -76,6 +76,8 @@ for await (const { key } of kv.watch("log/", { after: cursor, signal: AbortSigna
   break;
 }
 for await (const key of kv.keys("log/", { reverse: true, limit: 2 })) console.log(key);
+const unusable = [kv.keys(/^tmp/).next(), kv.deletePrefix("log/", /1$/), kv.cas("log/2", () => false, null)];
+console.log(String(await Promise.all(unusable.map((call) => call.catch((error) => error.code)))));
 console.log(await kv.deleteRange({ prefix: "log/", before: "log/3" }), await kv.deleteRange({ all: true }));
 kv.close();
 `;
@@ -265,7 +267,7 @@ Deno.test(
         "7 7 cleaned\n",
       );
     });
-    await t.step("a change's cursor, reverse and deleteRange work on Node with TLS", async () => {
+    await t.step("a change's cursor, reverse, refusals and deleteRange work on Node with TLS", async () => {
       await using secured = await LocalCluster.start({
         replicas: 1,
         top: { secret: generateSecret() },
@@ -275,7 +277,7 @@ Deno.test(
       await Deno.writeTextFile(join(folder, "ranges.mjs"), RANGES);
       assertEquals(
         await run(folder, "node", "ranges.mjs", secured.config),
-        "resumed at log/3\nlog/3\nlog/2\n2 1\n",
+        "resumed at log/3\nlog/3\nlog/2\nmalformed_request,malformed_request,malformed_request\n2 1\n",
       );
     });
     await useInApplication(t, folder);

@@ -10,6 +10,28 @@
 import { type Fields, isFields } from "../../protocol/fields.ts";
 import { isExpectation } from "../../transport/codec/group.ts";
 import { CONDITION_FIELDS, OPERATION_FIELDS, parseTransaction } from "../../transport/codec/transaction.ts";
+import { describe, isLostInJson } from "./options.ts";
+import { refuse } from "./quartet_error.ts";
+
+/** A function in one of these fields was to guard or to compute a write. In other fields it is a method. */
+const DECIDING_FIELDS = [
+  ...CONDITION_FIELDS,
+  ...["by", "if", "onlyIf", "unless", "when", "where", "expect", "expected", "condition", "predicate"],
+];
+
+/** Throws `QuartetError` if a request would leave out this part of a write, or a field that decides about it. */
+export function refuseFunctions(part: unknown): void {
+  const lost = functionIn(part);
+  if (lost === undefined) return;
+  refuse(`a replica cannot evaluate ${describe(lost)}; to decide about a write in your program, use update`);
+}
+
+function functionIn(part: unknown): unknown {
+  if (!isFields(part)) return isLostInJson(part) ? part : undefined;
+  return DECIDING_FIELDS.filter((name) => Object.hasOwn(part, name)).map((name) => part[name]).find(
+    isLostInJson,
+  );
+}
 
 export function copyOperation<T>(given: T): T {
   return copy(given, {
@@ -31,7 +53,7 @@ export function copyExpectation<T>(given: T): T {
  * another value than the operation has, the batch gets the operation, and refuses it for its unknown field.
  */
 export function forBatch<T>(given: T): T {
-  if (!hasToJson(given)) return given;
+  if (!hasToJson(given) || functionIn(given) !== undefined) return given;
   const copied = copyOperation(given);
   const hidesValue = typeof given.value === "string" && given.value !== copied.value;
   return hidesValue ? given : copied;
@@ -43,6 +65,7 @@ interface Kind {
 }
 
 function copy<T>(given: T, { fieldsOf, isValid }: Kind): T {
+  refuseFunctions(given);
   if (!hasToJson(given)) return isFields(given) ? fieldsOf(given) as T : given;
   let fields: Fields = {};
   try {
@@ -52,6 +75,7 @@ function copy<T>(given: T, { fieldsOf, isValid }: Kind): T {
   }
   if (isValid(fields)) return fields as T;
   const json = given.toJSON();
+  refuseFunctions(json);
   return (isFields(json) ? withDeclared(json, []) : fields) as T;
 }
 
@@ -73,12 +97,10 @@ function withDeclared(given: Fields, declared: readonly string[]): Fields {
     // A class may have a getter for each optional field, and return null for those that are not set.
     if (field === null && !own.includes(name)) continue;
     const value = hasToJson(field) ? field.toJSON() : field;
-    if (!OMITTED_TYPES.includes(typeof value)) entries.push([name, value]);
+    if (value !== undefined && !isLostInJson(value)) entries.push([name, value]);
   }
   return Object.fromEntries(entries);
 }
-
-const OMITTED_TYPES = ["undefined", "function", "symbol"];
 
 function hasToJson(value: unknown): value is Fields & { toJSON(): unknown } {
   return isFields(value) && typeof value.toJSON === "function";

@@ -37,3 +37,8 @@ export function orThrow<T>(result: Result<T, Failure>): T {
   if (result.ok) return result.value;
   throw new QuartetError(result.failure);
 }
+
+/** Throws `QuartetError` if a call has a problem. */
+export function refuse(problem: string | undefined): undefined {
+  if (problem !== undefined) throw new QuartetError({ code: "malformed_request", message: problem });
+}

@@ -60,12 +60,15 @@ Deno.test("A listing with an option of another store points to a recipe", async 
   const cases: [object, string][] = [
     [{ descending: true }, "reverse: true"],
     [{ offset: 10 }, "Paging"],
-    [{ MATCH: "a*" }, "Keys by pattern"],
+    [{ MATCH: "a*z" }, "Keys by pattern"],
   ];
   for (const [options, advice] of cases) {
-    const [warning = ""] = await warningsOf(() => kv.scan("a", options).next());
-    assertStringIncludes(warning, advice);
-    assertStringIncludes(manualPage("recipes")!, `# ${/see "(.*?)"/.exec(warning)![1]}\n`);
+    const { message } = await assertRejects(
+      () => kv.scan("a", { ...options, limit: 1 }).next(),
+      QuartetError,
+    );
+    assertStringIncludes(message, advice);
+    assertStringIncludes(manualPage("recipes")!, `# ${/see "(.*?)"/.exec(message)![1]}\n`);
     await assertRejects(() => kv.keys(options).next(), QuartetError, advice);
   }
 });

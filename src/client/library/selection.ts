@@ -1,0 +1,264 @@
+/**
+ * Reads which keys a listing, a watch or `deleteRange` selects, from both of its arguments.
+ *
+ * Programs may pass anything as the second argument, as `Array.map` does. What the call can use there is added to the
+ * first. The rest is dropped with a warning, unless it was to exclude keys: then the call is refused.
+ * @module
+ */
+import { fail, type Result } from "../../base/failure.ts";
+import { FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import { type Fields, isFields, isWireKey, show } from "../../protocol/fields.ts";
+import { parseLevel } from "../../protocol/level.ts";
+import { boundOutsidePrefix } from "../delete_range.ts";
+import type { SendScan } from "../ranges.ts";
+import { warnOnceOf } from "../warning.ts";
+import { TIMEOUT_MS_MAX } from "./call.ts";
+import { isBlank, narrows, narrowsAlone, type Scope } from "./narrowing.ts";
+import {
+  adviceFor,
+  describe,
+  isBareValue,
+  isLostInJson,
+  type Method,
+  PLAIN_OBJECT,
+  takes,
+  typeNameOf,
+  warnOnce,
+} from "./options.ts";
+import { refuse } from "./quartet_error.ts";
+
+const BOUNDS = ["prefix", "after", "before"];
+const SELECTING = [...BOUNDS, "key", "separator", "limit", "reverse"];
+
+/** An option that the call does without. */
+interface Dropped {
+  readonly name: string;
+  readonly value: unknown;
+  readonly advice: string;
+}
+
+/** The options of a call that selects keys. */
+export class Selection<Options extends object> {
+  readonly #method: Method;
+  readonly #keyspace: string | undefined;
+  readonly #options: Record<string, unknown>;
+  /** The names of the options that were added to those of the first argument. */
+  readonly #added: string[] = [];
+  readonly #dropped: Dropped[] = [];
+
+  /** `first` has passed `checkOptions`, and `others` are the later arguments. Throws `QuartetError`. */
+  constructor(method: Method, keyspace: string | undefined, first: Options, others: readonly unknown[]) {
+    this.#method = method;
+    this.#keyspace = keyspace;
+    this.#options = { ...first } as Fields;
+    if (method === "deleteRange") this.#readDeleted(first as Fields);
+    else this.#readFirst(first as Fields);
+    const [second, collection] = others;
+    // `forEach` and its like pass an index or a key, and then their collection.
+    const isCallback = typeof collection === "object" && !isFields(second);
+    if (!isCallback && second !== first) this.#readSecond(second);
+    refuse(this.#problemIn(this.#scope));
+    for (const { name, advice } of this.#dropped) warnOnce(method, name, advice);
+  }
+
+  get options(): Options {
+    return this.#options as Options;
+  }
+
+  /** Some options exclude keys only in some keyspaces, so they are judged again by what each page reveals. */
+  guard(send: SendScan): SendScan {
+    if (this.#dropped.length === 0) return send;
+    return async (scan) => {
+      const result = await send(scan);
+      if (!result.ok || result.value.kind !== "page") return result;
+      const { keyspace, entries } = result.value.page;
+      const hasTextKeys = typeof entries[0]?.key === "string";
+      const message = this.#problemIn({ ...this.#scope, keyspace, hasTextKeys });
+      return message === undefined ? result : fail({ code: "malformed_request", message });
+    };
+  }
+
+  /**
+   * Begins a listing. If the keyspace refuses an added option that excludes no key, such as a level, this begins again
+   * without it, and warns. Resolves to the options that were used, and to the answer.
+   */
+  async begin<Value>(
+    list: (options: Options) => Promise<Result<Value, Failure>>,
+  ): Promise<{ readonly used: Options; readonly answer: Result<Value, Failure> }> {
+    const answer = await list(this.options);
+    if (answer.ok || answer.failure.code !== "malformed_request") return { used: this.options, answer };
+    const without: Record<string, undefined> = {};
+    for (const name of ["level", "after", "before", "separator"]) {
+      // Only byte keys refuse a separator.
+      const scope = { ...this.#scope, [name]: undefined, hasTextKeys: name !== "separator" };
+      if (!this.#added.includes(name) || narrows(name, this.#options[name], scope)) continue;
+      without[name] = undefined;
+      const used = { ...this.options, ...without };
+      const again = await list(used);
+      if (!again.ok && again.failure.code === "malformed_request") continue;
+      warnOnce(this.#method, `${Object.keys(without).join(", ")} in this keyspace`, answer.failure.message);
+      return { used, answer: again };
+    }
+    return { used: this.options, answer };
+  }
+
+  get #scope(): Scope {
+    const { key, prefix, after, before, limit, reverse } = this.#options as Partial<Scope>;
+    const method = this.#method;
+    const bounds = method === "watch" ? { key } : { after, before, limit, reverse };
+    return { method, keyspace: this.#keyspace, prefix, ...bounds };
+  }
+
+  #problemIn(scope: Scope): string | undefined {
+    const found = this.#dropped.find(({ name, value }) => narrows(name, value, scope));
+    if (found === undefined) return undefined;
+    return `${this.#method} cannot use ${found.name}, and would select other keys without it; ${found.advice}`;
+  }
+
+  #readFirst(first: Fields): void {
+    const method = this.#method;
+    if (isBareValue(first)) this.#readBare("the first argument", first);
+    for (const name of ["key", ...BOUNDS]) {
+      const value = this.#options[name];
+      const isIgnored = name === "key" && method !== "watch";
+      if (value === undefined || !(isIgnored || this.#isMisread(name, value))) continue;
+      delete this.#options[name];
+      this.#add(name, value);
+    }
+    for (const [name, value] of inheritedIn(first)) this.#add(name, value);
+  }
+
+  /** Whether a request would leave the value out, or turn it into a bound that is none. Replicas check the rest. */
+  #isMisread(name: string, value: unknown): boolean {
+    if (isLostInJson(value) || (name === "prefix" && value === 0)) return true;
+    const { prefix } = this.#options;
+    if (name !== "after" || !prefix || !isFields(value) || typeof value.toJSON !== "function") return false;
+    return this.#method !== "watch" && !String(value.toJSON()).startsWith(String(prefix));
+  }
+
+  /** Stricter than a listing: even a variable that was never set could delete more keys than the program meant. */
+  #readDeleted(range: Fields): void {
+    const bounds = BOUNDS.filter((name) => name in range);
+    for (const name of bounds) {
+      const value = range[name];
+      if ((value ?? "") === "") {
+        refuse(`${name} is ${show(value)}; give it a value, or leave it out to delete without this bound`);
+      }
+      if (name === "prefix" && typeof value !== "string") {
+        refuse(`prefix is ${describe(value)}, but must be text`);
+      }
+      if (!isWireKey(value)) refuse(`${name} is ${describe(value)}, but must be a key`);
+      this.#options[name] = value;
+    }
+    if (range.all === undefined && bounds.length === 0) refuse(RANGE_NEEDED);
+    if (range.all !== undefined && bounds.length > 0) {
+      refuse(`all and ${bounds[0]} cannot be used together; leave out all to delete a range`);
+    }
+    if (range.all !== undefined && range.all !== true) refuse(`all is ${show(range.all)}; ${RANGE_NEEDED}`);
+    const doubt = boundOutsidePrefix(range);
+    if (doubt !== undefined) warnOnceOf("deleteRange: outside the prefix", `deleteRange: ${doubt}`);
+  }
+
+  #readSecond(second: unknown): void {
+    if (second === undefined || second === null) return;
+    if (!isFields(second) || isBareValue(second)) return this.#readBare("the second argument", second);
+    for (const [name, value] of [...Object.entries(second), ...inheritedIn(second)]) this.#add(name, value);
+  }
+
+  #readBare(place: string, value: unknown): void {
+    const method = this.#method;
+    if (method === "watch" && isCursor(value)) return this.#beginWithState(place, value);
+    if (narrowsAlone(value, this.#scope)) {
+      const advice = method === "deleteRange" ? ONE_ARGUMENT : BARE_ADVICE;
+      refuse(`${method} cannot select keys by ${describe(value)} as ${place}; ${advice}`);
+    }
+    warnOnce(method, isFields(value) ? `the ${typeNameOf(value)}` : place, PLAIN_OBJECT);
+  }
+
+  #add(name: string, given: unknown): void {
+    const isDigits = name === "limit" && typeof given === "string" && /^\d+$/.test(given);
+    const value = isDigits ? Number(given) : given;
+    if (value === undefined || value === this.#options[name]) return;
+    const advice = this.#whyUnusable(name, value);
+    if (advice === undefined) {
+      this.#options[name] = value;
+      this.#added.push(name);
+    } else if (this.#method === "watch" && meansCursor(name, value)) this.#beginWithState(name, value);
+    else this.#dropped.push({ name, value, advice });
+  }
+
+  /** Beginning with the next change instead would skip all that has happened since the cursor. */
+  #beginWithState(name: string, value: unknown): void {
+    if (this.#options.after !== undefined) return warnOnce("watch", name, "the call already has an after");
+    this.#options.after = FIRST_CURSOR;
+    warnOnceOf(
+      "watch: no cursor",
+      `watch: ${name} is ${
+        describe(value)
+      }, from which it cannot resume, so it begins with the current values; ` +
+        'pass "0" or a cursor, as text without a line end, in { after }',
+    );
+  }
+
+  #whyUnusable(name: string, value: unknown): string | undefined {
+    const method = this.#method;
+    if (method === "deleteRange") return ONE_ARGUMENT;
+    if (!takes(method, name)) return adviceFor(method, name);
+    const rivals = name === "key" || name === "prefix" ? ["key", "prefix"] : [name];
+    const rival = rivals.find((each) => this.#options[each] !== undefined);
+    if (rival !== undefined) return `the first argument already gives the ${rival}`;
+    return isValid(method, name, value, this.#options) ? undefined : `its value cannot be ${describe(value)}`;
+  }
+}
+
+export const RANGE_NEEDED =
+  "deleteRange needs an object with prefix, after or before, or { all: true } to empty the keyspace";
+const ONE_ARGUMENT = "deleteRange takes all its options in its first argument";
+const BARE_ADVICE = "pass a prefix as text, or a plain object such as { prefix }; await a promise first; " +
+  'for a pattern see "Keys by pattern" in `quartet help recipes`';
+
+/** The selecting options that an instance has as getters or by inheritance, which a copy of its fields would lack. */
+function inheritedIn(options: Fields): [string, unknown][] {
+  const own = Object.keys(options);
+  return SELECTING.filter((name) => !own.includes(name))
+    .map((name): [string, unknown] => [name, options[name]])
+    .filter(([, value]) => !isBlank(value) && typeof value !== "function");
+}
+
+function isCursor(value: unknown): boolean {
+  return value === FIRST_CURSOR || (typeof value === "string" && parseCursor(value) !== undefined);
+}
+
+/** Whether a watch was to resume from this option, although it cannot. */
+function meansCursor(name: string, value: unknown): boolean {
+  if (name === "after") return value !== null && value !== "" && value !== false;
+  return name === "cursor" ? isCursor(value) : isCursor(value) && value !== FIRST_CURSOR;
+}
+
+function isValid(method: Method, name: string, value: unknown, { prefix }: Fields): boolean {
+  const isText = typeof value === "string" && value !== "" && !/\p{Surrogate}/u.test(value);
+  switch (name) {
+    case "timeout_ms":
+      return typeof value === "number" && value > 0 && value <= TIMEOUT_MS_MAX;
+    case "limit":
+      return value === Infinity || (Number.isSafeInteger(value) && Number(value) >= 0);
+    case "signal":
+      return isFields(value) && typeof value.addEventListener === "function";
+    case "level":
+      return isText && parseLevel(value) !== undefined;
+    case "renewals":
+    case "reverse":
+      return typeof value === "boolean";
+    case "prefix":
+    case "separator":
+      return isText;
+    case "key":
+    case "after":
+    case "before":
+      if (method === "watch" && name === "after") return isCursor(value);
+      return isText || (!prefix && Number.isSafeInteger(value));
+    default:
+      return typeof value === "function";
+  }
+}
