@@ -54,18 +54,27 @@ EXAMPLES
       isForced: flags.force,
       command: commandLine("apply", typed),
     };
-    if (!flags.cancel) return (call) => applyFile(call, options);
-    return (call) =>
-      changeConfiguration(
-        call,
-        ({ step, former, content }) =>
-          step === "copy"
-            ? ok(withAddresses(former!, memberTables(content)))
-            : fail("no keys are being copied, so there is nothing to cancel"),
-        options,
-      );
+    return (call) => {
+      if (typed.flags.has("keyspace")) {
+        call.output.note(
+          `${call.output.paintErr.yellow("warning")}: apply ignores --keyspace, and applies to all keyspaces`,
+        );
+      }
+      return flags.cancel ? cancelMove(call, options) : applyFile(call, options);
+    };
   },
 });
+
+function cancelMove(call: Call, options: ChangeOptions): Promise<number> {
+  return changeConfiguration(
+    call,
+    ({ step, former, content }) =>
+      step === "copy"
+        ? ok(withAddresses(former!, memberTables(content)))
+        : fail("no keys are being copied, so there is nothing to cancel"),
+    options,
+  );
+}
 
 async function applyFile(call: Call, options: ChangeOptions): Promise<number> {
   if (call.file === undefined) {

@@ -2,7 +2,7 @@
 import { persist, sendPatiently } from "../../../backup/cluster.ts";
 import type { Part } from "../../../backup/read.ts";
 import { writeLevel } from "../../../backup/write.ts";
-import { type Deleter, deleteRange } from "../../../client/delete_range.ts";
+import { boundOutsidePrefix, type Deleter, deleteRange } from "../../../client/delete_range.ts";
 import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
 import { countRange } from "../../../client/ranges.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
@@ -132,6 +132,8 @@ function confirmAndDelete(
     const keyspace = job.keyspace();
     const usedLevel = level ?? job.call.level ?? writeLevel({ keyspace }) ?? "LINEARIZABLE";
     const part = { ...askedPart(job, prefix, usedLevel), after, before };
+    const doubt = boundOutsidePrefix(part);
+    if (doubt !== undefined) call.output.note(`${call.output.paintErr.yellow("warning")}: ${doubt}`);
     const total = isAgreed ? undefined : await countKeys(job, part);
     job.progress.clear();
     if (total !== undefined && total > 0) {
