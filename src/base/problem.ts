@@ -26,8 +26,8 @@ export function causeOf({ message, advice }: Problem): string {
 export class ProblemError extends Error implements Problem {
   readonly advice: string | undefined;
 
-  constructor({ message, advice }: Problem) {
-    super(message);
+  constructor({ message, advice }: Problem, options?: ErrorOptions) {
+    super(message, options);
     this.advice = advice;
   }
 }

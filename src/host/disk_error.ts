@@ -40,6 +40,27 @@ export function codeOf(cause: unknown): string | undefined {
   return number && CODES[number];
 }
 
+/** Whether the error proves that the path does not exist. After any other error, the file may well be there. */
+export function isMissing(cause: unknown): boolean {
+  const { NotFound, NotADirectory } = Deno.errors;
+  return cause instanceof NotFound || cause instanceof NotADirectory || codeOf(cause) === "ENAMETOOLONG";
+}
+
+/** Whether the path is known not to exist. */
+export function isAbsent(path: string): boolean {
+  try {
+    Deno.statSync(path);
+    return false;
+  } catch (cause) {
+    return isMissing(cause);
+  }
+}
+
+export function isDenied(cause: unknown): boolean {
+  const code = codeOf(cause);
+  return code === "EACCES" || code === "EPERM";
+}
+
 /** Whether the disk is full or the user's quota is exceeded. */
 export function isDiskFull(cause: unknown): boolean {
   const code = codeOf(cause);
@@ -48,8 +69,7 @@ export function isDiskFull(cause: unknown): boolean {
 
 /** Whether the user lacks a permission, or the file system is read-only, stale or without locks. */
 export function isWriteRefused(cause: unknown): boolean {
-  const code = codeOf(cause);
-  return code === "EROFS" || code === "EACCES" || code === "EPERM" || isOfNetworkDisk(cause);
+  return codeOf(cause) === "EROFS" || isDenied(cause) || isOfNetworkDisk(cause);
 }
 
 /** Whether the error comes from a file server, which may recover. */
@@ -71,7 +91,7 @@ export function writeRefusedMend(cause: unknown): string {
     : "make the user who runs the replica its owner, with write permission";
 }
 
-function remedyFor(code: string | undefined): string {
+export function remedyFor(code: string | undefined): string {
   if (code !== undefined && code in NETWORK_FIXES) return `${NETWORK_FIXES[code]}, and start again`;
   if (code === "EROFS") {
     return "a file system becomes read-only when its disk fails: check the system log (dmesg), repair the file " +

@@ -12,10 +12,11 @@ import { Host } from "./host.ts";
 import { type HostOptions, HttpAddressError } from "./host_options.ts";
 import type { HostLog } from "./log.ts";
 import { TooFewFilesError } from "./open_files.ts";
+import { UnreadableError } from "./unreadable.ts";
 import { withoutEchoes } from "../base/interrupts.ts";
 
 /** Exit codes of a replica that was not stopped cleanly. */
-export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
+export const EXIT = { unavailable: 5, corrupt: 9, misuse: 64, bug: 70, secondSignal: 130 } as const;
 
 /** Options of `runProcess`. */
 export interface ProcessOptions extends
@@ -212,6 +213,9 @@ export function describeHalt(cause: unknown): { text: string; exitCode: number }
   const text = cause instanceof Error
     ? `${cause.name === "Error" ? "" : `${cause.name}: `}${cause.message}`
     : String(cause);
+  if (cause instanceof UnreadableError) {
+    return { text, exitCode: cause.isRetryable ? EXIT.unavailable : EXIT.misuse };
+  }
   // A failed read does not count as damage. Why: the disk may have failed only for a moment, so a service
   // manager should restart the replica.
   const isDamaged = cause instanceof CorruptionError ? !cause.isUnread : cause instanceof DirectoryLostError;

@@ -48,7 +48,7 @@ class ReadOnlyFile implements DiskFile {
     return (await this.#file.stat()).size;
   }
 
-  /** Converts a read error to `CorruptionError`, so that the other files are still checked. */
+  /** Converts a read error to a `CorruptionError` with that `cause`, so that the other files are still checked. */
   read(buffer: Uint8Array, offset: number): number {
     try {
       this.#file.seekSync(offset, Deno.SeekMode.Start);
@@ -56,7 +56,7 @@ class ReadOnlyFile implements DiskFile {
     } catch (cause) {
       if (codeOf(cause) === undefined) throw cause;
       const expected = `${buffer.length} readable bytes`;
-      throw new CorruptionError({ file: this.#name, offset, expected, found: reasonOf(cause) });
+      throw new CorruptionError({ file: this.#name, offset, expected, found: reasonOf(cause) }, { cause });
     }
   }
 

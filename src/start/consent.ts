@@ -6,8 +6,8 @@
 import { fail, ok, type Result } from "../base/failure.ts";
 import { configOf, isWithout } from "../config/agreed.ts";
 import { type ConfigurationStart, encodeStored } from "../replica/configuration/stored.ts";
-import { readStored, type StartProblem } from "./find_cluster.ts";
-import { isIntact } from "./last_copy.ts";
+import { readStored, readStoredUnlessLost, type StartProblem } from "./find_cluster.ts";
+import { isIntact, keyspacesInStore } from "./last_copy.ts";
 import type { Site } from "./site.ts";
 import { keepConfiguration, readConfiguration } from "../replica/configuration_file.ts";
 import type { Disk } from "../ports.ts";
@@ -36,12 +36,12 @@ export async function siftConsents(
 ): Promise<Sifted> {
   const flagOf = (keyspace: string): string => `--accept-loss ${keyspace}`;
   const given = [...isRebuilt ? [REBUILD] : [], ...acceptLoss.map(flagOf)];
-  // A damaged file is reported later, unless the directory is set aside.
-  const stored = await readStored(site).catch(() => undefined);
+  const stored = await (isRebuilt ? readStoredUnlessLost(site) : readStored(site));
   const config = stored && configOf(stored.vote.chosen.value);
   const known = config?.ok
     ? [...config.value.keyspaces.keys(), ...Object.keys(config.value.dropped ?? {})]
     : [];
+  if (isRebuilt && stored === undefined) known.push(...await keyspacesInStore(site));
   const spent = given.filter((flag) => stored?.consents?.includes(flag));
   // A directory with which the replica cannot start could never forget the flag.
   const isUseless = spent.includes(REBUILD) &&

@@ -18,11 +18,10 @@ import {
 } from "../replica/configuration/stored.ts";
 import type { Known } from "../messages/configuration.ts";
 import { readConfiguration } from "../replica/configuration_file.ts";
-import { CorruptionError } from "../storage/corruption.ts";
 import { MANIFEST } from "../storage/manifest.ts";
 import { statusesIn } from "../view/statuses.ts";
 import { askStatuses } from "../view/ask_statuses.ts";
-import type { Site } from "./site.ts";
+import { namesAt, requireLost, type Site, unreadableAt } from "./site.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
@@ -57,25 +56,30 @@ export interface Starting {
   readonly oldView?: Result<Known, string> | undefined;
 }
 
-/** The stored configuration; undefined if the file is missing or unreadable. Throws `DamagedConfigurationError`. */
-export async function readStored({ directory, disk }: Site): Promise<StoredConfiguration | undefined> {
+/** The stored configuration; undefined if the file is missing. Throws `DamagedConfigurationError` or `UnreadableError`. */
+export async function readStored(site: Site): Promise<StoredConfiguration | undefined> {
+  if (!await hasFile(site, CONFIGURATION_FILE)) return undefined;
   try {
-    return (await disk.list()).includes(CONFIGURATION_FILE) ? await readConfiguration(disk) : undefined;
+    return await readConfiguration(site.disk);
   } catch (cause) {
-    // An unreadable directory is reported later during startup.
-    if (!(cause instanceof CorruptionError)) return undefined;
-    throw new DamagedConfigurationError(
+    throw unreadableAt(site, cause, CONFIGURATION_FILE) ?? new DamagedConfigurationError(
       advised(
-        `${join(directory, CONFIGURATION_FILE)} is damaged`,
+        `${join(site.directory, CONFIGURATION_FILE)} is damaged`,
         "remove it to start with the cluster file or VIEW, and to learn later changes from the other replicas",
       ),
     );
   }
 }
 
-/** Whether a directory has a store. What else lies in it means nothing. */
-function hasStore({ disk }: Site): Promise<boolean> {
-  return disk.list().then((names) => names.includes(MANIFEST), () => false);
+/** The same for `--rebuild`, which also does without a file that is damaged, or on a failing disk. */
+export function readStoredUnlessLost(site: Site): Promise<StoredConfiguration | undefined> {
+  return readStored(site).catch((cause) =>
+    cause instanceof DamagedConfigurationError ? undefined : requireLost(site, cause)
+  );
+}
+
+async function hasFile(site: Site, name: string): Promise<boolean> {
+  return (await namesAt(site))?.includes(name) ?? false;
 }
 
 /**
@@ -86,7 +90,8 @@ export async function findStart(
   { id, file, site, isRebuilt, onWait, oldView }: Starting,
 ): Promise<Result<ConfigurationStart, StartProblem>> {
   const stored = isRebuilt ? undefined : await readStored(site);
-  const isNew = isRebuilt || !await hasStore(site);
+  // Without a store, what else lies in the directory means nothing.
+  const isNew = isRebuilt || !await hasFile(site, MANIFEST);
   if (file.isFromEnvironment) {
     // After a downgrade to 0.1.0, prefer `view.json` to configuration 0.
     const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;

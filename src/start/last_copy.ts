@@ -2,18 +2,21 @@
 import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
-import { dataRange, groupRange } from "../placement/store_keys.ts";
+import { keyspacesIn } from "../placement/key_kinds.ts";
+import { dataRange, groupRange, KEYS_KEY } from "../placement/store_keys.ts";
+import type { Disk } from "../ports.ts";
 import { keepingAdvice } from "../protocol/only_copies.ts";
 import { giveUpLastCopy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { runningConfig } from "../replica/configuration/stored.ts";
 import { mergeOf } from "../replica/merge.ts";
+import type { Entries } from "../storage/entries.ts";
 import { readStore } from "../storage/recovery/inspection.ts";
 import { MANIFEST } from "../storage/manifest.ts";
 import { statusesIn } from "../view/statuses.ts";
 import { askStatuses } from "../view/ask_statuses.ts";
-import { readStored, type StartProblem } from "./find_cluster.ts";
-import type { Site } from "./site.ts";
+import { readStoredUnlessLost, type StartProblem } from "./find_cluster.ts";
+import { namesAt, requireLost, type Site } from "./site.ts";
 import { foreignProblem, ownerAt } from "./owner.ts";
 
 const ANSWER_MS = 2000;
@@ -34,7 +37,7 @@ export async function lastCopyProblem(
   const owner = await ownerAt(site);
   const id = owner?.cluster === found.cluster ? owner.id : starting;
   // The cluster does without the copies of a replica that it has removed.
-  const stored = await readStored(site).catch(() => undefined);
+  const stored = await readStoredUnlessLost(site);
   if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
   // The file may lack keyspaces and members that commands have added.
   const isKnown = stored !== undefined && stored.vote.chosen.number >= (found.agreement?.number ?? 0);
@@ -51,11 +54,17 @@ export async function lastCopyProblem(
   const dropped = Object.keys(config.dropped ?? {}).filter((name) =>
     !acceptLoss.includes(name) && !config.purging?.includes(name)
   );
-  const unsafe = [...bare.map(({ name }) => name), ...dropped];
+  // Without the stored configuration and without a peer, only the store knows what commands have created.
+  const unlisted = (stored === undefined && statuses.length === 0 ? await keyspacesInStore(site) : [])
+    .filter((name) =>
+      !acceptLoss.includes(name) && !config.keyspaces.has(name) && !Object.hasOwn(config.dropped ?? {}, name)
+    );
+  const unsafe = [...bare.map(({ name }) => name), ...dropped, ...unlisted];
   const names = unsafe.length === 0 ? [] : await withData(site, unsafe);
   if (names.length === 0) return undefined;
   if (id !== starting) return await foreignProblem(site, { cluster: found.cluster, id: starting });
   const needed = peers.map((peer) => peer.id).filter((peer) =>
+    unlisted.length > 0 ||
     bare.some((keyspace) =>
       keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
     )
@@ -108,32 +117,40 @@ function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolea
 export async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<readonly string[]> {
   try {
     if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
-    const store = await readStore(disk, mergeOf({ keyspaces: new Map() }));
-    try {
-      return keyspaces.filter((name) =>
-        [dataRange(name), groupRange(name, "l")].some((range) => {
-          const page = store.scan({ ...range, countMax: 1, bytesMax: 1 });
-          return page.entries.length > 0 || page.next !== undefined;
-        })
-      );
-    } finally {
-      for (const table of store.levels.all) table.close();
-    }
+    return await inStore(
+      disk,
+      (store) =>
+        keyspaces.filter((name) =>
+          [dataRange(name), groupRange(name, "l")].some((range) => {
+            const page = store.scan({ ...range, countMax: 1, bytesMax: 1 });
+            return page.entries.length > 0 || page.next !== undefined;
+          })
+        ),
+    );
   } catch {
     // Damaged files may still be the best copy that there is.
     return keyspaces;
   }
 }
 
-/** Whether the identity and the store can be read. */
+/** The keyspaces that the store has recorded; none if it is missing or lost. Throws `UnreadableError`. */
+export async function keyspacesInStore(site: Site): Promise<string[]> {
+  if (!(await namesAt(site))?.includes(MANIFEST)) return [];
+  return await inStore(site.disk, (store) => [...keyspacesIn(store.get(KEYS_KEY), new Map()).keys()])
+    .catch((cause) => requireLost(site, cause) ?? []);
+}
+
+/** Whether the identity and the store can be read. Throws `UnreadableError` if there is no telling. */
 export async function isIntact(site: Site): Promise<boolean> {
-  const { disk } = site;
   if (await ownerAt(site) === undefined) return false;
+  return await inStore(site.disk, () => true).catch((cause) => requireLost(site, cause) ?? false);
+}
+
+async function inStore<T>(disk: Disk, read: (store: Entries) => T): Promise<T> {
+  const store = await readStore(disk, mergeOf({ keyspaces: new Map() }));
   try {
-    for (const table of (await readStore(disk, mergeOf({ keyspaces: new Map() }))).levels.all) table.close();
-    return true;
-  } catch {
-    // Whatever the cause, the replica would not start.
-    return false;
+    return read(store);
+  } finally {
+    for (const table of store.levels.all) table.close();
   }
 }

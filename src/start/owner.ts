@@ -4,13 +4,14 @@ import { startWith } from "../protocol/remedy.ts";
 import { IDENTITY_FILES, IDENTITY_FORMAT, type Owner, parseOwner, wrongOwner } from "../storage/identity.ts";
 import { readSealed } from "../storage/sealed_file.ts";
 import type { StartProblem } from "./find_cluster.ts";
-import type { Site } from "./site.ts";
+import { namesAt, requireLost, type Site } from "./site.ts";
 
-/** Undefined if no copy of the identity can be read. The cause is reported when the directory is opened. */
-export async function ownerAt({ disk }: Site): Promise<Owner | undefined> {
-  const names: readonly string[] = await disk.list().catch(() => []);
+/** Undefined if each copy of the identity is missing or lost, which the store reports. Throws `UnreadableError`. */
+export async function ownerAt(site: Site): Promise<Owner | undefined> {
+  const names = await namesAt(site) ?? [];
   for (const file of IDENTITY_FILES.filter((name) => names.includes(name))) {
-    const sealed = await readSealed(disk, file, "identity", IDENTITY_FORMAT).catch(() => undefined);
+    const sealed = await readSealed(site.disk, file, "identity", IDENTITY_FORMAT)
+      .catch((cause) => requireLost(site, cause, file));
     const owner = sealed && parseOwner(file, sealed);
     if (owner?.ok) return owner.value;
   }

@@ -2,6 +2,7 @@
 import { join } from "@std/path";
 import { retryIfBusy } from "../host/busy_file.ts";
 import { codeOf } from "../host/disk_error.ts";
+import { unlessMissing } from "../host/unreadable.ts";
 import { LOCK_FILE } from "../storage/identity.ts";
 
 /** Prefix of the subdirectories that keep old content. */
@@ -41,8 +42,14 @@ export async function emptyOut(directory: string, kept: readonly string[] = []):
 
 /** Moves the other files too if a process ended within `emptyOut`: a replica cannot start with a part of them. */
 export async function finishEmptying(directory: string, kept: readonly string[] = []): Promise<void> {
-  const moved = await Array.fromAsync(Deno.readDir(join(directory, INCOMPLETE))).catch(() => []);
+  const moved = await unlessMissing(Array.fromAsync(Deno.readDir(join(directory, INCOMPLETE))), directory) ??
+    [];
   if (moved.length > 0) await emptyOut(directory, kept);
+}
+
+/** Whether `setAside` gives this name to a directory that is called `former`. */
+export function isSetAsideName(name: string, former: string): boolean {
+  return /^(.*)\.\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/.exec(name)?.[1] === former;
 }
 
 function timeText(): string {

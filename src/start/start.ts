@@ -7,6 +7,7 @@ import { type Consents, keepOnly, siftConsents, withConsents } from "./consent.t
 import { findStart, type Starting, type StartProblem } from "./find_cluster.ts";
 import { lastCopyProblem } from "./last_copy.ts";
 import { foreignProblem } from "./owner.ts";
+import { namesAt } from "./site.ts";
 
 /** The steps that differ between machines. Each may also end the start by throwing. */
 export interface StartPorts {
@@ -19,7 +20,10 @@ export interface StartPorts {
   setAside(): Promise<void>;
 }
 
-/** Returns what the replica starts with, and the keyspaces for which `--accept-loss` acts. Throws `DamagedConfigurationError`. */
+/**
+ * Returns what the replica starts with, and the keyspaces for which `--accept-loss` acts. Throws
+ * `DamagedConfigurationError` or `UnreadableError`.
+ */
 export async function prepareStart(
   starting: Starting & Consents,
   ports: StartPorts,
@@ -35,8 +39,8 @@ export async function prepareStart(
   if (!start.ok) return start;
   await ports.onFound?.(start.value);
   const prepared = ok({ start: start.value, acceptLoss });
-  // A missing or unreadable directory is created or reported when the store is opened.
-  if (await site.disk.list().then(() => false, () => true)) return prepared;
+  // A missing directory is created when the store is opened.
+  if (await namesAt(site) === undefined) return prepared;
   const problem = await ports.whileLocked(async (disk) => {
     // The flags in a foreign directory may still be on the command line of its owner.
     if (foreign === undefined && earlier.some((flag) => !given.includes(flag))) await keepOnly(given, disk);

@@ -1,9 +1,12 @@
 /** What a replica starts with when the environment takes the place of the cluster file. @module */
 import { join } from "@std/path";
+import { attempt } from "../base/attempt.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { REAL_CLOCK } from "../client/real_clock.ts";
 import { type ClusterConfig, placeText } from "../config/cluster.ts";
+import { isMissing } from "../host/disk_error.ts";
 import type { ProcessOptions } from "../host/process.ts";
+import { UnreadableError } from "../host/unreadable.ts";
 import { type ConfigurationStart, startOf } from "../replica/configuration/stored.ts";
 import type { Known } from "../messages/configuration.ts";
 import type { Starting } from "./find_cluster.ts";
@@ -28,7 +31,7 @@ export type Launch =
   & Pick<ProcessOptions, "id" | "dataDirectory" | "view" | "afterLeaving">
   & Pick<Starting, "file" | "oldView">;
 
-/** Reads the environment and the directory. `data` is the value of `--data`. */
+/** Reads the environment and the directory. `data` is the value of `--data`. Throws `UnreadableError`. */
 export async function openView(
   env: ReadonlyMap<string, string>,
   { data, secret, oldSecret, onLeft }: {
@@ -78,15 +81,17 @@ export async function openView(
   });
 }
 
+/** Throws `UnreadableError`. */
 async function readView(directory: string): Promise<Result<StoredView | undefined, string>> {
   const path = join(directory, VIEW_FILE);
-  try {
-    const stored = JSON.parse(await Deno.readTextFile(path));
-    if (stored.view.members.every((member: unknown) => typeof member === "string")) return ok(stored);
-  } catch (cause) {
-    if (cause instanceof Deno.errors.NotFound || cause instanceof Deno.errors.NotADirectory) {
-      return ok(undefined);
-    }
-  }
-  return fail(`${path} is damaged; remove it to start with the members in VIEW`);
+  const wayOut = "remove it to start with the members in VIEW";
+  const text = await Deno.readTextFile(path).catch((cause) => {
+    if (isMissing(cause)) return undefined;
+    throw new UnreadableError({ name: path, directory, wayOut }, cause);
+  });
+  if (text === undefined) return ok(undefined);
+  const stored = attempt(() => JSON.parse(text));
+  const members: unknown = stored?.view?.members;
+  const isValid = Array.isArray(members) && members.every((member) => typeof member === "string");
+  return isValid ? ok(stored) : fail(`${path} is damaged; ${wayOut}`);
 }

@@ -6,6 +6,8 @@
  */
 import { basename, dirname, join, resolve } from "@std/path";
 import { ok, type Result } from "../base/failure.ts";
+import { isAbsent, isDenied } from "../host/disk_error.ts";
+import { unlessMissing } from "../host/unreadable.ts";
 import { foreignProblem } from "./owner.ts";
 import { siteAt } from "./site.ts";
 import { parseView, SPELLINGS, type ViewStart } from "./view_start.ts";
@@ -34,7 +36,7 @@ export async function findView(
  */
 export async function directoryLike(path: string): Promise<string> {
   const name = basename(path);
-  const names = (await namesIn(dirname(path))).filter((each) => each.toLowerCase() === name.toLowerCase());
+  const names = (await namesBeside(path)).filter((each) => each.toLowerCase() === name.toLowerCase());
   return names.includes(name) ? path : join(dirname(path), names.sort()[0] ?? name);
 }
 
@@ -43,11 +45,13 @@ async function mayBelongTo(directory: string, { config, id }: ViewStart): Promis
   return await foreignProblem(siteAt(directory), { cluster: config.cluster, id }) === undefined;
 }
 
-async function namesIn(directory: string): Promise<string[]> {
-  try {
-    return (await Array.fromAsync(Deno.readDir(directory))).map(({ name }) => name);
-  } catch {
-    // The directory does not exist or cannot be read. An error that matters is reported at startup.
-    return [];
-  }
+/** The names in the parent of `path`. Throws `UnreadableError` if a failing disk may hide the replica's directory. */
+async function namesBeside(path: string): Promise<string[]> {
+  const parent = dirname(path);
+  const listing = Array.fromAsync(Deno.readDir(parent)).catch((cause) => {
+    // A user may own a directory in a parent that only others may list.
+    if (isDenied(cause) || !isAbsent(path)) return [];
+    throw cause;
+  });
+  return (await unlessMissing(listing, parent) ?? []).map(({ name }) => name);
 }

@@ -26,7 +26,7 @@ export class CorruptionError extends ProblemError implements Damage {
   readonly found: string;
   readonly isUnread: true | undefined;
 
-  constructor({ file, offset, expected, found, isNewer, isUnread }: Damage) {
+  constructor({ file, offset, expected, found, isNewer, isUnread }: Damage, options?: ErrorOptions) {
     super(
       isNewer
         ? advised(
@@ -43,6 +43,7 @@ export class CorruptionError extends ProblemError implements Damage {
           `${file} is damaged at byte ${offset}: expected ${expected}, found ${found}. The damage was not repaired`,
           "copy the directory, check the disk, then start with --rebuild to refill it from the other replicas",
         ),
+      options,
     );
     this.file = file;
     this.offset = offset;

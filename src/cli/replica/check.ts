@@ -15,12 +15,15 @@ import {
 } from "../../replica/configuration/stored.ts";
 import { type FileProblem, loadConfigFile } from "../../config/file/config_file.ts";
 import { Certificates } from "../../host/certificates.ts";
+import { UnreadableError } from "../../host/unreadable.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
 import { REPLACE_FILE } from "../../protocol/local_keys.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
-import { DamagedConfigurationError, findStart } from "../../start/find_cluster.ts";
-import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
+import { isRefusal, refusalExit } from "./refusal.ts";
+import { findStart } from "../../start/find_cluster.ts";
+import { requirePrivateSecret } from "../../start/private_secret.ts";
+import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, type Topic, warning } from "./finding.ts";
 import { checkListen, type ListenAddress, listenAddresses, missingFinding } from "./listen_check.ts";
 import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
 import { siteAt } from "../../start/site.ts";
@@ -53,12 +56,16 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const dataDirectory = options.dataDirectory(id);
   const start = await findStart({ id, file, site: siteAt(dataDirectory), isRebuilt: false, onWait: () => {} })
     .catch((cause) => {
-      if (cause instanceof DamagedConfigurationError) return fail(cause);
+      if (isRefusal(cause)) return fail(cause);
       throw cause;
     });
   const config = start.ok ? runningConfig(start.value) : file;
   const self = config.members.find((member) => member.id === id);
-  if (self === undefined) return [...findings, unknown];
+  if (self === undefined) {
+    // A command may have added the replica, which only the stored configuration would tell.
+    const isUnread = !start.ok && start.failure instanceof UnreadableError;
+    return [...findings, isUnread ? refusalFinding("config", start.failure) : unknown];
+  }
   if (start.ok) findings.push(...agreementFindings(start.value, config));
   if (config.settings.tls !== "off") {
     const { problem } = await Certificates.open(config, id);
@@ -72,9 +79,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   findings.push(...directory.findings);
   // A data directory that belongs to another replica has already been reported as a failure.
   if (!start.ok && directory.findings.every(({ level }) => level !== "fail")) {
-    findings.push(
-      failing("config", ...causeAndFix(start.failure, "correct the cluster file"), FAIL_EXIT.change),
-    );
+    findings.push(refusalFinding("config", start.failure));
   }
   if (options.log !== undefined) findings.push(await writeFinding("log", dirname(options.log)));
   const others = config.members.filter((member) => member !== self);
@@ -96,6 +101,10 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
     findings.push(warning("clock", text, "check again when another replica runs"));
   }
   return findings;
+}
+
+function refusalFinding(topic: Topic, problem: Problem): Finding {
+  return failing(topic, ...causeAndFix(problem, "correct the cluster file"), refusalExit(problem));
 }
 
 /** Where the file differs from the agreed configuration, and whether the directory is too old for a rolling upgrade. */
@@ -138,6 +147,12 @@ async function secretFindings(
 ): Promise<Finding[]> {
   const problem = secretProblem(config, { isInsecure, listen });
   if (problem !== undefined) return [failing("secret", problem.text, problem.mend, FAIL_EXIT.change)];
+  try {
+    requirePrivateSecret(config, path);
+  } catch (cause) {
+    if (!isRefusal(cause)) throw cause;
+    return [refusalFinding("secret", cause)];
+  }
   const accepted = openAddressProblem(config, listen);
   if (accepted !== undefined) {
     return [warning("secret", accepted, "--insecure is safe only if you trust everyone on the network")];

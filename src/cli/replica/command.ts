@@ -5,6 +5,7 @@ import { DirectoryInUseError, openLockedDisk } from "../../host/data_directory.t
 import { DirectoryLostError } from "../../host/deno_disk.ts";
 import {
   DiskError,
+  isAbsent,
   isOfNetworkDisk,
   isWriteRefused,
   reasonOf,
@@ -33,6 +34,7 @@ import { LOCAL_EXITS, LOCAL_FLAGS } from "../local/help.ts";
 import { runningProgram, typedProgram } from "../local/program.ts";
 import { localCommand } from "../local/local_command.ts";
 import { type Arguments, parseArguments, parseCommand, UsageError } from "../text/arguments.ts";
+import { attempt } from "../../base/attempt.ts";
 import { nearestOf } from "../../base/nearest.ts";
 import { EXIT_MISUSE } from "../text/exit_codes.ts";
 import { showHelp } from "../text/help_text.ts";
@@ -51,7 +53,9 @@ import {
   listenIn,
   tryListen,
 } from "./listen_check.ts";
-import { DamagedConfigurationError, readStored } from "../../start/find_cluster.ts";
+import { isRefusal, refusalExit } from "./refusal.ts";
+import { readStored } from "../../start/find_cluster.ts";
+import { requirePrivateSecret } from "../../start/private_secret.ts";
 import { finishEmptying, setAside } from "../../start/set_aside.ts";
 import { siteAt } from "../../start/site.ts";
 import { prepareStart, type StartPorts } from "../../start/start.ts";
@@ -91,9 +95,9 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
     if (given.flags.has("json")) throw new UsageError("--json needs --check");
     return await run(given.flags);
   } catch (cause) {
-    if (!(cause instanceof UsageError)) throw cause;
+    if (!isRefusal(cause)) throw cause;
     writeNote(`error: ${cause.message}`);
-    return EXIT_MISUSE;
+    return refusalExit(cause);
   }
 }
 
@@ -193,6 +197,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   if (id === undefined) throw new UsageError(idProblem(id, config, path).message);
   const problem = secretProblem(config, { isInsecure: flags.has("insecure"), listen: listenIn(flags) });
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
+  requirePrivateSecret(config, path);
   const dataDirectory = dataDirectoryOf(flags, path, id);
   await finishEmptying(dataDirectory);
   return await runReplica({ id, dataDirectory, file: config }, { flags, path });
@@ -311,9 +316,7 @@ async function runReplica(
       },
     });
   } catch (cause) {
-    if (cause instanceof UsageError || cause instanceof DamagedConfigurationError) {
-      return await refuse(cause.message, EXIT_MISUSE);
-    }
+    if (isRefusal(cause)) return await refuse(cause.message, refusalExit(cause));
     if (addresses.length === 0) throw cause;
     const { text, exitCode } = startFailure(cause, {
       addresses,
@@ -391,6 +394,11 @@ async function isDirectory(path: string): Promise<boolean> {
   }
 }
 
+/** What has failed with a path that does not show as a directory. If it does not show at all, it may still be one. */
+function verbForUnseen(path: string): "created" | "read" {
+  return isAbsent(path) || attempt(() => Deno.statSync(path).isFile) ? "created" : "read";
+}
+
 function startFailure(
   thrown: unknown,
   { addresses, id, dataDirectory, hasDirectory }: {
@@ -422,10 +430,11 @@ function startFailure(
   const isRefused = (cause instanceof DiskError && isWriteRefused(cause)) || isOfNetworkDisk(cause);
   if (isRefused || (!hasDirectory && cause instanceof Error)) {
     const another = "choose another directory with --data DIR";
+    const verb = hasDirectory ? "written" : verbForUnseen(dataDirectory);
     return {
-      text: `the data directory ${dataDirectory} cannot be ${hasDirectory ? "written" : "created"}: ${
-        reasonOf(cause)
-      }; ${isRefused ? `${writeRefusedMend(cause)}, or ${another}` : another}`,
+      text: `the data directory ${dataDirectory} cannot be ${verb}: ${reasonOf(cause)}; ${
+        isRefused ? `${writeRefusedMend(cause)}, or ${another}` : another
+      }`,
       exitCode: isOfNetworkDisk(cause) ? EXIT_UNAVAILABLE : EXIT_MISUSE,
     };
   }

@@ -101,7 +101,7 @@ export const REPLICA_EXITS: readonly ExitMeaning[] = [
     exit: 5,
     codes: [],
     meaning:
-      "its address is missing or in use, its data directory is in use or cannot be locked, its disk is full, or its limit of open files is too low",
+      "its address is missing or in use, its data directory is in use or cannot be locked, a file cannot be read for now, its disk is full, or its limit of open files is too low",
   },
   {
     exit: 9,

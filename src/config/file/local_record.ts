@@ -121,7 +121,7 @@ function ifPermitted<T>(permission: Deno.PermissionDescriptor, action: () => T):
   return attempt(() => Deno.permissions.querySync(permission).state === "granted" ? action() : undefined);
 }
 
-function ifReadable<T>(path: string, action: () => T): T | undefined {
+export function ifReadable<T>(path: string, action: () => T): T | undefined {
   return ifPermitted({ name: "read", path }, action);
 }
 

@@ -1,0 +1,64 @@
+/**
+ * Keeps a replica of a private local cluster from serving without its secret. That secret counts only beside a record
+ * that can be read. A client without it is merely refused, but a replica without it lets everybody in.
+ * @module
+ */
+import { join } from "@std/path";
+import { advised, ProblemError } from "../base/problem.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import {
+  findRecord,
+  ifReadable,
+  isOnLoopback,
+  ownAccount,
+  RECORD_FILE,
+  recordDirectories,
+  SECRET_FILE,
+} from "../config/file/local_record.ts";
+import { isDenied, isMissing } from "../host/disk_error.ts";
+import { UnreadableError } from "../host/unreadable.ts";
+
+const WAY_OUT = "stop the cluster, and start it with quartet replica --local, which writes the file again";
+
+export class DamagedRecordError extends ProblemError {}
+
+/** `config` was loaded from `path`. Throws `DamagedRecordError` or `UnreadableError`. */
+export function requirePrivateSecret(config: ClusterConfig, path: string): void {
+  if (config.secret !== undefined || !isOnLoopback(config)) return;
+  const { home, beside } = recordDirectories(path);
+  const used = findRecord(path)?.directory;
+  for (const directory of home === undefined ? [beside] : [home, beside]) {
+    const isUsed = directory === used;
+    // Most homes have no record, so one that cannot be read stops nobody.
+    const mayFail = directory === home && !isUsed;
+    const problem = ifReadable(directory, () => problemIn(directory, { isUsed, mayFail }));
+    if (problem !== undefined) throw problem;
+    if (isUsed) return;
+  }
+}
+
+/** Why a secret of this account in the directory was not loaded; undefined if there is none, or no record. */
+function problemIn(
+  directory: string,
+  { isUsed, mayFail }: { readonly isUsed: boolean; readonly mayFail: boolean },
+): ProblemError | undefined {
+  const [secret, record] = [join(directory, SECRET_FILE), join(directory, RECORD_FILE)];
+  try {
+    const { uid } = Deno.statSync(secret);
+    // Windows does not tell the owner.
+    if (Deno.build.os !== "windows" && String(uid) !== ownAccount()) return undefined;
+  } catch (cause) {
+    if (isMissing(cause) || isDenied(cause) || mayFail) return undefined;
+    return new UnreadableError({ name: secret, directory, wayOut: "set QUARTET_SECRET" }, cause);
+  }
+  const file = { name: record, directory, wayOut: WAY_OUT };
+  if (isUsed) return new UnreadableError(file, "it failed a moment ago");
+  try {
+    Deno.readFileSync(record);
+  } catch (cause) {
+    return isMissing(cause) ? undefined : new UnreadableError(file, cause);
+  }
+  return new DamagedRecordError(
+    advised(`${record} is damaged, so the replica would serve without the secret beside it`, WAY_OUT),
+  );
+}
