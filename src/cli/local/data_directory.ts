@@ -10,11 +10,12 @@ import { REAL_CLOCK } from "../../client/real_clock.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { retryIfBusy, retryIfBusySync } from "../../host/busy_file.ts";
 import { makeDirectory } from "../../host/deno_disk.ts";
-import { codeOf } from "../../host/disk_error.ts";
+import { codeOf, isAbsent, isDenied, isMissing, reasonOf } from "../../host/disk_error.ts";
+import { isSetAsideName } from "../../start/set_aside.ts";
 import { LOCK_FILE } from "../../storage/identity.ts";
 import { attempt } from "../../base/attempt.ts";
 import { replicasIn, stopReplica } from "./by_hand.ts";
-import { hasOurIgnoreFile, IGNORE_FILE, writeIgnoreFile } from "./ignore_file.ts";
+import { hasOurIgnoreFile, IGNORE_FILE, SUPERVISOR_FILES, writeIgnoreFile } from "./ignore_file.ts";
 import { endProcess, ignoreMissing, isListingCostly, isRunning, type OsProcess } from "./os_process.ts";
 import { type Program, shortPath } from "./program.ts";
 import { findReplicas, type Launch, STOP_WITHIN_MS } from "./replica_process.ts";
@@ -70,7 +71,7 @@ export function replicaDirectories({ config, dataDirectory }: ClusterSetup): str
 }
 
 export function isNewCluster(setup: ClusterSetup): boolean {
-  return replicaDirectories(setup).every((each) => attempt(() => Deno.statSync(each)) === undefined);
+  return replicaDirectories(setup).every(isAbsent);
 }
 
 /** The path of `cluster.json`. */
@@ -84,8 +85,7 @@ export function readSupervisorState(dataDirectory: string): SupervisorState | un
     const file = Object(JSON.parse(Deno.readTextFileSync(clusterFilePath(dataDirectory))));
     return file.supervisor && Array.isArray(file.replicas) ? file : undefined;
   } catch (error) {
-    const { NotFound, NotADirectory } = Deno.errors;
-    if ([NotFound, NotADirectory, SyntaxError].some((kind) => error instanceof kind)) return undefined;
+    if (isMissing(error) || error instanceof SyntaxError) return undefined;
     throw error;
   }
 }
@@ -107,7 +107,9 @@ export function findCluster(
   if (isListingCostly()) {
     const isSupervised = file?.machine === Deno.hostname() && isLocked(join(dataDirectory, SUPERVISOR_LOCK));
     if (isSupervised) return { file, supervisor: file.supervisor, replicas: file.replicas };
-    if (!isThorough && !hasLockedReplica(dataDirectory)) return { file, replicas: [] };
+    if (!isThorough && isSupervised === false && !mayHaveLockedReplica(dataDirectory)) {
+      return { file, replicas: [] };
+    }
   }
   const { supervisor, replicas } = file === undefined ? findReplicas(dataDirectory) : {
     supervisor: isRunning(file.supervisor) ? file.supervisor : undefined,
@@ -125,18 +127,22 @@ export function unknownUserText(directory: string): string | undefined {
   return `an unknown process uses ${shortPath(directory)}; if it is a replica, stop it where it was started`;
 }
 
-function hasLockedReplica(dataDirectory: string): boolean {
+function mayHaveLockedReplica(dataDirectory: string): boolean {
   const entries = attempt(() => [...Deno.readDirSync(dataDirectory)]) ?? [];
-  return entries.some(({ name }) => isLocked(join(dataDirectory, name, LOCK_FILE)));
+  return entries.some(({ name }) => isLocked(join(dataDirectory, name, LOCK_FILE)) !== false);
 }
 
-/** Tries a shared lock, so that two commands that ask at once do not take each other for the owner. */
-function isLocked(path: string): boolean {
+/**
+ * Undefined if the file cannot be opened. Tries a shared lock, so that two commands that ask at once do not take each
+ * other for the owner.
+ */
+function isLocked(path: string): boolean | undefined {
   using file = attempt(() => Deno.openSync(path));
+  if (file === undefined) return isAbsent(path) ? false : undefined;
   const isExclusive = false;
-  const isFree = attempt(() => file?.tryLockSync(isExclusive));
+  const isFree = attempt(() => file.tryLockSync(isExclusive));
   // Windows may take its time to release the lock of a closed file. Under Wine, unlocking throws.
-  if (isFree) attempt(() => file?.unlockSync());
+  if (isFree) attempt(() => file.unlockSync());
   return isFree === false;
 }
 
@@ -211,7 +217,7 @@ export async function createDirectory(directory: string): Promise<void> {
 
 /** Creates the data directory, and hides our files in it from git. A directory that a user made gets no `.gitignore`. */
 export async function createDataDirectory(directory: string, ids: readonly string[]): Promise<void> {
-  const isNew = attempt(() => Deno.statSync(directory)) === undefined;
+  const isNew = isAbsent(directory);
   await createDirectory(directory);
   // If the disk is at fault, the next steps of the start say so.
   if (isNew || hasOurIgnoreFile(directory)) attempt(() => writeIgnoreFile(directory, ids));
@@ -249,10 +255,10 @@ export async function clean(
     if (!await isInUse(directory)) continue;
     throw new Error(`nothing was removed: another process uses ${shortPath(directory)}`);
   }
-  // For replica r1, matches `r1.log` and `r1.2026-01-31…` (old data from `replica --rebuild`), but not `r12`.
+  // A user's `r1.bak` or `r1.log.1` stays.
   const isOurs = (name: string): boolean =>
-    ["supervisor.log", SUPERVISOR_LOCK, "cluster.json"].includes(name) ||
-    ids.some((id) => `${name}.`.startsWith(`${id}.`));
+    SUPERVISOR_FILES.includes(name) ||
+    ids.some((id) => name === id || name === `${id}.log` || isSetAsideName(name, id));
   let names: string[] = [];
   ignoreMissing(() => names = [...Deno.readDirSync(dataDirectory)].map(({ name }) => name).sort());
   const paths = names.filter((name) => isAll ? isOurs(name) : named.includes(name)).map((name) =>
@@ -264,9 +270,23 @@ export async function clean(
     `nothing to remove in ${shortPath(dataDirectory)}`;
 }
 
-/** Whether a process, such as a replica, has locked this directory. Without working locks, none can have. */
+/**
+ * Whether a process, such as a replica, has locked this directory. Without working locks, none can have. Throws an error
+ * for the user if the lock cannot be opened: a replica of another account may well hold it.
+ */
 export async function isInUse(directory: string, lockName: string = LOCK_FILE): Promise<boolean> {
-  using file = await Deno.open(join(directory, lockName), { read: true, write: true }).catch(() => null);
+  const path = join(directory, lockName);
+  using file = await Deno.open(path, { read: true, write: true }).catch((cause) => {
+    if (isMissing(cause)) return null;
+    const advice = isDenied(cause)
+      ? `make yourself the owner (chown -R USER ${shortPath(directory)})`
+      : "try again. If the error stays and no replica runs, move the directory away";
+    throw new Error(
+      `the lock ${shortPath(path)} cannot be checked, so a process may use the data: ${
+        reasonOf(cause)
+      }; ${advice}`,
+    );
+  });
   const isExclusive = true;
   return file !== null && !await file.tryLock(isExclusive).catch((cause) => {
     if (codeOf(cause) === "ENOLCK") return true;

@@ -11,13 +11,10 @@ const HEADER = "# Written by quartet, to keep the data of a local cluster out of
 /** Release 0.9.0 wrote this. */
 const IGNORE_ALL = `${HEADER}*\n`;
 
-const CLUSTER_FILES = [
-  `${IGNORE_FILE}*`,
-  "cluster.json",
-  "cluster.json.new",
-  "supervisor.lock",
-  "supervisor.log",
-];
+/** The files that a supervisor makes beside those of the replicas. */
+export const SUPERVISOR_FILES = ["cluster.json", "cluster.json.new", "supervisor.lock", "supervisor.log"];
+
+const CLUSTER_FILES = [`${IGNORE_FILE}*`, ...SUPERVISOR_FILES];
 
 /** Whether the directory has a `.gitignore` that quartet wrote and nobody has edited. */
 export function hasOurIgnoreFile(directory: string): boolean {
