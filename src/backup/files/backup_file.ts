@@ -6,6 +6,7 @@ import { encodeText } from "../../base/bytes.ts";
 import { type ClusterTable, configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { problemsText } from "../../config/table.ts";
+import { reasonOf } from "../../host/disk_error.ts";
 import { isFields, parseJson } from "../../protocol/fields.ts";
 import { compareKeys } from "../../protocol/key_order.ts";
 import { encodeFields, type Entries, type Entry, parseValues, type Sizes, sizesOf } from "../entry.ts";
@@ -151,29 +152,29 @@ export async function looksLikeBackup(file: Deno.FsFile): Promise<boolean> {
   return (await firstLine(file)).startsWith('{"quartet_backup":');
 }
 
-/** The fields of the first line of a backup, without verifying them; undefined if it cannot be read. */
+/** The fields of the first line of a backup, without verifying them; undefined if it is damaged. */
 export async function listedHead(file: Deno.FsFile): Promise<Readonly<Record<string, unknown>> | undefined> {
   const fields = parseJson(await firstLine(file));
   return isFields(fields) ? fields : undefined;
 }
 
-/** Empty if the file cannot be read as text. */
+/** Empty if the content is no text. */
 async function firstLine(file: Deno.FsFile): Promise<string> {
   try {
     for await (const [first] of backupLines(file)) return first!;
   } catch (error) {
-    if (!(error instanceof InputError)) throw error;
+    if (!isOfContent(error)) throw error;
   }
   return "";
 }
 
-/** The keyspaces that the last line of a backup lists, without verifying them; undefined if it cannot be read. */
+/** The keyspaces that the last line of a backup lists, without verifying them; undefined if it is damaged. */
 export async function listedKeyspaces(file: Deno.FsFile): Promise<Saved[] | undefined> {
   let last = "";
   try {
     for await (const lines of backupLines(file)) last = lines.at(-1) ?? last;
   } catch (error) {
-    if (!(error instanceof InputError)) throw error;
+    if (!isOfContent(error)) throw error;
   }
   const fields = parseJson(last);
   const listed = isFields(fields) && fields.keyspaces;
@@ -271,16 +272,31 @@ function entryIn(fields: unknown, keyspace: string): Entry | undefined {
 async function* backupLines(file: Deno.FsFile, onRead?: (bytes: number) => void): AsyncGenerator<string[]> {
   let bytes = 0;
   async function* chunks(): AsyncGenerator<Uint8Array> {
-    for await (const chunk of chunksOf(file)) {
+    for await (const chunk of readChunks(file)) {
       onRead?.(bytes += chunk.length);
       yield chunk;
     }
   }
-  const [first] = await Array.fromAsync(chunksOf(file, 0, 2));
+  const [first] = await Array.fromAsync(readChunks(file, 2));
   const isPacked = first?.[0] === 0x1f && first[1] === 0x8b;
   yield* linesOf(
     decoded(isPacked ? unpacked(chunks()) : chunks(), "utf-8", "; this is no backup, or it is damaged"),
   );
+}
+
+/** The system has failed to read the file, which says nothing about its content. */
+class ReadError extends InputError {}
+
+function isOfContent(error: unknown): boolean {
+  return error instanceof InputError && !(error instanceof ReadError);
+}
+
+async function* readChunks(file: Deno.FsFile, end?: number): AsyncGenerator<Uint8Array> {
+  try {
+    yield* chunksOf(file, 0, end);
+  } catch (cause) {
+    throw new ReadError(`cannot be read: ${reasonOf(cause)}`);
+  }
 }
 
 async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -290,6 +306,7 @@ async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
   try {
     yield* gunzip;
   } catch (cause) {
+    if (cause instanceof ReadError) throw cause;
     throw damaged(cause instanceof Error ? cause.message : String(cause));
   } finally {
     // Nothing may read the file after its owner has closed it.

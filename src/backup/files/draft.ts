@@ -2,7 +2,7 @@
 import { dirname } from "@std/path";
 import { retryIfBusySync } from "../../host/busy_file.ts";
 import { syncDirectory } from "../../host/deno_disk.ts";
-import { reasonOf } from "../../host/disk_error.ts";
+import { isAbsent, isMissing, reasonOf } from "../../host/disk_error.ts";
 import { InputError } from "./text.ts";
 
 const SUFFIX = ".partial";
@@ -106,7 +106,7 @@ export class Draft implements Disposable {
 
   #remove(): void {
     const path = this.#path;
-    if (path !== undefined && statOf(path) !== undefined) retryIfBusySync(() => Deno.removeSync(path));
+    if (path !== undefined && !isAbsent(path)) retryIfBusySync(() => Deno.removeSync(path));
     this.#path = undefined;
   }
 }
@@ -121,12 +121,12 @@ function resolved(target: string): string {
   );
 }
 
-function statOf(path: string): Deno.FileInfo | undefined {
+/** Undefined if the file is missing. Throws `DraftError`, because a file that cannot be seen must not be replaced. */
+export function statOf(path: string): Deno.FileInfo | undefined {
   try {
     return Deno.statSync(path);
-  } catch {
-    // Whoever goes on to use the path reports the cause.
-    return undefined;
+  } catch (cause) {
+    return isMissing(cause) ? undefined : fail(path, cause);
   }
 }
 

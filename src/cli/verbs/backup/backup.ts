@@ -150,7 +150,7 @@ async function backUp(
     writer.end();
     const contents = await verified(draft.file, job.progress);
     const isCompared = !replace || job.call.isGuessed;
-    using old = isCompared && await replacedBytes(path) > 0 ? await openInput(path) : undefined;
+    using old = isCompared && replacedBytes(path) > 0 ? await openInput(path) : undefined;
     // --replace is about the size of the backup. It does not confirm a cluster that the user has not named.
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
     if (old && !replace) aside ??= await setAside(old, draft, contents);
@@ -201,7 +201,7 @@ export function namesIn(flag: string | undefined): string[] | undefined {
 
 /** Whether a file that would be replaced is a backup; undefined if it has no content to lose. */
 export async function isBackup(path: string): Promise<boolean | undefined> {
-  if (await replacedBytes(path) === 0) return undefined;
+  if (replacedBytes(path) === 0) return undefined;
   using file = await openInput(path);
   return await looksLikeBackup(file);
 }

@@ -115,7 +115,7 @@ async function exportPart(
     await job.copy("export", part, writer);
     await job.checkSameCluster();
     writer.end();
-    const bytes = await replacedBytes(path);
+    const bytes = replacedBytes(path);
     if (!replace && bytes > (writer.keys === 0 ? 1 : 2) * draft.size) {
       throw keptFileError(`${bytes} bytes, and the export only ${draft.size}, with ${keysText(writer.keys)}`);
     }

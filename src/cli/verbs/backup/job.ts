@@ -3,7 +3,7 @@ import { namesStartFlag } from "../../../protocol/older_sentences.ts";
 import { causeOf } from "../../../base/problem.ts";
 import type { Cluster } from "../../../backup/cluster.ts";
 import type { Entry } from "../../../backup/entry.ts";
-import { Draft, DraftError } from "../../../backup/files/draft.ts";
+import { Draft, DraftError, statOf } from "../../../backup/files/draft.ts";
 import type { Provenance } from "../../../backup/files/provenance.ts";
 import { chunksOf, InputError } from "../../../backup/files/text.ts";
 import { copyPart, type Part, type Reading, type Sink } from "../../../backup/read.ts";
@@ -386,9 +386,9 @@ export async function* inputChunks(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** The size of the file that an output would replace; 0 if there is none. */
-export async function replacedBytes(path: string): Promise<number> {
-  const found = path === "-" ? undefined : await Deno.stat(path).catch(() => undefined);
+/** The size of the file that an output would replace; 0 if there is none. Throws `DraftError`. */
+export function replacedBytes(path: string): number {
+  const found = path === "-" ? undefined : statOf(path);
   return found?.isFile ? found.size : 0;
 }
 
