@@ -14,10 +14,8 @@ import { describe, isLostInJson } from "./options.ts";
 import { refuse } from "./quartet_error.ts";
 
 /** A function in one of these fields was to guard or to compute a write. In other fields it is a method. */
-const DECIDING_FIELDS = [
-  ...CONDITION_FIELDS,
-  ...["by", "if", "onlyIf", "unless", "when", "where", "expect", "expected", "condition", "predicate"],
-];
+const DECIDING_FIELD =
+  /^(key|value|version|absent|exists|by|if([A-Z_].*)?|onlyIf|unless|when|where|expect(ed)?|cond(ition)?|predicate|guard|check|test)$/;
 
 /** Throws `QuartetError` if a request would leave out this part of a write, or a field that decides about it. */
 export function refuseFunctions(part: unknown): void {
@@ -28,7 +26,7 @@ export function refuseFunctions(part: unknown): void {
 
 function functionIn(part: unknown): unknown {
   if (!isFields(part)) return isLostInJson(part) ? part : undefined;
-  return DECIDING_FIELDS.filter((name) => Object.hasOwn(part, name)).map((name) => part[name]).find(
+  return Object.keys(part).filter((name) => DECIDING_FIELD.test(name)).map((name) => part[name]).find(
     isLostInJson,
   );
 }

@@ -32,9 +32,9 @@ const NAMES = {
     "min minkey lower lowerbound marker",
   upper: "before lt lte end endkey endat endbefore rangeend to tokey stop max maxkey upper upperbound",
   since: "since newerthan",
-  until: "until olderthan",
-  pattern: "match pattern glob regex regexp filter predicate where if like contains suffix endswith " +
-    "include exclude except prefixes range",
+  until: "until olderthan maxage",
+  pattern: "match pattern glob regex regexp filter predicate where if like contains prefixes range",
+  exclusion: "exclude except keep suffix endswith",
   separator: "separator delimiter",
   limit: "limit take top first last maxkeys maxresults perpage",
   offset: "offset skip cursor continuationtoken pagetoken",
@@ -52,15 +52,22 @@ const ROLES = new Map(
 /** These choose a page of a listing. A program may pass them to `count` too, and then wants the total. */
 const PAGING: readonly Role[] = ["limit", "offset", "page", "order"];
 
+/** With the value `true` these choose the fields of a result, or say that the first argument is a prefix. */
+const FLAGS: readonly Role[] = ["key", "prefix", "pattern"];
+
 const GREATEST_BYTE_KEY = 255;
+
+/** A greater number is a time, and no index of an array or position of a watch. */
+const INDEX_MAX = 1e9;
 
 /** What programs append to a prefix to get a bound above all its keys. */
 const HIGH_CHARACTER = /^[~\x7f\xff\uf8ff\uffff\u{10ffff}]/u;
 
 /** Whether the option, if it had an effect, could exclude a key of the scope. */
-export function narrows(name: string, value: unknown, scope: Scope): boolean {
+export function narrows(name: string, given: unknown, scope: Scope): boolean {
   const role = roleOf(name);
-  if (role === undefined || isBlank(value)) return false;
+  const value = typeNameOf(given) === "Uint8Array" ? new TextDecoder().decode(given as Uint8Array) : given;
+  if (role === undefined || isBlank(value) || (value === true && FLAGS.includes(role))) return false;
   const { method, limit = Infinity } = scope;
   if (PAGING.includes(role) && (method === "count" || method === "watch")) return false;
   const number = numberOf(value);
@@ -72,16 +79,18 @@ export function narrows(name: string, value: unknown, scope: Scope): boolean {
     case "key":
       return value !== scope.key;
     case "lower":
-      return !(number <= 0) && !isBelowAll(value, scope);
+      return !(number <= 0) && !isBelowAll(name, value, scope) && !(method === "watch" && meansNow(value));
     case "upper":
       return !isAboveAll(name, value, scope);
     case "since":
-      // In a watch this is a position among the changes.
+      // In a watch, these two say when it begins and ends.
       return method !== "watch" && !(number <= 0);
     case "until":
-      return !isEndless(number);
+      return method !== "watch" && !isEndless(number);
     case "pattern":
-      return !matchesAll(value, scope);
+      return ![value].flat().some((pattern) => matchesAll(pattern, scope));
+    case "exclusion":
+      return true;
     case "separator":
       return mayHaveTextKeys(scope);
     case "limit":
@@ -89,7 +98,7 @@ export function narrows(name: string, value: unknown, scope: Scope): boolean {
         ? false
         : !(number < 0 || number >= limit || isEndless(number));
     case "offset":
-      return number !== 0;
+      return !(number <= 0);
     case "page":
       return !(number <= 1);
     case "order":
@@ -103,14 +112,23 @@ export function narrows(name: string, value: unknown, scope: Scope): boolean {
 /** Like `narrows`, for a value in the place of the options, such as a RegExp or a function. */
 export function narrowsAlone(value: unknown, scope: Scope): boolean {
   if (isBlank(value) || value === true || matchesAll(value, scope)) return false;
-  // `Array.from` passes an index.
-  if (typeof value === "number") return value !== value >>> 0 && value >= 0 && !isEndless(value);
-  if (typeof value === "string") return parseLevel(value) === undefined && !endsPrefix(value, scope);
-  const type = typeNameOf(value);
-  if (type === "Map" || type === "URLSearchParams") {
-    return [...value as Map<unknown, unknown>].some(([name, each]) => narrows(String(name), each, scope));
+  if (typeof value === "number") {
+    // `Array.from` passes an index, but a number after a lower bound is the upper one.
+    const { after, before } = scope;
+    const isBound = typeof after === "number" && before === undefined && value > after;
+    return !isEndless(value) && (isBound || value > INDEX_MAX);
   }
-  return type !== "AbortSignal" && type !== "AbortController";
+  if (typeof value === "string") {
+    return parseLevel(value) === undefined && value !== "utf8" && !endsPrefix(value, scope);
+  }
+  const type = typeNameOf(value);
+  if (type === "URL") return !scope.prefix || narrowsAlone((value as URL).searchParams, scope);
+  if (type === "Map" || type === "URLSearchParams") {
+    return [...value as Map<unknown, unknown>].some(([name, each]) =>
+      narrows(String(name), each, scope) || String(name).startsWith(commonStartOf(scope))
+    );
+  }
+  return !type.startsWith("Abort");
 }
 
 /** What a variable holds when nothing was chosen. The number 0 is a byte key, and so not blank. */
@@ -118,6 +136,13 @@ export function isBlank(value: unknown): boolean {
   if (Array.isArray(value)) return value.length === 0;
   if (isFields(value)) return value.constructor === Object && Object.keys(value).length === 0;
   return !value && value !== 0;
+}
+
+/** Whether a watch that gets this instead of a cursor was to begin with the next change, as in other stores. */
+export function meansNow(position: unknown): boolean {
+  const number = numberOf(position);
+  const isWord = typeof position === "string" && /^(now|latest|\$)$/i.test(position);
+  return isBlank(position) || isWord || number < 0 || number > INDEX_MAX;
 }
 
 function roleOf(name: string): Role | undefined {
@@ -152,18 +177,21 @@ function mayHaveTextKeys({ hasTextKeys }: Scope): boolean {
   return hasTextKeys !== false;
 }
 
-function isBelowAll(bound: unknown, scope: Scope): boolean {
+function isBelowAll(name: string, bound: unknown, scope: Scope): boolean {
+  if (bound === "-" || bound === "-inf") return true;
   if (!isWireKey(bound)) return false;
   const isAtOrBelow = (lowest: unknown): boolean =>
     typeof lowest === typeof bound && !isBefore(lowest as WireKey, bound);
-  return isAtOrBelow(commonStartOf(scope)) || isAtOrBelow(scope.after);
+  const start = commonStartOf(scope);
+  // The prefix itself may be a key, which `after` excludes.
+  return (isAtOrBelow(start) && !(name === "after" && bound === start)) || isAtOrBelow(scope.after);
 }
 
 function isAboveAll(name: string, bound: unknown, scope: Scope): boolean {
   const start = commonStartOf(scope);
   const number = numberOf(bound);
-  // In Redis, a range that ends at -1 includes the last element.
-  if (isEndless(number) || (number === -1 && name !== "before")) return true;
+  // These are the open ends of ranges in Redis.
+  if (isEndless(number) || (name !== "before" && [-1, "+", "+inf"].includes(bound as never))) return true;
   const isExclusive = name === "before" || name === "lt";
   const isAboveByteKeys = isExclusive ? number > GREATEST_BYTE_KEY : number >= GREATEST_BYTE_KEY;
   if (isAboveByteKeys && start === "" && scope.hasTextKeys !== true) return true;
@@ -181,7 +209,7 @@ function endsPrefix(bound: string, scope: Scope): boolean {
 /** Knows the patterns that only repeat the prefix or a part of it, such as `*`, `log/*` and `/^log/`. */
 function matchesAll(pattern: unknown, scope: Scope): boolean {
   let start: string | undefined;
-  if (typeof pattern === "string") start = /^([^*]*?)\.?\*+$/.exec(pattern)?.[1];
+  if (typeof pattern === "string") start = pattern.replaceAll(/^\^|\.?\*+$|%$/g, "");
   if (typeNameOf(pattern) === "RegExp") {
     start = (pattern as RegExp).source.replaceAll(/^\^|\(\?:\)|\.\*\$?$|\\(?=\W)/g, "");
   }

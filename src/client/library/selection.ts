@@ -14,7 +14,7 @@ import { boundOutsidePrefix } from "../delete_range.ts";
 import type { SendScan } from "../ranges.ts";
 import { warnOnceOf } from "../warning.ts";
 import { TIMEOUT_MS_MAX } from "./call.ts";
-import { isBlank, narrows, narrowsAlone, type Scope } from "./narrowing.ts";
+import { isBlank, meansNow, narrows, narrowsAlone, type Scope } from "./narrowing.ts";
 import {
   adviceFor,
   describe,
@@ -55,9 +55,7 @@ export class Selection<Options extends object> {
     if (method === "deleteRange") this.#readDeleted(first as Fields);
     else this.#readFirst(first as Fields);
     const [second, collection] = others;
-    // `forEach` and its like pass an index or a key, and then their collection.
-    const isCallback = typeof collection === "object" && !isFields(second);
-    if (!isCallback && second !== first) this.#readSecond(second);
+    if (!isIndexOf(collection, second) && second !== first) this.#readSecond(second);
     refuse(this.#problemIn(this.#scope));
     for (const { name, advice } of this.#dropped) warnOnce(method, name, advice);
   }
@@ -126,12 +124,12 @@ export class Selection<Options extends object> {
       delete this.#options[name];
       this.#add(name, value);
     }
-    for (const [name, value] of inheritedIn(first)) this.#add(name, value);
+    for (const [name, value] of inheritedIn(method, first)) this.#add(name, value);
   }
 
   /** Whether a request would leave the value out, or turn it into a bound that is none. Replicas check the rest. */
   #isMisread(name: string, value: unknown): boolean {
-    if (isLostInJson(value) || (name === "prefix" && value === 0)) return true;
+    if (isLostInJson(value) || Number.isNaN(value) || (name === "prefix" && value === 0)) return true;
     const { prefix } = this.#options;
     if (name !== "after" || !prefix || !isFields(value) || typeof value.toJSON !== "function") return false;
     return this.#method !== "watch" && !String(value.toJSON()).startsWith(String(prefix));
@@ -163,7 +161,9 @@ export class Selection<Options extends object> {
   #readSecond(second: unknown): void {
     if (second === undefined || second === null) return;
     if (!isFields(second) || isBareValue(second)) return this.#readBare("the second argument", second);
-    for (const [name, value] of [...Object.entries(second), ...inheritedIn(second)]) this.#add(name, value);
+    for (const [name, value] of [...Object.entries(second), ...inheritedIn(this.#method, second)]) {
+      this.#add(name, value);
+    }
   }
 
   #readBare(place: string, value: unknown): void {
@@ -219,11 +219,17 @@ const BARE_ADVICE = "pass a prefix as text, or a plain object such as { prefix }
   'for a pattern see "Keys by pattern" in `quartet help recipes`';
 
 /** The selecting options that an instance has as getters or by inheritance, which a copy of its fields would lack. */
-function inheritedIn(options: Fields): [string, unknown][] {
+function inheritedIn(method: Method, options: Fields): [string, unknown][] {
   const own = Object.keys(options);
-  return SELECTING.filter((name) => !own.includes(name))
+  return SELECTING.filter((name) => !own.includes(name) && (name !== "key" || method === "watch"))
     .map((name): [string, unknown] => [name, options[name]])
     .filter(([, value]) => !isBlank(value) && typeof value !== "function");
+}
+
+/** `forEach` and its like pass an index or a key, and then their collection. */
+function isIndexOf(collection: unknown, index: unknown): boolean {
+  if (typeof collection !== "object" || collection === null || isFields(index)) return false;
+  return collection instanceof Map ? collection.has(index) : Object.hasOwn(collection, String(index));
 }
 
 function isCursor(value: unknown): boolean {
@@ -232,8 +238,8 @@ function isCursor(value: unknown): boolean {
 
 /** Whether a watch was to resume from this option, although it cannot. */
 function meansCursor(name: string, value: unknown): boolean {
-  if (name === "after") return value !== null && value !== "" && value !== false;
-  return name === "cursor" ? isCursor(value) : isCursor(value) && value !== FIRST_CURSOR;
+  if (["after", "cursor", "since"].includes(name)) return !meansNow(value);
+  return isCursor(value) && value !== FIRST_CURSOR;
 }
 
 function isValid(method: Method, name: string, value: unknown, { prefix }: Fields): boolean {

@@ -35,15 +35,18 @@ const UNUSABLE_FIRST: Row[] = [
 
 /** Second arguments that were to exclude some keys of the prefix `a/`. */
 const NARROWING = [
+  ...[{ exclude: "a/*" }, { suffix: "a" }, new Map([["a/1", 1]])],
   ...[...BARE, no, "a/2", "*1", ["a/1"], Date.UTC(2026, 0)],
   ...[7, 0, new Date(1), Buffer.from("a/2"), no, "\ud800"].map((before) => ({ before })),
-  ...[{ gt: "a/1" }, { lte: "a/1" }, { start_after: "a/1" }, { end: "a/2" }, { until: new Date(1) }],
+  ...[{ gt: "a/1" }, { lte: "a/1" }, { start_after: "a/1" }, { end: "a/2" }],
   ...[{ befor: "a/2" }, { match: "*1" }, { regex: /1$/ }, { filter: no }, { delimiter: "/" }],
   ...[{ prefix: "a/1" }, { key: "a/1" }, { keyspace: "bytes" }, inherited({ before: 7 })],
 ];
 
 /** Second arguments that exclude no key of the prefix `a/`. */
 const HARMLESS = [
+  ...["a/", "utf8", new URL("file:///list?page=1"), { keys: true, prefix: true }, { min: "-inf", max: "+" }],
+  ...[{ like: "a/%", prefixes: ["a/"] }, { gte: Buffer.from("a/"), lt: Buffer.from("a0") }],
   ...[0, 3, "ONE", "*", [], true, /^a\//, new AbortController().signal, new Map()],
   ...[null, "", false, NaN].map((blank) => ({ before: blank, start: blank, match: blank })),
   ...[{ start: 0 }, { gte: "a/" }, { lt: "a/\xff" }, { end: "b" }, { before: Infinity }, { to: "\uffff" }],
@@ -55,7 +58,9 @@ const SELECTING: Row[] = [
   ...UNUSABLE_FIRST,
   ...NARROWING.map((second) => refused("a/", second)),
   ...HARMLESS.map((second): Row => ["warned", ["a/", second], BOTH]),
-  ["accepted", ["a/", "key of a map", new Map()], BOTH],
+  ["accepted", ["a/", "key of a map", new Map([["key of a map", "a/"]])], BOTH],
+  refused("a/", "a/2", { timeout_ms: 5000 }),
+  ["accepted", ["a/", new Request("http://localhost/")], BOTH],
   ["accepted", [inherited({ prefix: "a/", after: null })], BOTH],
   ["accepted", [{ prefix: undefined }], ALL],
   refused("", { prefix: "a/" }),
@@ -65,9 +70,11 @@ const LISTING: Row[] = [
   ...SELECTING,
   refused({ key: "a/1" }),
   refused({ after: no }),
+  ["warned", [{ prefix: "a/", after: NaN }], BOTH],
   refused({ prefix: "a/", after: new Date(1) }),
   refused("a/", { after: 7 }),
   refused("a/", { since: "2026" }),
+  refused("a/", { until: new Date(1) }),
   refused({ after: "a/" }, { after: "a/1" }),
   ["warned", [{ after: "a/1" }, { after: "a/" }], "a/2 b/1"],
   ["accepted", ["a/", inherited({ before: "a/2" })], "a/1"],
@@ -115,7 +122,11 @@ const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Ro
   keys: [...LISTING, ...PAGING, ["warned", ["", { separator: "/" }], "0 7 255", "bytes"]],
   scan: [...LISTING, ...PAGING, refused("a/", { separator: "/" })],
   count: [...LISTING, ["warned", ["a/", { limit: 1, offset: 1 }], BOTH]],
-  watch: [...SELECTING, refused({ key: no }), ["warned", ["a/", { since: "now", limit: 1 }], BOTH]],
+  watch: [...SELECTING, refused({ key: no }), [
+    "warned",
+    ["a/", { since: "now", from: "now", limit: 1 }],
+    BOTH,
+  ]],
   deletePrefix: [
     ...[...BARE, no, undefined, ""].map((prefix) => refused(prefix)),
     ...NARROWING.map((second) => refused("a/", second)),
@@ -127,7 +138,9 @@ const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Ro
     ...[...NARROWING, { before: "a/2" }, { after: "a/1" }, { limit: 1 }, { dryRun: true }]
       .map((second) => refused({ prefix: "a/" }, second)),
     ...[...HARMLESS, { timeout_ms: 5000 }].map((second): Row => ["warned", [{ prefix: "a/" }, second], BOTH]),
-    ["accepted", [{ prefix: "a/" }, 0, []], BOTH],
+    ["accepted", [{ prefix: "a/" }, 0, [{ prefix: "a/" }]], BOTH],
+    ["refused", [{ after: 0 }, 10], NONE, "bytes"],
+    refused({ prefix: "a/1" }, { after: "a/1" }),
     ["accepted", [{ prefix: "a/", before: "a/2" }], "a/1"],
     ["warned", [{ prefix: "a/", after: "1" }], BOTH],
     ["warned", [{ prefix: "a/", before: "2" }], NONE],
@@ -266,7 +279,7 @@ Deno.test("A watch that cannot use its cursor warns, and begins with the current
     const warnings = await allWarningsOf(async () => assertEquals((await firstOf(second))?.key, "a/1"));
     assertStringIncludes(warnings.join(), "begins with the current values");
   }
-  for (const after of [null, "", false]) {
+  for (const after of [null, "", false, NaN, "now", Date.UTC(2026, 0)]) {
     await allWarningsOf(async () => assertEquals(await firstOf({ after }), undefined));
   }
 });
