@@ -4,14 +4,16 @@ import { eventually } from "../../src/testing/eventually.ts";
 import { runCommand } from "./processes.ts";
 
 /** Leaves the process no free file descriptor. Needs `prlimit`, but no root. */
-export async function takeDescriptors(pid: number): Promise<AsyncDisposable> {
+export async function takeDescriptors(pid: number, { leftCount = 0 } = {}): Promise<AsyncDisposable> {
   const prlimit = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await runCommand("prlimit", [`--pid=${pid}`, ...args]);
     assertEquals(code, 0, stderr);
     return stdout.trim();
   };
   const usual = await prlimit("--nofile", "--output=SOFT", "--noheadings");
-  await prlimit("--nofile=3:");
+  const used = new Set([...Deno.readDirSync(`/proc/${pid}/fd`)].map(({ name }) => Number(name)));
+  const free = [...Array(used.size + leftCount + 1).keys()].filter((descriptor) => !used.has(descriptor));
+  await prlimit(`--nofile=${leftCount === 0 ? 3 : free[leftCount]}:`);
   return { [Symbol.asyncDispose]: async () => void await prlimit(`--nofile=${usual}:`) };
 }
 

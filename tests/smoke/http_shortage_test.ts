@@ -34,3 +34,26 @@ clusterTest(
     assertEquals((await askOnce({ host, port }, `GET ${KEYS}/1`)).status, 404);
   },
 );
+
+clusterTest(
+  unless(
+    await whyNoProgram("prlimit"),
+    "With few descriptors, which no sweep finds taken, HTTP drops the writes of clients that left the backlog",
+  ),
+  { replicas: 1, http: true },
+  async (cluster) => {
+    const { host, httpPort: port } = cluster.places[0]!;
+    const shortage = await takeDescriptors(cluster.pid("r1"), { leftCount: 2 });
+    // The accepted connections end at once, and so free their descriptors before the next sweep.
+    Deno.kill(cluster.pid("r1"), "SIGSTOP");
+    for (let count = 0; count < 6; count++) (await Deno.connect({ hostname: host, port: port! })).close();
+    {
+      using impatient = await RawHttp.open(port, host);
+      await impatient.send(encodeRequest(`PUT ${KEYS}/1`, { value: "abandoned" }));
+    }
+    Deno.kill(cluster.pid("r1"), "SIGCONT");
+    assertEquals((await askOnce({ host, port }, "GET /healthz")).status, 200);
+    await shortage[Symbol.asyncDispose]();
+    assertEquals((await askOnce({ host, port }, `GET ${KEYS}/1`)).status, 404);
+  },
+);

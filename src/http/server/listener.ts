@@ -41,6 +41,8 @@ export class Listener {
     // response.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (socket) => {
       this.#acceptedCount++;
+      // If this connection has taken the last descriptor, it may be free again before a sweep can notice.
+      this.#isBehind ||= countFreeDescriptors(1) === 0;
       options.onSocket(socket, { mayHaveWaited: this.#waking !== undefined });
     });
   }
