@@ -401,9 +401,10 @@ function addMiss(pending: Pending, replica: string, end: AttemptEnd): void {
 /** The end of an attempt whose connection has not opened in time. */
 function tooSlow({ address, hasHello }: Opening, limitMs: number): AttemptEnd {
   const within = `within ${Math.round(limitMs)} ms`;
+  // Windows takes two seconds to refuse a connection, so a stopped replica is silent too.
   const reason = hasHello
     ? `${address} answers, but the handshake did not end ${within} (busy machine or slow link?)`
-    : `no answer from ${address} ${within} (paused?)`;
+    : `no answer from ${address} ${within} (stopped or paused?)`;
   return { kind: "unreachable", reason };
 }
 
@@ -449,7 +450,7 @@ function unreachable({ request, candidates, at, misses }: Pending, wayOut: strin
 function timedOut({ request, timeoutMs, replica }: Attempt): Failure {
   return {
     code: "timeout",
-    message: `no answer from ${replica} within ${timeoutMs} ms (paused?)` +
+    message: `no answer from ${replica} within ${timeoutMs} ms (stopped or paused?)` +
       (isWrite(request) ? `; ${unknownOutcomeAdvice(request.op)}` : ""),
     definite: !isWrite(request),
   };

@@ -166,7 +166,7 @@ Deno.test("a write without an answer by its deadline ends once, as an unknown ou
   assertEquals(result.failure.code, "timeout");
   assertEquals(
     result.failure.message,
-    "no answer from r1 within 1000 ms (paused?); the put may have happened and may still happen, even if a read " +
+    "no answer from r1 within 1000 ms (stopped or paused?); the put may have happened and may still happen, even if a read " +
       "misses it: repeat it only if it can safely happen twice",
   );
   assert(!isDefinite(result.failure));

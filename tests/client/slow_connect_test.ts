@@ -82,7 +82,10 @@ Deno.test("A slow connection keeps opening while the next is tried, and a write 
   stage.dials.get("r2")!.open();
   stage.runUntil(Infinity);
   assertEquals([stage.sentTo, stage.dials.size, stage.nowMs], [["r1"], 0, 1000]);
-  assertStringIncludes((await failureOf(put)).message, "from r1 within 1000 ms (paused?); the put may have");
+  assertStringIncludes(
+    (await failureOf(put)).message,
+    "from r1 within 1000 ms (stopped or paused?); the put may have",
+  );
 });
 
 Deno.test("If the first replica to connect is out of service, the request goes to the second", async () => {
@@ -115,7 +118,10 @@ Deno.test("A busy client gives up on a silent replica as soon as an idle client 
     const put = stage.caller.ask("r1", PUT);
     stage.runUntil(Infinity, tickMs);
     assertEquals(stage.nowMs, 500);
-    assertStringIncludes((await failureOf(put)).message, "no answer from r1 within 500 ms");
+    assertStringIncludes(
+      (await failureOf(put)).message,
+      "no answer from r1 within 500 ms (stopped or paused?)",
+    );
   }
 });
 

@@ -163,14 +163,14 @@ clusterTest("A paused replica does not block the others, and receives the missed
   assertEquals([caught.failure.code, caught.failure.definite ?? false], ["timeout", false]);
   assertStringIncludes(
     caught.failure.message,
-    "no answer from r3 within 1000 ms (paused?); the put may have happened",
+    "no answer from r3 within 1000 ms (stopped or paused?); the put may have happened",
   );
 
   const fresh = await cluster.client("--timeout", "500ms", "--coordinator", "r3", "put", "2", "refused");
   assertEquals(fresh.code, 5, fresh.stderr);
   assertMatch(
     fresh.stderr,
-    /^unavailable: no answer from .* within \d+ ms \(paused\?\); .*nothing was sent/i,
+    /^unavailable: no answer from .* within \d+ ms \(stopped or paused\?\); .*nothing was sent/i,
   );
   const status = await cluster.client("--timeout", "500ms", "status");
   assertStringIncludes(status.stdout + status.stderr, "r3");
