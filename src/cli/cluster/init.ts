@@ -1,4 +1,5 @@
 /** `init`: writes a new cluster file into the current directory, or prints it. @module */
+import { isIpAddress } from "../../base/address.ts";
 import { isLoopback } from "../../config/cluster.ts";
 import { parseConfigText } from "../../config/file/config_file.ts";
 import { MEMBERS_MAX } from "../../protocol/limits.ts";
@@ -89,7 +90,7 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
     output.note(
       `wrote ${DEFAULT_FILE} with a secret; all traffic is encrypted. Copy the file to each machine, keep its mode 600, and run:
 
-${places!.map(({ host }, at) => `  quartet replica --id r${at + 1}    on ${host}`).join("\n")}`,
+${startLines(places!.map(({ host }) => host))}`,
     );
   } else {
     const program = typedProgram();
@@ -105,6 +106,20 @@ ${places!.map(({ host }, at) => `  quartet replica --id r${at + 1}    on ${host}
   }
   return 0;
 }
+
+/** The commands that start the replicas on these hosts. */
+export function startLines(hosts: readonly string[]): string {
+  const isName = (host: string): boolean => !isIpAddress(host) && !isLoopback(host);
+  const lines = hosts.map((host, at) =>
+    `  quartet replica --id r${at + 1}${isName(host) ? " --listen 0.0.0.0" : ""}    on ${host}`
+  );
+  return [...lines, ...hosts.some(isName) ? ["", LISTEN_NOTE] : []].join("\n");
+}
+
+const LISTEN_NOTE =
+  "--listen is needed where a machine maps its own name to 127.0.1.1, as Debian and Ubuntu do. It " +
+  "opens the replica's port and its HTTP port on all addresses of the machine, and so needs the secret. For a name " +
+  "that has only an IPv6 address, write --listen '[::]'.";
 
 /** Parses `HOST` or `HOST:PORT`. Throws `UsageError`. */
 function placeIn(word: string): { readonly host: string; readonly port?: number } {

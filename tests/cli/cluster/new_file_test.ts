@@ -1,5 +1,6 @@
 /** Tests of the file that `client init` and `replica --local` write, and the errors of `init`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { startLines } from "../../../src/cli/cluster/init.ts";
 import { parseConfigText } from "../../../src/config/file/config_file.ts";
 import { newClusterFile } from "../../../src/cli/cluster/new_file.ts";
 import { remoteMember } from "../../../src/cli/cluster/running_cluster.ts";
@@ -44,4 +45,12 @@ Deno.test("client init prints the file with --stdout, and refuses a wrong number
     assertEquals(code, 2);
     assertStringIncludes(stderr, expected);
   }
+});
+
+Deno.test("init starts a replica on all addresses only if it has a host name", () => {
+  const [named, numbered, , note] = startLines(["lab1", "10.0.0.2"]).split("\n");
+  assertEquals(named, "  quartet replica --id r1 --listen 0.0.0.0    on lab1");
+  assertEquals(numbered, "  quartet replica --id r2    on 10.0.0.2");
+  assertStringIncludes(note!, "[::]");
+  assertEquals(startLines(["fd00::1"]), "  quartet replica --id r1    on fd00::1");
 });
