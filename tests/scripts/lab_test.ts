@@ -228,6 +228,11 @@ Deno.test("the unit allows the system calls for the memory protection keys of V8
   assertMatch(unit, /^SystemCallFilter=.* @pkey\b/m);
 });
 
+Deno.test("only damaged data ends the restarts of the unit", async () => {
+  const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
+  assertMatch(unit, /^RestartPreventExitStatus=9$/m);
+});
+
 Deno.test("the flags in the unit and the Containerfile exist", async () => {
   const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
   const container = await Deno.readTextFile(join(LAB, "Containerfile"));
