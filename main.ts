@@ -1,12 +1,14 @@
 /** The entry point of the `quartet` command. @module */
-import "./src/cli/nohup.ts";
+import { preserveNohup } from "./src/cli/nohup.ts";
+import { keepDebuggerClosed } from "./src/cli/debugger.ts";
 import { checkDeno } from "./src/cli/deno_version.ts";
 
 checkDeno({ runsReplicas: Deno.args[0] === "replica" });
 
-// The listener is added before the import. Why: log rotation sends SIGHUP, which would kill a replica that is
-// starting.
-if (Deno.args[0] === "replica" && Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => {});
+// A replica reopens its log on SIGHUP, even under `nohup`. Until it does, log rotation must not kill it.
+if (Deno.args[0] !== "replica") preserveNohup();
+else if (Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => {});
+keepDebuggerClosed();
 
 // The bundle cannot have an `await` here; see `scripts/compile/binary.ts`. Without one, Deno would exit with 0 if the
 // command waited for something that can no longer happen. `Deno.exit` does not fire `beforeunload`.

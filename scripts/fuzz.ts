@@ -2,6 +2,7 @@
  * `deno task fuzz`: attacks a local cluster, and checks that well-behaved clients are not affected.
  * @module
  */
+import { keepDebuggerClosed } from "../src/cli/debugger.ts";
 import { resolve } from "@std/path";
 import { type Flags, parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
@@ -152,6 +153,7 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 if (import.meta.main) {
+  keepDebuggerClosed();
   try {
     Deno.exitCode = await main(Deno.args);
   } catch (error) {

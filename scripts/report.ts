@@ -1,4 +1,5 @@
 /** `deno task report`: runs tests and simulated clusters, and writes a report. @module */
+import { keepDebuggerClosed } from "../src/cli/debugger.ts";
 import { join, resolve } from "@std/path";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
@@ -55,6 +56,7 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
 }
 
 if (import.meta.main) {
+  keepDebuggerClosed();
   try {
     const options = parseReportOptions(Deno.args);
     if (options.isHelp) {

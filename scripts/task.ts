@@ -1,4 +1,5 @@
 /** Runs the tasks of `deno.json` and handles their errors. @module */
+import { keepDebuggerClosed } from "../src/cli/debugger.ts";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
 import { print, printError } from "./print.ts";
@@ -8,6 +9,7 @@ export async function runTask(
   name: string,
   run: (args: readonly string[]) => Promise<number>,
 ): Promise<never> {
+  keepDebuggerClosed();
   try {
     Deno.exit(await run(Deno.args));
   } catch (error) {

@@ -3,6 +3,7 @@
  * check types; `deno task ok` does.
  * @module
  */
+import { keepDebuggerClosed } from "../src/cli/debugger.ts";
 import { parseArgs } from "@std/cli/parse-args";
 import { typedDeno } from "../src/cli/local/program.ts";
 import { UsageError } from "../src/cli/text/arguments.ts";
@@ -69,6 +70,7 @@ async function run(args: readonly string[]): Promise<number> {
   return results.some(({ outcome }) => outcome === "failed") ? 1 : 0;
 }
 
+keepDebuggerClosed();
 try {
   Deno.exitCode = await run(Deno.args);
 } catch (error) {

@@ -37,6 +37,8 @@ child.on("error", (error) => {
 // Windows, `kill` would end the child at once.
 process.on("SIGINT", () => process.platform === "win32" || child.kill("SIGINT"));
 for (const signal of ["SIGTERM", "SIGHUP"] as const) process.on(signal, () => child.kill(signal));
+// Without a listener, Node would open its debugger. Passing the signal on would kill a replica on Deno 2.8.
+if (process.platform !== "win32") process.on("SIGUSR1", () => {});
 child.on("exit", (code, signal) => {
   if (signal === null) process.exit(code ?? 1);
   process.removeAllListeners(signal);

@@ -1,8 +1,9 @@
 /**
  * Preserves the effect of `nohup`, which starts a process with SIGHUP ignored.
  *
- * In Deno, the first listener for any signal makes SIGHUP fatal again, also for child processes. Node's streams add such
- * a listener on a terminal. So an entry point must load this module before those that may listen.
+ * In Deno, the first listener for any signal makes an ignored SIGHUP or SIGINT fatal again, also for child processes. Node's
+ * streams add such a listener on a terminal, and from 2.9.2 on Deno adds one half a second after its start. So an entry point
+ * must load this module first.
  * @module
  */
 import { attempt } from "../base/attempt.ts";
@@ -13,6 +14,9 @@ const SIG_IGN = 1n;
 /** Whether this process was started with SIGHUP ignored. Known only on Linux. */
 export const IS_UNDER_NOHUP: boolean = ignoresSignal("self", "SIGHUP") ?? false;
 
+/** Whether this process was started with SIGINT ignored, as by `&` in a shell script. Undefined except on Linux. */
+export const IGNORES_INTERRUPT: boolean | undefined = ignoresSignal("self", "SIGINT");
+
 /** Undefined if the system does not tell. Only Linux does. */
 export function ignoresSignal(pid: number | "self", name: keyof typeof SIGNAL_NUMBERS): boolean | undefined {
   const status = attempt(() => Deno.readTextFileSync(`/proc/${pid}/status`)) ?? "";
@@ -21,12 +25,18 @@ export function ignoresSignal(pid: number | "self", name: keyof typeof SIGNAL_NU
   return (parseInt(lastDigit, 16) & (1 << (SIGNAL_NUMBERS[name] - 1))) !== 0;
 }
 
-/** Call this before listening for a signal. Under `nohup`, no listener for SIGHUP runs afterwards. */
+/** Call this at the start. Under `nohup`, no listener for SIGHUP runs afterwards. */
 export function preserveNohup(): void {
   if (!IS_UNDER_NOHUP) return;
+  preserveIgnoredInterrupt();
   // Deno installs its handler now, and never again. The listener also protects this process if libc cannot be loaded.
   Deno.addSignalListener("SIGHUP", doNothing);
   attempt(ignoreHangup);
+}
+
+/** Call this before adding a listener that stays for the life of the process. */
+export function preserveIgnoredInterrupt(): void {
+  if (IGNORES_INTERRUPT) Deno.addSignalListener("SIGINT", doNothing);
 }
 
 function doNothing(): void {}

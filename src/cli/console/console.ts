@@ -14,7 +14,6 @@ import { SESSION_ALIASES, SESSION_VERBS } from "./session_verbs.ts";
 import { CommandReader, endsTooEarly, quoteWord, readTypedLine } from "./words.ts";
 import { Interrupt } from "../text/interrupt.ts";
 import { lostContext } from "./lost_context.ts";
-import { preserveNohup } from "../nohup.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 
 /** Maximum number of history lines that the arrow keys can recall. */
@@ -48,8 +47,6 @@ class Console {
     this.#session = session;
     this.#history = history;
     this.#output = output;
-    // Node's streams listen for SIGWINCH.
-    preserveNohup();
     const terminal = createInterface({
       input: process.stdin,
       output: process.stdout,

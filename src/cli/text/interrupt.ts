@@ -8,7 +8,7 @@
 import { unlessAborted } from "../../base/abort.ts";
 import { withoutEchoes } from "../../base/interrupts.ts";
 import { printable } from "../../base/printable.ts";
-import { ignoresSignal, IS_UNDER_NOHUP } from "../nohup.ts";
+import { IGNORES_INTERRUPT, IS_UNDER_NOHUP } from "../nohup.ts";
 import type { Output } from "./output.ts";
 import { EXIT_STOPPED, StopSignal } from "./stop_signal.ts";
 
@@ -103,7 +103,7 @@ export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
 function mayIgnoreSignals(): boolean {
   if (Deno.build.os === "windows") return false;
   if (IS_UNDER_NOHUP) return true;
-  return ignoresSignal("self", "SIGINT") ?? (!Deno.stdin.isTerminal() || !Deno.stderr.isTerminal());
+  return IGNORES_INTERRUPT ?? (!Deno.stdin.isTerminal() || !Deno.stderr.isTerminal());
 }
 
 /** The part of a verb's `Call` that is needed here. */

@@ -5,7 +5,6 @@
 import { withReadableIds } from "../../base/readable_ids.ts";
 import type pc from "picocolors";
 import { escaped, printable, printableLines, UNSAFE } from "../../base/printable.ts";
-import { preserveNohup } from "../nohup.ts";
 import { colours } from "./late_packages.cjs";
 import { wrapLine } from "./table.ts";
 import type { Invocation } from "./remedy_text.ts";
@@ -132,10 +131,7 @@ export class Output {
 }
 
 function paintFor(stream: { isTerminal(): boolean }): Paint {
-  if (!hasColour(stream)) return NO_COLOURS;
-  // The package opens Node's stdout, which listens for SIGWINCH on a terminal.
-  if (Deno.stdout.isTerminal()) preserveNohup();
-  return colours();
+  return hasColour(stream) ? colours() : NO_COLOURS;
 }
 
 /**

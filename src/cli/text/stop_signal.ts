@@ -5,7 +5,6 @@
 import { pause } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { ECHO_MS, withoutEchoes } from "../../base/interrupts.ts";
-import { preserveNohup } from "../nohup.ts";
 
 /** Exit code of a command that was interrupted by Ctrl-C. Shells use the same code. */
 export const EXIT_STOPPED = 130;
@@ -30,7 +29,6 @@ export class StopSignal implements Disposable {
       onFirst();
       this.stop.abort();
     };
-    preserveNohup();
     Deno.addSignalListener("SIGINT", this.#onInterrupt);
     if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", this.#onSignal);
   }

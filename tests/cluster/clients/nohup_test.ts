@@ -1,5 +1,6 @@
 /** A command that starts with SIGHUP ignored, as under `nohup`, goes on ignoring it. @module */
 import { assertEquals } from "@std/assert";
+import { eventually } from "../../../src/testing/eventually.ts";
 import { unless, WHY_NOT_LINUX, whyNoProgram } from "../../harness/abilities.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
 import { KEYS, Terminal } from "../../harness/terminal.ts";
@@ -29,6 +30,27 @@ clusterTest(
     for (const program of ["./no such command", "./README.md"]) {
       assertEquals((await runCommand("nohup", [...lock, program])).code, 127, program);
     }
+  },
+);
+
+clusterTest(
+  unless(WHY_NOT, "a script under nohup goes on ignoring a SIGINT that its shell has it ignore"),
+  LEDGER,
+  async (cluster) => {
+    const args = ["--ignore-signal=HUP,INT", Deno.execPath(), ...CLIENT, cluster.config];
+    const job = new Deno.Command("env", { args, stdin: "piped", stdout: "null", stderr: "null" }).spawn();
+    const input = job.stdin.getWriter();
+    await input.write(new TextEncoder().encode("put first x\n"));
+    await eventually(async () => (await cluster.client("get", "first")).code === 0, {
+      withinMs: 30_000,
+      what: "the script has begun",
+    });
+    job.kill("SIGINT");
+    job.kill("SIGHUP");
+    await input.write(new TextEncoder().encode("put second x\n"));
+    await input.close();
+    assertEquals((await job.status).code, 0);
+    await cluster.expectExit("get second");
   },
 );
 
