@@ -1,9 +1,10 @@
 /** Generates the type declarations of the npm package with `deno pack`. @module */
-import { join } from "@std/path";
+import { dirname, join } from "@std/path";
 import { cpSync, existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
 import { runDeno } from "../compile/deno.ts";
 import { ROOT } from "../repository.ts";
+import { readTarball } from "./tarball.ts";
 
 /** The sources that `deno pack` reads. */
 const SOURCES = ["src", "main.ts"];
@@ -36,10 +37,7 @@ export async function writeDeclarations(directory: string): Promise<string | und
     const args = ["pack", "--quiet", "--allow-dirty", "--no-source-maps", "--output", "package.tgz"];
     const problem = await runDeno(args, copy, Deno.env.toObject());
     if (problem !== undefined) return problem;
-    const tar = new Deno.Command("tar", { args: ["-xzf", "package.tgz"], cwd: copy });
-    const { success, stderr } = await tar.output();
-    if (!success) return new TextDecoder().decode(stderr);
-    await copyDeclarations(join(copy, "package"), directory);
+    await copyDeclarations(join(copy, "package.tgz"), directory);
     // `deno pack` succeeds without any declaration if one public type needs inference.
     if (existsSync(directory)) return undefined;
     return "a public type must be inferred; deno lint --rules-include=no-slow-types lists the candidates";
@@ -72,13 +70,11 @@ function typeText(schema: unknown): string {
   return `{\n${fields.join("\n")}\n}`;
 }
 
-async function copyDeclarations(source: string, target: string): Promise<void> {
-  for await (const { name, isDirectory } of Deno.readDir(source)) {
-    if (isDirectory) await copyDeclarations(join(source, name), join(target, name));
-    else if (name.endsWith(".d.ts")) {
-      await Deno.mkdir(target, { recursive: true });
-      const text = await Deno.readTextFile(join(source, name));
-      await Deno.writeTextFile(join(target, name), text.replaceAll(DISPOSABLE, `$&\n  ${DISPOSE}`));
-    }
+async function copyDeclarations(tarball: string, directory: string): Promise<void> {
+  for (const [path, content] of readTarball(tarball)) {
+    if (!path.endsWith(".d.ts")) continue;
+    const target = join(directory, path.slice("package/".length));
+    await Deno.mkdir(dirname(target), { recursive: true });
+    await Deno.writeTextFile(target, content.toString().replaceAll(DISPOSABLE, `$&\n  ${DISPOSE}`));
   }
 }

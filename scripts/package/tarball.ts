@@ -1,10 +1,10 @@
 /**
- * Writes a `.tgz` in the ustar format. The `tar` of the system would record the builder's name, times and umask, and
- * its flags against that differ between systems.
+ * Writes and reads a `.tgz` in the ustar format. The `tar` of the system would record the builder's name, times and
+ * umask, and its flags against that differ between systems.
  * @module
  */
 import { Buffer } from "node:buffer";
-import { gzipSync } from "node:zlib";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { basename, join } from "@std/path";
 import { filesIn } from "../compile/bundler.ts";
 import { CompileError } from "../compile/deno.ts";
@@ -22,6 +22,22 @@ export async function writeTarball(directory: string, tarball: string): Promise<
     return [headerOf(basename(directory), path, mode, content.length), content, padding];
   });
   await Deno.writeFile(tarball, gzipSync(Buffer.concat([...blocks, Buffer.alloc(2 * BLOCK_BYTES)])));
+}
+
+/** The files of a tarball by their paths. Throws `CompileError` for a path that needs more than the name field. */
+export function readTarball(tarball: string): Map<string, Buffer> {
+  const files = new Map<string, Buffer>();
+  let rest = gunzipSync(Deno.readFileSync(tarball));
+  const read = (offset: number, length: number): string =>
+    rest.toString("utf8", offset, offset + length).split("\0")[0]!;
+  while (read(0, 100) !== "") {
+    const [path, bytes] = [read(0, 100), parseInt(read(124, 12), 8)];
+    const isPlain = ["", "0"].includes(read(156, 1)) && read(345, 155) === "";
+    if (!isPlain) throw new CompileError(`${tarball} has a long path or a special file: ${path}`);
+    files.set(path, rest.subarray(BLOCK_BYTES, BLOCK_BYTES + bytes));
+    rest = rest.subarray(BLOCK_BYTES * (1 + Math.ceil(bytes / BLOCK_BYTES)));
+  }
+  return files;
 }
 
 function headerOf(prefix: string, path: string, mode: number, bytes: number): Buffer {
