@@ -3,6 +3,7 @@
  * replace it, or serve without it.
  * @module
  */
+import { dirname, resolve } from "@std/path";
 import { attempt } from "../base/attempt.ts";
 import { advised, ProblemError } from "../base/problem.ts";
 import { codeOf, isDenied, isMissing, isOfNetworkDisk, reasonOf, remedyFor } from "./disk_error.ts";
@@ -33,11 +34,21 @@ export function isOfProcess(cause: unknown): boolean {
 }
 
 function adviceFor({ directory, wayOut }: Unreadable, cause: unknown): string {
-  if (isDenied(cause)) {
-    return `make the user who runs the replica the owner (chown -R USER ${directory}), and start again`;
-  }
+  if (isDenied(cause)) return `${ownerAdvice(directory)}, and start again`;
+  if (cause instanceof Deno.errors.NotCapable) return "give Deno that permission";
   if (isOfProcess(cause) || isOfNetworkDisk(cause)) return remedyFor(codeOf(cause));
   return `check the system log (dmesg), and start again. If the error stays, ${wayOut}`;
+}
+
+/** The slash makes `chown` follow a link. */
+function ownerAdvice(directory: string): string {
+  let seen = resolve(directory);
+  while (attempt(() => Deno.statSync(seen)) === undefined && dirname(seen) !== seen) seen = dirname(seen);
+  if (seen === resolve(directory)) {
+    return `make the user who runs the replica the owner (chown -R USER ${seen}/)`;
+  }
+  // It may be somebody's home, which must not get another owner.
+  return `give the user who runs the replica access to ${seen} (if a start as root has made it: chown -R USER ${seen}/)`;
 }
 
 /** Resolves to the listing of a data directory, or of a part of it; undefined if it is missing. Throws `UnreadableError`. */

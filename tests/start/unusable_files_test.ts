@@ -4,7 +4,7 @@
  * @module
  */
 import { cpSync } from "node:fs";
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { basename, dirname, join } from "@std/path";
 import { BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
 import { Draft } from "../../src/backup/files/draft.ts";
@@ -16,6 +16,7 @@ import { openInput, replacedBytes } from "../../src/cli/verbs/backup/job.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { openLockedDisk } from "../../src/host/data_directory.ts";
 import { describeHalt } from "../../src/host/process.ts";
+import { UnreadableError } from "../../src/host/unreadable.ts";
 import { dataKey, KEYS_KEY } from "../../src/placement/store_keys.ts";
 import { encodeStored } from "../../src/replica/configuration/stored.ts";
 import type { Consents } from "../../src/start/consent.ts";
@@ -330,4 +331,17 @@ Deno.test("backup and export replace no file that they cannot read", async () =>
       assert(["cannot be read", "keeps", "a backup"].includes(outcome), `read ${failing} fails: ${outcome}`);
     }
   }
+});
+
+Deno.test("The advice for a directory that cannot be seen names the one above it that can", async () => {
+  using ground = await Ground.with(() => {});
+  const denied = new Deno.errors.PermissionDenied("Permission denied (os error 13)");
+  Object.assign(denied, { code: "EACCES" });
+  const adviceFor = (directory: string): string =>
+    new UnreadableError({ name: "it", directory, wayOut: "" }, denied).message;
+  assertStringIncludes(adviceFor(ground.original), `the owner (chown -R USER ${ground.original}/)`);
+  assertStringIncludes(
+    adviceFor(join(ground.original, "hidden")),
+    `access to ${ground.original} (if a start`,
+  );
 });

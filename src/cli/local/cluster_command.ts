@@ -1,5 +1,6 @@
 /** Starts a cluster on this machine, and runs the verbs that control it. @module */
 import { join } from "@std/path";
+import { requirePrivateSecret } from "../../start/private_secret.ts";
 import { placeText } from "../../config/cluster.ts";
 import { UsageError } from "../text/arguments.ts";
 import { writeAll, writeNote } from "../text/output.ts";
@@ -99,6 +100,8 @@ async function control(
     if (file.configFile !== configFile) {
       writeNote(`the cluster in ${shortPath(dataDirectory)} was started from ${file.configFile}`);
     }
+    // A replica that would refuse to start must not be stopped first.
+    if (verb === "restart" || verb === "start") requirePrivateSecret(config, configFile);
     // A restored replica that meets one which is still running may learn again that it has missed deletes.
     const isRestore = startFlags.includes("--restore") && ids.length > 1;
     // An unclean stop must not keep the replicas down. Any other cause fails the restart too.

@@ -279,7 +279,7 @@ export async function isInUse(directory: string, lockName: string = LOCK_FILE): 
   using file = await Deno.open(path, { read: true, write: true }).catch((cause) => {
     if (isMissing(cause)) return null;
     const advice = isDenied(cause)
-      ? `make yourself the owner (chown -R USER ${shortPath(directory)})`
+      ? `make yourself the owner (chown -R USER ${shortPath(directory)}/)`
       : "try again. If the error stays and no replica runs, move the directory away";
     throw new Error(
       `the lock ${shortPath(path)} cannot be checked, so a process may use the data: ${

@@ -41,7 +41,11 @@ export function writeRecord(setup: ClusterSetup, wanted: readonly Place[], offse
     ...((offset !== 0 || last?.record.moved) && { moved: isGenerated ? {} : moved }),
   };
   const { beside, home } = recordDirectories(configFile);
-  const directories = home === undefined ? [beside] : last?.directory === home ? [home] : [beside, home];
+  const directories = home === undefined
+    ? [beside]
+    : isInHome(home, last?.directory)
+    ? [home]
+    : [beside, home];
   const isWritten = directories.some((directory) => writeIn(directory, record, setup));
   if (!isWritten && (offset !== 0 || isPrivate)) {
     throw new Error(
@@ -58,6 +62,12 @@ export function writeRecord(setup: ClusterSetup, wanted: readonly Place[], offse
     );
     replaceFile(configFile, text, Deno.statSync(configFile).mode ?? 0o600);
   }
+}
+
+/** A damaged record beside a secret is written again in its place, because it keeps the replicas from starting. */
+function isInHome(home: string, found: string | undefined): boolean {
+  return found === home ||
+    [RECORD_FILE, SECRET_FILE].every((name) => attempt(() => Deno.statSync(join(home, name))));
 }
 
 /** Returns false if this user may not write there. */

@@ -4,6 +4,7 @@
  * @module
  */
 import { dirname, join } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { retryIfBusy } from "../../host/busy_file.ts";
 import { DenoDisk } from "../../host/deno_disk.ts";
@@ -88,9 +89,11 @@ export async function checkDirectory(
     if (codeOf(cause) === undefined) throw cause;
     const [what, mend] = isWriteRefused(cause)
       ? ["written", writeRefusedMend(cause)]
-      : ["read", "its owner must be the user who runs quartet"];
+      : ["read", "check the system log (dmesg)"];
     const text = `${directory} cannot be ${what}: ${reasonOf(cause)}`;
-    const finding = failing("data", text, `${mend}, ${OTHER_DIRECTORY}`, FAIL_EXIT.change);
+    const mayPass = what === "read" && attempt(() => Deno.statSync(directory).isDirectory);
+    const exit = mayPass ? FAIL_EXIT.passes : FAIL_EXIT.change;
+    const finding = failing("data", text, `${mend}, ${OTHER_DIRECTORY}`, exit);
     return { findings: [finding], isInUse: false };
   }
 }
