@@ -7,6 +7,7 @@
  * @module
  */
 import { dirname, join, relative } from "@std/path";
+import { posix } from "node:path";
 import deno from "../../deno.json" with { type: "json" };
 import { bundleChunks, bundleFile, filesIn, type PackageFile, runBundler } from "../compile/bundler.ts";
 
@@ -68,7 +69,7 @@ export async function writeModules(directory: string): Promise<PackageFile[]> {
     const wrapper = `import all from "./${entry}.js";\nexport const { ${exported} } = all;\n`;
     await Deno.writeTextFile(join(lib, `${entry}.mjs`), wrapper);
     const types = '/// <reference lib="es2022" />\n/// <reference lib="esnext.disposable" />\n' +
-      `export * from "./${join("types", source).replace(/\.ts$/, ".js")}";\n`;
+      `export * from "./${posix.join("types", source).replace(/\.ts$/, ".js")}";\n`;
     for (const ending of ["d.ts", "d.mts"]) await Deno.writeTextFile(join(lib, `${entry}.${ending}`), types);
   }
   return bundled;
