@@ -4,7 +4,7 @@
 const LINUX_CODES = { 12: "ENOMEM", 23: "ENFILE", 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
 const BSD_CODES = { 12: "ENOMEM", 23: "ENFILE", 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
 const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows"
-  ? { 1295: "EDQUOT" }
+  ? { 8: "ENOMEM", 14: "ENOMEM", 1295: "EDQUOT" }
   : ["linux", "android"].includes(Deno.build.os)
   ? LINUX_CODES
   : BSD_CODES;

@@ -128,6 +128,8 @@ directoryTest(
       using draft = Draft.for(`${directory}/b`);
       draft.append(Deno.readFileSync(`${directory}/next`));
       const aside = await setAsideIfOtherCluster(old, draft, await verifyBackup(next));
+      // As in the command, because Windows may refuse to replace a file that is open.
+      old.close();
       await draft.publish();
       return [draft.target, ...aside ? await removeSuperseded(aside) : []].map((path) => basename(path));
     };
@@ -142,12 +144,14 @@ directoryTest(
 directoryTest("A backup that does not tell its cluster is kept, once", async (directory) => {
   const old = Deno.readFileSync(`${directory}/b`);
   await writeBackup(`${directory}/next`, {}, ["a"], { epochs: ["first"] });
-  for (const expected of [`${directory}/b.kept-1`, undefined]) {
+  for (const expected of ["b.kept-1", undefined]) {
     using next = Deno.openSync(`${directory}/next`);
     using present = Deno.openSync(`${directory}/b`);
     using draft = Draft.for(`${directory}/b`);
     draft.append(Deno.readFileSync(`${directory}/next`));
-    assertEquals((await setAsideIfUnknownCluster(present, draft, await verifyBackup(next)))?.path, expected);
+    const aside = await setAsideIfUnknownCluster(present, draft, await verifyBackup(next));
+    assertEquals(aside && basename(aside.path), expected);
+    present.close();
     await draft.publish();
   }
   assertEquals(Deno.readFileSync(`${directory}/b.kept-1`), old);

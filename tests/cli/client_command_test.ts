@@ -137,7 +137,9 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
 });
 
 Deno.test("a refused connection fails a put as unavailable, and the message says that nothing was sent", async () => {
-  const { code, stdout, stderr } = await runQuartet(["client", "--connect", "127.0.0.1:1", "put", "7", "x"]);
+  // Windows takes two seconds to refuse a connection, which is longer than the client waits by default.
+  const flags = ["--connect", "127.0.0.1:1", "--timeout", "10s"];
+  const { code, stdout, stderr } = await runQuartet(["client", ...flags, "put", "7", "x"]);
   assertEquals([code, stdout], [5, ""]);
   assertEquals(
     stderr,
@@ -223,9 +225,10 @@ clusterTest(
     assertEquals(status.code, 0);
     const rows = status.stdout.split("\n");
     assertMatch(rows[0]!, /^replica +address +state +epoch +up for +sees +hints waiting$/);
+    // Windows refuses a connection later than status waits.
     assertMatch(
       rows[3]!,
-      new RegExp(`^r3 +${host}:${cluster.places[2]!.port} +down: connection refused by `),
+      new RegExp(`^r3 +${host}:${cluster.places[2]!.port} +down: (connection refused by|no answer from) `),
     );
 
     const inspect = await cluster.client("inspect", "7", "--replica", "r1,r2");

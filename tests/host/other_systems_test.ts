@@ -71,7 +71,8 @@ Deno.test("A long shortage of descriptors fails a start, but a running replica r
 Deno.test("A check of the directory for which the kernel has no memory leaves the decision to the next", () =>
   withDisk(async (disk) => {
     await disk.lock("LOCK");
-    using _system = imitate("linux", { readDir: failing(Deno.readDir, { count: 1, number: 12 }) });
+    const number = Deno.build.os === "windows" ? 8 : 12;
+    using _system = imitate(Deno.build.os, { readDir: failing(Deno.readDir, { count: 1, number }) });
     assertEquals(await disk.findLoss().finally(() => disk.close()), undefined);
   }));
 
