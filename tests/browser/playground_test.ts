@@ -5,6 +5,7 @@ import {
   assertMatch,
   assertStringIncludes,
 } from "@std/assert";
+import { pathToFileURL } from "node:url";
 import type { Page } from "playwright-core";
 import { packPlayground, writePlayground } from "../../scripts/playground.ts";
 import { unpackPlayground } from "../../src/http/routes/playground.ts";
@@ -267,7 +268,7 @@ browserTest(
     const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
     const browser = await launch();
     try {
-      const url = `file://${await writePlayground(directory)}`;
+      const url = pathToFileURL(await writePlayground(directory)).href;
       const page = await browser.newPage({
         offline: true,
         viewport: { width: 1300, height: 900 },

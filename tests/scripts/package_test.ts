@@ -1,6 +1,6 @@
 /** Makes the npm package, installs it in an empty folder, and uses it on Node and on Deno. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { basename, join } from "@std/path";
+import { basename, join, toFileUrl } from "@std/path";
 import { existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
 import { filesIn } from "../../scripts/compile/bundler.ts";
@@ -303,7 +303,7 @@ Deno.test(
     const page = await Deno.readTextFile(join(ROOT, "src/manual/install.md"));
     const [line] = /^git clone .* && deno install .*$/m.exec(page) ?? [];
     assert(line !== undefined, "install.md has no such line");
-    const command = line.replace("URL", `file://${ROOT}`).replace(
+    const command = line.replace("URL", toFileUrl(ROOT).href).replace(
       "deno install",
       `deno install --root ${folder}/own`,
     );

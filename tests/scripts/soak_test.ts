@@ -1,6 +1,6 @@
 /** Tests of `deno task soak`, run as a command. @module */
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { fromFileUrl, join } from "@std/path";
+import { fromFileUrl, join, toFileUrl } from "@std/path";
 import { brokenRun } from "../../scripts/soak/run_summary.ts";
 import { parseSoakOptions, runFlags } from "../../scripts/soak/soak_options.ts";
 import { SoakTally } from "../../scripts/soak/soak_tally.ts";
@@ -90,7 +90,7 @@ Deno.test("A soak finds its script when the path of the repository contains spac
     const options = parseSoakOptions(["--seeds", "1", "--cores", "1"]);
     const seeds: number[] = [];
     const processes = new SoakProcesses(
-      new URL(`file://${encodeURI(script)}`),
+      toFileUrl(script),
       options,
       ({ seed }) => seeds.push(seed),
     );
