@@ -24,17 +24,22 @@ export async function writeTarball(directory: string, tarball: string): Promise<
   await Deno.writeFile(tarball, gzipSync(Buffer.concat([...blocks, Buffer.alloc(2 * BLOCK_BYTES)])));
 }
 
-/** The files of a tarball by their paths. Throws `CompileError` for a path that needs more than the name field. */
-export function readTarball(tarball: string): Map<string, Buffer> {
+/**
+ * The regular files of a tarball by their paths. Throws `CompileError` for a path of over 100 bytes, which needs more
+ * than the name field.
+ */
+export function readTarball(tarball: string | URL): Map<string, Buffer> {
   const files = new Map<string, Buffer>();
   let rest = gunzipSync(Deno.readFileSync(tarball));
   const read = (offset: number, length: number): string =>
     rest.toString("utf8", offset, offset + length).split("\0")[0]!;
   while (read(0, 100) !== "") {
-    const [path, bytes] = [read(0, 100), parseInt(read(124, 12), 8)];
-    const isPlain = ["", "0"].includes(read(156, 1)) && read(345, 155) === "";
-    if (!isPlain) throw new CompileError(`${tarball} has a long path or a special file: ${path}`);
-    files.set(path, rest.subarray(BLOCK_BYTES, BLOCK_BYTES + bytes));
+    const [path, bytes, type] = [read(0, 100), parseInt(read(124, 12), 8), read(156, 1)];
+    // GNU's format has an entry for a long path, and ustar has a prefix.
+    if (type === "L" || read(345, 155) !== "") {
+      throw new CompileError(`${tarball} has a path that is too long`);
+    }
+    if (type === "0" || type === "") files.set(path, rest.subarray(BLOCK_BYTES, BLOCK_BYTES + bytes));
     rest = rest.subarray(BLOCK_BYTES * (1 + Math.ceil(bytes / BLOCK_BYTES)));
   }
   return files;

@@ -1,6 +1,5 @@
 /** Tests of `quartet replica dump`: what it shows of each kind of entry. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { fromFileUrl, join } from "@std/path";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { type ByteString, encodeText, utf8ByteString } from "../../../src/base/bytes.ts";
 import { widthOf } from "../../../src/cli/text/table.ts";
@@ -21,7 +20,7 @@ import { encodeLogRecord } from "../../../src/replica/strong/state/log_record.ts
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
-import { binaryUnderTest, runCommand, runQuartet } from "../../harness/processes.ts";
+import { binaryUnderTest, runCommand } from "../../harness/processes.ts";
 import { Terminal } from "../../harness/terminal.ts";
 import { StoredDirectory } from "./stored_directory.ts";
 
@@ -202,20 +201,14 @@ Deno.test("dump prints as many entries as --limit allows, and refuses flags that
   }
 });
 
-Deno.test({
-  ...unless(await whyNoProgram("tar"), "dump reads directories of format 1"),
-  fn: async () => {
-    await using directory = await StoredDirectory.empty();
-    const archive = fromFileUrl(new URL("../../smoke/testdata/data-v1.tar.gz", import.meta.url));
-    assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
-    const data = join(directory.path, "data-v1", "r1");
-    const overview = await runQuartet(["replica", "dump", "--data", data]);
-    assertEquals(overview.code, 0);
-    assertMatch(overview.stdout, /\ncheckpoint-4 +\d+ kB +all entries \(format 1\)\n/);
-    const entries = await runQuartet(["replica", "dump", "--data", data, "--keyspace", "ledger"]);
-    assertMatch(entries.stdout, /^value +ledger \S+ +".*\n/);
-    assertMatch(entries.stdout, /\nraft +ledger log \d+ +entry \d+, term \d+: put /);
-  },
+Deno.test("dump reads directories of format 1", async () => {
+  await using directory = await StoredDirectory.ofFormat1("r1");
+  const overview = await directory.run("dump");
+  assertEquals(overview.code, 0);
+  assertMatch(overview.stdout, /\ncheckpoint-4 +\d+ kB +all entries \(format 1\)\n/);
+  const entries = await directory.run("dump", "--keyspace", "ledger");
+  assertMatch(entries.stdout, /^value +ledger \S+ +".*\n/);
+  assertMatch(entries.stdout, /\nraft +ledger log \d+ +entry \d+, term \d+: put /);
 });
 
 Deno.test({

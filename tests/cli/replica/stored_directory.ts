@@ -1,6 +1,7 @@
 /** Data directories on the real disk, written by the storage engine without a replica. @module */
 import { assert } from "@std/assert";
-import { join } from "@std/path";
+import { basename, join } from "@std/path";
+import { readTarball } from "../../../scripts/package/tarball.ts";
 import { type CommandResult, runQuartet } from "../../harness/processes.ts";
 import { DenoDisk } from "../../../src/host/deno_disk.ts";
 import type { Merge, StoreResult, StoreWrite } from "../../../src/ports.ts";
@@ -51,6 +52,17 @@ export class StoredDirectory implements AsyncDisposable {
       if (killed === undefined) continue;
       await directory[Symbol.asyncDispose]();
       return killed;
+    }
+    return directory;
+  }
+
+  /** The directory that an early release has left of this replica. */
+  static async ofFormat1(id: string): Promise<StoredDirectory> {
+    const directory = await StoredDirectory.empty();
+    for (
+      const [path, bytes] of readTarball(new URL("../../smoke/testdata/data-v1.tar.gz", import.meta.url))
+    ) {
+      if (path.startsWith(`data-v1/${id}/`)) await Deno.writeFile(directory.file(basename(path)), bytes);
     }
     return directory;
   }

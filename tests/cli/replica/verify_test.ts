@@ -1,6 +1,5 @@
 /** Tests of `quartet replica verify`, on intact, damaged and foreign directories. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
-import { fromFileUrl, join } from "@std/path";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { type ByteString, encodeText } from "../../../src/base/bytes.ts";
 import { ReadOnlyDisk } from "../../../src/host/read_only_disk.ts";
@@ -16,7 +15,7 @@ import { CorruptionError } from "../../../src/storage/corruption.ts";
 import { readManifest, writeManifest } from "../../../src/storage/manifest.ts";
 import { DenoDisk } from "../../../src/host/deno_disk.ts";
 import { unless, WHY_NO_LINKS, whyNoProgram } from "../../harness/abilities.ts";
-import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../../harness/processes.ts";
+import { binaryUnderTest, type CommandResult, runQuartet } from "../../harness/processes.ts";
 import { Terminal } from "../../harness/terminal.ts";
 import { StoredDirectory } from "./stored_directory.ts";
 
@@ -197,27 +196,21 @@ Deno.test("verify needs the directory, and says how to name it", async () => {
   );
 });
 
-Deno.test({
-  ...unless(await whyNoProgram("tar"), "verify reads directories of format 1"),
-  fn: async () => {
-    await using directory = await StoredDirectory.empty();
-    const archive = fromFileUrl(new URL("../../smoke/testdata/data-v1.tar.gz", import.meta.url));
-    assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
-    const path = join(directory.path, "data-v1", "r3");
-    const { code, stdout } = await runInspection(path);
-    assertEquals(code, 0, stdout);
-    assertStringIncludes(
-      stdout,
-      "ok    manifest  format 1 with checkpoint-4\nok    store     checkpoint-4: ",
-    );
-    const checkpoint = join(path, "checkpoint-4");
-    const bytes = await Deno.readFile(checkpoint);
-    bytes[5000]! ^= 1;
-    await Deno.writeFile(checkpoint, bytes);
-    const damaged = await runInspection(path);
-    assertEquals(damaged.code, DAMAGED);
-    assertMatch(damaged.stdout, /FAIL {2}store {5}checkpoint-4 is damaged at byte \d+: /);
-  },
+Deno.test("verify reads directories of format 1", async () => {
+  await using directory = await StoredDirectory.ofFormat1("r3");
+  const { code, stdout } = await runInspection(directory.path);
+  assertEquals(code, 0, stdout);
+  assertStringIncludes(
+    stdout,
+    "ok    manifest  format 1 with checkpoint-4\nok    store     checkpoint-4: ",
+  );
+  const checkpoint = directory.file("checkpoint-4");
+  const bytes = await Deno.readFile(checkpoint);
+  bytes[5000]! ^= 1;
+  await Deno.writeFile(checkpoint, bytes);
+  const damaged = await runInspection(directory.path);
+  assertEquals(damaged.code, DAMAGED);
+  assertMatch(damaged.stdout, /FAIL {2}store {5}checkpoint-4 is damaged at byte \d+: /);
 });
 
 Deno.test({
