@@ -1,10 +1,6 @@
 /** Tests of `src/transport/tcp_transport.ts` with clients, over real loopback sockets. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import {
-  CLIENT_QUEUE_BYTES_MAX,
-  CONNECTION_REQUESTS_MAX,
-  CONNECTIONS_MAX,
-} from "../../src/protocol/limits.ts";
+import { CLIENT_QUEUE_BYTES_MAX, CONNECTION_REQUESTS_MAX } from "../../src/protocol/limits.ts";
 import { clientHello } from "../../src/transport/handshake.ts";
 import { encodeHello, parseServerHello } from "../../src/transport/hello.ts";
 import { hmacOf } from "../../src/transport/secret_proof.ts";
@@ -313,10 +309,12 @@ Deno.test("At a stop, requests that have not started are refused, and may go to 
 
 Deno.test("A flood of idle clients does not keep peers out", async () => {
   const config = configOf({ ports: freePorts("r1", "r2") });
-  await using r2 = new FakeReplica(config, "r2");
+  // The default limit is out of reach under Wine, where each connection takes longer than the last.
+  const connectionsMax = 100;
+  await using r2 = new FakeReplica(config, "r2", { connectionsMax });
   const flood: Deno.TcpConn[] = [];
   try {
-    while (flood.length < CONNECTIONS_MAX) {
+    while (flood.length < connectionsMax) {
       flood.push(await Deno.connect({ hostname: "127.0.0.1", port: r2.transport.port }));
     }
     // This hello shows that all earlier connections have been accepted.

@@ -58,11 +58,14 @@ Deno.test("A new directory that waits for a member that the client does not know
 });
 
 Deno.test("The start of a member that is down needs the secrets that its peers have from their environment", () => {
+  const [path, quoted] = Deno.build.os === "windows"
+    ? ["C:\\run\\a secret", '"C:\\run\\a secret"']
+    : ["/run/a secret", "'/run/a secret'"];
   const secrets = [
     [{ QUARTET_SECRET: "0123456789abcdef" }, 'QUARTET_SECRET="${QUARTET_SECRET:?}" '],
     [
-      { QUARTET_SECRET_FILE: "/run/a secret", QUARTET_OLD_SECRET: "0123456789abcdef" },
-      `QUARTET_SECRET_FILE='/run/a secret' QUARTET_OLD_SECRET="\${QUARTET_OLD_SECRET:?}" `,
+      { QUARTET_SECRET_FILE: path, QUARTET_OLD_SECRET: "0123456789abcdef" },
+      `QUARTET_SECRET_FILE=${quoted} QUARTET_OLD_SECRET="\${QUARTET_OLD_SECRET:?}" `,
     ],
     [{}, ""],
   ] as const;
