@@ -45,7 +45,7 @@ export function runClient(lab: Lab, line: string): Promise<Printed> {
 /** Runs a whole command of the client. It is a violation if that would not find the cluster. */
 export async function runCommand(lab: Lab, command: string): Promise<Printed> {
   const { file: config, world } = lab;
-  const parsed = plainCall(splitWords(command).slice(2), VERBS);
+  const parsed = plainCall(shellWords(command).slice(2), VERBS);
   if (parsed === undefined || fileIn(parsed.given) !== pathsOf(lab.plan).file) {
     world.violate("wrong_command", `${command} does not reach the cluster`);
     return {};
@@ -69,6 +69,11 @@ export async function runCommand(lab: Lab, command: string): Promise<Printed> {
   return output.last;
 }
 
+/** In a shell of Windows, a backslash separates folders as a slash does, and escapes nothing. */
+function shellWords(command: string): string[] {
+  return splitWords(Deno.build.os === "windows" ? command.replaceAll("\\", "/") : command);
+}
+
 function fileIn({ flags }: Arguments): string {
   return resolve(HOME, flags.get("config") ?? DEFAULT_FILE);
 }
@@ -89,7 +94,7 @@ export function parseStart(
   machine: Machine,
   command: string,
 ): Pick<Machine, "file" | "line"> | undefined {
-  const words = splitWords(command);
+  const words = shellWords(command);
   const program = words.indexOf("quartet");
   const environment = new Map(words.slice(0, program).map((word) => word.split("=") as [string, string]));
   const given = parseArguments(words.slice(program + 2), REPLICA_FLAGS);
