@@ -93,7 +93,7 @@ clusterTest(
     for (const key of ["a", "b"]) assertEquals((await ledger("put", key, "1")).code, 0);
     const cut = await ledger("watch", "--after", "0", "--limit", "1");
     assertMatch(cut.stdout, /^.*\tput\ta\t1\n$/);
-    assertMatch(cut.stderr, /more changes follow; --after 0 prints them/);
+    assertMatch(cut.stderr, /more changes follow.* --after 0 .*higher --limit/);
     const json = await ledger("watch", "--after", "0", "--limit", "1", "--json");
     const objects = json.stdout.trim().split("\n").map((line) => JSON.parse(line));
     assertEquals(objects.map(({ key, next }) => [key, next]), [[undefined, undefined], ["a", undefined]]);
@@ -187,5 +187,32 @@ clusterTest(
     assertEquals((await cluster.client("wait", "up")).code, 0);
     await cluster.kill9("r2");
     assertEquals((await cluster.client("--keyspace", "ledger", "get", "a")).stdout, "1\n");
+  },
+);
+
+clusterTest(
+  "watch --limit works through a backlog, and ends within no transaction",
+  OPTIONS,
+  async (cluster) => {
+    const ledger = (line: string): ReturnType<typeof cluster.expectExit> =>
+      cluster.expectExit(`--keyspace ledger ${line}`);
+    const cursorIn = ({ stderr }: { stderr: string }): string =>
+      /continue with --after (\S+)/.exec(stderr)![1]!;
+    await ledger("put first 1");
+    const begin = cursorIn(await ledger("watch --after 0 --limit 1"));
+    for (const key of ["a", "b"]) await ledger(`put ${key} 1`);
+    const transaction = JSON.stringify({ then: ["c", "d"].map((key) => ({ op: "put", key, value: "1" })) });
+    assertEquals((await cluster.clientWithInput(transaction, "--keyspace", "ledger", "txn", "-")).code, 0);
+    await ledger("put e 1");
+    const first = await ledger(`watch --after ${begin} --limit 1`);
+    assertMatch(first.stdout, /^.*\tput\ta\t1\n$/);
+    const { key, next, revision } = JSON.parse(
+      (await ledger(`watch --after ${cursorIn(first)} --limit 1 --json`)).stdout,
+    );
+    assertEquals([key, revision], ["b", undefined]);
+    assertStringIncludes((await ledger(`watch --after ${next} --limit 1`)).stderr, `--after ${next} repeats`);
+    assertEquals(JSON.parse((await ledger(`watch --after ${next} --limit 1 --json`)).stdout).next, undefined);
+    const whole = await ledger(`watch --after ${next} --limit 2`);
+    assertMatch((await ledger(`watch --after ${cursorIn(whole)} --limit 1`)).stdout, /^.*\tput\te\t1\n$/);
   },
 );

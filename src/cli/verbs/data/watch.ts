@@ -1,7 +1,7 @@
 /** `watch`: prints the changes of keys in real time. @module */
-import { type WatchBatch, watchKeys } from "../../../client/watch.ts";
+import { cursorsOf, type WatchBatch, watchKeys } from "../../../client/watch.ts";
 import { FIRST_CURSOR } from "../../../protocol/cursor.ts";
-import type { Change } from "../../../protocol/reply.ts";
+import type { Change, NumberedChange } from "../../../protocol/reply.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { parseLimit, UsageError } from "../../text/arguments.ts";
 import { watchPatternWarning } from "../../text/habits.ts";
@@ -25,7 +25,8 @@ export const WATCH: Verb = defineVerb({
     `Prints a line for each change from now on: time, put or delete, key, and the value or "(expired)". Without PREFIX it watches all keys.
 Stops at Ctrl-C, --for or --limit, whichever comes first, with exit code 0, and prints the cursor from which --after
 continues. When a replica fails, the watch continues on another one. The exit code does not say that a change
-came; a script that waits for one must check the output, as the example with grep does.
+came; a script that waits for one must check the output, as the example with grep does. A transaction, a batch of
+an eventual keyspace and the current values have a cursor only at their end, so --limit must be high enough to reach it.
 
 In a strong keyspace the watch prints every change once, in order. In other keyspaces it prints the latest value of each
 key that has changed; when it continues on another replica, it may print a value again. If changes were missed, because
@@ -76,6 +77,7 @@ async function watch(
     ask: async (request) => (await caller.request(request)).result,
     pause: (ms) => pauseFor(ms, end.signal),
     onStale: () => caller.turnAway(),
+    wantsRevisions: limit === Infinity ? undefined : true,
     turnAway: () => caller.turnAway(),
     onFailure: ({ message }) => output.note(`${output.paintErr.yellow("trying again")}: ${message}`),
   }, { ...given, keyspace, signal: end.signal });
@@ -85,19 +87,24 @@ async function watch(
     for (;;) {
       const { done, value } = await batches.next();
       if (!done) {
-        show(output, value, {
-          before: last,
-          hasCursor: !["0", undefined].includes(given.after),
-          limit: left,
-        });
-        if (value.changes.length > left) {
-          // There is no cursor within a batch, and the one after it would skip the changes that were not printed.
-          const earlier = last?.next ?? given.after ?? FIRST_CURSOR;
-          output.note(`more changes follow; --after ${earlier} prints them, and repeats some of those above`);
+        const batch = firstOf(value, left);
+        if (last === undefined) {
+          output.note(`${output.paintErr.green("watching")} from ${value.next}; Ctrl-C stops`);
+        }
+        show(output, batch, { before: last, hasCursor: !["0", undefined].includes(given.after) });
+        const isWithinGroup = batch.next === undefined ||
+          (batch.next === FIRST_CURSOR && batch.changes.length === left);
+        if (isWithinGroup) {
+          const earlier = batch.next ?? cursorsOf(value)[left - 1] ?? last?.next ?? given.after ??
+            FIRST_CURSOR;
+          output.note(
+            `more changes follow, and no cursor points between them; --after ${earlier} repeats some of those ` +
+              "above, so give it a higher --limit",
+          );
           return 0;
         }
-        last = value;
-        left -= value.changes.length;
+        last = { ...batch, next: batch.next! };
+        left -= batch.changes.length;
         if (left === 0) end.abort();
       } else if (value === undefined) {
         if (last !== undefined) output.note(`continue with --after ${last.next}`);
@@ -114,22 +121,28 @@ async function watch(
   }
 }
 
-/** Prints up to `limit` changes of a batch. `hasCursor` is true if the user gave a cursor and so expects only changes. */
+/** The changes to print. They have no cursor if they end within a transaction, an eventual batch or the current values. */
+interface Printed extends Omit<WatchBatch, "next"> {
+  readonly next: string | undefined;
+}
+
+/** The first `count` changes of a batch, without their revisions. */
+function firstOf(batch: WatchBatch, count: number): Printed {
+  const numbered: readonly NumberedChange[] = batch.changes;
+  const changes = numbered.slice(0, count).map(({ revision: _, ...change }) => change);
+  if (changes.length === numbered.length) return { ...batch, changes };
+  const endsRevision = numbered[count - 1]!.revision !== numbered[count]!.revision;
+  return { ...batch, changes, next: endsRevision ? cursorsOf(batch)[count - 1] : undefined };
+}
+
+/** `hasCursor` is true if the user gave a cursor and so expects only changes. */
 function show(
   output: Output,
-  batch: WatchBatch,
-  { before, hasCursor, limit }: {
-    readonly before: WatchBatch | undefined;
-    readonly hasCursor: boolean;
-    readonly limit: number;
-  },
+  batch: Printed,
+  { before, hasCursor }: { readonly before: WatchBatch | undefined; readonly hasCursor: boolean },
 ): void {
-  const { changes, next, isReset, isStale } = batch;
-  if (output.isJson) {
-    for (const object of watchObjects(batch).slice(0, limit + Number(isReset))) output.json(object);
-    return;
-  }
-  if (before === undefined) output.note(`${output.paintErr.green("watching")} from ${next}; Ctrl-C stops`);
+  const { changes, isReset, isStale } = batch;
+  if (output.isJson) return watchObjects(batch).forEach((object) => output.json(object));
   if (isReset && (before !== undefined || hasCursor)) {
     output.note("changes were missed; all current values follow");
   }
@@ -140,15 +153,15 @@ function show(
         : "changes arrive in time again",
     );
   }
-  for (const change of changes.slice(0, limit)) output.verbatim(lineOf(change, output));
+  for (const change of changes) output.verbatim(lineOf(change, output));
 }
 
 /**
  * The objects that `watch --json` prints for a batch: one per change, or one with only the cursor if the
  * batch is empty. After a reset, an object with `reset` precedes the current values.
  */
-export function watchObjects({ changes, next, isReset, isStale }: WatchBatch): Record<string, unknown>[] {
-  const state = { next, ...(isStale ? { maybe_stale: true } : {}) };
+export function watchObjects({ changes, next, isReset, isStale }: Printed): Record<string, unknown>[] {
+  const state = next === undefined ? {} : { next, ...(isStale ? { maybe_stale: true } : {}) };
   const reset = isReset ? [{ ok: true, reset: true }] : [];
   if (changes.length === 0) return [...reset, { ok: true, ...state }];
   // Only the last object has the cursor. Why: a watch that resumed from an earlier object would skip the rest
