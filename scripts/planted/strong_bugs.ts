@@ -174,6 +174,24 @@ export const STRONG_BUGS = {
     test: "tests/replica/strong/founding_test.ts",
     testName: "returns as a learner",
   },
+  /** The log delivers these changes again, so a watch gets them twice. */
+  saved_changes_beyond_state: {
+    changes: [{ file: "replica/watch/history.ts", find: "if (revision > stored) break;", put: "" }],
+    draw: { restarts: true },
+    judge: "watches",
+    test: "tests/sim/watch/restart_test.ts",
+    testName: "After clean stops",
+  },
+  /** A watch reports writes that a forced recovery has given up. */
+  saved_changes_of_other_generation: {
+    changes: [{
+      file: "replica/watch/history.ts",
+      find: "histories.get(this.name)",
+      put: "[...histories.values()][0]",
+    }],
+    test: "tests/sim/watch/restart_test.ts",
+    testName: "an earlier generation",
+  },
   /** A follower whose copy differs gets no more heartbeats, so nobody notices the difference. */
   quiet_with_other_hash: {
     changes: [{ file: "replica/strong/quiet.ts", find: " && own.hash === copy.hash", put: "" }],

@@ -31,9 +31,11 @@ export function withRollingRestart(scenario: Scenario): Scenario {
   if (phases.healthy || phases.cleansUp || phases.quietMs !== undefined || streams !== undefined) {
     return scenario;
   }
+  // These restart by themselves, and the previous release saves no changes.
+  if (phases.keepsCursors) return { ...scenario, phases: { ...phases, keepsCursors: undefined } };
   const restarts = Array.from({ length: replicas }, (_, index) => ({
     ...NO_FAULT,
-    kind: "kill" as const,
+    kind: index % 2 === 0 ? "stop" as const : "kill" as const,
     replicas: [replicaName(index)],
     atMs: Math.floor(phases.faultsMs * (index + 2) / (replicas + 2)),
     forMs: RESTART_MS,

@@ -27,6 +27,7 @@ import type { FaultRequest, Request, RequestId } from "../protocol/request.ts";
 import type { Bearer } from "../protocol/rights.ts";
 import { keepConfiguration } from "../replica/configuration_file.ts";
 import type { Event, HostNews } from "../replica/core/event.ts";
+import { removeHistories, saveHistories } from "../replica/history_file.ts";
 import { Replica } from "../replica/replica.ts";
 import { Runner } from "../replica/runner.ts";
 import { Ticker } from "../replica/ticker.ts";
@@ -165,6 +166,7 @@ export class Host {
       await host.stop();
       throw new HttpAddressError("cannot listen on the HTTP address", { cause });
     }
+    await removeHistories(host.#store.disk, given.log);
     host.#stops.push(watchDirectory(host.#store.disk, host.#chores.repeat, lost.resolve));
     lost.promise.then((loss) => host.#stopServing(loss)).catch(given.halt);
     return host;
@@ -242,11 +244,12 @@ export class Host {
 
   #newReplica(): Replica {
     const { config, start, id, dataDirectory, log, acceptLoss = [], isRestored = false } = this.#options;
-    const { engine, leaves, epoch, formerEpochs, disk } = this.#store;
+    const { engine, leaves, epoch, formerEpochs, disk, savedHistories } = this.#store;
     const commit = runningCommit();
     const gauge = new MachineGauge(dataDirectory);
     return new Replica({
       ...{ config, start, id, epoch, formerEpochs, log, leaves, acceptLoss, isRestored },
+      savedHistories,
       command: this.#options.command,
       entropy: new DenoEntropy(),
       store: engine.reader,
@@ -630,8 +633,11 @@ export class Host {
     // A fault that was set during the drain has a timer.
     this.#faults?.heal();
     await this.#kept;
-    if (this.#stoppedServing !== undefined) this.#store.disk.close();
-    else await this.#store.close();
+    const { disk } = this.#store;
+    if (this.#stoppedServing !== undefined) disk.close();
+    else {await this.#store.close(() =>
+        saveHistories(disk, this.#replica.historiesToSave(), this.#options.log)
+      );}
   }
 
   /** Ends all watches, and transfers leadership, so that clients of strong keyspaces need not wait for an election. */

@@ -1,7 +1,9 @@
 /** The open data directory of a replica. @module */
 import { writesForLost } from "../placement/lost_keys.ts";
+import { readHistories } from "../replica/history_file.ts";
 import { mergeOf } from "../replica/merge.ts";
 import { type Leaves, leavesOf } from "../replica/merkle/leaves.ts";
+import type { SavedHistory } from "../replica/watch/history.ts";
 import { Engine } from "../storage/engine.ts";
 import { openIdentity } from "../storage/identity.ts";
 import { openLockedDisk, warnOfLooseMode } from "./data_directory.ts";
@@ -21,11 +23,12 @@ export class OpenStore {
   readonly leaves: Leaves;
   readonly epoch: string;
   readonly formerEpochs: readonly string[];
+  readonly savedHistories: Map<string, SavedHistory>;
 
   private constructor(
-    { disk, engine, leaves, epoch, formerEpochs }: Pick<
+    { disk, engine, leaves, epoch, formerEpochs, savedHistories }: Pick<
       OpenStore,
-      "disk" | "engine" | "leaves" | "epoch" | "formerEpochs"
+      "disk" | "engine" | "leaves" | "epoch" | "formerEpochs" | "savedHistories"
     >,
   ) {
     this.disk = disk;
@@ -33,6 +36,7 @@ export class OpenStore {
     this.leaves = leaves;
     this.epoch = epoch;
     this.formerEpochs = formerEpochs;
+    this.savedHistories = savedHistories;
   }
 
   /** Locks and recovers a directory. Releases the lock if recovery fails. */
@@ -52,6 +56,7 @@ export class OpenStore {
         log,
         isRestored: options.isRestored,
       });
+      const savedHistories = await readHistories(disk, log);
       const engine = await Engine.open({
         disk,
         merge: mergeOf(config),
@@ -72,16 +77,17 @@ export class OpenStore {
         log.write("warn", "the store is waiting to open a file; raise the limit on open files (ulimit -n)", {
           reason: reasonOf(cause),
         });
-      return new OpenStore({ disk, engine, leaves, epoch, formerEpochs });
+      return new OpenStore({ disk, engine, leaves, epoch, formerEpochs, savedHistories });
     } catch (cause) {
       disk.close();
       throw cause;
     }
   }
 
-  /** Closes the store and releases the directory. */
-  async close(): Promise<void> {
+  /** Closes the store and releases the directory. `beforeRelease` runs in between. */
+  async close(beforeRelease?: () => Promise<void>): Promise<void> {
     await this.engine.close();
+    await beforeRelease?.();
     this.disk.close();
   }
 }

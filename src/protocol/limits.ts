@@ -260,6 +260,9 @@ export const WATCH_CHANGES_MAX = 16 * 1024;
 /** Limit on the bytes of changes that a replica keeps for watches, in all keyspaces together. */
 export const WATCH_BYTES_MAX = 32 * 1024 * 1024;
 
+/** A clean stop saves this much of those changes. The next start may have little memory, and still keeps as much. */
+export const WATCH_SAVED_BYTES_MAX = 4 * 1024 * 1024;
+
 /** Limit on the bytes that a bulk transfer has in flight to one peer (`replica/core/send_window.ts`). */
 export const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 

@@ -9,6 +9,7 @@ import type { ConfigurationStart } from "./configuration/stored.ts";
 import type { MemoryUse } from "./core/memory_guard.ts";
 import type { Leaves } from "./merkle/leaves.ts";
 import type { Command } from "../messages/command.ts";
+import type { SavedHistory } from "./watch/history.ts";
 
 /** The configuration of a replica, and the services of its host. */
 export interface ReplicaOptions {
@@ -52,6 +53,8 @@ export interface ReplicaOptions {
   readonly acceptLoss?: readonly string[];
   /** Whether the directory is a copy from a backup, like those of all other replicas (`--restore`). */
   readonly isRestored?: boolean;
+  /** The histories that the last clean stop has saved, by their names. The replica empties the map, to free its memory. */
+  readonly savedHistories?: Map<string, SavedHistory>;
   /** Returns an observer for the Raft group of a strong keyspace. Used by the simulator. */
   readonly witness?: (keyspace: string) => RaftWitness<Command>;
 }

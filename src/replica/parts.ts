@@ -216,6 +216,7 @@ export class Parts extends Services {
     ...this.#all,
     keyspaces: this.topology.keyspaces,
     historyMemory: this.#historyMemory,
+    savedHistories: this.shared.savedHistories ?? new Map(),
     restMsMax: REST_MS_MAX,
     expiries: this.shared.leaves.expiries,
     witness: this.shared.witness,

@@ -28,6 +28,7 @@ import { healthOf } from "./health.ts";
 import type { ReadManyMessage, ReadMessage, WriteMessage } from "../messages/copies.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { REST_MS_MAX } from "./ticker.ts";
+import type { SavedHistory } from "./watch/history.ts";
 
 /** The minimum interval between two probes of a full disk. */
 const PROBE_INTERVAL_MS = 200;
@@ -118,6 +119,11 @@ export class Replica {
         keyspace.name
       ),
     };
+  }
+
+  /** The newest changes of the strong keyspaces, which a clean stop saves as the `savedHistories` of the next start. */
+  historiesToSave(): SavedHistory[] {
+    return this.#parts.groups.historiesToSave();
   }
 
   /** Handles one event and returns its effects. */

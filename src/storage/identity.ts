@@ -17,6 +17,9 @@ import { logNumbers } from "./log/wal.ts";
 
 /** The process that locks this file owns the directory. */
 export const LOCK_FILE = "LOCK";
+
+/** The replica's cache of recent changes, which the engine leaves alone. Earlier releases remove it, like any `*.tmp`. */
+export const HISTORY_FILE = "changes.tmp";
 /** The two copies of the identity. Why: a store that loses its only copy cannot be used (HAZARD H17). */
 export const IDENTITY_FILES = ["identity", "identity.copy"] as const;
 /** Format 2 has the same content as format 1. It only keeps version 0.1.0 out; see `closeWayBack`. */

@@ -33,8 +33,9 @@ export function unseal(
   kind: string,
   bytes: Uint8Array,
   formatMax = FORMAT,
+  bytesMax = BYTES_MAX,
 ): Result<Readonly<Record<string, unknown>>, Damage> {
-  const text = byteString(bytes.subarray(0, BYTES_MAX));
+  const text = byteString(bytes.subarray(0, bytesMax));
   const [first = "", json = ""] = text.split("\n");
   // The checksum is computed from the raw bytes. Why: corrupt text may not be valid UTF-8.
   const body = bytes.subarray(first.length + 1, first.length + 1 + json.length);

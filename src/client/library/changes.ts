@@ -170,6 +170,7 @@ async function* changesOf(
         continue;
       }
       if (item.isReset) {
+        if (onReset === undefined && batchStart === after && after !== FIRST_CURSOR) warnOfLostCursor();
         expiring.clear();
         batchStart = FIRST_CURSOR;
         warnOfAsyncReset(onReset?.());
@@ -202,6 +203,14 @@ async function* changesOf(
 function withCursor(change: Change, cursor: string): WatchChange {
   const property = { value: cursor, writable: true, configurable: true };
   return Object.defineProperty(change, "cursor", property);
+}
+
+function warnOfLostCursor(): void {
+  warnOnceOf(
+    "lost cursor",
+    "a watch cannot resume from its cursor, so it repeats all current values, and does not report the deletes that it " +
+      'has missed; pass onReset to handle that: see "Resume a watch" in `quartet help watches`',
+  );
 }
 
 /** Awaiting the result of `onReset` would stall a program whose promise waits for the next changes. */

@@ -22,7 +22,8 @@ import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import type { ExpiryIndex } from "../expiry/expiry_index.ts";
-import { History, type HistoryMemory } from "../watch/history.ts";
+import { History, type HistoryMemory, type SavedHistory } from "../watch/history.ts";
+import { newestOf } from "../watch/saved_history.ts";
 import { SendWindow } from "../core/send_window.ts";
 import { Beats } from "./beats.ts";
 import { Group } from "./group.ts";
@@ -42,6 +43,8 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
   /** All keyspaces of the cluster, including eventual keyspaces. */
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
   readonly historyMemory: HistoryMemory;
+  /** See `ReplicaOptions`. */
+  readonly savedHistories: Map<string, SavedHistory>;
   readonly expiries: ExpiryIndex;
   /** The longest time between two ticks of the replica. */
   readonly restMsMax: number;
@@ -202,6 +205,18 @@ export class Groups {
     // A purge that the directory had missed may have deleted a member since the constructor ran.
     this.configure();
     for (const group of this.#groups.values()) group.recover();
+    const { savedHistories } = this.#options;
+    for (const history of this.#soundHistories()) history.restore(savedHistories);
+    savedHistories.clear();
+  }
+
+  /** The changes that a clean stop saves. */
+  historiesToSave(): SavedHistory[] {
+    return newestOf(this.#soundHistories());
+  }
+
+  #soundHistories(): History[] {
+    return [...this.#histories].flatMap(([name, history]) => this.#groups.get(name)!.hasState ? history : []);
   }
 
   /** Excludes the member of a keyspace, whether it runs or not; see `Member.onExcluded`. */

@@ -4,7 +4,9 @@
  * Each change has a revision. Changes that happened together may have the same revision.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
 import { WATCH_BYTES_MAX, WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 import type { Change } from "../../protocol/reply.ts";
 
@@ -18,6 +20,14 @@ export interface KeptChange {
   readonly storeKey: ByteString;
   /** The state after the change; undefined if the state must be read from the store. */
   readonly state: ChangedState | undefined;
+}
+
+/** A history at a clean stop. It has all changes after `since`, up to `revision`. Disk format: only append. */
+export interface SavedHistory {
+  readonly name: string;
+  readonly since: number;
+  readonly revision: number;
+  readonly changes: readonly KeptChange[];
 }
 
 /** The memory that the histories of one replica share. When it is full, the largest history shrinks. */
@@ -78,6 +88,31 @@ export class History {
   /** All changes after this revision are kept. */
   get since(): number {
     return this.#since;
+  }
+
+  /** The approximate memory of the kept changes. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /**
+   * Takes back the saved changes up to the present revision, which is the index of the stored state. The log delivers
+   * the later ones again. A saved history that ends earlier would leave a gap, and one with another name numbers other
+   * changes, so both are ignored. Requires: no change has been added since the start.
+   */
+  restore(histories: ReadonlyMap<string, SavedHistory>): void {
+    const stored = this.#revision;
+    const saved = histories.get(this.name);
+    if (saved === undefined || stored < saved.since || stored > saved.revision) return;
+    assert(this.#count === 0, "a history is restored although it has changes");
+    mark("watch: the saved changes restored");
+    this.reset(saved.since);
+    for (const { revision, storeKey, state } of saved.changes) {
+      if (revision > stored) break;
+      this.begin(revision);
+      this.add(storeKey, state);
+    }
+    this.begin(stored);
   }
 
   /** Discards all changes. Later changes have revisions after `revision`. */
@@ -162,7 +197,8 @@ export class History {
   }
 }
 
-function bytesOf({ storeKey, state }: KeptChange): number {
+/** The approximate memory of a change. */
+export function bytesOf({ storeKey, state }: KeptChange): number {
   let bytes = CHANGE_BYTES + storeKey.length + (state?.value?.length ?? 0);
   if (state?.siblings !== undefined) { for (const { value = "" } of state.siblings) bytes += value.length; }
   return bytes;

@@ -214,6 +214,10 @@ export class Accidents {
         for (const { id, isDown } of victims) if (isDown) this.redundant.push({ ...fault, replicas: [id] });
         for (const replica of victims) this.crash(replica, fault.kind, fault);
         return;
+      case "stop":
+        this.#skipEach(fault, victims.filter(({ mayStop }) => !mayStop), "it was down");
+        for (const replica of victims.filter(({ mayStop }) => mayStop)) this.#stop(replica, fault);
+        return;
       case "pause":
         this.#skipEach(fault, victims.filter(({ isUp }) => !isUp), "it was down");
         this.note(fault, "paused");
@@ -264,6 +268,16 @@ export class Accidents {
     this.note({ ...fault, replicas: [replica.id] }, death === "power" ? "without power" : "killed");
     replica.crash(death);
     if (fault.forMs > 0) this.startAfter(replica, fault.forMs);
+  }
+
+  #stop(replica: SimReplica, fault: Fault): void {
+    const era = this.#era;
+    this.note({ ...fault, replicas: [replica.id] }, "stopped");
+    replica.stop(() => {
+      // If the faults have ended meanwhile, nobody else will start the replica.
+      if (era !== this.#era) replica.revive();
+      else if (fault.forMs > 0) this.startAfter(replica, fault.forMs);
+    });
   }
 
   #disturbDisk(replica: SimReplica, fault: Fault): void {

@@ -26,6 +26,7 @@ interface ActiveFault {
  */
 const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?: "from" | "to" }>> = {
   kill: { as: "down" },
+  stop: { as: "down" },
   power: { as: "down" },
   wipe: { as: "down" },
   rot: { as: "down" },

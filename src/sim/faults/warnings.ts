@@ -28,6 +28,7 @@ const FIELDS: Readonly<Record<FaultKind, readonly Field[]>> = {
   edit: ["replicas", "forMs"],
   sleep: ["replicas", "forMs"],
   handover: ["replicas"],
+  stop: ["replicas", "forMs"],
 };
 
 /** Such as `[[fault]] number 1 (kill)`. */

@@ -2,7 +2,6 @@
 import type { Random } from "../../base/random.ts";
 import type { Standstill } from "../../checker/calls/call.ts";
 import type { TimeLimits } from "../../checker/calls/fail_fast.ts";
-import type { Watched } from "../../checker/calls/watches.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import { Application } from "../clients/application.ts";
@@ -13,6 +12,7 @@ import type { LinkOptions } from "../world/sim_link.ts";
 import { SimSockets } from "../world/sim_sockets.ts";
 import { CallRecorder, type Circumstances, type RecorderOptions } from "./call_recorder.ts";
 import { failureOf, invoke } from "./invoke.ts";
+import { Watcher } from "./watcher.ts";
 
 const RECONNECT_MS = 200;
 
@@ -30,7 +30,7 @@ export interface ProgramOptions
 
 export class Program {
   readonly recorder: CallRecorder;
-  readonly watched: Watched[] = [];
+  readonly watchers: Watcher[] = [];
   readonly #options: ProgramOptions;
   readonly #sockets: SimSockets;
   readonly #application: Application;
@@ -193,25 +193,9 @@ export class Program {
   async #watch(step: Step, forMs: number): Promise<void> {
     const { program, stepLog } = this.#options;
     stepLog.onSent(step);
-    const byKey = new Map<string, Watched["changes"][number][]>();
-    const watch = this.#clientOf(step).watch({
-      key: step.watchesAll ? undefined : step.key,
-      after: "0",
-      signal: this.#signalAfter(forMs),
-      onReset: () => byKey.clear(),
-    });
-    try {
-      for await (const { key: given, value, version } of watch) {
-        const key = String(given);
-        const changes = byKey.get(key) ?? [];
-        if (changes.length === 0) this.watched.push({ program, keyspace: step.keyspace, key, changes });
-        byKey.set(key, changes);
-        changes.push({ atMs: this.#application.nowMs(), value, stamp: version?.stamp });
-      }
-    } catch (error) {
-      // A move may drop the keyspace.
-      if (failureOf(error).code !== "unknown_keyspace") throw error;
-    }
+    const watcher = new Watcher(this.#clientOf(step), step, { program, application: this.#application });
+    this.watchers.push(watcher);
+    await watcher.run(this.#signalAfter(forMs));
   }
 
   #clientOf({ keyspace, omitsKeyspace }: Step): KvClient {

@@ -1,7 +1,6 @@
 /** The clients of a run in which they are programs that use the client library. @module */
 import { groupBy } from "../../base/group_by.ts";
 import type { Call } from "../../checker/calls/call.ts";
-import type { Watched } from "../../checker/calls/watches.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { describeOperation } from "../../checker/history/operation_text.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
@@ -12,6 +11,7 @@ import { Counter } from "./counters.ts";
 import { failureOf } from "./invoke.ts";
 import { Program, type ProgramOptions } from "./program.ts";
 import { StreamRun } from "./stream.ts";
+import type { Watcher } from "./watcher.ts";
 
 /** The errors of a call that has reached no replica, or too few. */
 const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
@@ -51,8 +51,8 @@ export class Programs {
       .sort((a, b) => a.operation.invokedMs - b.operation.invokedMs);
   }
 
-  get watched(): Watched[] {
-    return [...this.#programs.values()].flatMap(({ watched }) => watched);
+  get watchers(): Watcher[] {
+    return [...this.#programs.values()].flatMap(({ watchers }) => watchers);
   }
 
   /** The operations that went to one replica at once, with their full limit, as those of a plain client do. */

@@ -126,6 +126,7 @@ const PHASES: Shape<Phases> = {
     okPerMilleMin: PER_MILLE,
     safetyOnly: FLAG,
     healthy: FLAG,
+    keepsCursors: FLAG,
     quietMs: SOME,
     cleansUp: FLAG,
     restMs: DURATION,
@@ -135,7 +136,7 @@ const PHASES: Shape<Phases> = {
     calmMs: 15_000,
     readsMs: 10_000,
     okPerMilleMin: 0,
-    ...absent("safetyOnly", "healthy", "quietMs", "cleansUp", "restMs"),
+    ...absent("safetyOnly", "healthy", "keepsCursors", "quietMs", "cleansUp", "restMs"),
   },
 };
 
@@ -281,6 +282,7 @@ const CALL_FIELDS = [
   "busyMs",
   "omitsKeyspace",
   "watchMs",
+  "awayMs",
   "watchesAll",
 ] as const;
 
@@ -306,6 +308,7 @@ const STEP: Shape<WrittenStep> = {
     busyMs: DURATION,
     omitsKeyspace: FLAG,
     watchMs: DURATION,
+    awayMs: DURATION,
     watchesAll: FLAG,
   },
   defaults: {

@@ -26,6 +26,7 @@ import { withRegions } from "./draw_regions.ts";
 import { drawCrowded, drawLasting, type LastingFault, type Shortage } from "./draw_room.ts";
 import { withScans } from "./draw_scans.ts";
 import { withSickness } from "./draw_sickness.ts";
+import { withRestarts, withSomeKillsClean } from "./draw_stops.ts";
 import { withWander } from "./draw_wander.ts";
 import {
   type ClientProfile,
@@ -77,6 +78,8 @@ export interface DrawOptions {
   readonly regions?: boolean;
   /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
   readonly lease?: boolean;
+  /** Whether the only faults are clean stops, which watches must outlast. */
+  readonly restarts?: boolean;
   /** Whether most seeds scan in both directions. By default only if no option is given. */
   readonly scans?: boolean;
   /** Whether clients delete keys. */
@@ -158,6 +161,9 @@ const FAIL_FAST_PER_MILLE = 70;
 const LASTING_PER_MILLE = 80;
 const CROWDED_PER_MILLE = 40;
 
+/** Share of the other seeds without any option in which watches must outlast clean stops. */
+const RESTARTS_PER_MILLE = 50;
+
 /** The time that a cluster may stay busy after the last reads. The saves of scrubs need it to become rare after restarts. */
 const REST_MS = 120_000;
 
@@ -226,6 +232,7 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (given.shortage) return drawCrowded(seed, given.shortage);
   if (given.load) return drawLoaded(seed, given);
   if (given.lease) return drawLeased(seed, given);
+  if (given.restarts) return drawRestarts(seed);
   if (given.scans) return withScans(drawWithOptions(seed, given));
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
   if (Random.of(seed, "healthy").chance(HEALTHY_PER_MILLE)) return drawLoaded(seed, { load: "backlogs" });
@@ -238,7 +245,8 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   }
   if (Random.of(seed, "has lasting fault").chance(LASTING_PER_MILLE)) return drawLasting(seed);
   if (Random.of(seed, "is crowded").chance(CROWDED_PER_MILLE)) return drawCrowded(seed);
-  const scenario = drawWithOptions(seed, {});
+  if (Random.of(seed, "has restarts").chance(RESTARTS_PER_MILLE)) return drawRestarts(seed);
+  const scenario = withSomeKillsClean(drawWithOptions(seed, {}));
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : withScans(withPieces(scenario));
 }
@@ -253,6 +261,12 @@ function drawLoaded(seed: number, given: DrawOptions): Scenario {
 
 function drawCalmMoves(seed: number): Scenario {
   return withCalmMoves(
+    drawWithOptions(seed, { library: true, faults: [], sessions: false, mode: "eventual" }),
+  );
+}
+
+function drawRestarts(seed: number): Scenario {
+  return withRestarts(
     drawWithOptions(seed, { library: true, faults: [], sessions: false, mode: "eventual" }),
   );
 }

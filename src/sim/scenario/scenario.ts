@@ -85,6 +85,8 @@ export interface Phases {
    * own writes.
    */
   readonly healthy?: boolean;
+  /** Whether the faults are only clean stops, and the writes so few that no watch may start over. */
+  readonly keepsCursors?: boolean;
   /** After `faultsMs`, the faults last for this time without requests, in which the cluster must come to rest. */
   readonly quietMs?: number;
   /** Whether all keys are deleted before the faults end, after which puts must resume (`clients/cleanup.ts`). */
@@ -233,6 +235,8 @@ export const FAULT_KINDS = [
   "sleep",
   /** `replicas` hand over the strong keyspaces that they lead. */
   "handover",
+  /** The process stops cleanly, as after SIGTERM. `forMs` counts from its end. */
+  "stop",
 ] as const;
 
 /** A kind of fault. */
@@ -342,6 +346,8 @@ export interface Step {
   readonly omitsKeyspace?: boolean;
   /** In place of a call, the program watches the key for this time, beginning with its current state. */
   readonly watchMs?: number;
+  /** Once it has a cursor, the watch ends for this time, and then resumes from the cursor. */
+  readonly awayMs?: number;
   /** Whether the watch is for all keys of the keyspace. */
   readonly watchesAll?: boolean;
 }

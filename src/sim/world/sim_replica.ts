@@ -36,6 +36,7 @@ import { MANIFEST } from "../../storage/manifest.ts";
 import type { Arrival, Message } from "../../messages/envelope.ts";
 import type { Event, HostNews } from "../../replica/core/event.ts";
 import type { LineageRecord } from "../../replica/directory/lineage.ts";
+import { readHistories, removeHistories, saveHistories } from "../../replica/history_file.ts";
 import type { Leaves } from "../../replica/merkle/leaves.ts";
 import type { Command } from "../../messages/command.ts";
 import type { ReplicaOptions } from "../../replica/options.ts";
@@ -128,6 +129,9 @@ export interface Supervisor {
  */
 export type Death = "kill" | "power" | "wipe";
 
+/** As on a real host, a stop waits this long for other replicas to take over its leaderships. */
+const HAND_OVER_MS = 500;
+
 /** The flags that an operator gives to one start. */
 export type StartFlags = Pick<ReplicaOptions, "isRestored" | "acceptLoss">;
 
@@ -158,6 +162,10 @@ export class SimReplica implements SimEndpoint {
   #isUp = false;
   #isStarting = false;
   #isPaused = false;
+  #isLeaving = false;
+  /** Ends the present process after an error. */
+  #halt: (cause: unknown) => void = () => {};
+  readonly #log: Log = { write: (_level, text) => this.#world.trace(`${this.id} logs: ${text}`) };
   /** Requests without a client have negative ids, far below those of the operator. */
   #lastOwnId = -(2 ** 40);
   #hintsDropped = 0;
@@ -370,11 +378,44 @@ export class SimReplica implements SimEndpoint {
     this.start();
   }
 
-  /** Stops the process gracefully. */
-  async stop(): Promise<void> {
+  /**
+   * Stops the process as SIGTERM does: it hands over its leaderships, closes its store, and saves its recent changes.
+   * `onEnded` is not called if the process dies first.
+   */
+  stop(onEnded: () => void): void {
+    const { life } = this;
+    const { queue } = this.#world;
+    const endMs = queue.nowMs + HAND_OVER_MS;
     this.#world.trace(`stop ${this.id}`);
-    await this.#engine?.close();
-    this.#end("kill");
+    this.#isLeaving = true;
+    this.#feed({ kind: "leaving" });
+    const look = (): void => {
+      if (life !== this.#life) return;
+      const mustWait = this.#isPaused || (this.#machine!.isLeading && queue.nowMs < endMs);
+      if (mustWait) return queue.after(TICK_MS, look);
+      this.#runner = undefined;
+      queue.needsSettling = true;
+      // After a failed sync, the process halts instead.
+      this.#engine!.close().then(() => life === this.#life && this.#endCleanly(onEnded), this.#halt);
+    };
+    queue.after(0, look);
+  }
+
+  /** Whether the process runs, and has not been told to stop. */
+  get mayStop(): boolean {
+    return this.#isUp && !this.#isLeaving;
+  }
+
+  #endCleanly(onEnded: () => void): void {
+    const { life } = this;
+    // The previous release saves nothing.
+    const histories = this.#machine!.historiesToSave?.() ?? [];
+    this.#world.queue.needsSettling = true;
+    saveHistories(this.#disk.mount(), histories, this.#log).then(() => {
+      if (life !== this.#life) return;
+      this.#end("kill");
+      onEnded();
+    });
   }
 
   /**
@@ -509,6 +550,7 @@ export class SimReplica implements SimEndpoint {
     this.#isUp = false;
     this.#isStarting = false;
     this.#isPaused = false;
+    this.#isLeaving = false;
     this.clock.wake(this.#world.queue.nowMs);
     this.#missed = [];
     this.#engine = undefined;
@@ -627,7 +669,7 @@ export class SimReplica implements SimEndpoint {
     const { queue } = this.#world;
     const { release } = this;
     const isAlive = (): boolean => life === this.#life;
-    const log: Log = { write: (_level, text) => this.#world.trace(`${this.id} logs: ${text}`) };
+    const log = this.#log;
     const entropy: Entropy = { uint32: () => this.#random.uint32() };
     const disk = this.#disk.mount();
     if (this.#restoring !== undefined) await this.#restoring.writeTo(disk);
@@ -660,6 +702,7 @@ export class SimReplica implements SimEndpoint {
       this.crash("kill");
       this.#startLater();
     };
+    const savedHistories = await readHistories(disk, log);
     const engine = await release.Engine.open({
       disk,
       merge: release.mergeOf(config),
@@ -675,7 +718,9 @@ export class SimReplica implements SimEndpoint {
       entropy: this.#world.draw(`log ${life} of ${this.id}`),
       halt,
     });
+    await removeHistories(disk, log);
     if (!isAlive()) return;
+    this.#halt = halt;
     this.config = config;
     this.#usedNumber = undefined;
     supervisor?.onOpened(engine.reader);
@@ -704,6 +749,7 @@ export class SimReplica implements SimEndpoint {
       leaves,
       store: store.reader,
       space: engine.space,
+      savedHistories,
       version: "sim",
       command: supervisor?.command,
       hostStatus: supervisor && (() => ({ digest: digestOf(config) })),
@@ -739,7 +785,7 @@ export class SimReplica implements SimEndpoint {
         return () => isCancelled = true;
       },
       tick: (count) => {
-        if (this.#isPaused) return;
+        if (this.#isPaused || this.#runner !== runner) return;
         runner.feed({ kind: "tick" });
         for (let i = 0; i < count; i++) store.tick();
       },
@@ -775,9 +821,8 @@ export class SimReplica implements SimEndpoint {
     if (news === "configured") return this.#options.network.onConfigured(this.id);
     this.#world.trace(`${this.id} ${news === "leave" ? "leaves" : "restarts for a new configuration"}`);
     const { pendingFlags } = this.#machine!;
-    this.#end("kill");
-    if (this.#options.supervisor === undefined) this.start();
-    else this.#options.supervisor.onExit(news, pendingFlags);
+    const { supervisor } = this.#options;
+    this.#endCleanly(() => supervisor === undefined ? this.start() : supervisor.onExit(news, pendingFlags));
   }
 
   #feed(event: Event): void {

@@ -3,6 +3,7 @@
  * before any data is served. Why: recovery may have read data that was only in the page cache (HAZARD H5).
  * @module
  */
+import { HISTORY_FILE } from "../identity.ts";
 import { advised } from "../../base/problem.ts";
 import { mark } from "../../base/mark.ts";
 import {
@@ -297,7 +298,7 @@ async function removeFreeSegment(disk: Disk): Promise<boolean> {
 async function removeLeftovers(disk: Disk, { segments, manifest }: Recovered): Promise<readonly number[]> {
   const names = await disk.list();
   const leftovers = names.filter((name) =>
-    name === UNFINISHED_SEGMENT || name === SPARE || name.endsWith(".tmp")
+    name === UNFINISHED_SEGMENT || name === SPARE || (name.endsWith(".tmp") && name !== HISTORY_FILE)
   );
   for (const other of checkpointNumbers(names)) {
     if (other !== manifest?.checkpoint) leftovers.push(checkpointName(other));

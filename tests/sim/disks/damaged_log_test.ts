@@ -203,7 +203,7 @@ Deno.test("H29: a replica refuses a damaged log, or starts with all of its data"
 
 async function stopped(cluster: DamagedCluster, replica: SimReplica): Promise<void> {
   let isStopped = false;
-  replica.stop().then(() => isStopped = true);
+  replica.stop(() => isStopped = true);
   await cluster.until(() => isStopped);
 }
 

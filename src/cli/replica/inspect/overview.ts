@@ -4,7 +4,7 @@ import type { ByteString } from "../../../base/bytes.ts";
 import { counted } from "../../../base/counted.ts";
 import { checkpointNumbers } from "../../../storage/recovery/checkpoint.ts";
 import { CorruptionError } from "../../../storage/corruption.ts";
-import { IDENTITY_FILES, LOCK_FILE, type Owner } from "../../../storage/identity.ts";
+import { HISTORY_FILE, IDENTITY_FILES, LOCK_FILE, type Owner } from "../../../storage/identity.ts";
 import {
   checkLog,
   type LogSummary,
@@ -158,6 +158,7 @@ function contentOf(name: string, manifest: Manifest | undefined): string {
   if (name === IDENTITY_FILES[1]) return "a copy of identity";
   if (name === LOCK_FILE) return "locked while a replica runs";
   if (name === CONFIGURATION_FILE) return "the agreed configuration";
+  if (name === HISTORY_FILE) return "recent changes for watches, until the next start";
   if (name === VIEW_FILE) {
     return "the members of a cluster without a cluster file, as an earlier release kept them";
   }

@@ -4,7 +4,7 @@ import { counted } from "../../../base/counted.ts";
 import { isIndexKey, LEAF_STATE_KEY } from "../../../placement/store_keys.ts";
 import { checkpointName, checkpointNumbers } from "../../../storage/recovery/checkpoint.ts";
 import { CorruptionError, type Damage } from "../../../storage/corruption.ts";
-import { IDENTITY_FILES, LOCK_FILE, type Owner } from "../../../storage/identity.ts";
+import { HISTORY_FILE, IDENTITY_FILES, LOCK_FILE, type Owner } from "../../../storage/identity.ts";
 import {
   checkCheckpoint,
   checkLog,
@@ -145,7 +145,7 @@ export class Verification {
 
   *#otherFiles({ tables, checkpoint }: Manifest): Generator<Finding> {
     const named = new Set([
-      ...[MANIFEST, LOCK_FILE, SPARE, ...IDENTITY_FILES],
+      ...[MANIFEST, LOCK_FILE, SPARE, HISTORY_FILE, ...IDENTITY_FILES],
       ...tables.flat().map(tableName),
       ...(checkpoint === undefined ? [] : [checkpointName(checkpoint)]),
     ]);

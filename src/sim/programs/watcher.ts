@@ -1,0 +1,82 @@
+/** Carries out a step that watches, and records what its watch reports. @module */
+import type { LostCursor, Watched } from "../../checker/calls/watches.ts";
+import type { WatchChange, WatchProgress } from "../../client/library/changes.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import { FIRST_CURSOR } from "../../protocol/cursor.ts";
+import type { Application } from "../clients/application.ts";
+import type { Step } from "../scenario/scenario.ts";
+import { failureOf } from "./invoke.ts";
+
+export class Watcher {
+  readonly keyspace: string;
+  readonly watched: Watched[] = [];
+  readonly lostCursors: LostCursor[] = [];
+  readonly #kv: KvClient;
+  readonly #step: Step;
+  readonly #program: number;
+  readonly #application: Application;
+  /** The changes since the last reset. */
+  readonly #byKey = new Map<string, Watched["changes"][number][]>();
+  #cursor = FIRST_CURSOR;
+
+  constructor(
+    kv: KvClient,
+    step: Step,
+    owner: { readonly program: number; readonly application: Application },
+  ) {
+    this.keyspace = step.keyspace;
+    this.#kv = kv;
+    this.#step = step;
+    this.#program = owner.program;
+    this.#application = owner.application;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { awayMs } = this.#step;
+    try {
+      if (awayMs) {
+        await this.#follow(signal, { untilCursor: true });
+        await new Promise<void>((resolve) => this.#application.after(awayMs, resolve));
+      }
+      await this.#follow(signal, { untilCursor: false });
+    } catch (error) {
+      // A move may drop the keyspace.
+      if (failureOf(error).code !== "unknown_keyspace") throw error;
+    }
+  }
+
+  async #follow(signal: AbortSignal, { untilCursor }: { readonly untilCursor: boolean }): Promise<void> {
+    const { watchesAll, key } = this.#step;
+    // Between two batches, the cursor covers exactly the changes that were taken.
+    const onProgress = ({ next }: WatchProgress): void => {
+      this.#cursor = next;
+      if (untilCursor && next !== FIRST_CURSOR) watch.return();
+    };
+    const onReset = (): void => this.#onReset();
+    const watch = this.#kv.watch({
+      key: watchesAll ? undefined : key,
+      after: this.#cursor,
+      signal,
+      onReset,
+      onProgress,
+    });
+    for await (const change of watch) this.#onChange(change);
+  }
+
+  #onReset(): void {
+    this.#byKey.clear();
+    if (this.#cursor === FIRST_CURSOR) return;
+    const atMs = this.#application.nowMs();
+    this.lostCursors.push({ program: this.#program, keyspace: this.keyspace, cursor: this.#cursor, atMs });
+  }
+
+  #onChange({ key: given, value, version }: WatchChange): void {
+    const key = String(given);
+    const changes = this.#byKey.get(key) ?? [];
+    if (changes.length === 0) {
+      this.watched.push({ program: this.#program, keyspace: this.keyspace, key, changes });
+    }
+    this.#byKey.set(key, changes);
+    changes.push({ atMs: this.#application.nowMs(), value, stamp: version?.stamp });
+  }
+}
