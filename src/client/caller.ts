@@ -52,10 +52,16 @@ export interface CallerOptions extends Omit<ClientOptions, "replicas"> {
   readonly areAllMembers: boolean;
 }
 
+/** The interval in which resting clients are looked at. */
+const REST_MS = 500;
+
 /** Checks the deadlines of clients that have pending requests. */
 class Deadlines {
   readonly #clock: Clock;
   readonly #clients = new Set<Client>();
+  /** Clients whose watch waits for changes, with the end of that wait. A program may have thousands. */
+  readonly #resting = new Map<Client, number>();
+  #wakeMs = -Infinity;
   #cancel: (() => void) | undefined;
 
   constructor(clock: Clock) {
@@ -63,25 +69,44 @@ class Deadlines {
   }
 
   watch(client: Client): void {
+    if (this.#resting.size > 0) this.#resting.delete(client);
     this.#clients.add(client);
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#resting.clear();
+    this.#cancel?.();
+    this.#cancel = undefined;
+  }
+
+  #schedule(): void {
     if (this.#cancel !== undefined) return;
     const scheduledMs = this.#clock.nowMs();
     this.#cancel = this.#clock.after(TICK_MS, () => this.#tick(scheduledMs));
   }
 
-  stop(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
-  }
-
   #tick(scheduledMs: number): void {
     this.#cancel = undefined;
+    this.#wake();
     for (const each of this.#clients) {
       const nowMs = this.#clock.nowMs();
       // After a stall, timers run before sockets are read. An answer that is waiting there gets one more tick.
       each.onTick(nowMs, Math.min(nowMs, scheduledMs + TICK_MS_MAX));
-      if (each.isIdle) this.#clients.delete(each);
-      else this.watch(each);
+      const { isIdle, restsUntilMs } = each;
+      if (restsUntilMs > this.#wakeMs) this.#resting.set(each, restsUntilMs);
+      if (isIdle || restsUntilMs > this.#wakeMs) this.#clients.delete(each);
+    }
+    if (this.#clients.size + this.#resting.size > 0) this.#schedule();
+  }
+
+  /** Ends the rests that would be over before the next call. */
+  #wake(): void {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs < this.#wakeMs) return;
+    this.#wakeMs = nowMs + REST_MS;
+    for (const [client, untilMs] of this.#resting) {
+      if (untilMs <= this.#wakeMs || client.isIdle) this.watch(client);
     }
   }
 }
@@ -170,6 +195,10 @@ export class Caller extends Client {
   send(request: Request, options: SendOptions, done: (outcome: Outcome) => void): void {
     this.setReplicas(this.#shared.ids);
     this.begin(this.clock.nowMs(), request, done, options);
+    this.#shared.deadlines.watch(this);
+  }
+
+  protected override onDial(): void {
     this.#shared.deadlines.watch(this);
   }
 

@@ -134,6 +134,8 @@ const NONE: readonly never[] = [];
 
 interface Pending {
   readonly request: Request;
+  /** Until then a replica may hold the request on purpose, as it does with a watch. */
+  readonly waitEndMs: number;
   deadlineMs: number;
   /** The client's own delays while it connects, and answers that keep arriving, move the deadline up to this time. */
   deadlineMsMax: number;
@@ -218,6 +220,16 @@ export class Client {
     return this.#pending.size === 0;
   }
 
+  /** If the only request is a watch in flight, the end of its wait. Until then, or until a dial, `onTick` has nothing to do. */
+  get restsUntilMs(): number {
+    if (this.#pending.size !== 1) return -Infinity;
+    const { sent, dials, waitEndMs } = this.#pending.firstKey!;
+    return sent === undefined || dials.length > 0 ? -Infinity : waitEndMs;
+  }
+
+  /** Called when a request needs a new connection, whose time `onTick` measures. */
+  protected onDial(): void {}
+
   /** See `Link.flowedMs`. */
   flowedMs(replica: string): number {
     return this.#link.flowedMs?.(replica) ?? -Infinity;
@@ -230,6 +242,7 @@ export class Client {
     const timeoutMs = (options.timeoutMs ?? this.timeoutMs) + waitMs;
     const pending: Pending = {
       request,
+      waitEndMs: nowMs + waitMs,
       deadlineMs: nowMs + timeoutMs,
       deadlineMsMax: nowMs + (limit === undefined ? STRETCH_MAX * timeoutMs : limit.leftMs(nowMs) + waitMs),
       limit,
@@ -299,6 +312,7 @@ export class Client {
     });
     const dial: Dial = { replica, opening, patience, isOpen: false };
     pending.dials = [...pending.dials, dial];
+    this.onDial();
   }
 
   #send(pending: Pending, replica: string, connectByMs: number): void {

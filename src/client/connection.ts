@@ -276,6 +276,8 @@ export class Connection {
       this.#inFlight.delete(id);
       this.#isReplaced ||= performance.now() - this.#heardMs >= Math.max(options.timeoutMs, SILENT_MS);
       entry.done(unanswered(entry, "timeout", message));
+      // Only a write shares its options. Thousands of watches may expire together, the oldest first.
+      if (entry.op === "watch") break;
     }
     this.#closeIfReplaced();
   }

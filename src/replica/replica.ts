@@ -206,17 +206,18 @@ export class Replica {
       groups,
       peers,
       questions,
+      watches,
       shared: { queue, queue: { now } },
     } = this.#parts;
     const isBusy = now.monotonicMs - this.#workedMs < WORK_MS || !this.#isReady ||
       !directory.counts ||
-      queue.meter.inFlight > 0 || queue.lacksSpace || !questions.isEmpty || strong.load.count > 0 ||
+      queue.meter.isBusy || queue.lacksSpace || !questions.isEmpty || strong.load.count > 0 ||
       repairs.isComparing || feedLog.hasBacklog || !lineage.hasListened ||
       configuration?.isAtRest === false;
     if (isBusy) return 0;
     const soonMs = peers.clocks.agreedWallMs() + REST_MS_MAX;
     if (this.#parts.expired.mayHave(soonMs)) return 0;
-    return Math.min(peers.deadlineMs, groups.deadlineMs) - now.monotonicMs;
+    return Math.min(peers.deadlineMs, groups.deadlineMs, watches.deadlineMs) - now.monotonicMs;
   }
 
   #onTick(): void {

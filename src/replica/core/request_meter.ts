@@ -128,11 +128,17 @@ export class RequestMeter {
   readonly #failures = new Recent();
   #lastFailure = "";
   #inFlight = 0;
+  #watchCount = 0;
   onSlow: ((request: SlowRequest) => void) | undefined;
 
   /** The number of unfinished requests. */
   get inFlight(): number {
     return this.#inFlight;
+  }
+
+  /** Whether a request other than a watch is unfinished. */
+  get isBusy(): boolean {
+    return this.#inFlight > this.#watchCount;
   }
 
   /**
@@ -142,6 +148,7 @@ export class RequestMeter {
   begin(id: RequestId, op: Request["op"], level: Level | undefined, atMs: number, keyspace?: string): void {
     this.#begun.set(id, this.measure(op, level, atMs, keyspace));
     this.#inFlight++;
+    if (op === "watch") this.#watchCount++;
   }
 
   /** For the entries of a batch, which have no ids. Requires: `onBegun` and `endOne` are called for each. */
@@ -181,6 +188,7 @@ export class RequestMeter {
     const begun = this.#begun.get(id);
     if (begun === undefined) return;
     this.#begun.delete(id);
+    if (begun.op === "watch") this.#watchCount--;
     this.endOne(begun, result, atMs, steps);
   }
 

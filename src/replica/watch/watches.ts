@@ -30,13 +30,14 @@ import type { RequestId, WatchRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
 import { pageBounds, parseScanRange } from "../core/pages.ts";
+import { ChangeFinder } from "./change_finder.ts";
 import { askLatestCursor } from "./first_cursor.ts";
 import type { History, HistoryMemory } from "./history.ts";
 import { LoggedChanges, type WatchedGroup } from "./logged_changes.ts";
 import { compacted, noState, notFollowing, recovering, stopping, wrongCursor } from "./refusals.ts";
 import type { ChangeSource } from "./source.ts";
 import { StoredChanges } from "./stored_changes.ts";
-import { Waiting, type Wanted, wants } from "./waiting.ts";
+import { Waiting, type Wanted } from "./waiting.ts";
 
 /**
  * The history of an eventual keyspace is discarded this long after the last watch began. The time is twice
@@ -69,6 +70,7 @@ interface Watch extends Wanted {
 interface Watched {
   readonly source: ChangeSource;
   readonly waiting: Waiting<Watch>;
+  readonly finder: ChangeFinder;
   /** The result of `source.isStale` at the last tick. */
   wasStale: boolean;
 }
@@ -90,12 +92,19 @@ export class Watches {
   readonly #open = new Set<Watch>();
   #due: Watch[] = [];
   #sweptMs = -Infinity;
+  /** Invariant: no waiting watch ends before this time. */
+  #firstEndMs = Infinity;
   #isLeaving = false;
 
   constructor(core: Core, groups: WatchedGroups, memory: HistoryMemory) {
     this.#core = core;
     this.#groups = groups;
     this.#memory = memory;
+  }
+
+  /** When `tick` next looks for watches that have timed out. */
+  get deadlineMs(): number {
+    return Math.max(this.#firstEndMs, this.#sweptMs + Math.floor(this.#open.size / WATCHES_SWEPT_PER_MS));
   }
 
   /** Starts a watch. `from` is the replica that forwarded it. A forwarded watch is not forwarded again. */
@@ -172,12 +181,15 @@ export class Watches {
    * replica becomes stale or catches up again.
    */
   tick(): void {
-    if (this.#watched.size === 0) return;
     const { monotonicMs: nowMs } = this.#core.queue.now;
-    const isSweepDue = nowMs - this.#sweptMs >= Math.floor(this.#open.size / WATCHES_SWEPT_PER_MS);
-    if (isSweepDue) this.#sweptMs = nowMs;
+    const isSweepDue = nowMs >= this.deadlineMs;
+    if (isSweepDue) {
+      this.#sweptMs = nowMs;
+      this.#firstEndMs = Infinity;
+    }
     for (const [name, watched] of this.#watched) {
-      const { source, waiting } = watched;
+      const { source, waiting, finder } = watched;
+      finder.clear();
       if (!waiting.isEmpty) this.#groups.get(name)?.onWatched();
       const isStale = source.isStale(nowMs);
       const hasTurned = isStale !== watched.wasStale;
@@ -185,6 +197,7 @@ export class Watches {
       if (!isSweepDue && !hasTurned) continue;
       for (const watch of waiting.all()) {
         if (nowMs >= watch.endMs || hasTurned) this.#makeDue(watch, source.history.revision);
+        else this.#firstEndMs = Math.min(this.#firstEndMs, watch.endMs);
       }
     }
     for (const [name, stored] of this.#stored) {
@@ -260,7 +273,8 @@ export class Watches {
 
   #add(keyspace: Keyspace, source: ChangeSource): Watched {
     const waiting = new Waiting<Watch>();
-    const watched = { source, waiting, wasStale: source.isStale(this.#core.queue.now.monotonicMs) };
+    const finder = new ChangeFinder(source.history);
+    const watched = { source, waiting, finder, wasStale: source.isStale(this.#core.queue.now.monotonicMs) };
     this.#watched.set(keyspace.name, watched);
     source.history.onChange = (change) => {
       if (waiting.isEmpty) return;
@@ -271,6 +285,7 @@ export class Watches {
       }
     };
     source.history.onReset = () => {
+      finder.clear();
       for (const watch of waiting.all()) this.#makeDue(watch, watch.checked);
     };
     return watched;
@@ -327,7 +342,7 @@ export class Watches {
     if (isStrong && (watched === undefined || name === undefined)) {
       return this.#askOthers(watch, noState(selfId, keyspace));
     }
-    const { source, waiting } = watched!;
+    const { source } = watched!;
     const { history } = source;
     const isStale = source.isStale(queue.now.monotonicMs);
     if (!isStrong && isRecovering()) return this.#refuse(watch, recovering(selfId));
@@ -335,7 +350,7 @@ export class Watches {
       if (name !== undefined) return this.#reply(watch, source, [], history.revision);
       const { problem = notFollowing(selfId, keyspace) } = source;
       const isLate = queue.now.monotonicMs >= endMs;
-      if (source.problem === undefined && !isLate) return waiting.add(watch);
+      if (source.problem === undefined && !isLate) return this.#wait(watch, watched!);
       this.#stored.get(keyspace.name)!.unfollow();
       return this.#refuse(watch, problem);
     }
@@ -348,15 +363,23 @@ export class Watches {
       return this.#askOthers(watch, compacted(selfId, isStrong ? next : undefined));
     }
     this.#groups.get(keyspace.name)?.onWatched();
-    const { changes, revision } = this.#read(watch, source);
+    const { changes, revision } = this.#read(watch, watched!);
     const isOver = queue.now.monotonicMs >= endMs || isStale !== after.isStale;
     if (changes.length > 0 || isOver) return this.#reply(watch, source, changes, revision);
     watch.checked = revision;
+    this.#wait(watch, watched!);
+  }
+
+  #wait(watch: Watch, { waiting }: Watched): void {
     waiting.add(watch);
+    this.#firstEndMs = Math.min(this.#firstEndMs, watch.endMs);
   }
 
   /** The next changes for a watch, and the last revision that these changes cover. */
-  #read(watch: Watch, source: ChangeSource): { readonly changes: Change[]; readonly revision: number } {
+  #read(
+    watch: Watch,
+    { source, finder }: Watched,
+  ): { readonly changes: Change[]; readonly revision: number } {
     const { keyspace, from, checked, request } = watch;
     const isNumbered = request.isNumbered || (request.revisions && keyspace.config.mode === "strong");
     const { valueBytesMax } = this.#core.config.settings;
@@ -365,8 +388,8 @@ export class Watches {
     const latest = new Set<string>();
     let bytes = 0;
     let last = 0;
-    for (const kept of source.history.after(checked)) {
-      if (!wants(watch, kept.storeKey) || !source.isFor(from, kept)) continue;
+    for (const kept of finder.after(checked, watch)) {
+      if (!source.isFor(from, kept)) continue;
       // The store has only the latest state, which is reported once.
       if (kept.state === undefined && latest.has(kept.storeKey)) continue;
       const key = keyspace.wireKey(keyOfDataKey(kept.storeKey));

@@ -69,6 +69,31 @@ Deno.test("An idle leader and its followers need no ticks for most of the time",
   }
 });
 
+Deno.test("A replica rests while a watch waits, and still answers it when its wait ends", async () => {
+  const { run: { world, replicas: [replica] } } = await idleCluster(1);
+  const answers: { next: string; atMs: number }[] = [];
+  const watch = (id: number, after?: string): void =>
+    void replica!.request(id, { op: "watch", after, wait_ms: 4010 }, {
+      onReply(result): void {
+        assert(result.ok && result.value.kind === "changes");
+        answers.push({ next: result.value.changes.next, atMs: world.queue.nowMs });
+      },
+      onLost(): void {},
+    });
+  watch(1);
+  await world.runUntil(6000);
+  watch(2, answers[0]!.next);
+  let restCount = 0;
+  for (let i = 1; i <= 100; i++) {
+    await world.runUntil(6000 + 37 * i);
+    if (replica!.restMs > 20) restCount++;
+  }
+  assert(restCount >= 70, `it rests at ${restCount} of 100 moments`);
+  await world.runUntil(11_000);
+  const lateMs = answers[1]!.atMs - 10_010;
+  assert(lateMs >= 0 && lateMs <= 40, `the answer came ${lateMs} ms late`);
+});
+
 Deno.test("All idle replicas notice the death of a leader or a follower within 1.1 s, and no other", async () => {
   for (let seed = 0; seed < sized(4, 100); seed++) {
     const { run, run: { world, replicas } } = await idleCluster(seed);

@@ -1,0 +1,59 @@
+/**
+ * Finds the changes of a watch in a history. Usually it reads all changes after the cursor. If many watches are far
+ * behind, as after a failover, each would pass the same changes of other keys. They then share an index.
+ * @module
+ */
+import { groupBy } from "../../base/group_by.ts";
+import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
+import type { History, KeptChange } from "./history.ts";
+import { type Wanted, wants } from "./waiting.ts";
+
+/** Passing so many changes of other keys costs about as much as building an index. */
+const PASSED_MAX = 8 * WATCH_CHANGES_MAX;
+
+/** The changes up to a revision, grouped by the first bytes of their keys. */
+interface Index {
+  readonly revision: number;
+  readonly groups: ReadonlyMap<string, readonly KeptChange[]>;
+}
+
+export class ChangeFinder {
+  readonly #history: History;
+  /** An index for each length of a prefix, and one for whole keys. */
+  readonly #indexes = new Map<number, Index>();
+  readonly #passedMax: number;
+  #passedCount = 0;
+
+  constructor(history: History, passedMax: number = PASSED_MAX) {
+    this.#history = history;
+    this.#passedMax = passedMax;
+  }
+
+  /** The wanted changes after a revision, oldest first. Requires: the history has all changes after it. */
+  *after(revision: number, wanted: Wanted): Iterable<KeptChange> {
+    const index = this.#indexFor(wanted);
+    const group = index?.groups.get(wanted.storeKey) ?? [];
+    const first = group.findLastIndex((change) => change.revision <= revision) + 1;
+    for (let at = first; at < group.length; at++) yield group[at]!;
+    for (const change of this.#history.after(Math.max(revision, index?.revision ?? 0))) {
+      if (wants(wanted, change.storeKey)) yield change;
+      else this.#passedCount++;
+    }
+  }
+
+  /** Call this when the history is reset, and at each tick, because an index keeps dropped changes in memory. */
+  clear(): void {
+    if (this.#indexes.size > 0) this.#indexes.clear();
+    this.#passedCount = 0;
+  }
+
+  #indexFor({ isPrefix, storeKey }: Wanted): Index | undefined {
+    const length = isPrefix ? storeKey.length : Infinity;
+    if (this.#passedCount > this.#passedMax) {
+      const groups = groupBy(this.#history.after(0), (change) => change.storeKey.slice(0, length));
+      this.#indexes.set(length, { revision: this.#history.revision, groups });
+      this.#passedCount = 0;
+    }
+    return this.#indexes.get(length);
+  }
+}

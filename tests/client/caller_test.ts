@@ -1,0 +1,66 @@
+/** The deadlines of a caller whose watch waits. @module */
+import { assert, assertEquals } from "@std/assert";
+import { Caller, type CallerLink } from "../../src/client/caller.ts";
+import type { AttemptEnd } from "../../src/client/client.ts";
+import type { Clock } from "../../src/client/clock.ts";
+import { EventQueue } from "../../src/sim/world/event_queue.ts";
+
+/** A caller with a limit of 1 s. It has a connection to r1, which never answers, and r2 never accepts one. */
+class Stage {
+  readonly queue = new EventQueue();
+  tickCount = 0;
+  endedMs: number | undefined;
+  endAttempt: (nowMs: number, end: AttemptEnd) => void = () => {};
+  dialled: string[] = [];
+
+  constructor() {
+    const { queue } = this;
+    const clock: Clock = {
+      nowMs: () => queue.nowMs,
+      wallMs: () => queue.nowMs,
+      uniqueName: () => "caller",
+      after(ms, run): () => void {
+        let isCancelled = false;
+        queue.after(ms, () => isCancelled || run());
+        return () => isCancelled = true;
+      },
+    };
+    const link: CallerLink = {
+      attempt: (_attempt, done) => this.endAttempt = done,
+      dialer: {
+        isOpen: (replica) => replica === "r1",
+        open: (address) => (this.dialled.push(address), { address, hasHello: false, cancel(): void {} }),
+      },
+      onLost(): void {},
+      learn(): void {},
+      close(): void {},
+      another: () => link,
+    };
+    const replicas = ["r1", "r2", "r3"].map((id) => ({ id, host: id, port: 1 }));
+    const caller = new Caller({ link, clock, replicas, areAllMembers: true, timeoutMs: 1000 });
+    const onTick = caller.onTick.bind(caller);
+    caller.onTick = (...times) => (this.tickCount++, onTick(...times));
+    caller.send({ op: "watch", wait_ms: 10_000 }, {}, () => this.endedMs = queue.nowMs);
+  }
+
+  runUntil(ms: number): void {
+    while (this.queue.runNext(ms));
+    this.queue.passTo(ms);
+  }
+}
+
+Deno.test("A watch is not checked while it waits, and still times out on time", () => {
+  const stage = new Stage();
+  stage.runUntil(9000);
+  assertEquals(stage.tickCount, 1);
+  stage.runUntil(20_000);
+  assert(stage.endedMs! >= 11_000 && stage.endedMs! <= 11_020, `it ended at ${stage.endedMs} ms`);
+});
+
+Deno.test("A waiting watch that must dial gives each replica only its share of the time", () => {
+  const stage = new Stage();
+  stage.runUntil(2000);
+  stage.endAttempt(2000, { kind: "unreachable", reason: "the connection broke" });
+  stage.runUntil(5100);
+  assertEquals(stage.dialled, ["r2", "r3"]);
+});
