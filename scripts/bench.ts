@@ -21,6 +21,7 @@ import { measureStalls } from "./bench/stalls.ts";
 import { measureOverload, measureSick } from "./bench/steady.ts";
 import { startStealMeter, stealLines } from "./bench/steal.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
+import { measureWatches } from "./bench/watches.ts";
 import { measureGrowth, measureYcsb } from "./bench/ycsb.ts";
 import { print } from "./print.ts";
 import { ROOT, runDeno } from "./repository.ts";
@@ -29,8 +30,9 @@ import { runTask } from "./task.ts";
 /** Runs a benchmark, or prints saved results or the help text. Resolves to the exit code. */
 async function bench(options: BenchOptions): Promise<number> {
   const { mode, tableName, saveName, binary } = options;
-  const peer = mode === "sick" ? "etcd" : options.peer;
-  const isLibrary = options.isLibrary || ["latency", "sick", "overload", "ycsb", "grow"].includes(mode);
+  const peer = mode === "sick" || mode === "watches" ? "etcd" : options.peer;
+  const isLibrary = options.isLibrary ||
+    ["latency", "watches", "sick", "overload", "ycsb", "grow"].includes(mode);
   // Why: etcd's client for Node is much slower than its Go client, which can only run the plain load.
   const isPeerOnNode = isLibrary && !(peer === "etcd" && mode === "load");
   if (mode === "engine") {
@@ -64,7 +66,7 @@ async function bench(options: BenchOptions): Promise<number> {
   const machineBefore = await describeMachine(versions.join(", ") || undefined);
   const origin = ["scans", "ycsb", "grow"].includes(mode)
     ? "its script"
-    : binary ?? (["endurance", "stalls", "latency"].includes(mode) ? "its script" : "source");
+    : binary ?? (["endurance", "stalls", "latency", "watches"].includes(mode) ? "its script" : "source");
   const readSteal = startStealMeter();
   const machineNow = (): Machine => ({ ...machineBefore, stolenShare: readSteal() });
   const show = ({ fields, lines, table, exitCode = 0 }: Report, machine = machineNow()): number => {
@@ -81,6 +83,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (mode === "scans") return show(await measureScans(options));
   if (mode === "stalls") return show(await measureStalls(options));
   if (mode === "latency") return show(await measureLatency(options));
+  if (mode === "watches") return show(await measureWatches(options));
   if (mode === "sick") return show(await measureSick(options));
   if (mode === "overload") return show(await measureOverload(options));
   await using quartet = await startQuartet(options);

@@ -142,7 +142,7 @@ function isRunning(pid: number): boolean {
 }
 
 /** quartet's library gets all addresses. The client of a peer gets one server that has this role. */
-async function placesFor(system: System, role: "leader" | "follower"): Promise<System["places"]> {
+export async function placesFor(system: System, role: "leader" | "follower"): Promise<System["places"]> {
   if (system.name === "quartet") return system.places;
   const leader = await system.leader!();
   return [system.places.find(({ id }) => role === "leader" ? id === leader : id !== leader)!];

@@ -18,7 +18,17 @@ export const WORKLOADS = {
 export type Workload = keyof typeof WORKLOADS | "load";
 
 /** A step of a measurement that the generator on Node answers with one line of JSON. */
-export type Probe = "calls" | "watch" | "beginGap" | "endGap" | "coordinator" | "natsLeaderPort";
+export type Probe = "calls" | "watch" | "beginGap" | "endGap" | "coordinator" | "natsLeaderPort" | WatchProbe;
+
+/** The steps of `--watches`, which has one watch for each of `keyCount` keys. */
+export type WatchProbe =
+  | "watchOwnKeys"
+  | "closeWatches"
+  | "fanOut"
+  | "markCursor"
+  | "resume"
+  | "beginGets"
+  | "endGets";
 
 /** The parameters of one run. */
 export interface LoadCommand extends Run {

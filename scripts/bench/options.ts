@@ -2,6 +2,7 @@
 import { type Flags, parseArguments, UsageError } from "../../src/cli/text/arguments.ts";
 import { flagLines } from "../../src/cli/text/help_text.ts";
 import { EVENTUAL_LEVELS } from "../../src/protocol/level.ts";
+import { WATCH_MS_DEFAULT } from "../../src/protocol/limits.ts";
 import { binaryUnderTest } from "../../tests/harness/processes.ts";
 import { type Operation, operationName } from "./dialects.ts";
 import { WORKLOADS } from "./load_command.ts";
@@ -55,6 +56,7 @@ const FLAGS: Flags = {
   latency: {
     help: "only measure calls at a fixed rate, a watch, and the loss of the leader, beside etcd and NATS",
   },
+  watches: { value: "COUNT", help: "only measure what COUNT watches of one program cost, beside etcd" },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
   endurance: {
@@ -73,6 +75,7 @@ const MODES = [
   "engine",
   "scans",
   "latency",
+  "watches",
   "sick",
   "overload",
   "ycsb",
@@ -133,8 +136,8 @@ export const parseBenchOptions = (args: readonly string[]) => {
   const fixed = ["peer", "ops", "clients", "connections", "coordinator", "generators", "syncs", "lease"].find(
     (name) => flags.has(name),
   );
-  if (mode === "latency" && fixed !== undefined) {
-    throw new UsageError(`--latency and --${fixed} cannot be combined`);
+  if ((mode === "latency" || mode === "watches") && fixed !== undefined) {
+    throw new UsageError(`--${mode} and --${fixed} cannot be combined`);
   }
   const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
   if (excluded !== undefined) throw new UsageError(`--library and --${excluded} cannot be combined`);
@@ -155,6 +158,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
   // Only whole seconds with --http. Why: wrk and ab accept no others.
   const isFraction = mode !== "http" && /^0\.[1-9]$/.test(flags.get("seconds") ?? "");
   const isBulk = mode === "engine" || mode === "scans";
+  const secondsDefault = mode === "overload" ? 30 : mode === "watches" ? WATCH_MS_DEFAULT / 1000 : 3;
   const replicaIds = peer === undefined ? ["r1", "r2", "r3", "r4"] : ["r1", "r2", "r3"];
   return {
     mode,
@@ -177,9 +181,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
     // With etcd, 64 clients share a connection. Why: a put costs etcd half the CPU time when its clients
     // share few connections.
     clientsPerConnection: peer === "etcd" ? 64 : 1,
-    seconds: isFraction
-      ? Number(flags.get("seconds"))
-      : integer("seconds", mode === "overload" ? 30 : 3, 3600),
+    seconds: isFraction ? Number(flags.get("seconds")) : integer("seconds", secondsDefault, 3600),
     rounds: integer("rounds", 5, 1000),
     valueSizes: integers(
       "value-bytes",
@@ -197,6 +199,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
     binary: flags.get("binary") ?? binaryUnderTest(),
     checkout: flags.get("scans") ?? flags.get("checkout"),
     fillCount: integer("fill", 5_000_000, 1_000_000_000),
+    watchCount: integer("watches", 10_000, 30_000),
     minutes: /^0\.[1-9]$/.test(flags.get("endurance") ?? "")
       ? Number(flags.get("endurance"))
       : integer("endurance", 90, 100_000),
@@ -229,6 +232,7 @@ Without --peer, --save NAME writes NAME-redis and NAME-etcd.
 
 --ycsb and --grow use the library too, with 64 calls in flight and values of 1000 bytes. --ycsb loads 100000 keys.
 --latency uses the libraries on Node, and values of 1000 bytes. The peers' servers are taken from PATH.
+--watches uses the libraries too. Its runs last 10 seconds by default, because an idle watch asks again that often.
 
 ops/s and ratio are medians of the rounds, with the minimum and maximum in brackets. scripts/bench/README.md
 explains the columns. Progress goes to stderr.
@@ -241,5 +245,6 @@ explains the columns. Progress goes to stderr.
   deno task bench --library
   deno task bench --library --peer plain
   deno task bench --latency --rounds 1
+  deno task bench --watches 1000 --rounds 1
   deno task bench --fill 5000000
   deno task bench --start --binary dist/quartet`;

@@ -130,6 +130,7 @@ Deno.test("Bench rejects a wrong flag and names the allowed values", () => {
     [["--peer", "redis", "--connections", "4"], "needs its own connection"],
     [["--peer", "nats"], "needs --library"],
     [["--latency", "--peer", "redis"], "--latency and --peer cannot be combined"],
+    [["--watches", "100", "--clients", "8"], "--watches and --clients cannot be combined"],
     [["--save", "../x"], "allowed: 1 to 64 letters"],
     [["put-TWO"], "only flags"],
   ];

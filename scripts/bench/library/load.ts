@@ -13,6 +13,8 @@ import type { LoadCommand, Probe } from "../load_command.ts";
 import { natsLeaderPort, openNats } from "./nats.ts";
 import { GapMeter, timeCalls, timeWatch } from "./probes.ts";
 import { runPhases } from "./schedule.ts";
+import { openWatchClients } from "./watch_clients.ts";
+import { watchProbes } from "./watch_probes.ts";
 import { type Library, Records } from "./workloads.ts";
 
 const WARM_UP_MS = 300;
@@ -194,6 +196,7 @@ const PROBES: Record<Probe, (command: LoadCommand) => Promise<unknown>> = {
   endGap: () => gapMeter!.finish(),
   coordinator: async () => (await shared!.library.put("probe", "") as { coordinator: string }).coordinator,
   natsLeaderPort: ({ places }) => natsLeaderPort(places),
+  ...watchProbes(openWatchClients, (key, value) => shared!.library.put(key, value)),
 };
 
 async function runWorkload(command: LoadCommand): Promise<void> {
