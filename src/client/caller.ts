@@ -74,6 +74,10 @@ class Deadlines {
     this.#schedule();
   }
 
+  endRest(client: Client): void {
+    if (this.#resting.has(client)) this.watch(client);
+  }
+
   stop(): void {
     this.#resting.clear();
     this.#cancel?.();
@@ -199,7 +203,7 @@ export class Caller extends Client {
   }
 
   protected override onDial(): void {
-    this.#shared.deadlines.watch(this);
+    this.#shared.deadlines.endRest(this);
   }
 
   /** See `CallerLink`. */
