@@ -56,7 +56,7 @@ export async function removeHistories(disk: Disk, log: Log): Promise<void> {
 
 function decode(bytes: Uint8Array): readonly SavedHistory[] {
   const content = unseal(HISTORY_FILE, KIND, bytes, FORMAT, WATCH_SAVED_BYTES_MAX);
-  if (!content.ok) throw new CorruptionError(content.failure);
+  if (!content.ok) throw new Error(`${HISTORY_FILE} is incomplete or damaged`);
   const { histories } = content.value;
   if (Array.isArray(histories) && histories.every(isHistory)) return histories;
   throw new Error(`${HISTORY_FILE} has an unknown layout`);
@@ -81,5 +81,7 @@ async function withFile<T>(disk: Disk, use: (file: DiskFile) => T | Promise<T>):
 }
 
 function warn(log: Log, text: string, cause: unknown): void {
-  log.write("warn", text, { reason: cause instanceof Error ? cause.message : String(cause) });
+  // The message of a bad sector would advise a rebuild, which the loss of a cache does not need.
+  const message = cause instanceof Error ? cause.message : String(cause);
+  log.write("warn", text, { reason: cause instanceof CorruptionError ? cause.found : message });
 }

@@ -76,7 +76,12 @@ Deno.test("A file of changes that is cut short or has a wrong bit is removed unr
     const disk = newDisk();
     await saveHistories(disk, newestOf([historyOf("h")]), LOG);
     damage(disk);
-    assertEquals([(await readHistories(disk, LOG)).size, disk.names()], [0, []]);
+    const reasons: unknown[] = [];
+    const found = await readHistories(disk, {
+      write: (_level, _text, fields) => void reasons.push(fields?.reason),
+    });
+    assertEquals([found.size, disk.names()], [0, []]);
+    assertEquals(reasons, ["changes.tmp is incomplete or damaged"], "a cache calls for no --rebuild");
   }
 });
 

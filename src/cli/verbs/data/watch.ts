@@ -25,8 +25,9 @@ export const WATCH: Verb = defineVerb({
     `Prints a line for each change from now on: time, put or delete, key, and the value or "(expired)". Without PREFIX it watches all keys.
 Stops at Ctrl-C, --for or --limit, whichever comes first, with exit code 0, and prints the cursor from which --after
 continues. When a replica fails, the watch continues on another one. The exit code does not say that a change
-came; a script that waits for one must check the output, as the example with grep does. A transaction, a batch of
-an eventual keyspace and the current values have a cursor only at their end, so --limit must be high enough to reach it.
+came; a script that waits for one must check the output, as the example with grep does. Some changes have a cursor
+only at their end, which --limit must reach: a transaction, concurrent writes of one client, a batch of an eventual
+keyspace, and the current values.
 
 In a strong keyspace the watch prints every change once, in order. In other keyspaces it prints the latest value of each
 key that has changed; when it continues on another replica, it may print a value again. If changes were missed, because
