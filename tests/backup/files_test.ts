@@ -473,3 +473,18 @@ Deno.test("The warning about base64 depends on the values, not on the names of t
     }
   }
 });
+
+Deno.test("A .env or TOML file is told to be converted, unless flags say how to read it", async () => {
+  for (
+    const file of [
+      "# the database\nDB_HOST=a\n",
+      "export A=1\n",
+      "# settings\n[server]\nport = 1\n",
+      '[server]\nhost = "a"\n',
+    ]
+  ) {
+    await assertRejects(() => imported(file, { path: "settings" }), InputError, "convert it");
+  }
+  assertEquals(await imported("A=1\n", { path: ".env", delimiter: "=", hasNoHeader: true }), [["A", "1"]]);
+  assertEquals(await imported("a=b,key,value\n,k,v\n", { valueColumn: "value" }), [["k", "v"]]);
+});

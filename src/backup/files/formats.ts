@@ -114,10 +114,33 @@ export async function* rowsOf(
       `--delimiter, --spaces, --quotes, --pad-rows, --header and --no-header are for CSV, and this file is read as ${format.toUpperCase()}`,
     );
   }
-  yield* FORMATS[format === "json" && isListing(head.join(""), options) ? "ndjson" : format].rows(
-    text,
-    options,
+  try {
+    yield* FORMATS[format === "json" && isListing(head.join(""), options) ? "ndjson" : format].rows(
+      text,
+      options,
+    );
+  } catch (error) {
+    // The advice for CSV would lead to an import of comments as keys.
+    throw error instanceof InputError && isOfSettings(head.join(""), options)
+      ? new InputError(CONVERT_SETTINGS)
+      : error;
+  }
+}
+
+const CONVERT_SETTINGS =
+  "this looks like a .env or TOML file, which import cannot read; convert it to a JSON object " +
+  "of keys and values, or to CSV";
+
+/** Whether the text begins with `NAME=VALUE` or `[TABLE]`, apart from comments, and the user has not said what it is. */
+function isOfSettings(
+  head: string,
+  { path, format, delimiter, hasHeader, hasNoHeader }: ImportOptions,
+): boolean {
+  if ((format ?? formatOfName(path) ?? delimiter) !== undefined || hasHeader || hasNoHeader) return false;
+  const first = head.split(/[\r\n]/).map((line) => line.trim()).find((line) =>
+    line !== "" && !line.startsWith("#")
   );
+  return /^((export )?[a-z_][\w.-]*\s*=|\[\[?[a-z_][\w.-]*\]\]?$)/i.test(first ?? "");
 }
 
 /** `begin` is the first bytes in hex. A byte-order mark counts more than what the user has said. */

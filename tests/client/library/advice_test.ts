@@ -72,3 +72,11 @@ Deno.test("A listing with an option of another store points to a recipe", async 
     await assertRejects(() => kv.keys(options).next(), QuartetError, advice);
   }
 });
+
+Deno.test("The bounds of LevelDB point to after and before", async () => {
+  await using cluster = await SimCluster.start(SETUP);
+  const kv = await cluster.connect();
+  for (const [name, meant] of Object.entries({ lt: "before", lte: "before", gt: "after", gte: "after" })) {
+    await assertRejects(() => kv.count({ [name]: "a" }), QuartetError, `did you mean ${meant}?`);
+  }
+});
