@@ -65,8 +65,8 @@ export interface ConnectOptions {
   readonly level?: Level;
   /**
    * Maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it
-   * is twice `request_timeout_ms`, plus 1000. The default leaves out up to five freezes of the program, and
-   * stretches while large answers keep arriving.
+   * is twice `request_timeout_ms`, plus 1000. A default limit does not count the time in which the program itself
+   * stood still, for up to five such pauses, and is extended while a large answer is still arriving.
    */
   readonly timeout_ms?: number;
 }

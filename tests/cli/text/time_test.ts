@@ -1,4 +1,4 @@
-/** Tests of `src/cli/text/time.ts`. @module */
+/** Tests of `src/view/time.ts`. @module */
 import { assertEquals } from "@std/assert";
 import { ageText, durationText, momentText } from "../../../src/view/time.ts";
 

@@ -1,4 +1,4 @@
-/** Tests of `src/cli/view/disagreement.ts`. @module */
+/** Tests of `src/view/disagreement.ts`. @module */
 import { assertEquals } from "@std/assert";
 import { disagreements } from "../../../src/view/disagreement.ts";
 import type { PeerStatus, Status } from "../../../src/protocol/status.ts";

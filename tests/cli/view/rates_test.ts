@@ -1,4 +1,4 @@
-/** Tests of `src/cli/view/rates.ts`: the rates between two reports of the replicas. @module */
+/** Tests of `src/view/rates.ts`: the rates between two reports of the replicas. @module */
 import { assertEquals } from "@std/assert";
 import { type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../../src/view/rates.ts";
 import type { RequestStatus, Status } from "../../../src/protocol/status.ts";
