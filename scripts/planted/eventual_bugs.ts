@@ -537,4 +537,37 @@ import { decodeRecord } from "../../versions/record.ts";`,
     test: "tests/replica/eventual/write_stamps_test.ts",
     testName: "does not undo a later put",
   },
+  /** Copies become equal in the end, but not within the default bound. */
+  anti_entropy_starts_late: {
+    changes: [{
+      file: "replica/repair/schedule.ts",
+      find: "pair.dueMs = nowMs;",
+      put: "pair.dueMs = nowMs + 12_000;",
+    }],
+    draw: { antiEntropy: true, hintedHandoff: false, mode: "eventual", faults: ["partition", "kill"] },
+    judge: "convergence",
+    test: "tests/replica/repair/schedule_test.ts",
+  },
+  get_hides_newest_sibling: {
+    changes: [{
+      file: "replica/eventual/read_answer.ts",
+      find: "const held = withoutExpired(found,",
+      put: "const held = withoutExpired(found.length > 1 ? found.slice(1) : found,",
+    }],
+    draw: { siblings: true, library: true },
+    judge: "read_your_writes",
+    test: "tests/replica/eventual/sibling_test.ts",
+  },
+  hint_drops_expiring_value: {
+    changes: [{
+      file: "replica/feed/hinted_handoff.ts",
+      find: "    return {\n      entry: { keyspace: keyspace.name,",
+      put:
+        '    if (versions.some(({ expires }) => expires !== undefined)) return "known";\n    return {\n      entry: { keyspace: keyspace.name,',
+    }],
+    draw: { expiry: true, hintedHandoff: true, faults: ["partition", "kill"] },
+    judge: "kept_writes",
+    test: "tests/sim/expiry/expiry_test.ts",
+    testName: "A hint delivers",
+  },
 } satisfies Readonly<Record<string, Bug>>;

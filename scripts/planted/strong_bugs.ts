@@ -174,6 +174,29 @@ export const STRONG_BUGS = {
     test: "tests/replica/strong/founding_test.ts",
     testName: "returns as a learner",
   },
+  watch_omits_deletes: {
+    changes: [{
+      file: "replica/strong/state/state_machine.ts",
+      find: "if (held !== undefined || value !== undefined) {",
+      put: "if (value !== undefined) {",
+    }],
+    draw: { restarts: true },
+    judge: "watches",
+    test: "tests/sim/watch/watch_test.ts",
+    testName: "each change of a strong keyspace once",
+  },
+  /** The library asks another replica, but other clients fail. */
+  follower_refuses_deletes: {
+    changes: [{
+      file: "replica/strong/requests/requests.ts",
+      find: "if (mayForward) return this.#forwarding",
+      put: 'if (mayForward && pending.asked.request.op !== "delete") return this.#forwarding',
+    }],
+    draw: { ...STRONG, hasDeletes: true },
+    judge: "availability",
+    test: "tests/sim/strong/requests_test.ts",
+    testName: "Every replica takes a delete",
+  },
   /** The log delivers these changes again, so a watch gets them twice. */
   saved_changes_beyond_state: {
     changes: [{ file: "replica/watch/history.ts", find: "if (revision > stored) break;", put: "" }],

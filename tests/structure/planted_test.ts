@@ -35,7 +35,10 @@ Deno.test("Each planted bug names a test file that exists", () => {
 
 Deno.test("Each judge has a planted bug to find", () => {
   const judges = new Set(SEARCHED_BUGS.map((name) => bugOf(name).judge));
-  assertEquals(judges, new Set([...JUDGES, "healthy", "outage", "rest", "simulator", "watches"] as const));
+  assertEquals(
+    judges,
+    new Set([...JUDGES, "healthy", "outage", "rest", "simulator", "watches", "read_your_writes"] as const),
+  );
 });
 
 Deno.test("A planted bug that crashes its copy, or only fails requests, is not caught", () => {

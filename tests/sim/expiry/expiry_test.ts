@@ -167,3 +167,14 @@ Deno.test("Under faults no expired value is seen again, and all of them disappea
   }
   assert(goneCount > 50 * SEEDS, `only ${goneCount} gets found expired keys`);
 });
+
+Deno.test("A hint delivers a value that has a time to live", async () => {
+  const keyspace = { main: { keys: "text", replication: 3, anti_entropy: false } };
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace });
+  const kv = await cluster.connect();
+  cluster.fault({ kind: "kill", replicas: ["r3"] });
+  await cluster.advance(3000);
+  await kv.put("k", "v", { ttl: "1h" });
+  cluster.heal();
+  await cluster.assertConverged();
+});

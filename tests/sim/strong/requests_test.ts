@@ -5,6 +5,7 @@ import { isDefinite } from "../../../src/protocol/failure.ts";
 import { ONCE_CLIENTS_MAX } from "../../../src/protocol/limits.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { encodeSession } from "../../../src/protocol/tokens.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -477,4 +478,20 @@ Deno.test("A refusal without a leader counts live replicas that still copy event
   assertEquals([code, live], ["no_leader", 3]);
   assertMatch(message, /3 are live \(r1 r2 r3\), but r1 has not joined their group, and has no vote; /);
   assertMatch(message, /has no vote; status shows the cause; .* only --accept-loss main helps/);
+});
+
+Deno.test("Every replica takes a delete, also if it does not lead", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  for (const through of ["r1", "r2", "r3"]) {
+    await cluster.put("k", "v");
+    assertEquals(
+      (await cluster.ask({ op: "delete", keyspace: "main", key: "k", level: "LINEARIZABLE" }, { through }))
+        .outcome,
+      "ok",
+      through,
+    );
+  }
 });
