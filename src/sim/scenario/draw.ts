@@ -164,6 +164,12 @@ const CROWDED_PER_MILLE = 40;
 /** Share of the other seeds without any option in which watches must outlast clean stops. */
 const RESTARTS_PER_MILLE = 50;
 
+/** Share of the other seeds without any option in which only hints repair the copies, and all values have a TTL. */
+const ONLY_HINTS_PER_MILLE = 40;
+
+/** Such values outlast the run, so the judges expect them on every replica. */
+const LONG_TTL_MS = 3_600_000;
+
 /** The time that a cluster may stay busy after the last reads. The saves of scrubs need it to become rare after restarts. */
 const REST_MS = 120_000;
 
@@ -246,6 +252,7 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (Random.of(seed, "has lasting fault").chance(LASTING_PER_MILLE)) return drawLasting(seed);
   if (Random.of(seed, "is crowded").chance(CROWDED_PER_MILLE)) return drawCrowded(seed);
   if (Random.of(seed, "has restarts").chance(RESTARTS_PER_MILLE)) return drawRestarts(seed);
+  if (Random.of(seed, "has only hints").chance(ONLY_HINTS_PER_MILLE)) return drawOnlyHints(seed);
   const scenario = withSomeKillsClean(drawWithOptions(seed, {}));
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : withScans(withPieces(scenario));
@@ -263,6 +270,17 @@ function drawCalmMoves(seed: number): Scenario {
   return withCalmMoves(
     drawWithOptions(seed, { library: true, faults: [], sessions: false, mode: "eventual" }),
   );
+}
+
+function drawOnlyHints(seed: number): Scenario {
+  const scenario = drawWithOptions(seed, {
+    mode: "eventual",
+    antiEntropy: false,
+    hintedHandoff: true,
+    faults: ["partition", "kill"],
+  });
+  const steps = scenario.steps.map((step) => step.op === "put" ? { ...step, ttlMs: LONG_TTL_MS } : step);
+  return { ...scenario, steps };
 }
 
 function drawRestarts(seed: number): Scenario {
