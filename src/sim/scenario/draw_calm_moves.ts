@@ -1,6 +1,7 @@
 /** Turns a scenario with programs into one whose keys move in a healthy cluster, while programs read what they write. @module */
 import { Random } from "../../base/random.ts";
 import { withCalmCluster } from "./draw_backlogs.ts";
+import { stepOf } from "./draw_expiry.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
 
 const KEYSPACE = "moving";
@@ -12,18 +13,6 @@ const KEYS = 8;
 /** Syncs differ this much, so that a get can arrive before the other copies are stored. */
 const SYNCS = { firstMs: 5, lastMs: 60 };
 const PAIR_INTERVAL_MS = 80;
-
-const PLAIN = {
-  keyspace: KEYSPACE,
-  coordinator: "",
-  level: "ONE",
-  value: "",
-  valueChars: 0,
-  escaped: false,
-  isBlind: true,
-  trace: false,
-  ttlMs: 0,
-} as const;
 
 export function withCalmMoves(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "calm moves");
@@ -55,7 +44,7 @@ export function withCalmMoves(scenario: Scenario): Scenario {
 function pairsOf(random: Random, client: number): Step[] {
   const steps: Step[] = [];
   for (let atMs = MOVES_AT_MS[0]!; atMs < END_MS; atMs += PAIR_INTERVAL_MS) {
-    const step = { ...PLAIN, atMs, client, key: `${client}.${random.below(KEYS)}` };
+    const step = { ...stepOf(KEYSPACE, `${client}.${random.below(KEYS)}`), atMs, client };
     steps.push(
       random.chance(800) ? { ...step, op: "put", value: `m${client}.${atMs}` } : { ...step, op: "delete" },
       { ...step, op: "get", level: random.pick(["ONE", "ONE", "QUORUM"]) },

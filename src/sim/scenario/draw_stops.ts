@@ -1,6 +1,7 @@
 /** Adds clean stops to scenarios, and makes scenarios in which watches must outlast them. @module */
 import { Random } from "../../base/random.ts";
 import { withCalmCluster } from "./draw_backlogs.ts";
+import { stepOf } from "./draw_expiry.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
 
 /** Share of the kills after a write that become clean stops. */
@@ -16,18 +17,6 @@ const WATCH_FROM_MS = 2000;
 const STOPS_FROM_MS = 4000;
 const STOPS_UNTIL_MS = 16_000;
 const END_MS = 24_000;
-
-const PLAIN = {
-  keyspace: KEYSPACE,
-  coordinator: "",
-  level: "LINEARIZABLE",
-  value: "",
-  valueChars: 0,
-  escaped: false,
-  isBlind: true,
-  trace: false,
-  ttlMs: 0,
-} as const;
 
 export function withSomeKillsClean(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "clean stops");
@@ -45,11 +34,9 @@ export function withRestarts(scenario: Scenario): Scenario {
   const members = Array.from({ length: scenario.cluster.replicas }, (_, index) => replicaName(index));
   const replication = random.pick([3, members.length]);
   const watches = Array.from({ length: WATCHERS }, (_, index): Step => ({
-    ...PLAIN,
     atMs: WATCH_FROM_MS + random.below(500),
     client: WRITERS + index,
-    op: "get",
-    key: `k${random.below(KEYS)}`,
+    ...getOfAnyKey(random),
     watchMs: END_MS - WATCH_FROM_MS,
     watchesAll: random.chance(500),
     ...index > 0 && { awayMs: STOPS_UNTIL_MS + random.below(2000) },
@@ -79,8 +66,12 @@ function stopsOf(random: Random, members: readonly string[]): Fault[] {
 function writesOf(random: Random): Step[] {
   const steps: Step[] = [];
   for (let atMs = WATCH_FROM_MS / 2; atMs < END_MS; atMs += 1 + random.below(250)) {
-    const step = { ...PLAIN, atMs, client: random.below(WRITERS), key: `k${random.below(KEYS)}` };
+    const step = { atMs, client: random.below(WRITERS), ...getOfAnyKey(random) };
     steps.push(random.chance(800) ? { ...step, op: "put", value: `t${atMs}` } : { ...step, op: "delete" });
   }
   return steps;
+}
+
+function getOfAnyKey(random: Random): Omit<Step, "atMs" | "client"> {
+  return { ...stepOf(KEYSPACE, `k${random.below(KEYS)}`), level: "LINEARIZABLE" };
 }
