@@ -634,10 +634,8 @@ export class Host {
     this.#faults?.heal();
     await this.#kept;
     const { disk } = this.#store;
-    if (this.#stoppedServing !== undefined) disk.close();
-    else {await this.#store.close(() =>
-        saveHistories(disk, this.#replica.historiesToSave(), this.#options.log)
-      );}
+    if (this.#stoppedServing !== undefined) return disk.close();
+    await this.#store.close(() => saveHistories(disk, this.#replica.historiesToSave(), this.#options.log));
   }
 
   /** Ends all watches, and transfers leadership, so that clients of strong keyspaces need not wait for an election. */
