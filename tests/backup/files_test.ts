@@ -485,6 +485,7 @@ Deno.test("A .env or TOML file is told to be converted, unless flags say how to 
   ) {
     await assertRejects(() => imported(file, { path: "settings" }), InputError, "convert it");
   }
+  await assertRejects(() => imported("t=1/a,x\nt=1/b,y\n", { path: "-" }), InputError, "--no-header");
   assertEquals(await imported("A=1\n", { path: ".env", delimiter: "=", hasNoHeader: true }), [["A", "1"]]);
   assertEquals(await imported("a=b,key,value\n,k,v\n", { valueColumn: "value" }), [["k", "v"]]);
 });

@@ -120,15 +120,15 @@ export async function* rowsOf(
       options,
     );
   } catch (error) {
-    // The advice for CSV would lead to an import of comments as keys.
+    // The advice for CSV alone would lead to an import of comments as keys.
     throw error instanceof InputError && isOfSettings(head.join(""), options)
-      ? new InputError(CONVERT_SETTINGS)
+      ? new InputError(`${error.message}. ${CONVERT_SETTINGS}`)
       : error;
   }
 }
 
 const CONVERT_SETTINGS =
-  "this looks like a .env or TOML file, which import cannot read; convert it to a JSON object " +
+  "But if this is a .env or TOML file, import cannot read it; convert it to a JSON object " +
   "of keys and values, or to CSV";
 
 /** Whether the text begins with `NAME=VALUE` or `[TABLE]`, apart from comments, and the user has not said what it is. */
