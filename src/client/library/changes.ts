@@ -21,7 +21,7 @@ export interface WatchOptions {
    * "0" begins with the current state, as if each key had just changed. Without `after`, the watch begins
    * with the next change. The cursor of a change, or one from `onProgress`, continues an earlier watch.
    * In the second argument of `watch`, a value that is no cursor causes a warning, and counts as "0". One that means
-   * no position or the present, such as `null`, "" or "now", counts as absent.
+   * no position or a time, such as `null`, "", "now" or a `Date`, counts as absent.
    */
   readonly after?: string;
   /** With `false`, a write is not reported if it leaves an expiring key with the value that was reported last. */

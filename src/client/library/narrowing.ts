@@ -33,7 +33,7 @@ const NAMES = {
   upper: "before lt lte end endkey endat endbefore rangeend to tokey stop max maxkey upper upperbound",
   since: "since newerthan",
   until: "until olderthan maxage",
-  pattern: "match pattern glob regex regexp filter predicate where if like contains prefixes range",
+  pattern: "match pattern glob regex regexp filter predicate where if like contains prefixes range include",
   exclusion: "exclude except keep suffix endswith",
   separator: "separator delimiter",
   limit: "limit take top first last maxkeys maxresults perpage",
@@ -55,6 +55,9 @@ const PAGING: readonly Role[] = ["limit", "offset", "page", "order"];
 /** With the value `true` these choose the fields of a result, or say that the first argument is a prefix. */
 const FLAGS: readonly Role[] = ["key", "prefix", "pattern"];
 
+/** In a read, these usually choose the fields of a result or configure a cache. */
+const ONLY_OF_DELETES = /^(include|max[-_]?age)$/i;
+
 const GREATEST_BYTE_KEY = 255;
 
 /** A greater number is a time, and no index of an array or position of a watch. */
@@ -70,6 +73,10 @@ export function narrows(name: string, given: unknown, scope: Scope): boolean {
   if (role === undefined || isBlank(value) || (value === true && FLAGS.includes(role))) return false;
   const { method, limit = Infinity } = scope;
   if (PAGING.includes(role) && (method === "count" || method === "watch")) return false;
+  if (ONLY_OF_DELETES.test(name) && method !== "deleteRange") return false;
+  if (name === "range" && Array.isArray(value)) {
+    return narrows("start", value[0], scope) || narrows("end", value[1], scope);
+  }
   const number = numberOf(value);
   switch (role) {
     case "keyspace":
@@ -87,8 +94,10 @@ export function narrows(name: string, given: unknown, scope: Scope): boolean {
       return method !== "watch" && !(number <= 0);
     case "until":
       return method !== "watch" && !isEndless(number);
-    case "pattern":
-      return ![value].flat().some((pattern) => matchesAll(pattern, scope));
+    case "pattern": {
+      const patterns = [value].flat();
+      return patterns.some(isNegated) || !patterns.some((pattern) => matchesAll(pattern, scope));
+    }
     case "exclusion":
       return true;
     case "separator":
@@ -214,6 +223,10 @@ function matchesAll(pattern: unknown, scope: Scope): boolean {
     start = (pattern as RegExp).source.replaceAll(/^\^|\(\?:\)|\.\*\$?$|\\(?=\W)/g, "");
   }
   return start !== undefined && commonStartOf(scope).startsWith(start);
+}
+
+function isNegated(pattern: unknown): boolean {
+  return typeof pattern === "string" && pattern.startsWith("!");
 }
 
 function meansDescending(name: string, value: unknown): boolean {

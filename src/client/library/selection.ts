@@ -5,6 +5,7 @@
  * first. The rest is dropped with a warning, unless it was to exclude keys: then the call is refused.
  * @module
  */
+import { attempt } from "../../base/attempt.ts";
 import { fail, type Result } from "../../base/failure.ts";
 import { FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -229,7 +230,9 @@ function inheritedIn(method: Method, options: Fields): [string, unknown][] {
 /** `forEach` and its like pass an index or a key, and then their collection. */
 function isIndexOf(collection: unknown, index: unknown): boolean {
   if (typeof collection !== "object" || collection === null || isFields(index)) return false;
-  return collection instanceof Map ? collection.has(index) : Object.hasOwn(collection, String(index));
+  // Not only a `Map` has this method, and that of `Headers` throws for some names.
+  const hasKey = attempt(() => (collection as Map<unknown, unknown>).has(index));
+  return hasKey ?? Object.hasOwn(collection, String(index));
 }
 
 function isCursor(value: unknown): boolean {
@@ -238,8 +241,8 @@ function isCursor(value: unknown): boolean {
 
 /** Whether a watch was to resume from this option, although it cannot. */
 function meansCursor(name: string, value: unknown): boolean {
-  if (["after", "cursor", "since"].includes(name)) return !meansNow(value);
-  return isCursor(value) && value !== FIRST_CURSOR;
+  if (name === "after") return !meansNow(value);
+  return isCursor(value) && (name === "cursor" || value !== FIRST_CURSOR);
 }
 
 function isValid(method: Method, name: string, value: unknown, { prefix }: Fields): boolean {

@@ -79,4 +79,7 @@ Deno.test("The bounds of LevelDB point to after and before", async () => {
   for (const [name, meant] of Object.entries({ lt: "before", lte: "before", gt: "after", gte: "after" })) {
     await assertRejects(() => kv.count({ [name]: "a" }), QuartetError, `did you mean ${meant}?`);
   }
+  for (const name of ["lte", "gte"]) {
+    await assertRejects(() => kv.count({ [name]: "a" }), QuartetError, "excludes the bound itself");
+  }
 });

@@ -35,6 +35,7 @@ const UNUSABLE_FIRST: Row[] = [
 
 /** Second arguments that were to exclude some keys of the prefix `a/`. */
 const NARROWING = [
+  ...[{ range: ["a/", "a/1"] }, { match: ["a/*", "!a/2"] }],
   ...[{ exclude: "a/*" }, { suffix: "a" }, new Map([["a/1", 1]])],
   ...[...BARE, no, "a/2", "*1", ["a/1"], Date.UTC(2026, 0)],
   ...[7, 0, new Date(1), Buffer.from("a/2"), no, "\ud800"].map((before) => ({ before })),
@@ -45,6 +46,7 @@ const NARROWING = [
 
 /** Second arguments that exclude no key of the prefix `a/`. */
 const HARMLESS = [
+  ...[{ range: ["a/", "a0"] }, { match: ["a/*", "b/*"] }],
   ...["a/", "utf8", new URL("file:///list?page=1"), { keys: true, prefix: true }, { min: "-inf", max: "+" }],
   ...[{ like: "a/%", prefixes: ["a/"] }, { gte: Buffer.from("a/"), lt: Buffer.from("a0") }],
   ...[0, 3, "ONE", "*", [], true, /^a\//, new AbortController().signal, new Map()],
@@ -59,6 +61,8 @@ const SELECTING: Row[] = [
   ...NARROWING.map((second) => refused("a/", second)),
   ...HARMLESS.map((second): Row => ["warned", ["a/", second], BOTH]),
   ["accepted", ["a/", "key of a map", new Map([["key of a map", "a/"]])], BOTH],
+  ["accepted", ["a/", "p", new URLSearchParams("p=a/")], BOTH],
+  ["warned", ["a/", { maxAge: 60, include: ["value"] }], BOTH],
   refused("a/", "a/2", { timeout_ms: 5000 }),
   ["accepted", ["a/", new Request("http://localhost/")], BOTH],
   ["accepted", [inherited({ prefix: "a/", after: null })], BOTH],
@@ -141,6 +145,8 @@ const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Ro
     ["accepted", [{ prefix: "a/" }, 0, [{ prefix: "a/" }]], BOTH],
     ["refused", [{ after: 0 }, 10], NONE, "bytes"],
     refused({ prefix: "a/1" }, { after: "a/1" }),
+    refused({ prefix: "a/" }, { include: ["a/1"] }),
+    refused({ prefix: "a/" }, { maxAge: 60 }),
     ["accepted", [{ prefix: "a/", before: "a/2" }], "a/1"],
     ["warned", [{ prefix: "a/", after: "1" }], BOTH],
     ["warned", [{ prefix: "a/", before: "2" }], NONE],
@@ -281,5 +287,8 @@ Deno.test("A watch that cannot use its cursor warns, and begins with the current
   }
   for (const after of [null, "", false, NaN, "now", Date.UTC(2026, 0)]) {
     await allWarningsOf(async () => assertEquals(await firstOf({ after }), undefined));
+  }
+  for (const second of [{ since: "2026-01-01T00:00:00Z" }, { since: "5m" }, { since: 42 }, { cursor: 0 }]) {
+    await allWarningsOf(async () => assertEquals(await firstOf(second), undefined));
   }
 });
