@@ -122,6 +122,23 @@ Deno.test("In an outage a call is answered promptly if it can be served, and oth
   assertEquals(judge({ holders: ["r1"], requiredCount: 1 }, { endedMs: 9000 }), "");
 });
 
+Deno.test("In an outage the answer to a later call restarts a limit only in the same queue, and only at first", () => {
+  const outage = { beginMs: 1000, endMs: 20_000, requestTimeoutMs: 2000, sides: [["r2", "r3"]] };
+  const refused = { holders: ["r1", "r2"], requiredCount: 2, invokedMs: 6000, endedMs: 11_500, error: "no" };
+  const judge = (keyspace: string, name: string, endedMs: number): string => {
+    const answered = { holders: ["r2", "r3"], requiredCount: 2, invokedMs: 6100, endedMs };
+    return kinds(judgeStreams([
+      { keyspace: "main", name: "puts", limitMs: 5000, calls: [refused] },
+      { keyspace, name, limitMs: 5000, calls: [answered] },
+    ], outage));
+  };
+  assertEquals(judge("main", "puts", 6500), "");
+  assertEquals(judge("main", "puts", 6400), "late");
+  assertEquals(judge("main", "puts", 7000), "late");
+  assertEquals(judge("main", "gets", 6500), "late");
+  assertEquals(judge("items", "puts", 6500), "late");
+});
+
 const REFUSED = "not sent (fail_fast): no leader";
 
 /** A call that needs two of three replicas, and is refused at once. */

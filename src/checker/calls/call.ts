@@ -20,7 +20,10 @@ export interface Call {
   readonly abortedMs?: number | undefined;
   /** Whether the call may have waited in the library's queue. */
   readonly isQueued: boolean;
-  /** When the library first handed the call to a connection, which may have held it; Infinity if it never did. */
+  /**
+   * When the library first handed the call, or a probe for the leader in its place, to a connection, which may have held
+   * it; Infinity if it never did.
+   */
   readonly releasedMs: number;
   /** When the first request of the call left; Infinity if none did. */
   readonly sentMs: number;

@@ -44,7 +44,7 @@ export interface StreamCall {
 /** What became of a stream: calls of one kind that a program has begun at a steady rate. */
 export interface StreamOutcome {
   readonly keyspace: string;
-  /** The stream in words, such as "gets at ONE of client 1". */
+  /** The stream in words, such as "gets at ONE of client 1". Streams of one keyspace and name share a queue. */
   readonly name: string;
   readonly limitMs: number;
   /** Whether the calls need the majority of a strong keyspace. */
@@ -58,14 +58,30 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   const isOneSideEnough = outage.sides.some((side) => servable.every((call) => isServable(call, [side])));
   return streams.flatMap((stream) => [
     ...isOneSideEnough ? judgeServable(stream, outage) : [],
-    ...judgeUnservable(stream, outage),
+    ...judgeUnservable(stream, outage, lastEarlyAnswerMs(stream, streams, outage)),
     ...judgeCauses(stream, outage),
   ]);
 }
 
+function noticedMsOf({ beginMs, requestTimeoutMs }: Outage): number {
+  return beginMs + Math.max(NOTICED_MS, 2 * requestTimeoutMs + NOTICED_EXTRA_MS);
+}
+
+/**
+ * The last answer in the queue of a stream before the outage was noticed. Until then a call may be refused first and
+ * served later, and such an answer restarts the limits of the other refused calls, also of earlier ones.
+ */
+function lastEarlyAnswerMs(stream: StreamOutcome, streams: readonly StreamOutcome[], outage: Outage): number {
+  const noticedMs = noticedMsOf(outage);
+  return streams.filter(({ keyspace, name }) => keyspace === stream.keyspace && name === stream.name)
+    .flatMap(({ calls }) => calls)
+    .filter(({ error, endedMs }) => error === undefined && endedMs < noticedMs)
+    .reduce((lastMs, { endedMs }) => Math.max(lastMs, endedMs), -Infinity);
+}
+
 function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
-  const { beginMs, endMs, requestTimeoutMs, sides } = outage;
-  const noticedMs = beginMs + Math.max(NOTICED_MS, 2 * requestTimeoutMs + NOTICED_EXTRA_MS);
+  const { endMs, sides } = outage;
+  const noticedMs = noticedMsOf(outage);
   // A put waits for the earlier puts of its key, which may still be at a frozen replica.
   const stuck = stream.calls.filter(({ writtenKey, invokedMs, error }) =>
     writtenKey && error && invokedMs < noticedMs
@@ -83,10 +99,14 @@ function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
   ];
 }
 
-function judgeUnservable(stream: StreamOutcome, { beginMs, endMs, sides }: Outage): BrokenPromise[] {
+function judgeUnservable(
+  stream: StreamOutcome,
+  { beginMs, endMs, sides }: Outage,
+  earlyAnswerMs: number,
+): BrokenPromise[] {
   const late: StreamCall[] = [];
   // A call may queue behind the earlier ones of its stream, and then their answers restart its limit.
-  let answeredMs = -Infinity;
+  let answeredMs = earlyAnswerMs;
   for (const call of stream.calls) {
     const { invokedMs, endedMs, error } = call;
     if (error === undefined && endedMs < endMs) answeredMs = Math.max(answeredMs, endedMs);

@@ -28,7 +28,8 @@ export class OpenCall {
   }
 
   onRelease(nowMs: number, request: Request): void {
-    if (this.#isIn(request)) this.#releasedMs = Math.min(this.#releasedMs, nowMs);
+    if (!this.#isIn(request) && !this.#isProbedBy(request)) return;
+    this.#releasedMs = Math.min(this.#releasedMs, nowMs);
   }
 
   onSend(nowMs: number, { request, replica }: Sent): void {
@@ -38,6 +39,13 @@ export class OpenCall {
     const isOwnLevel = "level" in request && request.level === this.request.level;
     this.#hasFallenBack ||= this.#isRaised && isOwnLevel;
     this.#isRaised ||= !isOwnLevel;
+  }
+
+  /** Whether the request waits for a leader in place of this write, which the library then no longer holds back. */
+  #isProbedBy(request: Request): boolean {
+    if (this.request.op === "get" || request.op !== "txn") return false;
+    const isProbe = request.then.length === 0 && request.else.length === 0;
+    return isProbe && request.if.some(({ key }) => key === this.request.key);
   }
 
   /** Requires: the request is for the keyspace of this call. Equal calls cannot be told apart, and share it. */

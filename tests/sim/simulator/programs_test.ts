@@ -1,7 +1,9 @@
 /** Tests of simulated programs, and of their connections. @module */
 import { assert, assertEquals } from "@std/assert";
 import type { AttemptEnd } from "../../../src/client/client.ts";
+import { leaderProbe } from "../../../src/client/library/keyspaces.ts";
 import { parseScenario, scenarioDocument } from "../../../src/sim/scenario/document.ts";
+import { OpenCall } from "../../../src/sim/programs/open_call.ts";
 import { outageOf } from "../../../src/sim/programs/stream.ts";
 import { drawScenario } from "../../../src/sim/scenario/draw.ts";
 import { NO_FAULT, type Scenario } from "../../../src/sim/scenario/scenario.ts";
@@ -294,4 +296,13 @@ Deno.test("A replica that is cut off again and again leaves an outage with two s
   const cut = { ...NO_FAULT, kind: "partition", replicas: ["r1"] } as const;
   const scenario = { ...drawScenario(1, { lasting: "partition" }), faults: Array(30).fill(cut) };
   assertEquals(outageOf(scenario).sides.length, 2);
+});
+
+Deno.test("A write counts as released when a probe waits for the leader in its place, and by no other read", () => {
+  const put = new OpenCall({ op: "put", keyspace: "main", key: "a", value: "1" });
+  put.onRelease(1, { op: "get", keyspace: "main", key: "a" });
+  put.onRelease(2, leaderProbe("main", "b"));
+  assertEquals(put.observed.releasedMs, Infinity);
+  put.onRelease(3, leaderProbe("main", "a"));
+  assertEquals(put.observed.releasedMs, 3);
 });
