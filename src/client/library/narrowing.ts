@@ -63,6 +63,11 @@ const GREATEST_BYTE_KEY = 255;
 /** A greater number is a time, and no index of an array or position of a watch. */
 const INDEX_MAX = 1e9;
 
+const NOW = /^(now|latest|\$)$/i;
+
+/** A date, a time of day or a duration, as text. */
+const TIME = /^\d{4}-\d\d-\d\d|\d:\d\d:\d\d|^-?\d+(ms|[smhd])$/;
+
 /** What programs append to a prefix to get a bound above all its keys. */
 const HIGH_CHARACTER = /^[~\x7f\xff\uf8ff\uffff\u{10ffff}]/u;
 
@@ -150,8 +155,8 @@ export function isBlank(value: unknown): boolean {
 /** Whether a watch that gets this instead of a cursor was to begin with the next change, as in other stores. */
 export function meansNow(position: unknown): boolean {
   const number = numberOf(position);
-  const isWord = typeof position === "string" && /^(now|latest|\$)$/i.test(position);
-  return isBlank(position) || isWord || number < 0 || number > INDEX_MAX;
+  const isText = typeof position === "string" && (NOW.test(position) || TIME.test(position));
+  return isBlank(position) || isText || number < 0 || number > INDEX_MAX;
 }
 
 function roleOf(name: string): Role | undefined {

@@ -130,7 +130,9 @@ export class Selection<Options extends object> {
 
   /** Whether a request would leave the value out, or turn it into a bound that is none. Replicas check the rest. */
   #isMisread(name: string, value: unknown): boolean {
-    if (isLostInJson(value) || Number.isNaN(value) || (name === "prefix" && value === 0)) return true;
+    // A listing would leave NaN out. A watch sends it as null, which replicas refuse.
+    if (Number.isNaN(value)) return this.#method !== "watch";
+    if (isLostInJson(value) || (name === "prefix" && value === 0)) return true;
     const { prefix } = this.#options;
     if (name !== "after" || !prefix || !isFields(value) || typeof value.toJSON !== "function") return false;
     return this.#method !== "watch" && !String(value.toJSON()).startsWith(String(prefix));
@@ -241,7 +243,8 @@ function isCursor(value: unknown): boolean {
 
 /** Whether a watch was to resume from this option, although it cannot. */
 function meansCursor(name: string, value: unknown): boolean {
-  if (name === "after") return !meansNow(value);
+  // A cursor with a line end may also read as a huge number.
+  if (name === "after") return (typeof value === "string" && isCursor(value.trim())) || !meansNow(value);
   return isCursor(value) && (name === "cursor" || value !== FIRST_CURSOR);
 }
 

@@ -278,17 +278,31 @@ Deno.test("A watch that cannot use its cursor warns, and begins with the current
     await watch.return();
     return (await first).value ?? undefined;
   }
-  const unusable = [0, `${cursor}\n`, Buffer.from(cursor!), Promise.resolve(cursor), no].map((after) => ({
-    after,
-  }));
+  const likeNumber = "12.1234567890123e45\n";
+  const unusable = [0, `${cursor}\n`, likeNumber, Buffer.from(cursor!), Promise.resolve(cursor), no]
+    .map((after) => ({ after }));
   for (const second of [...unusable, { cursor }, cursor]) {
     const warnings = await allWarningsOf(async () => assertEquals((await firstOf(second))?.key, "a/1"));
     assertStringIncludes(warnings.join(), "begins with the current values");
   }
-  for (const after of [null, "", false, NaN, "now", Date.UTC(2026, 0)]) {
+  const date = new Date(Date.UTC(2026, 0));
+  const times = [date, date.getTime(), date.toISOString(), date.toUTCString(), "2026-01-01", "5m", "-30s"];
+  for (const after of [null, "", false, NaN, "now", ...times]) {
     await allWarningsOf(async () => assertEquals(await firstOf({ after }), undefined));
   }
   for (const second of [{ since: "2026-01-01T00:00:00Z" }, { since: "5m" }, { since: 42 }, { cursor: 0 }]) {
     await allWarningsOf(async () => assertEquals(await firstOf(second), undefined));
+  }
+});
+
+Deno.test("A watch refuses NaN in its first argument, instead of watching more keys or skipping changes", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  for (const first of [{ key: NaN }, { prefix: NaN, after: "0" }, { prefix: "a/", after: NaN }]) {
+    const watch = kv.watch(first as object);
+    const code = watch.next().then(() => "none", (error: QuartetError) => error.code);
+    await cluster.advance(50);
+    await watch.return();
+    assertEquals(await code, "malformed_request");
   }
 });
