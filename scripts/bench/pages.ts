@@ -60,7 +60,7 @@ export function publish(name: string, results: Results | SavedTable): void {
 function putText({ titles, rows }: Table): string {
   const row = rows.find(([name]) => name!.startsWith("put,"))!;
   const median = (store: string): string => `${parseFloat(row[titles.indexOf(store)]!)} ms`;
-  return `Peers answer sooner: the median strong put takes ${median("strong")} (etcd: ${
+  return `Others answer sooner: the median strong put takes ${median("strong")} (etcd: ${
     median("etcd")
   }, NATS: ${median("NATS")}).`;
 }
