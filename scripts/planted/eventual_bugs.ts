@@ -421,10 +421,9 @@ import { decodeRecord } from "../../versions/record.ts";`,
   tombstone_collected_early: {
     changes: [{
       file: "replica/feed/floors.ts",
-      find:
-        "kept.raise(keyspace, { own, proven: common, isRemoving: space.isHeld && space.hasTombstone(common) });",
+      find: "keptFloors.raise(keyspace, { localFloor, commonFloor, isRemoving });",
       put:
-        "kept.raise(keyspace, { own, proven: limit, isRemoving: space.isHeld && space.hasTombstone(limit) });",
+        "keptFloors.raise(keyspace, { localFloor, commonFloor: limit, isRemoving: space.isHeld && space.hasTombstone(limit) });",
     }],
     draw: { faults: ["partition"], ...COMPARED_ONLY, hasDeletes: true, graceMs: 200 },
     judge: "kept_writes",

@@ -40,7 +40,7 @@ export const FEED_BUGS = {
   // Positions
   /** The clock of an idle writer does not advance for waiting tombstones. */
   idle_feed_stands: {
-    changes: [{ file: FLOORS, find: "clock.observe(most);", put: "" }, {
+    changes: [{ file: FLOORS, find: "clock.observe(limit);", put: "" }, {
       file: COLLECTING,
       find: "clock.observe(lowest);",
       put: "",
@@ -117,7 +117,7 @@ export const FEED_BUGS = {
   },
   /** A floor follows the positions over the gaps. */
   floor_over_gap: {
-    changes: [{ file: FLOORS, find: "positions.reach(id, own)", put: "Infinity" }],
+    changes: [{ file: FLOORS, find: "positions.reach(id, localFloor)", put: "Infinity" }],
     ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
   /** A writer takes its own write for present before the sync. */
@@ -142,8 +142,8 @@ export const FEED_BUGS = {
   pass_with_lagging_peer: {
     changes: [{
       file: "replica/repair/pass.ts",
-      find: "until: Math.min(this.#closing.until, theirs)",
-      put: "until: this.#closing.until",
+      find: "until: Math.min(this.#closableGaps.until, theirs)",
+      put: "until: this.#closableGaps.until",
     }],
     ...foundBy("replica/feed/kept_floors", "up to the lower position"),
   },
@@ -160,7 +160,7 @@ export const FEED_BUGS = {
   // Floors and tombstones
   /** A floor no longer waits for the feed of a lost directory. */
   ended_feed_forgotten: {
-    changes: [{ file: FLOORS, find: "if (own >= doubt) {", put: "{" }],
+    changes: [{ file: FLOORS, find: "if (localFloor >= lastViewBegan) {", put: "{" }],
     ...foundBy("sim/tombstones/floors", "the end of a lost directory"),
   },
   /** A late frame of a replaced directory is stored. */
@@ -170,15 +170,15 @@ export const FEED_BUGS = {
   },
   /** The lowest position is reported before it is on disk. */
   lowest_reported_unsynced: {
-    changes: [{ file: KEPT, find: "return this.#keptLowest;", put: "return this.#lowest;" }],
+    changes: [{ file: KEPT, find: "return this.#storedLowest;", put: "return this.#lowest;" }],
     ...foundBy("sim/tombstones/collecting", "is on disk before it is reported"),
   },
   /** A tombstone is removed before the kept floor is on disk. */
   removed_before_floor_kept: {
     changes: [{
       file: KEPT,
-      find: "this.#keptFloors.get(keyspace)?.floor",
-      put: "this.#floors.get(keyspace)?.floor",
+      find: "this.#storedFloors.get(keyspace)?.keptFloor",
+      put: "this.#floors.get(keyspace)?.keptFloor",
     }],
     ...foundBy("sim/tombstones/floors", "only after the kept floor is on disk"),
   },
@@ -191,7 +191,7 @@ export const FEED_BUGS = {
   late_hint_stored: {
     changes: [{
       file: KEPT,
-      find: 'cause === "put" ? this.#lowest : this.of(name).most',
+      find: 'cause === "put" ? this.#lowest : this.of(name).highestKeptFloor',
       put: 'cause === "put" ? this.#lowest : 0',
     }],
     ...foundBy("sim/tombstones/collecting", "an old hint does not bring back"),
@@ -200,19 +200,19 @@ export const FEED_BUGS = {
   late_frame_stored: {
     changes: [{
       file: KEPT,
-      find: 'cause === "put" ? this.#lowest : this.of(name).most',
-      put: "this.of(name).most",
+      find: 'cause === "put" ? this.#lowest : this.of(name).highestKeptFloor',
+      put: "this.of(name).highestKeptFloor",
     }],
     ...foundBy("sim/tombstones/floors", "a frame is not"),
   },
   /** An old version from a pass is stored, whatever the floor of its sender was. */
   late_pass_stored: {
-    changes: [{ file: KEPT, find: "theirs >= floor &&", put: "" }],
+    changes: [{ file: KEPT, find: "theirs >= keptFloor &&", put: "" }],
     ...foundBy("sim/tombstones/collecting", "a message of an old pass"),
   },
   /** A key that one replica has lost is taken for a deleted key. */
   lost_key_not_restored: {
-    changes: [{ file: KEPT, find: "theirs >= floor &&", put: "false &&" }],
+    changes: [{ file: KEPT, find: "theirs >= keptFloor &&", put: "false &&" }],
     ...foundBy("sim/tombstones/floors", "is restored"),
   },
 
@@ -224,7 +224,11 @@ export const FEED_BUGS = {
   },
   /** A new directory does not adopt the kept floors of its peers. */
   floors_not_adopted: {
-    changes: [{ file: KEPT, find: "most > floors.most && most <= this.#lowest", put: "false" }],
+    changes: [{
+      file: KEPT,
+      find: "highestKeptFloor > floors.highestKeptFloor && highestKeptFloor <= this.#lowest",
+      put: "false",
+    }],
     ...foundBy("sim/tombstones/collecting", "a wiped replica refuses old writes"),
   },
   /** A new directory counts once it has the keys of one peer. */
@@ -255,7 +259,11 @@ export const FEED_BUGS = {
   },
   /** An entry leaves a session when it is below one replica's floor. */
   entry_leaves_early: {
-    changes: [{ file: COVERAGE, find: "this.#kept.of(name).proven", put: "this.#kept.of(name).own" }],
+    changes: [{
+      file: COVERAGE,
+      find: "this.#keptFloors.of(name).commonFloor",
+      put: "this.#keptFloors.of(name).localFloor",
+    }],
     ...foundBy("sim/tombstones/floors", "a session drops a write"),
   },
 
@@ -306,7 +314,11 @@ export const FEED_BUGS = {
   },
   /** A member that missed the removal of tombstones counts again. */
   removed_member_counts: {
-    changes: [{ file: COLLECTING, find: "(this.#most.get(name) ?? 0) > kept.lowest", put: "false" }],
+    changes: [{
+      file: COLLECTING,
+      find: "(this.#highestKeptFloors.get(name) ?? 0) > keptFloors.lowest",
+      put: "false",
+    }],
     ...foundBy("sim/tombstones/collecting", "a directory that missed a collection"),
   },
   /** The hints of an earlier version are not delivered. */

@@ -177,8 +177,8 @@ export const MOVE_BUGS = {
   former_floor_kept: {
     changes: [{
       file: "replica/feed/kept_floors.ts",
-      find: `const floor = isSame ? kept.floor : 0;`,
-      put: `const floor = kept.floor;`,
+      find: `const keptFloor = isSame ? kept.keptFloor : 0;`,
+      put: `const keptFloor = kept.keptFloor;`,
     }],
     draw: { ...MOVES, ...TOMBSTONES },
     test: "tests/replica/feed/kept_floors_test.ts",

@@ -163,7 +163,7 @@ const GIVEN = record({
 });
 
 /**
- * Anti-entropy: reports that the sender's pass has ended. The fields of `Closing` are present if the pass has
+ * Anti-entropy: reports that the sender's pass has ended. The fields of `ClosableGaps` are present if the pass has
  * closed gaps. The receiver sends no answer.
  */
 export type PassedMessage = TypeOf<typeof PASSED>;
@@ -181,7 +181,7 @@ const PASSED = record({
 });
 
 /** The part of the gaps in the feeds that a successful pass closes (`replica/feed/floors.ts`). */
-export type Closing = Required<Pick<PassedMessage, "view" | "until">>;
+export type ClosableGaps = Required<Pick<PassedMessage, "view" | "until">>;
 
 export type AntiEntropyMessage = TypeOf<typeof ANTI_ENTROPY[number]>;
 export const ANTI_ENTROPY = [COMPARE, COMPARED, LIST, LISTED, GIVE, GIVEN, PASSED];

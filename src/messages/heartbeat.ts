@@ -70,7 +70,7 @@ const FLOOR_REPORT = record({
   promise: FLOOR,
   /** By keyspace: the greatest stamp up to which the sender may have removed tombstones. */
   "floors?": FLOORS,
-  /** By keyspace: the sender's floor. Absent while no member waits for higher floors. */
+  /** By keyspace: the sender's local floor. Absent while no member waits for higher floors. */
   "own?": FLOORS,
   /** Replaces `floors` and `own`. Needs `FLOOR_CHANGES_VERSION`. */
   "changes?": FLOOR_CHANGES,

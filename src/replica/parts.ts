@@ -155,7 +155,7 @@ export class Parts extends Services {
 
   // Which writes each replica has.
 
-  readonly kept = new KeptFloors(this.#base);
+  readonly keptFloors = new KeptFloors(this.#base);
   readonly feedLog: FeedLog = new FeedLog({
     ...this.#base,
     settings: this.shared.config.settings,
@@ -170,11 +170,11 @@ export class Parts extends Services {
   readonly floors = new Floors({
     ...this.#base,
     positions: this.positions,
-    kept: this.kept,
+    keptFloors: this.keptFloors,
     isFull: (peer): boolean => this.peers.isFull(peer),
   });
   readonly floorTables: FloorTables = new FloorTables({ ...this.#base, peers: this.peers });
-  readonly collecting = new Collecting({ ...this.#base, kept: this.kept, floors: this.floors });
+  readonly collecting = new Collecting({ ...this.#base, keptFloors: this.keptFloors, floors: this.floors });
 
   readonly #all = { ...this.#base, core: this.#newCore(), positions: this.positions };
 
@@ -235,7 +235,7 @@ export class Parts extends Services {
 
   readonly coverage = new Coverage({
     ...this.#all,
-    kept: this.kept,
+    keptFloors: this.keptFloors,
     lacksKeysOf: (keyspace) => this.directory.lacksKeysOf(keyspace),
   });
   readonly versions = new NewVersions({ ...this.#all, directory: this.directory });
@@ -311,7 +311,7 @@ export class Parts extends Services {
   }
 
   #newCore(): CollectingCore {
-    const { peers, questions, kept, floors, collecting } = this;
+    const { peers, questions, keptFloors, floors, collecting } = this;
     const { selfId, epoch, config, queue, store, counters, warnings, nextRound, isRecovering } = this.#base;
     const isCounted = (id: ReplicaId): boolean => id === selfId ? !isRecovering() : peers.isCounted(id);
     const reasonOf = (id: ReplicaId): Reason | undefined =>
@@ -328,7 +328,7 @@ export class Parts extends Services {
       isRecovering,
       peers,
       questions,
-      kept,
+      keptFloors,
       floors,
       collecting,
       isDialling: () => this.shared.isDialling?.() ?? false,

@@ -234,7 +234,7 @@ export class Directory {
     this.#cause = cause;
     this.#fill(this.#held);
     this.#core.queue.apply(
-      [this.#stored.forget(), this.#core.kept.forget()],
+      [this.#stored.forget(), this.#core.keptFloors.forget()],
       ({ kind }) => done(kind === "applied"),
     );
   }

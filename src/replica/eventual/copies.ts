@@ -161,7 +161,7 @@ export class Copies {
     cause: WriteMessage["cause"],
     limit: number,
   ): Omit<Incoming, "index"> | Failure | "known" {
-    const { kept, selfId } = this.#core;
+    const { keptFloors, selfId } = this.#core;
     const keyspace = this.#keyspaces.get(entry.keyspace);
     const key = keyspace?.parseKey(entry.key);
     // This replica may not have learned of a new keyspace yet.
@@ -170,8 +170,8 @@ export class Copies {
     }
     if (!key!.ok) return failures.malformed(key!.failure.message);
     let { versions } = entry;
-    if (!kept.mayStore(keyspace, versions, cause)) {
-      const sifted = kept.sift(keyspace, versions, cause);
+    if (!keptFloors.mayStore(keyspace, versions, cause)) {
+      const sifted = keptFloors.sift(keyspace, versions, cause);
       if (sifted.kind === "refused") return sifted.failure;
       if (sifted.kind === "known") return "known";
       ({ versions } = sifted);

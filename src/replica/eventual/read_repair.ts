@@ -92,8 +92,8 @@ export class ReadRepair {
 
   #repairLocal(pending: Pending, held: Held): void {
     const { keyspace, key, trace } = pending.request;
-    const { queue, selfId, config, kept } = this.#core;
-    const sifted = kept.sift(keyspace, held, "repair");
+    const { queue, selfId, config, keptFloors } = this.#core;
+    const sifted = keptFloors.sift(keyspace, held, "repair");
     if (sifted.kind === "known") return this.#noteKnown(pending);
     if (sifted.kind === "refused") return this.#noteRefused(pending, sifted.failure);
     const record = encodeRecord(sifted.versions);

@@ -153,7 +153,7 @@ export class Writes {
 
   /** Where a write goes, or why it is refused. The disk needs room for values of this length. */
   #planOf(request: WriteRequest, chars: number): Plan | Failure {
-    const { selfId, kept } = this.#core;
+    const { selfId, keptFloors } = this.#core;
     const { keyspace, level } = request;
     const problem = this.#roomProblem(request, chars);
     if (problem !== undefined) return problem;
@@ -182,7 +182,7 @@ export class Writes {
       const able = this.#core.counted(short.replicas);
       return failures.unlessStarting(this.#core, failures.nextUnavailable(keyspace, level, short, able));
     }
-    if (!kept.isKnown && collectsTombstones(keyspace.config)) {
+    if (!keptFloors.isKnown && collectsTombstones(keyspace.config)) {
       mark("writes: refused until the floors of others are known");
       return failures.unlessStarting(this.#core, failures.floorsUnknown(selfId));
     }

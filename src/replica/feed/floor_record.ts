@@ -5,8 +5,9 @@
  * floors   JSON {"promise": lowest position, "keyspaces": {name: {"floor": stamp, "most": stamp,
  *          "holding": text, "proven": stamp?, "own": stamp?, "layout": hash?}}}
  * ```
- * `floor` is valid for the keys that `holding` describes. `proven` and `own` are valid for the members and
- * placement that `layout` identifies. Without `own`, the replica's floor is `proven`.
+ * `STORED_NAMES` gives the meaning of these names. The kept floor is valid for the keys that `holding` describes. The
+ * common and the local floor are valid for the members and placement that `layout` identifies. If the local floor is
+ * absent, it equals the common floor.
  * @module
  */
 import { decodeText, encodeText } from "../../base/bytes.ts";
@@ -15,37 +16,60 @@ import type { Stamp } from "../../versions/stamp.ts";
 /** The floors of one keyspace; see `floors.ts`. */
 export interface KeyspaceFloors {
   /** The floor of this replica. */
-  readonly own: Stamp;
-  /** The common floor. */
-  readonly proven: Stamp;
+  readonly localFloor: Stamp;
+  /** The lowest of the floors of all members. */
+  readonly commonFloor: Stamp;
   /**
-   * The kept floor: the common floor when this replica last had tombstones to remove. It rises no further.
+   * The common floor when this replica last had tombstones to remove. It rises no further.
    * Why: a higher floor would leave out more replicas that were not members at the time.
    */
-  readonly floor: Stamp;
+  readonly keptFloor: Stamp;
   /** The greatest kept floor that this directory has had or heard of. */
-  readonly most: Stamp;
+  readonly highestKeptFloor: Stamp;
 }
 
 /** The stored floors of one keyspace. */
-export type StoredFloors = Partial<KeyspaceFloors> & Pick<KeyspaceFloors, "floor" | "most"> & {
-  readonly holding: string;
-  readonly layout?: string;
-};
+export type StoredFloors =
+  & Partial<KeyspaceFloors>
+  & Pick<KeyspaceFloors, "keptFloor" | "highestKeptFloor">
+  & {
+    readonly holding: string;
+    readonly layout?: string;
+  };
 
 /** The stored floors. */
 export interface FloorRecord {
-  /** The lowest position. */
-  readonly promise: Stamp;
+  readonly lowestPosition: Stamp;
   readonly keyspaces: Readonly<Record<string, StoredFloors>>;
 }
 
+/** The name on disk of each floor. */
+const STORED_NAMES: Record<keyof KeyspaceFloors, string> = {
+  localFloor: "own",
+  commonFloor: "proven",
+  keptFloor: "floor",
+  highestKeptFloor: "most",
+};
+
+const TO_DISK = new Map(Object.entries(STORED_NAMES));
+const FROM_DISK = new Map(Array.from(TO_DISK, ([name, stored]) => [stored, name]));
+
 /** Encodes the floors. */
-export function encodeFloors(record: FloorRecord): Uint8Array {
-  return encodeText(JSON.stringify(record));
+export function encodeFloors({ lowestPosition, keyspaces }: FloorRecord): Uint8Array {
+  return encodeText(JSON.stringify({ promise: lowestPosition, keyspaces: withNames(keyspaces, TO_DISK) }));
 }
 
 /** Decodes the floors. Requires: bytes from `encodeFloors`, which storage checksums guarantee. */
 export function decodeFloors(bytes: Uint8Array): FloorRecord {
-  return JSON.parse(decodeText(bytes)) as FloorRecord;
+  const { promise, keyspaces } = JSON.parse(decodeText(bytes));
+  return { lowestPosition: promise, keyspaces: withNames(keyspaces, FROM_DISK) as FloorRecord["keyspaces"] };
+}
+
+/** Renames the fields of each keyspace, and keeps their order. */
+function withNames(keyspaces: object, names: ReadonlyMap<string, string>): Record<string, object> {
+  const renamed = (floors: object): object =>
+    Object.fromEntries(Object.entries(floors).map(([name, value]) => [names.get(name) ?? name, value]));
+  return Object.fromEntries(
+    Object.entries(keyspaces).map(([keyspace, floors]) => [keyspace, renamed(floors)]),
+  );
 }

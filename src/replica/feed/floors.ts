@@ -1,7 +1,7 @@
 /**
- * Computes floors from the positions in the feeds (`positions.ts`). The *floor* of a replica in a keyspace is
+ * Computes floors from the positions in the feeds (`positions.ts`). The *local floor* of a replica in a keyspace is
  * a stamp up to which the replica has every write to its keys, or a newer version. Members report their
- * floors in heartbeats. The *common floor* is the lowest of them: every replica has a tombstone up to the
+ * local floors in heartbeats. The *common floor* is the lowest of them: every replica has a tombstone up to the
  * common floor, and no older version can still arrive unnoticed. So the tombstone can be removed (HAZARD
  * H14).
  *
@@ -20,8 +20,8 @@
  *
  * The feed of a lost data directory or a former member has no known end. So floors rise only while all
  * members have the same *view*: the same members, directories and placement. When its view changes, each
- * member reports its clock as a *doubt*, which is above every write that the member has received from the
- * ended feed. Only passes raise a floor over a doubt.
+ * member reports the stamp of its clock, which is above every write that the member has received from the
+ * ended feed. Only passes raise a floor over these stamps.
  *
  * Floors rise only while a tombstone or a gap waits for them. Why: each step costs a sync, and an idle
  * cluster needs none.
@@ -34,7 +34,7 @@
 import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import type { Closing } from "../../messages/anti_entropy.ts";
+import type { ClosableGaps } from "../../messages/anti_entropy.ts";
 import type { FloorReport, Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -72,14 +72,13 @@ export interface MemberProgress {
   readonly lowest: Stamp;
   /** The position of this replica in its feed. */
   readonly fed: Stamp;
-  /** Its floor. */
-  readonly own: Stamp;
+  readonly localFloor: Stamp;
   /** The stamp up to which passes with it have closed the gaps of this replica; `Infinity` if none is needed. */
   readonly compared: Stamp;
 }
 
 /** The last heartbeat of a peer, and the time of its arrival. */
-interface Heard {
+interface LastHeartbeat {
   readonly heartbeat: Heartbeat;
   readonly heardMs: number;
 }
@@ -89,7 +88,7 @@ interface FloorsOptions {
   readonly queue: EffectQueue;
   readonly clock: Clock;
   readonly positions: Positions;
-  readonly kept: KeptFloors;
+  readonly keptFloors: KeptFloors;
   readonly spaces: readonly FloorSpace[];
   readonly withTombstones: () => readonly FloorSpace[];
   readonly config: ClusterConfig;
@@ -108,7 +107,7 @@ interface FloorsOptions {
 /** The floors of one replica. */
 export class Floors {
   readonly #options: FloorsOptions;
-  readonly #heard = new Map<ReplicaId, Heard>();
+  readonly #heard = new Map<ReplicaId, LastHeartbeat>();
   /** By peer: the stamp up to which passes in the current view have closed the gaps. */
   readonly #compared = new Map<ReplicaId, Stamp>();
   #view = "";
@@ -131,13 +130,16 @@ export class Floors {
   readonly #lowestCommon: () => Stamp;
 
   constructor(options: FloorsOptions) {
-    const { kept, spaces } = this.#options = options;
-    this.#tables = kept.cached(() => {
-      const all = spaces.map(({ name }) => [name, kept.of(name)] as const);
-      return { floors: stampsOf(all, ({ most }) => most), own: stampsOf(all, ({ own }) => own) };
+    const { keptFloors, spaces } = this.#options = options;
+    this.#tables = keptFloors.cached(() => {
+      const all = spaces.map(({ name }) => [name, keptFloors.of(name)] as const);
+      return {
+        floors: stampsOf(all, ({ highestKeptFloor: limit }) => limit),
+        own: stampsOf(all, ({ localFloor }) => localFloor),
+      };
     });
-    this.#lowestCommon = kept.cached(() =>
-      Math.min(...spaces.filter(({ isHeld }) => isHeld).map(({ name }) => kept.of(name).proven))
+    this.#lowestCommon = keptFloors.cached(() =>
+      Math.min(...spaces.filter(({ isHeld }) => isHeld).map(({ name }) => keptFloors.of(name).commonFloor))
     );
   }
 
@@ -164,12 +166,12 @@ export class Floors {
 
   /** The report for heartbeats; undefined if no keyspace has ever collected tombstones, or the directory is too new. */
   report(): FloorReport | undefined {
-    const { kept, spaces, isRecovering } = this.#options;
-    if (spaces.length === 0 && kept.lowest === 0 || !kept.isKnown) return undefined;
+    const { keptFloors, spaces, isRecovering } = this.#options;
+    if (spaces.length === 0 && keptFloors.lowest === 0 || !keptFloors.isKnown) return undefined;
     const { floors, own } = this.#tables();
     return {
       layout: this.#view,
-      promise: kept.lowest,
+      promise: keptFloors.lowest,
       ...(floors && { floors }),
       ...(own && this.#isWanted() && !isRecovering() && { own }),
       ...(this.#viewBegan === 0 ? {} : { doubt: this.#viewBegan }),
@@ -179,17 +181,17 @@ export class Floors {
   }
 
   /** The floor of this replica in a keyspace. */
-  ownOf(keyspace: string): Stamp {
-    return this.#options.isRecovering() ? 0 : this.#options.kept.of(keyspace).own;
+  localFloorOf(keyspace: string): Stamp {
+    return this.#options.isRecovering() ? 0 : this.#options.keptFloors.of(keyspace).localFloor;
   }
 
   /** The part of the gaps that a pass can close if it begins now, as far as this replica is concerned. */
-  get closing(): Closing {
-    return { view: this.#view, until: this.#options.isRecovering() ? 0 : this.#options.kept.lowest };
+  get closableGaps(): ClosableGaps {
+    return { view: this.#view, until: this.#options.isRecovering() ? 0 : this.#options.keptFloors.lowest };
   }
 
   /** Records a pass, started by either side, that left this replica and a peer with equal copies. */
-  onCompared(peer: ReplicaId, { view, until }: Closing): void {
+  onCompared(peer: ReplicaId, { view, until }: ClosableGaps): void {
     if (view !== this.#view) return mark("floors: pass of another view ignored");
     this.#compared.set(peer, Math.max(until, this.#compared.get(peer) ?? 0));
     this.#hasNews = true;
@@ -216,21 +218,21 @@ export class Floors {
 
   /** The progress of this replica, and of each peer that it has heard. */
   progressIn({ name, sharers }: FloorSpace): MemberProgress[] {
-    const { selfId, kept, positions, queue: { now } } = this.#options;
+    const { selfId, keptFloors, positions, queue: { now } } = this.#options;
     const peers = Array.from(this.#heard, ([id, { heartbeat: { wall_ms, collection }, heardMs }]) => ({
       id,
       wallMs: wall_ms + now.monotonicMs - heardMs,
       lowest: collection?.promise ?? 0,
       fed: positions.positionIn(id),
-      own: floorIn(collection?.own, name),
+      localFloor: floorIn(collection?.own, name),
       compared: sharers.includes(id) ? this.#compared.get(id) ?? 0 : Infinity,
     }));
     const self = {
       id: selfId,
       wallMs: now.wallMs,
-      lowest: kept.lowest,
+      lowest: keptFloors.lowest,
       fed: positions.positionIn(selfId),
-      own: this.ownOf(name),
+      localFloor: this.localFloorOf(name),
       compared: Infinity,
     };
     return [self, ...peers];
@@ -238,10 +240,12 @@ export class Floors {
 
   /** Raises the lowest position and the floors, if any member waits for them. */
   tick(): void {
-    const { queue, config, kept, spaces, peerIds, isAlive, isRecovering } = this.#options;
+    const { queue, config, keptFloors, spaces, peerIds, isAlive, isRecovering } = this.#options;
     const nowMs = queue.now.monotonicMs;
     const isDue = nowMs - this.#raisedMs >= config.settings.antiEntropyIntervalMs / 2;
-    if (spaces.length === 0 || !kept.isKnown || !isDue && !this.#hasNews || nowMs < this.#restEndMs) return;
+    if (spaces.length === 0 || !keptFloors.isKnown || !isDue && !this.#hasNews || nowMs < this.#restEndMs) {
+      return;
+    }
     // After a move, keys that now belong to other replicas are deleted (`replica/configuration/surplus.ts`).
     if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
     this.#hasNews = false;
@@ -266,9 +270,9 @@ export class Floors {
 
   /** Whether some tombstones wait only for higher positions, because their floor has reached the present ones. */
   #hasCaughtUp(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
-    const { kept, withTombstones } = this.#options;
-    const lowest = Math.min(kept.lowest, ...Array.from(reports.values(), ({ promise }) => promise));
-    return withTombstones().some(({ name }) => kept.of(name).proven >= lowest);
+    const { keptFloors, withTombstones } = this.#options;
+    const lowest = Math.min(keptFloors.lowest, ...Array.from(reports.values(), ({ promise }) => promise));
+    return withTombstones().some(({ name }) => keptFloors.of(name).commonFloor >= lowest);
   }
 
   /**
@@ -276,7 +280,7 @@ export class Floors {
    * is the only evidence of that (`Collecting.missedUntil`), and so stays until these keys are gone.
    */
   #hasOutdatedKeys(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
-    const { lowest } = this.#options.kept;
+    const { lowest } = this.#options.keptFloors;
     return this.#foreign.some((name) =>
       [...reports.values()].some(({ floors }) => floorIn(floors, name) > lowest)
     );
@@ -305,13 +309,13 @@ export class Floors {
    * Stores the lowest position, but no stamp within the grace period before the time on the slowest clock.
    */
   #raiseLowest(): void {
-    const { config, clock, positions, kept, onObserved } = this.#options;
-    const most = Math.max(0, stampOf(Math.floor(this.#slowestWallMs - config.settings.tombstoneGraceMs)));
+    const { config, clock, positions, keptFloors, onObserved } = this.#options;
+    const limit = Math.max(0, stampOf(Math.floor(this.#slowestWallMs - config.settings.tombstoneGraceMs)));
     // The clock advances even without writes. Why: the positions in an idle feed must pass the tombstones
     // too.
-    clock.observe(most);
+    clock.observe(limit);
     onObserved();
-    kept.raiseLowest(Math.min(most, positions.lowest), () => this.#hasNews = true);
+    keptFloors.raiseLowest(Math.min(limit, positions.lowest), () => this.#hasNews = true);
   }
 
   get #slowestWallMs(): number {
@@ -324,26 +328,33 @@ export class Floors {
   }
 
   #raiseFloors(space: FloorSpace, reports: ReadonlyMap<ReplicaId, FloorReport>): void {
-    const { kept, positions, selfId } = this.#options;
+    const { keptFloors, positions, selfId } = this.#options;
     const { name, keyspace, sharers } = space;
-    const limit = Math.min(kept.lowest, positions.lowest);
+    const limit = Math.min(keptFloors.lowest, positions.lowest);
     const compared = Math.min(limit, ...sharers.map((id) => this.#compared.get(id) ?? 0));
-    let own = Math.max(kept.of(name).own, compared);
-    const doubt = Math.max(this.#viewBegan, ...Array.from(reports.values(), (report) => report.doubt ?? 0));
-    if (own >= doubt) {
-      const reach = Math.min(limit, ...[selfId, ...sharers].map((id) => positions.reach(id, own)));
-      if (reach > own) mark("floors: floor follows the feeds");
-      own = Math.max(own, reach);
+    let localFloor = Math.max(keptFloors.of(name).localFloor, compared);
+    const lastViewBegan = Math.max(
+      this.#viewBegan,
+      ...Array.from(reports.values(), (report) => report.doubt ?? 0),
+    );
+    if (localFloor >= lastViewBegan) {
+      const reach = Math.min(limit, ...[selfId, ...sharers].map((id) => positions.reach(id, localFloor)));
+      if (reach > localFloor) mark("floors: floor follows the feeds");
+      localFloor = Math.max(localFloor, reach);
     }
     // Members without keys of the keyspace have floors too. Why: a move may give them keys, and a replica
     // whose lowest position is below a common floor is left out (`replica/tombstones/collecting.ts`).
-    const common = Math.min(own, ...Array.from(reports.values(), (report) => floorIn(report.own, name)));
-    kept.raise(keyspace, { own, proven: common, isRemoving: space.isHeld && space.hasTombstone(common) });
+    const commonFloor = Math.min(
+      localFloor,
+      ...Array.from(reports.values(), (report) => floorIn(report.own, name)),
+    );
+    const isRemoving = space.isHeld && space.hasTombstone(commonFloor);
+    keptFloors.raise(keyspace, { localFloor, commonFloor, isRemoving });
   }
 
   /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
   #wants(): boolean {
-    const { spaces, withTombstones, kept, positions: { gapsUntil } } = this.#options;
+    const { spaces, withTombstones, keptFloors, positions: { gapsUntil } } = this.#options;
     // After a clock was set back, stamps may lie far ahead of it. No floor reaches them before the slowest clock does.
     const reachable = stampOf(Math.max(0, Math.floor(this.#slowestWallMs)) + 1);
     const isWaiting = (space: FloorSpace): boolean =>
@@ -351,7 +362,7 @@ export class Floors {
     if (withTombstones().some(isWaiting)) return true;
     return this.#lowestCommon() < gapsUntil && gapsUntil <= reachable &&
       spaces.some(({ name, isHeld }) =>
-        isHeld && kept.of(name).proven < gapsUntil && !this.#hasForeign(name)
+        isHeld && keptFloors.of(name).commonFloor < gapsUntil && !this.#hasForeign(name)
       );
   }
 

@@ -34,7 +34,7 @@ export type Begun = "kept" | "open";
 
 type ByKeyspace = ReadonlyMap<string, KeyspaceFloors & StoredFloors>;
 
-const NONE: KeyspaceFloors = { own: 0, proven: 0, floor: 0, most: 0 };
+const NONE: KeyspaceFloors = { localFloor: 0, commonFloor: 0, keptFloor: 0, highestKeptFloor: 0 };
 
 /** The lowest position and the floors of one data directory. */
 export class KeptFloors {
@@ -49,12 +49,12 @@ export class KeptFloors {
   /** The lowest position, which may not be on disk yet. Frames up to this stamp are refused. */
   #lowest: Stamp = 0;
   /** The lowest position on disk. Invariant: all accepted frames up to this stamp are on disk too. */
-  #keptLowest: Stamp = 0;
+  #storedLowest: Stamp = 0;
   /** Whether the directory is new and has not adopted the floors of its peers yet. */
   #isNew = false;
   #floors = new Map<string, KeyspaceFloors & StoredFloors>();
   #changeCount = 0;
-  #keptFloors: ByKeyspace = new Map();
+  #storedFloors: ByKeyspace = new Map();
   /** Whether there are floors that no pending or finished write stores. */
   #isChanged = false;
   /** Rises when floors are reset, so that a write from before does not bring them back. */
@@ -87,8 +87,8 @@ export class KeptFloors {
     this.#isNew = bytes === undefined && this.#stored.get(FILLED_KEY) === undefined;
     if (bytes === undefined) return;
     mark("kept floors: found after a restart");
-    const { promise: lowest, keyspaces } = decodeFloors(bytes);
-    this.#lowest = this.#keptLowest = lowest;
+    const { lowestPosition: lowest, keyspaces } = decodeFloors(bytes);
+    this.#lowest = this.#storedLowest = lowest;
     this.#clock.observe(lowest);
     this.#reset(new Map(Object.entries(keyspaces)) as ByKeyspace);
     this.configure();
@@ -110,13 +110,14 @@ export class KeptFloors {
           const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
           const isSame = holding === kept.holding;
           // For keys that are new to this replica, the old floor would reject versions that only others have.
-          const floor = isSame ? kept.floor : 0;
-          const { proven = 0, own = proven } = layout === kept.layout ? kept : NONE;
+          const keptFloor = isSame ? kept.keptFloor : 0;
+          const { highestKeptFloor } = kept;
+          const { commonFloor = 0, localFloor = commonFloor } = layout === kept.layout ? kept : NONE;
           isMoved ||= !isSame || layout !== kept.layout;
-          return [name, { floor, most: kept.most, holding, proven, own, layout }];
+          return [name, { keptFloor, highestKeptFloor, holding, commonFloor, localFloor, layout }];
         }),
       );
-    this.#reset(follow(this.#floors), follow(this.#keptFloors));
+    this.#reset(follow(this.#floors), follow(this.#storedFloors));
     this.#generation++;
     // Keys that this replica no longer holds are deleted. If they return later, the old floor must not apply to them.
     if (isMoved) this.#store(() => {});
@@ -131,12 +132,18 @@ export class KeptFloors {
   }
 
   invariants(): void {
-    assert(this.#keptLowest <= this.#lowest, "the lowest position has fallen");
-    for (const [name, { floor, most, proven, own }] of this.#floors) {
-      assert(floor <= most, () => `the floors of ${name} are out of order`);
-      // After damage, `own` begins again at 0, while `proven` stays.
-      assert(Math.max(own, proven) <= this.#lowest, () => `a floor of ${name} is above the lowest position`);
-      assert(this.removableUntil(name) <= floor, () => `tombstones of ${name} are removed above the floor`);
+    assert(this.#storedLowest <= this.#lowest, "the lowest position has fallen");
+    for (const [name, { keptFloor, highestKeptFloor, commonFloor, localFloor }] of this.#floors) {
+      assert(keptFloor <= highestKeptFloor, () => `the floors of ${name} are out of order`);
+      // After damage, the local floor begins again at 0, while the common floor stays.
+      assert(
+        Math.max(localFloor, commonFloor) <= this.#lowest,
+        () => `a floor of ${name} is above the lowest position`,
+      );
+      assert(
+        this.removableUntil(name) <= keptFloor,
+        () => `tombstones of ${name} are removed above the floor`,
+      );
     }
   }
 
@@ -147,7 +154,7 @@ export class KeptFloors {
 
   /** The lowest position on disk, which may be reported to peers. */
   get lowest(): Stamp {
-    return this.#keptLowest;
+    return this.#storedLowest;
   }
 
   /** The floors of a keyspace, which may not be on disk yet. */
@@ -168,12 +175,12 @@ export class KeptFloors {
 
   /** The kept floor on disk: tombstones up to it may be removed. */
   removableUntil(keyspace: string): Stamp {
-    return this.#keptFloors.get(keyspace)?.floor ?? 0;
+    return this.#storedFloors.get(keyspace)?.keptFloor ?? 0;
   }
 
   /** Raises the lowest position. `onKept` runs when it is on disk, and with it all accepted frames. */
   raiseLowest(stamp: Stamp, onKept: () => void): void {
-    if (stamp <= this.#lowest && this.#lowest === this.#keptLowest) return;
+    if (stamp <= this.#lowest && this.#lowest === this.#storedLowest) return;
     this.#lowest = Math.max(this.#lowest, stamp);
     this.#store((begun) => {
       if (begun === "kept") onKept();
@@ -183,24 +190,33 @@ export class KeptFloors {
   /** Raises the floors of a keyspace. With `isRemoving`, the common floor becomes the kept floor. */
   raise(
     keyspace: Keyspace,
-    raised: Pick<KeyspaceFloors, "own" | "proven"> & { readonly isRemoving: boolean },
+    raised: Pick<KeyspaceFloors, "localFloor" | "commonFloor"> & { readonly isRemoving: boolean },
   ): void {
     const before = this.of(keyspace.name);
-    const own = Math.max(before.own, raised.own);
-    const proven = Math.max(before.proven, raised.proven);
-    const floor = raised.isRemoving ? proven : before.floor;
-    if (own === before.own && proven === before.proven && floor === before.floor) return;
-    this.#set(keyspace, { own, proven, floor, most: Math.max(floor, before.most) });
+    const localFloor = Math.max(before.localFloor, raised.localFloor);
+    const commonFloor = Math.max(before.commonFloor, raised.commonFloor);
+    const keptFloor = raised.isRemoving ? commonFloor : before.keptFloor;
+    if (
+      localFloor === before.localFloor && commonFloor === before.commonFloor && keptFloor === before.keptFloor
+    ) return;
+    this.#set(keyspace, {
+      localFloor,
+      commonFloor,
+      keptFloor,
+      highestKeptFloor: Math.max(keptFloor, before.highestKeptFloor),
+    });
   }
 
   /**
    * Adopts the kept floor of a peer as the limit for hints and repairs. Why: this replica may later get keys
    * whose tombstones only the peer has removed.
    */
-  hear(keyspace: Keyspace, most: Stamp): void {
+  hear(keyspace: Keyspace, highestKeptFloor: Stamp): void {
     const floors = this.of(keyspace.name);
     // A floor above the lowest position was reached while this replica was not a member.
-    if (most > floors.most && most <= this.#lowest) this.#set(keyspace, { ...floors, most });
+    if (highestKeptFloor > floors.highestKeptFloor && highestKeptFloor <= this.#lowest) {
+      this.#set(keyspace, { ...floors, highestKeptFloor });
+    }
   }
 
   /** Stores the floors that have changed. */
@@ -209,11 +225,11 @@ export class KeptFloors {
   }
 
   /** Gives a new data directory the greatest `lowest` position and the greatest kept floors of its peers. */
-  adopt(lowest: Stamp, most: ReadonlyMap<string, Stamp>, done: (begun: Begun) => void): void {
+  adopt(lowest: Stamp, highestKeptFloors: ReadonlyMap<string, Stamp>, done: (begun: Begun) => void): void {
     if (this.isKnown) return done("kept");
     this.#lowest = Math.max(this.#lowest, lowest);
     this.#clock.observe(this.#lowest);
-    for (const [name, stamp] of most) {
+    for (const [name, stamp] of highestKeptFloors) {
       const keyspace = this.#keyspaces.get(name);
       if (keyspace !== undefined) this.hear(keyspace, stamp);
     }
@@ -249,8 +265,8 @@ export class KeptFloors {
     if (fresh.length > 0) return { kind: "store", versions: fresh };
     // An acknowledged put or repair counts towards a level, so the version or its successor must be here.
     // Above its floors, a replica with new keys may still have to fetch them.
-    const { own, floor: kept } = this.of(keyspace.name);
-    const floor = collectsTombstones(keyspace.config) ? Math.max(own, kept) : limit;
+    const { localFloor, keptFloor } = this.of(keyspace.name);
+    const floor = collectsTombstones(keyspace.config) ? Math.max(localFloor, keptFloor) : limit;
     if (cause === "hint" || cause === "repair" && versions.every(({ stamp }) => stamp <= floor)) {
       mark("kept floors: late version already known");
       return { kind: "known" };
@@ -268,26 +284,26 @@ export class KeptFloors {
    * had the value. Then this replica lacks the value, and takes it.
    */
   siftPassed(keyspace: Keyspace, versions: readonly Version[], theirs: Stamp): readonly Version[] {
-    const { floor } = this.of(keyspace.name);
-    if (floor === 0 || versions.every(({ stamp }) => stamp > floor)) return versions;
+    const { keptFloor } = this.of(keyspace.name);
+    if (keptFloor === 0 || versions.every(({ stamp }) => stamp > keptFloor)) return versions;
     mark("kept floors: version from a pass is below the floor");
     return versions.filter(({ stamp, value, expires }) =>
-      stamp > floor ||
-      theirs >= floor && value !== undefined && (expires === undefined || stampOf(expires) > floor)
+      stamp > keptFloor ||
+      theirs >= keptFloor && value !== undefined && (expires === undefined || stampOf(expires) > keptFloor)
     );
   }
 
   /** The stamp up to which `sift` stores no versions. */
   #limitOf({ name, config }: Keyspace, cause: WriteMessage["cause"]): Stamp {
     // Even if anti-entropy was turned off, deleted values must not return.
-    if (!collectsTombstones(config)) return this.of(name).most;
+    if (!collectsTombstones(config)) return this.of(name).highestKeptFloor;
     if (this.#isNew) return Infinity;
-    return cause === "put" ? this.#lowest : this.of(name).most;
+    return cause === "put" ? this.#lowest : this.of(name).highestKeptFloor;
   }
 
-  #reset(floors: ByKeyspace, keptFloors = floors): void {
+  #reset(floors: ByKeyspace, storedFloors = floors): void {
     this.#floors = new Map(floors);
-    this.#keptFloors = keptFloors;
+    this.#storedFloors = storedFloors;
     this.#changeCount++;
   }
 
@@ -302,11 +318,11 @@ export class KeptFloors {
     const lowest = this.#lowest;
     const [floors, generation] = [new Map(this.#floors), this.#generation];
     this.#isChanged = false;
-    const value = encodeFloors({ promise: lowest, keyspaces: Object.fromEntries(floors) });
+    const value = encodeFloors({ lowestPosition: lowest, keyspaces: Object.fromEntries(floors) });
     this.#queue.apply([{ key: FLOORS_KEY, value }], ({ kind }) => {
       if (kind === "applied") {
-        this.#keptLowest = Math.max(this.#keptLowest, lowest);
-        if (generation === this.#generation) this.#keptFloors = floors;
+        this.#storedLowest = Math.max(this.#storedLowest, lowest);
+        if (generation === this.#generation) this.#storedFloors = floors;
         else this.#isChanged = true;
         return done("kept");
       }

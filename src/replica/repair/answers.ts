@@ -53,7 +53,7 @@ export class RepairAnswers {
       ...(message.roots && { equal: this.#equalAmong(from, message.roots) }),
       ...(equalSummaries && { equal_summaries: equalSummaries }),
       epoch,
-      promise: floors.closing.until || undefined,
+      promise: floors.closableGaps.until || undefined,
     });
   }
 
@@ -131,7 +131,7 @@ export class RepairAnswers {
     const { round } = message;
     // Versions that were sent to an earlier data directory of this replica are refused. Why: these versions
     // may be older than deletes whose tombstones have already been removed (HAZARD H14).
-    if (message.epoch !== core.epoch && (message.epoch !== undefined || core.kept.lowest > 0)) {
+    if (message.epoch !== core.epoch && (message.epoch !== undefined || core.keptFloors.lowest > 0)) {
       return this.refuse(from, round, failures.repairing(core.selfId));
     }
     if (core.queue.isOverloaded) return this.refuse(from, round, failures.diskSlow(core.selfId));
@@ -237,8 +237,8 @@ export class RepairAnswers {
   ): "none" | "theirs" | "ours" {
     // If this replica lacks a key whose versions are below its kept floor, the key was deleted, unless the
     // peer has all those deletes too (`KeptFloors.siftPassed`).
-    const { floor } = this.#repair.core.kept.of(keyspace.name);
-    const isGone = claim !== undefined && claim.stamp <= floor && theirFloor < floor;
+    const { keptFloor } = this.#repair.core.keptFloors.of(keyspace.name);
+    const isGone = claim !== undefined && claim.stamp <= keptFloor && theirFloor < keptFloor;
     if (record === undefined) return claim === undefined || isGone ? "none" : "ours";
     if (claim === undefined) return "theirs";
     const { high, low } = digestOf(key, record);

@@ -115,7 +115,7 @@ export class RepairCore {
 
   /** The field `floor` of a message with keys that are read in this step. */
   floorOf(keyspace: Keyspace): number | undefined {
-    return this.core.floors.ownOf(keyspace.name) || undefined;
+    return this.core.floors.localFloorOf(keyspace.name) || undefined;
   }
 
   /** The local record of a key. */
@@ -160,11 +160,11 @@ export class RepairCore {
     const limit = recordBytesMax(this.core.config.settings);
     const keys: ByteString[] = [];
     const writes: StoreWrite[] = [];
-    const keptFloor = this.core.kept.of(keyspace.name).floor;
+    const keptFloor = this.core.keptFloors.of(keyspace.name).keptFloor;
     let refusedCount = 0;
     for (const { key: wireKey, versions: all } of entries) {
       const key = keyspace.parseKey(wireKey);
-      const versions = this.core.kept.siftPassed(keyspace, all, floor);
+      const versions = this.core.keptFloors.siftPassed(keyspace, all, floor);
       if (!key.ok || versions.length === 0) continue;
       for (const { stamp } of versions) this.#clock.observe(stamp);
       const value = encodeRecord(versions);

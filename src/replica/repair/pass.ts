@@ -15,7 +15,7 @@ import { mark } from "../../base/mark.ts";
 import { ANSWER_TIMEOUT_MS } from "../../config/staleness.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import {
-  type Closing,
+  type ClosableGaps,
   type ComparedMessage,
   type CompareMessage,
   type GiveMessage,
@@ -127,7 +127,7 @@ export class RepairPass {
   readonly #rootsSent = new Set<Keyspace>();
   readonly #beganMs: number;
   /** The part of the gaps that this pass can close. */
-  #closing: Closing;
+  #closableGaps: ClosableGaps;
   /** The epoch of the peer's data directory; undefined until the peer has answered. */
   #epoch: string | undefined;
   #stage: Stage | undefined;
@@ -150,7 +150,7 @@ export class RepairPass {
     this.peer = options.peer;
     this.#keyspaces = [...options.keyspaces];
     this.#beganMs = this.#nowMs;
-    this.#closing = options.repair.core.floors.closing;
+    this.#closableGaps = options.repair.core.floors.closableGaps;
   }
 
   /** The progress for `status`. */
@@ -209,9 +209,9 @@ export class RepairPass {
     this.#transfer.clear();
     const { floors } = this.#repair.core;
     const agreed = end === "agreed" && !isDryRun && isWhole;
-    const closes = agreed && this.#closing.until > 0 && this.#epoch !== undefined &&
+    const closes = agreed && this.#closableGaps.until > 0 && this.#epoch !== undefined &&
       floors.isCurrent(this.peer, this.#epoch);
-    if (closes) floors.onCompared(this.peer, this.#closing);
+    if (closes) floors.onCompared(this.peer, this.#closableGaps);
     if (end === "agreed" || end === "unmended" || this.#hasSplit) {
       this.#bytes += this.#repair.send(this.peer, {
         type: "passed",
@@ -219,7 +219,7 @@ export class RepairPass {
         differing: this.#differing,
         agreed,
         took_ms: Math.round(this.#nowMs - this.#beganMs),
-        ...(closes && this.#closing),
+        ...(closes && this.#closableGaps),
       });
     }
     this.#options.onEnded({
@@ -242,7 +242,7 @@ export class RepairPass {
     if (message.type === "given" || message.epoch === undefined) return true;
     if (this.#epoch === undefined) {
       const theirs = message.type === "compared" ? message.promise ?? 0 : 0;
-      this.#closing = { ...this.#closing, until: Math.min(this.#closing.until, theirs) };
+      this.#closableGaps = { ...this.#closableGaps, until: Math.min(this.#closableGaps.until, theirs) };
       this.#epoch = message.epoch;
     }
     return message.epoch === this.#epoch;

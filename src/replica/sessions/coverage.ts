@@ -18,7 +18,7 @@ import type { Positions } from "../feed/positions.ts";
 export class Coverage {
   readonly #core: Core;
   readonly #origin: Origin;
-  readonly #kept: KeptFloors;
+  readonly #keptFloors: KeptFloors;
   readonly #positions: Positions;
   /** The lowest common floor of all keyspaces. */
   readonly #commonFloor: () => Stamp;
@@ -26,9 +26,9 @@ export class Coverage {
   /** Whether the local keys of a keyspace have copies on other replicas. */
   readonly #isShared = new WeakMap<Keyspace, boolean>();
 
-  constructor({ core, kept, positions, keyspaces, lacksKeysOf }: {
+  constructor({ core, keptFloors, positions, keyspaces, lacksKeysOf }: {
     readonly core: Core;
-    readonly kept: KeptFloors;
+    readonly keptFloors: KeptFloors;
     readonly positions: Positions;
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
     /** Whether this replica is still fetching lost or newly assigned keys of a keyspace. */
@@ -36,10 +36,10 @@ export class Coverage {
   }) {
     this.#core = core;
     this.#origin = originOf(core.selfId, core.epoch);
-    this.#kept = kept;
+    this.#keptFloors = keptFloors;
     this.#positions = positions;
-    this.#commonFloor = kept.cached(() =>
-      Math.min(...Array.from(keyspaces.keys(), (name) => this.#kept.of(name).proven))
+    this.#commonFloor = keptFloors.cached(() =>
+      Math.min(...Array.from(keyspaces.keys(), (name) => this.#keptFloors.of(name).commonFloor))
     );
     this.#lacksKeysOf = lacksKeysOf;
   }
@@ -59,7 +59,7 @@ export class Coverage {
   coveredOf(vector: Vector, keyspace: Keyspace): readonly number[] {
     const lacksKeys = this.#lacksKeysOf(keyspace);
     if (lacksKeys) mark("coverage: only own writes covered while keys are fetched");
-    const floor = this.#shares(keyspace) ? this.#kept.of(keyspace.name).own : Infinity;
+    const floor = this.#shares(keyspace) ? this.#keptFloors.of(keyspace.name).localFloor : Infinity;
     const covered: number[] = [];
     let index = 0;
     for (const name in vector) {

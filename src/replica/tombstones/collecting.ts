@@ -42,7 +42,7 @@ const WARNING_MS = 60_000;
 const SEARCH_INTERVAL_MS = 5000;
 
 /** The state of a peer's current data directory. */
-interface Heard {
+interface PeerDirectory {
   readonly epoch: string;
   readonly lowest: Stamp;
   /** Whether the peer knows its own floors. */
@@ -53,7 +53,7 @@ interface Heard {
 
 /** `Core` for the parts of a replica that depend on floors and tombstone collection. */
 export interface CollectingCore extends Core {
-  readonly kept: KeptFloors;
+  readonly keptFloors: KeptFloors;
   readonly floors: Floors;
   readonly collecting: Collecting;
   /** Whether the local copies may have deleted values, and so must not be shown or compared. */
@@ -66,7 +66,7 @@ interface CollectingOptions {
   readonly queue: EffectQueue;
   readonly counters: Counters;
   readonly clock: Clock;
-  readonly kept: KeptFloors;
+  readonly keptFloors: KeptFloors;
   readonly floors: Floors;
   readonly leaves: Pick<Leaves, "tombstonesAddedCount">;
   readonly spaces: readonly CollectedSpace[];
@@ -82,14 +82,14 @@ interface CollectingOptions {
 /** The tombstone collection of one replica. */
 export class Collecting {
   readonly #options: CollectingOptions;
-  readonly #heard = new Map<ReplicaId, Heard>();
+  readonly #heard = new Map<ReplicaId, PeerDirectory>();
   /** The greatest kept floor that any peer has reported, by keyspace. */
-  readonly #most = new Map<string, Stamp>();
-  /** An upper bound for the floors in `#most`, which usually spares a visit of each keyspace. */
+  readonly #highestKeptFloors = new Map<string, Stamp>();
+  /** An upper bound for the floors in `#highestKeptFloors`, which usually spares a visit of each keyspace. */
   #greatest: Stamp = 0;
-  /** The tables of floors from heartbeats that `#most` includes. An unchanged table is the same object. */
+  /** The tables of floors from heartbeats that `#highestKeptFloors` includes. An unchanged table is the same object. */
   #merged = new WeakSet<object>();
-  /** Whether `#most` may have floors that the kept floors lack. */
+  /** Whether `#highestKeptFloors` may have floors that the kept floors lack. */
   #hasNews = true;
   #isAdopting = false;
   readonly #sweeper: Sweeper;
@@ -101,8 +101,8 @@ export class Collecting {
 
   constructor(options: CollectingOptions) {
     this.#options = options;
-    const { queue, leaves, kept, counters, withTombstones } = options;
-    const floorOf = (keyspace: string): Stamp => kept.removableUntil(keyspace);
+    const { queue, leaves, keptFloors, counters, withTombstones } = options;
+    const floorOf = (keyspace: string): Stamp => keptFloors.removableUntil(keyspace);
     const onRemoved = (count: number): void => counters.add("tombstones_collected", count);
     this.#sweeper = new Sweeper({
       queue,
@@ -113,15 +113,17 @@ export class Collecting {
 
   /** Whether a peer has removed tombstones that this directory may never have seen. */
   get hasMissedCollection(): boolean {
-    const { kept, spaces } = this.#options;
-    return kept.isKnown && this.#greatest > kept.lowest &&
-      spaces.some(({ name, isHeld }) => isHeld && (this.#most.get(name) ?? 0) > kept.lowest);
+    const { keptFloors, spaces } = this.#options;
+    return keptFloors.isKnown && this.#greatest > keptFloors.lowest &&
+      spaces.some(({ name, isHeld }) =>
+        isHeld && (this.#highestKeptFloors.get(name) ?? 0) > keptFloors.lowest
+      );
   }
 
   /** Versions up to this stamp may have been deleted elsewhere. It is 0 unless this replica has missed a collection. */
   missedUntil(keyspace: string): Stamp {
-    const most = this.#most.get(keyspace) ?? 0;
-    return most > this.#options.kept.lowest ? most : 0;
+    const highestKeptFloor = this.#highestKeptFloors.get(keyspace) ?? 0;
+    return highestKeptFloor > this.#options.keptFloors.lowest ? highestKeptFloor : 0;
   }
 
   /** Whether a peer may have missed a tombstone collection. */
@@ -129,7 +131,7 @@ export class Collecting {
     const heard = this.#heard.get(peer);
     if (heard?.isKnowing === false || this.#greatest <= (heard?.lowest ?? 0)) return false;
     return this.#options.spaces.some(({ name, holders }) =>
-      holders.includes(peer) && (this.#most.get(name) ?? 0) > (heard?.lowest ?? 0)
+      holders.includes(peer) && (this.#highestKeptFloors.get(name) ?? 0) > (heard?.lowest ?? 0)
     );
   }
 
@@ -138,11 +140,11 @@ export class Collecting {
    * if other replicas still have them (HAZARD H30).
    */
   deletedUntil(keyspace: Keyspace, key?: ByteString): Stamp {
-    const { isRecovering, kept, selfId } = this.#options;
+    const { isRecovering, keptFloors, selfId } = this.#options;
     const { name, config } = keyspace;
     // A coordinator with another placement may ask for a key of other replicas.
     if (key !== undefined && !keyspace.isStoredBy(selfId, key)) return 0;
-    return isRecovering() || !collectsTombstones(config) ? 0 : kept.removableUntil(name);
+    return isRecovering() || !collectsTombstones(config) ? 0 : keptFloors.removableUntil(name);
   }
 
   recover(): void {
@@ -150,16 +152,16 @@ export class Collecting {
   }
 
   configure(): void {
-    const { spaces, kept, peerIds, config } = this.#options;
-    for (const name of purgedNames(config)) this.#most.delete(name);
-    for (const { name } of spaces) this.#raiseMost(name, kept.of(name).most);
+    const { spaces, keptFloors, peerIds, config } = this.#options;
+    for (const name of purgedNames(config)) this.#highestKeptFloors.delete(name);
+    for (const { name } of spaces) this.#raiseHighestKeptFloor(name, keptFloors.of(name).highestKeptFloor);
     this.#merged = new WeakSet();
     for (const id of this.#heard.keys()) if (!peerIds.includes(id)) this.#heard.delete(id);
   }
 
   /** Handles the report in a peer's heartbeat. */
   onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
-    const { clock, kept, floors, spaces } = this.#options;
+    const { clock, keptFloors, floors, spaces } = this.#options;
     const { epoch, known_epochs, recovering, collection } = heartbeat;
     floors.onHeartbeat(peer, heartbeat);
     const lowest = collection?.promise ?? 0;
@@ -177,14 +179,16 @@ export class Collecting {
     const reported = collection?.floors;
     if (reported !== undefined && !this.#merged.has(reported)) {
       this.#merged.add(reported);
-      for (const [name, floor] of Object.entries(reported)) this.#raiseMost(name, floor);
+      for (const [name, floor] of Object.entries(reported)) this.#raiseHighestKeptFloor(name, floor);
     }
-    if (kept.isKnown && this.#hasNews) {
-      for (const { keyspace, name } of spaces) kept.hear(keyspace, this.#most.get(name) ?? 0);
+    if (keptFloors.isKnown && this.#hasNews) {
+      for (const { keyspace, name } of spaces) {
+        keptFloors.hear(keyspace, this.#highestKeptFloors.get(name) ?? 0);
+      }
       // A floor above the lowest position is adopted only when that position has risen.
-      this.#hasNews = this.#greatest > kept.lowest;
+      this.#hasNews = this.#greatest > keptFloors.lowest;
     }
-    if (kept.isKnown) return;
+    if (keptFloors.isKnown) return;
     if (spaces.length === 0) this.#adoptWithoutSpaces(lowest);
     else if (this.#hasHeardHolders) this.#adopt(() => {});
   }
@@ -194,13 +198,15 @@ export class Collecting {
    * anti-entropy is turned on again, or a dropped keyspace returns, the directory would be below their old floors.
    */
   #adoptWithoutSpaces(lowest: Stamp): void {
-    const { kept, peerIds } = this.#options;
+    const { keptFloors, peerIds } = this.#options;
     if (lowest > 0) this.#adopt(() => {});
-    else if (!this.#isAdopting && peerIds.every((id) => this.#heard.get(id)?.lowest === 0)) kept.adoptNone();
+    else if (!this.#isAdopting && peerIds.every((id) => this.#heard.get(id)?.lowest === 0)) {
+      keptFloors.adoptNone();
+    }
   }
 
-  #raiseMost(keyspace: string, floor: Stamp): void {
-    this.#most.set(keyspace, Math.max(floor, this.#most.get(keyspace) ?? 0));
+  #raiseHighestKeptFloor(keyspace: string, floor: Stamp): void {
+    this.#highestKeptFloors.set(keyspace, Math.max(floor, this.#highestKeptFloors.get(keyspace) ?? 0));
     this.#greatest = Math.max(floor, this.#greatest);
     this.#hasNews = true;
   }
@@ -211,7 +217,7 @@ export class Collecting {
    * keyspaces must have reported first.
    */
   adoptFloors({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
-    if (this.#options.spaces.length === 0 || this.#options.kept.isKnown) return done("kept");
+    if (this.#options.spaces.length === 0 || this.#options.keptFloors.isKnown) return done("kept");
     if (isFilled && !this.#hasHeardHolders) {
       mark("collecting: directory filled before all floors are known");
       return done("open");
@@ -249,13 +255,13 @@ export class Collecting {
 
   /** What the oldest tombstone of a keyspace waits for. */
   #obstacleIn(space: CollectedSpace, absent: readonly ReplicaId[]): Obstacle {
-    const { floors, kept, queue, selfId, config } = this.#options;
+    const { floors, keptFloors, queue, selfId, config } = this.#options;
     const holding = [...new Set([...absent, ...floors.heldBackBy(space.name)])].sort();
     if (holding.length > 0) return { kind: "member", replicas: holding };
     const oldest = space.oldestTombstone();
     if (oldest === undefined) return { kind: "time", replicas: [] };
     if (queue.isDiskFull) return { kind: "room", replicas: [selfId] };
-    if (oldest <= kept.removableUntil(space.name)) return { kind: "removal", replicas: [] };
+    if (oldest <= keptFloors.removableUntil(space.name)) return { kind: "removal", replicas: [] };
     if (space.keyspace.config.also !== undefined) return { kind: "move", replicas: [] };
     if (floors.awaitsAbsent()) return { kind: "removed_member", replicas: [] };
     const members = floors.progressIn(space);
@@ -272,18 +278,18 @@ export class Collecting {
 
   /** The tombstones on this replica, by keyspace, and the replicas that prevent their collection. */
   status(): { readonly tombstones?: readonly TombstoneStatus[] } {
-    const { spaces, kept } = this.#options;
+    const { spaces, keptFloors } = this.#options;
     if (spaces.length === 0) return {};
     const absent = this.#absent();
     const tombstones = spaces.filter(({ isHeld }) => isHeld).map((space) => {
       const { name, tombstoneCount, collectedCount } = space;
-      const { proven } = kept.of(name);
+      const { commonFloor } = keptFloors.of(name);
       const { kind, replicas } = this.#obstacleIn(space, absent);
       return {
         keyspace: name,
         held: tombstoneCount,
         collected: collectedCount,
-        ...(proven === 0 ? {} : { proven_wall_ms: wallMsOf(proven) }),
+        ...(commonFloor === 0 ? {} : { proven_wall_ms: wallMsOf(commonFloor) }),
         held_back_by: replicas,
         ...(tombstoneCount > 0 && { waits_for: kind }),
       };
@@ -305,7 +311,7 @@ export class Collecting {
     this.#isAdopting = this.#hasNews = true;
     const lowest = Math.max(0, ...Array.from(this.#heard.values(), (heard) => heard.lowest));
     if (lowest > 0) mark("collecting: new directory adopts the floors of its peers");
-    this.#options.kept.adopt(lowest, this.#most, (begun) => {
+    this.#options.keptFloors.adopt(lowest, this.#highestKeptFloors, (begun) => {
       this.#isAdopting = false;
       done(begun);
     });

@@ -42,7 +42,7 @@ export function laggardsOf(stamp: Stamp, members: readonly MemberProgress[], { s
   const slow = idsWhere(({ wallMs }) => wallMs - graceMs < wallMsOf(stamp));
   if (slow.length > 0) return { kind: "clock", replicas: slow };
   const behind = idsWhere(({ lowest }) => lowest < stamp);
-  const withGaps = idsWhere(({ own }) => own < stamp);
+  const withGaps = idsWhere(({ localFloor }) => localFloor < stamp);
   const lagging = behind.length > 0 ? behind : withGaps;
   if (isFull && lagging.includes(selfId)) return { kind: "room", replicas: [selfId] };
   // A member that can store nothing stops its own feed, and with it the lowest positions of all members.

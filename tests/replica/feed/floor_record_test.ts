@@ -16,11 +16,11 @@ const EMPTY = '{"promise":3584000003694591,"keyspaces":{}}';
 Deno.test("Each stored floor is decoded with its meaning", () => {
   const record = decodeFloors(encodeText(RAISED));
   const floors = record.keyspaces.main!;
-  assertEquals(record.promise, 3584000071010304);
-  assertEquals(floors.own, 3584000070608896);
-  assertEquals(floors.proven, 3584000070057984);
-  assertEquals(floors.floor, 3584000069871616);
-  assertEquals(floors.most, 3584000069877760);
+  assertEquals(record.lowestPosition, 3584000071010304);
+  assertEquals(floors.localFloor, 3584000070608896);
+  assertEquals(floors.commonFloor, 3584000070057984);
+  assertEquals(floors.keptFloor, 3584000069871616);
+  assertEquals(floors.highestKeptFloor, 3584000069877760);
   assertEquals(floors.holding, "main b7561ec00a3d85cf");
   assertEquals(floors.layout, "8b6315ca77df4027");
 });

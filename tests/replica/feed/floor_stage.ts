@@ -84,8 +84,13 @@ export class FloorStage extends MemberStage {
   get floors(): StoredFloors {
     const bytes = this.disk.entries.get(FLOORS_KEY);
     const record = bytes && decodeFloors(bytes);
-    const { own, floor, most } = record?.keyspaces.main ?? {};
-    return { lowest: msOf(record?.promise), own: msOf(own), kept: msOf(floor), most: msOf(most) };
+    const { localFloor, keptFloor, highestKeptFloor } = record?.keyspaces.main ?? {};
+    return {
+      lowest: msOf(record?.lowestPosition),
+      own: msOf(localFloor),
+      kept: msOf(keptFloor),
+      most: msOf(highestKeptFloor),
+    };
   }
 
   /** The peers speak a version in which reports have their floors in full. */

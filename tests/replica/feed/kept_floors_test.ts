@@ -476,7 +476,7 @@ Deno.test("H14: after a restart the clock is not below the stored lowest positio
   const r1 = FloorStage.founded();
   const promise = at(600);
   // A crash can leave the ceiling of the clock below a position that was adopted from a peer.
-  r1.disk.plant(FLOORS_KEY, encodeFloors({ promise, keyspaces: {} }));
+  r1.disk.plant(FLOORS_KEY, encodeFloors({ lowestPosition: promise, keyspaces: {} }));
   assert(r1.restarted().report()!.doubt! >= promise);
 });
 

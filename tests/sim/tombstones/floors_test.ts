@@ -132,7 +132,7 @@ Deno.test("H14: the gap of a restart closes only after passes with all other rep
   remove(cluster, 7);
   assertEquals(cluster.values(7), DELETED);
   const { stamp } = cluster.stage("r1").held(7)[0]!;
-  assertEquals([...cluster.stages.values()].map((stage) => floorsOn(stage).own! >= stamp), [
+  assertEquals([...cluster.stages.values()].map((stage) => floorsOn(stage).localFloor! >= stamp), [
     true,
     false,
     false,
@@ -151,7 +151,7 @@ Deno.test("H14: a session drops a write only when it is below the floors of all 
     assert(read?.ok && read.value.kind === "value");
     return Object.keys(parseSession(read.value.receipt.session!)!.vector).length;
   };
-  assertEquals([floorsOn(r1).own! > r1.held(8)[0]!.stamp, seen()], [true, 1]);
+  assertEquals([floorsOn(r1).localFloor! > r1.held(8)[0]!.stamp, seen()], [true, 1]);
   cluster.isCarried = () => true;
   cluster.tick(LONG_MS);
   assertEquals(seen(), 0);
@@ -177,7 +177,7 @@ Deno.test("H14: only passes raise a floor over the end of a lost directory's fee
   const cluster = withEndedFeed();
   const { stamp } = cluster.stage("r1").held(7)[0]!;
   assertEquals([cluster.values(7)[1], cluster.stage("r3").status().recovering], ["r2=old", false]);
-  assert(floorsOn(cluster.stage("r2")).own! < stamp);
+  assert(floorsOn(cluster.stage("r2")).localFloor! < stamp);
   cluster.isCarried = () => true;
   cluster.tick(LONG_MS);
   assertEquals(cluster.values(7), NONE);
@@ -214,9 +214,9 @@ Deno.test("H14: a pass from before a member got a new directory closes no gap", 
     const passed = { type: "passed", round: 5, differing: 0, agreed: true, took_ms: 0, view, until } as const;
     for (const peer of ["r1", "r2"]) r3.deliver(peer, passed);
     cluster.tick(100);
-    return floorsOn(r3).own!;
+    return floorsOn(r3).localFloor!;
   };
-  const floor = floorsOn(r3).own!;
+  const floor = floorsOn(r3).localFloor!;
   assertEquals([floorAfter(before), floorAfter(view) > floor], [floor, true]);
 });
 
@@ -224,11 +224,13 @@ Deno.test("H14: a tombstone is removed only after the kept floor is on disk", ()
   const cluster = settled();
   const r2 = cluster.stage("r2");
   const apply = r2.disk.apply.bind(r2.disk);
-  const { floor } = floorsOn(r2);
+  const { keptFloor } = floorsOn(r2);
   // The write of a higher kept floor never ends.
   r2.disk.apply = (writes, done) => {
     const [{ key, value }] = writes as [typeof writes[0]];
-    if (key !== FLOORS_KEY || decodeFloors(value).keyspaces.main!.floor === floor) apply(writes, done);
+    if (key !== FLOORS_KEY || decodeFloors(value).keyspaces.main!.keptFloor === keptFloor) {
+      apply(writes, done);
+    }
   };
   remove(cluster, 7);
   assertEquals(cluster.values(7), ["r1=", "r2=deleted", "r3="]);
@@ -257,7 +259,7 @@ Deno.test("H14: a pass brings back no tombstone or expired value below the kept 
     keyspace: "main",
     entries,
     epoch: "e2",
-    floor: floorsOn(r2).floor,
+    floor: floorsOn(r2).keptFloor,
   });
   assertEquals([0, 1, 2].map((key) => r2.held(key).length), [0, 0, 1]);
 });
@@ -270,7 +272,7 @@ Deno.test("H14: a repair between the kept floor and the lowest position is store
   remove(cluster, 7);
   const r2 = cluster.stage("r2");
   const version = {
-    stamp: decodeFloors(r2.disk.entries.get(FLOORS_KEY)!).promise,
+    stamp: decodeFloors(r2.disk.entries.get(FLOORS_KEY)!).lowestPosition,
     origin: "r1.e1",
     value: "x",
   };
@@ -293,12 +295,15 @@ Deno.test("H14: a new directory stamps above the lowest positions of its peers, 
 Deno.test("H14: a directory of an earlier version begins with the floor that it had proved", () => {
   const cluster = settled();
   const r2 = cluster.stage("r2");
-  const { promise, keyspaces: { main } } = decodeFloors(r2.disk.entries.get(FLOORS_KEY)!);
-  r2.disk.plant(FLOORS_KEY, encodeFloors({ promise, keyspaces: { main: { ...main!, own: undefined } } }));
+  const { lowestPosition, keyspaces: { main } } = decodeFloors(r2.disk.entries.get(FLOORS_KEY)!);
+  r2.disk.plant(
+    FLOORS_KEY,
+    encodeFloors({ lowestPosition, keyspaces: { main: { ...main!, localFloor: undefined } } }),
+  );
   cluster.crash("r2");
   cluster.start("r2");
   r2.deliver("r1", { type: "list", round: 5, keyspace: "main", spans: [0, 256], digests: [] });
-  assertEquals(r2.takeSent("listed")[0]!.message.floor, main!.proven);
+  assertEquals(r2.takeSent("listed")[0]!.message.floor, main!.commonFloor);
 });
 
 Deno.test("H14: floors wait for a member that does not report its own, such as an earlier version", () => {
