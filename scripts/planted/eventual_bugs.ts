@@ -27,12 +27,12 @@ const POSITIONS = "replica/feed/positions.ts";
 
 const ADD_OLDEST: SourceChange = {
   file: READ_ROUND,
-  find: "  held(): Held {",
+  find: "  merged(): Versions {",
   put: `  oldest() {
-    const held = [...this.#answers.values()].map((answer) => answer.held).filter(({ length }) => length > 0);
-    return held.reduce((a, b) => compareVersions(a[0], b[0]) <= 0 ? a : b);
+    const all = [...this.#answers.values()].map((answer) => answer.versions).filter(({ length }) => length > 0);
+    return all.reduce((a, b) => compareVersions(a[0], b[0]) <= 0 ? a : b);
   }
-  held(): Held {`,
+  merged(): Versions {`,
 };
 
 /** The bugs, by name. */
@@ -139,8 +139,8 @@ export const EVENTUAL_BUGS = {
   repair_with_older: {
     changes: [ADD_OLDEST, {
       file: READ_REPAIR,
-      find: "return { targets, held: round.held() };",
-      put: "return { targets, held: round.oldest() };",
+      find: "return { targets, versions: round.merged() };",
+      put: "return { targets, versions: round.oldest() };",
     }],
     draw: { faults: ["partition"] },
     test: "tests/replica/eventual/read_test.ts",
@@ -149,10 +149,10 @@ export const EVENTUAL_BUGS = {
   not_found_early: {
     changes: [{
       file: READS,
-      find: "this.#answer(pending, verdict.held, verdict.answered);",
-      put: `this.#answer(pending, verdict.held, verdict.answered);
-      else if (round.held().every(({ value }) => value === undefined)) {
-        this.#reply(pending, round.held(), round.answered(), []);
+      find: "this.#answer(pending, verdict.versions, verdict.answered);",
+      put: `this.#answer(pending, verdict.versions, verdict.answered);
+      else if (round.merged().every(({ value }) => value === undefined)) {
+        this.#reply(pending, round.merged(), round.answered(), []);
       }`,
     }],
     draw: { faults: ["partition"] },
@@ -278,7 +278,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     changes: [ADD_OLDEST, {
       file: READS,
       find: 'if (keyspace.config.readRepair !== "blocking" || pending.round.stale().length === 0) {',
-      put: `if (held.length > 0) return this.#reply(pending, pending.round.oldest(), answered, []);
+      put: `if (versions.length > 0) return this.#reply(pending, pending.round.oldest(), answered, []);
     if (keyspace.config.readRepair !== "blocking" || pending.round.stale().length === 0) {`,
     }],
     draw: { faults: ["partition"], levels: [["ONE"], ["QUORUM"]], readRepair: "blocking" },
@@ -476,8 +476,8 @@ import { decodeRecord } from "../../versions/record.ts";`,
   vectors_cut_in_repair: {
     changes: [{
       file: READ_REPAIR,
-      find: "return { targets, held: round.held() };",
-      put: "return { targets, held: round.held().map(({ seen: _, ...version }) => version) };",
+      find: "return { targets, versions: round.merged() };",
+      put: "return { targets, versions: round.merged().map(({ seen: _, ...version }) => version) };",
     }],
     draw: { faults: ["partition"], siblings: true, sessions: true },
     judge: "convergence",
@@ -550,8 +550,8 @@ import { decodeRecord } from "../../versions/record.ts";`,
   get_hides_newest_sibling: {
     changes: [{
       file: "replica/eventual/read_answer.ts",
-      find: "const held = withoutExpired(found,",
-      put: "const held = withoutExpired(found.length > 1 ? found.slice(1) : found,",
+      find: "const versions = withoutExpired(found,",
+      put: "const versions = withoutExpired(found.length > 1 ? found.slice(1) : found,",
     }],
     draw: { siblings: true, library: true },
     judge: "read_your_writes",

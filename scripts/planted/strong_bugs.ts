@@ -177,7 +177,7 @@ export const STRONG_BUGS = {
   watch_omits_deletes: {
     changes: [{
       file: "replica/strong/state/state_machine.ts",
-      find: "if (held !== undefined || value !== undefined) {",
+      find: "if (stored !== undefined || value !== undefined) {",
       put: "if (value !== undefined) {",
     }],
     draw: { restarts: true },
@@ -256,8 +256,8 @@ export const STRONG_BUGS = {
   expire_newer_value: {
     changes: [{
       file: "replica/strong/state/state_machine.ts",
-      find: "held?.expires === undefined || held.expires > until",
-      put: "held?.expires === undefined",
+      find: "stored?.expires === undefined || stored.expires > until",
+      put: "stored?.expires === undefined",
     }],
     draw: { expiry: true, locks: true },
     judge: "linearizability",

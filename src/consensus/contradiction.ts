@@ -29,9 +29,9 @@ export function contradictionIn<C>(
       return `entry ${index} has term ${entryTerm}, after an entry of term ${lastTerm}`;
     }
     lastTerm = entryTerm;
-    const held = index <= commit ? log.termAt(index) : undefined;
-    if (held !== undefined && held !== entryTerm) {
-      return `entry ${index} has term ${entryTerm}, but the committed entry has term ${held}`;
+    const storedTerm = index <= commit ? log.termAt(index) : undefined;
+    if (storedTerm !== undefined && storedTerm !== entryTerm) {
+      return `entry ${index} has term ${entryTerm}, but the committed entry has term ${storedTerm}`;
     }
   }
   return lastTerm > term ? `an entry has term ${lastTerm}, later than the leader's term ${term}` : undefined;

@@ -124,8 +124,8 @@ export class RaftLog<C> {
   conflictWith(previous: number, entries: readonly Entry<C>[]): number | undefined {
     for (let i = 0; i < entries.length; i++) {
       const index = previous + 1 + i;
-      const held = index <= this.#begin.index ? undefined : this.termAt(index);
-      if (held !== undefined && held !== entries[i]!.term) return index;
+      const storedTerm = index <= this.#begin.index ? undefined : this.termAt(index);
+      if (storedTerm !== undefined && storedTerm !== entries[i]!.term) return index;
     }
     return undefined;
   }

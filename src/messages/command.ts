@@ -61,7 +61,7 @@ export interface TransactionCommand extends Transaction {
 export type Command = WriteCommand | RegisterCommand | TransactionCommand | ExpireCommand;
 
 /** The value of a key. */
-export interface HeldValue {
+export interface StoredValue {
   readonly value: string;
   readonly stamp: Stamp;
   /** The leader that assigned the stamp. */

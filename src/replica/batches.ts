@@ -12,7 +12,7 @@ import { GET_MANY_CHARS_MAX, SMALL_VALUE_BYTES } from "../protocol/limits.ts";
 import type { GetAnswer, Reply } from "../protocol/reply.ts";
 import type { GetManyRequest, KeyRequest, PutManyRequest, RequestId } from "../protocol/request.ts";
 import { type VersionName, versionName } from "../protocol/version_name.ts";
-import type { Held } from "../versions/resolve.ts";
+import type { Versions } from "../versions/resolve.ts";
 import type { Core } from "./core/core.ts";
 import { JoinedReads } from "./eventual/joined_reads.ts";
 import { PutBatch } from "./eventual/put_batch.ts";
@@ -103,8 +103,8 @@ export class Batches {
     const { keys } = request;
     const batch = new GetBatch(keys.length, request.versions, (reply) => queue.reply(id, reply));
     const measure = unit && queue.meter.measure("get", unit.level, queue.now.monotonicMs, unit.keyspace.name);
-    const onAgreed = (at: number, held: Held): void => {
-      const version = shownFirst(held);
+    const onAgreed = (at: number, versions: Versions): void => {
+      const version = shownFirst(versions);
       queue.meter.endOne(measure!, version?.value === undefined ? MISSING : FOUND, queue.now.monotonicMs);
       batch.set(at, version?.value ?? null, request.versions && version && versionName(version));
     };
@@ -122,8 +122,8 @@ export class Batches {
       const key = unit?.keyspace.parseKey(keys[at]!);
       const isPlain = key?.ok &&
         recentWrites.missableBy(unit!.keyspace, key.value, unit!.level) === undefined;
-      const held = isPlain ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
-      if (held !== undefined) onAgreed(at, held);
+      const versions = isPlain ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
+      if (versions !== undefined) onAgreed(at, versions);
       else if (!isPlain || !joined!.add(at, key.value)) {
         const get = { op: "get", key: keys[at]!, keyspace: request.keyspace, level: request.level } as const;
         alone(queue.internalId((answer) => batch.onAnswer(at, answer)), get);

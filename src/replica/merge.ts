@@ -22,16 +22,16 @@ const PROBE = 0x70; // "p"
  */
 export function mergeOf({ keyspaces }: { readonly keyspaces: ReadonlyMap<string, Merged> }): Merge {
   let merge: Merge | undefined;
-  return (key, held, incoming, store) => {
+  return (key, stored, incoming, store) => {
     const kind = key.charCodeAt(0);
     if (kind === DATA || kind === HINT) {
       // The merge function is created on first use. Why: new keyspaces are recorded in the store before their
       // data.
       merge ??= mergeFor([...keyspacesIn(store?.get(KEYS_KEY), keyspaces).values()]);
-      return merge(key, held, incoming);
+      return merge(key, stored, incoming);
     }
     if (key === KEYS_KEY) merge = undefined;
-    return mergeStored(key, held, incoming);
+    return mergeStored(key, stored, incoming);
   };
 }
 
@@ -43,7 +43,7 @@ function mergeFor(all: readonly Merged[]): Merge {
   // Consecutive writes usually have the same keyspace, and a prefix is cheaper to compare than a name to extract.
   let keyspace = "";
   let prefix = dataRange(keyspace).begin;
-  return (key, held, incoming) => {
+  return (key, stored, incoming) => {
     switch (key.charCodeAt(0)) {
       case DATA:
         if (!key.startsWith(prefix)) {
@@ -52,13 +52,13 @@ function mergeFor(all: readonly Merged[]): Merge {
         }
         // Committed entries arrive in order, so the last one wins. A delete leaves no tombstone.
         if (strong.has(keyspace)) return incoming.length === 0 ? undefined : incoming;
-        if (held === undefined || isDrop(incoming) || !withSiblings.has(keyspace)) break;
-        return mergeSiblings(held, incoming);
+        if (stored === undefined || isDrop(incoming) || !withSiblings.has(keyspace)) break;
+        return mergeSiblings(stored, incoming);
       case HINT:
         if (!withSiblings.has(partsOfHintKey(key).keyspace)) break;
-        return mergeHints(held, incoming, mergeSiblings);
+        return mergeHints(stored, incoming, mergeSiblings);
     }
-    return mergeStored(key, held, incoming);
+    return mergeStored(key, stored, incoming);
   };
 }
 
@@ -70,16 +70,16 @@ function mergeFor(all: readonly Merged[]): Merge {
  */
 export function mergeStored(
   key: ByteString,
-  held: Uint8Array | undefined,
+  stored: Uint8Array | undefined,
   incoming: Uint8Array,
 ): Uint8Array | undefined {
   switch (key.charCodeAt(0)) {
     case DATA:
-      if (isCollect(incoming)) return mergeCollect(held, incoming);
+      if (isCollect(incoming)) return mergeCollect(stored, incoming);
       if (isDrop(incoming)) return undefined;
-      return held ? mergeRecords(held, incoming) : incoming;
+      return stored ? mergeRecords(stored, incoming) : incoming;
     case HINT:
-      return mergeHints(held, incoming);
+      return mergeHints(stored, incoming);
     case PROBE:
       return undefined;
     default:

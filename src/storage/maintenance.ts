@@ -227,10 +227,10 @@ export class Maintenance {
   async admit(segment: number, sequence: number): Promise<void> {
     if (this.#manifest.last === segment) return;
     const { segmentBytes: size } = this.#options.wal;
-    await this.#switch((held) =>
-      held.started
-        ? { ...held, last: segment }
-        : { ...held, segment, sequence, started: true, last: segment, size }
+    await this.#switch((current) =>
+      current.started
+        ? { ...current, last: segment }
+        : { ...current, segment, sequence, started: true, last: segment, size }
     );
   }
 
@@ -359,7 +359,7 @@ export class Maintenance {
     this.#freeze();
     if (this.#frozen !== undefined) await this.#flush();
     this.#isStopped = true;
-    if (this.#manifest.started) await this.#switch((held) => ({ ...held, end }));
+    if (this.#manifest.started) await this.#switch((current) => ({ ...current, end }));
   }
 
   /** The common options of all new tables. */
@@ -613,9 +613,13 @@ export class Maintenance {
   async #change(change: LevelsChange, log: Partial<Manifest> = {}): Promise<void> {
     const { entries } = this.#options;
     try {
-      await this.#switch((held) => {
+      await this.#switch((current) => {
         const levels = entries.levels.with(change);
-        return { ...held, ...log, tables: levels.levels.map((tables) => tables.map(({ number }) => number)) };
+        return {
+          ...current,
+          ...log,
+          tables: levels.levels.map((tables) => tables.map(({ number }) => number)),
+        };
       }, () => {
         const levels = entries.levels.with(change);
         if (change.level === 0 && change.removed.length === 0) entries.thaw(levels);
@@ -634,7 +638,7 @@ export class Maintenance {
    * Changes the manifest, one change at a time. Each change also saves the scrub position. Calls `then` as soon
    * as the change is durable.
    */
-  async #switch(change: (held: Manifest) => Manifest, then?: () => void): Promise<void> {
+  async #switch(change: (current: Manifest) => Manifest, then?: () => void): Promise<void> {
     const before = this.#switching;
     let resolve = (): void => {};
     this.#switching = new Promise((done) => resolve = done);

@@ -8,7 +8,7 @@
  */
 import type { ByteString } from "../base/bytes.ts";
 import { decodeOutline, hasValue, mayExpire, ttlField, ttlOf } from "./record.ts";
-import type { Held } from "./resolve.ts";
+import type { Versions } from "./resolve.ts";
 import type { Version } from "./version.ts";
 
 /**
@@ -52,16 +52,16 @@ export function asDelete({ value: _, ...version }: Version): Version {
   return version;
 }
 
-/** Replaces each expired version with a delete. Returns `held` itself if no version has expired. */
-export function withoutExpired(held: Held, clock: WallClock): Held {
-  for (let i = 0; i < held.length; i++) {
-    if (held[i]!.expires === undefined) continue;
+/** Replaces each expired version with a delete. Returns `versions` itself if no version has expired. */
+export function withoutExpired(versions: Versions, clock: WallClock): Versions {
+  for (let i = 0; i < versions.length; i++) {
+    if (versions[i]!.expires === undefined) continue;
     const nowMs = clock();
-    const isAnyExpired = held.some((version) => hasExpiredValue(version, nowMs));
-    if (!isAnyExpired) return held;
-    return held.map((version) => hasExpiredValue(version, nowMs) ? asDelete(version) : version);
+    const isAnyExpired = versions.some((version) => hasExpiredValue(version, nowMs));
+    if (!isAnyExpired) return versions;
+    return versions.map((version) => hasExpiredValue(version, nowMs) ? asDelete(version) : version);
   }
-  return held;
+  return versions;
 }
 
 /** Whether a stored record has a value that has not expired. */

@@ -4,17 +4,17 @@ import { areSingles, compareSingles, decodeRecord, encodeRecord } from "./record
 import { resolve } from "./resolve.ts";
 
 /** Merges two records: the last write wins. Returns one of the arguments if neither record has siblings. */
-export function mergeRecords(held: Uint8Array, incoming: Uint8Array): Uint8Array {
-  if (areSingles(held, incoming)) return compareSingles(held, incoming) >= 0 ? held : incoming;
-  return encodeRecord(resolve(decodeRecord(held), decodeRecord(incoming), { siblings: false }));
+export function mergeRecords(stored: Uint8Array, incoming: Uint8Array): Uint8Array {
+  if (areSingles(stored, incoming)) return compareSingles(stored, incoming) >= 0 ? stored : incoming;
+  return encodeRecord(resolve(decodeRecord(stored), decodeRecord(incoming), { siblings: false }));
 }
 
 /** Merges two records and keeps siblings. If the result equals an argument, returns that argument. */
-export function mergeSiblings(held: Uint8Array, incoming: Uint8Array): Uint8Array {
+export function mergeSiblings(stored: Uint8Array, incoming: Uint8Array): Uint8Array {
   // Compares the bytes first. Why: hints, repairs and repeated messages often contain the stored record.
-  if (equalBytes(held, incoming)) return held;
-  const merged = encodeRecord(resolve(decodeRecord(held), decodeRecord(incoming), { siblings: true }));
-  return equalBytes(merged, held) ? held : equalBytes(merged, incoming) ? incoming : merged;
+  if (equalBytes(stored, incoming)) return stored;
+  const merged = encodeRecord(resolve(decodeRecord(stored), decodeRecord(incoming), { siblings: true }));
+  return equalBytes(merged, stored) ? stored : equalBytes(merged, incoming) ? incoming : merged;
 }
 
 /** A function that merges two records. */

@@ -8,7 +8,7 @@ import { encodeRecord } from "./record.ts";
 import { compareVersions, descends, type Version } from "./version.ts";
 
 /** The stored versions of one key, greatest first; empty if there are none. */
-export type Held = readonly Version[];
+export type Versions = readonly Version[];
 
 /** The rule for concurrent versions. */
 export interface Resolution {
@@ -17,7 +17,7 @@ export interface Resolution {
 }
 
 /** Merges two sets of versions. */
-export function resolve(a: Held, b: Held, resolution: Resolution): Held {
+export function resolve(a: Versions, b: Versions, resolution: Resolution): Versions {
   const candidates = [...a];
   for (const version of b) {
     const index = candidates.findIndex((other) => compareVersions(version, other) === 0);
@@ -32,8 +32,8 @@ export function resolve(a: Held, b: Held, resolution: Resolution): Held {
 }
 
 /** The greatest version, or undefined if there is none. */
-export function winner(held: Held): Version | undefined {
-  return held[0];
+export function winner(versions: Versions): Version | undefined {
+  return versions[0];
 }
 
 /**

@@ -2,7 +2,7 @@
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import type { StoreReader } from "../../src/ports.ts";
 import type { WireKey } from "../../src/protocol/request.ts";
-import type { HeldValue } from "../../src/messages/command.ts";
+import type { StoredValue } from "../../src/messages/command.ts";
 import { type FrozenState, StateMachine } from "../../src/replica/strong/state/state_machine.ts";
 import { encodeRecord } from "../../src/versions/record.ts";
 import { configOf } from "./replica_stage.ts";
@@ -60,13 +60,13 @@ export class StrongState {
   }
 
   /** All values, read through a view. */
-  values(): Map<WireKey, HeldValue> {
+  values(): Map<WireKey, StoredValue> {
     return valuesOf(this.state);
   }
 }
 
 /** All values of a state, sorted by key. */
-export function valuesOf(state: StateMachine): Map<WireKey, HeldValue> {
+export function valuesOf(state: StateMachine): Map<WireKey, StoredValue> {
   const view = state.freeze();
   const values = readAll(view);
   view.values.end();
@@ -74,8 +74,8 @@ export function valuesOf(state: StateMachine): Map<WireKey, HeldValue> {
 }
 
 /** The values of a view that are not read yet, sorted by key. */
-export function readAll({ values }: FrozenState): Map<WireKey, HeldValue> {
-  const all: [WireKey, HeldValue][] = [];
+export function readAll({ values }: FrozenState): Map<WireKey, StoredValue> {
+  const all: [WireKey, StoredValue][] = [];
   while (!values.isRead) {
     for (const [key, value, stamp, origin] of values.read({ countMax: 10, bytesMax: 1000 })) {
       all.push([key, { value, stamp, origin }]);

@@ -9,7 +9,7 @@ import {
   decodeRecord,
   encodeRecord,
 } from "../../src/versions/record.ts";
-import { type Held, type Resolution, resolve } from "../../src/versions/resolve.ts";
+import { type Resolution, resolve, type Versions } from "../../src/versions/resolve.ts";
 import {
   compareVersions,
   concurrent,
@@ -34,13 +34,13 @@ const triple = writtenVersions.filter(({ length }) => length > 0).chain((version
 const WINNER: Resolution = { siblings: false };
 const SIBLINGS: Resolution = { siblings: true };
 
-function held(versions: readonly Version[], resolution: Resolution): Held {
-  return versions.reduce<Held>((sofar, version) => resolve(sofar, [version], resolution), []);
+function held(versions: readonly Version[], resolution: Resolution): Versions {
+  return versions.reduce<Versions>((sofar, version) => resolve(sofar, [version], resolution), []);
 }
 
 for (const resolution of [WINNER, SIBLINGS]) {
   const how = resolution.siblings ? "with siblings" : "with one winner";
-  const join = (a: Held, b: Held): Held => resolve(a, b, resolution);
+  const join = (a: Versions, b: Versions): Versions => resolve(a, b, resolution);
 
   Deno.test(`Resolution ${how} is commutative, associative and idempotent`, () => {
     fc.assert(fc.property(three, ([x, y, z]) => {
@@ -128,11 +128,11 @@ Deno.test("Equal dots with different bytes are resolved in the same way on each 
   const value = fc.option(fc.string({ maxLength: 3, unit: "grapheme" }), { nil: undefined });
   const twin = fc.record({ value, other: value, third: value });
   fc.assert(fc.property(twin, writtenVersions, (values, versions) => {
-    const [a, b, c] = [values.value, values.other, values.third].map((each): Held => [
+    const [a, b, c] = [values.value, values.other, values.third].map((each): Versions => [
       { stamp: 30, origin: "r2.a", ...(each === undefined ? {} : { value: each }) },
     ]);
     for (const resolution of [WINNER, SIBLINGS]) {
-      const join = (x: Held, y: Held): Held => resolve(x, y, resolution);
+      const join = (x: Versions, y: Versions): Versions => resolve(x, y, resolution);
       assertEquals(join(a!, b!), join(b!, a!));
       assertEquals(join(join(a!, b!), c!), join(a!, join(b!, c!)));
       const rest = held(versions.filter(({ origin }) => origin !== "r2.a"), resolution);

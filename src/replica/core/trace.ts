@@ -9,7 +9,7 @@ import { TRACE_CHARS_MAX, TRACE_MESSAGE_CHARS_MAX } from "../../protocol/limits.
 import type { Reply } from "../../protocol/reply.ts";
 import type { TraceStep, TraceWord } from "../../protocol/trace.ts";
 import { versionName } from "../../protocol/version_name.ts";
-import { type Held, winner } from "../../versions/resolve.ts";
+import { type Versions, winner } from "../../versions/resolve.ts";
 
 /** The fields of a step, except its event name and its time. */
 export type StepFields = Omit<TraceStep, "at_ms" | "what">;
@@ -73,14 +73,14 @@ export class Trace {
     if (dead.length > 0) this.step("not_asked", { replicas: dead });
   }
 
-  /** Adds the step for a replica that answered a read with the versions in `held`. */
-  answered(replica: ReplicaId, held: Held, { counts }: { counts: boolean }): void {
-    this.step("answered", { replica, ...winnerOf(held), recovering: counts ? undefined : true });
+  /** Adds the step for a replica that answered a read with the versions in `versions`. */
+  answered(replica: ReplicaId, versions: Versions, { counts }: { counts: boolean }): void {
+    this.step("answered", { replica, ...winnerOf(versions), recovering: counts ? undefined : true });
   }
 
   /** Adds the step for a read repair, which sends the merged versions to these replicas. */
-  repairing(replicas: readonly ReplicaId[], held: Held): void {
-    this.step("repairing", { replicas, ...winnerOf(held) });
+  repairing(replicas: readonly ReplicaId[], versions: Versions): void {
+    this.step("repairing", { replicas, ...winnerOf(versions) });
   }
 
   /** Adds the step for a replica that has stored the write, or already had the newer version `by`. */
@@ -182,8 +182,8 @@ export class Trace {
   }
 }
 
-function winnerOf(held: Held): StepFields {
-  const version = winner(held);
+function winnerOf(versions: Versions): StepFields {
+  const version = winner(versions);
   if (!version) return {};
   return { version: versionName(version), ...(version.value === undefined ? { deleted: true } : {}) };
 }

@@ -12,7 +12,7 @@ import type { StoreWrite } from "../../ports.ts";
 import type { Level } from "../../protocol/level.ts";
 import { WRITE_ENTRIES_MAX } from "../../protocol/limits.ts";
 import type { RequestId } from "../../protocol/request.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Version } from "../../versions/version.ts";
 import type { Trace } from "../core/trace.ts";
@@ -60,7 +60,7 @@ export interface PendingWrite {
   readonly quorums: readonly Quorum[] | undefined;
   isReplied: boolean;
   /** The siblings of the version in the local copy; empty until the version is stored. */
-  beside: Held;
+  beside: Versions;
   /**
    * Whether the key had no live value in the local store before this write; false until the write is stored.
    */

@@ -194,14 +194,14 @@ export class Copies {
   ): void {
     for (let i = 0; i < batch.length; i++) {
       const { index, write: { value: record }, keepsAll } = batch[i]!;
-      const { old, new: held } = changes[i]!;
+      const { old, new: newRecord } = changes[i]!;
       if (old && !equalBytes(old, record) && hasOtherTwin(old, record)) this.#alarm(entries[index]!);
-      if (held === record) continue;
+      if (newRecord === record) continue;
       // In keyspaces with siblings, no write is reported as superseded. Why: only a writer that has seen a
       // version can replace it.
-      if (keepsAll || held === undefined || isSameFirst(held, record)) continue;
+      if (keepsAll || newRecord === undefined || isSameFirst(newRecord, record)) continue;
       mark("copies: write was superseded on arrival");
-      superseded.push({ index, ...firstDot(held) });
+      superseded.push({ index, ...firstDot(newRecord) });
     }
   }
 

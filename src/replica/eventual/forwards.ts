@@ -621,12 +621,12 @@ export function foundIn(
  * Picks the better of two answers to a get. Prefers a success, then a fresh answer, then the newer version.
  */
 function betterAnswer(before: ForwardedAnswer | undefined, answer: ForwardedAnswer): ForwardedAnswer {
-  const held = before && foundIn(before);
-  if (!held) return answer;
+  const earlier = before && foundIn(before);
+  if (!earlier) return answer;
   const found = foundIn(answer);
   if (!found) return before;
-  if (!found.maybe_stale || !held.version) return answer;
-  return found.version && compareVersions(found.version, held.version) >= 0 ? answer : before;
+  if (!found.maybe_stale || !earlier.version) return answer;
+  return found.version && compareVersions(found.version, earlier.version) >= 0 ? answer : before;
 }
 
 /** The key's own choice among its replicas if that one is `able`, and otherwise one of those that are. */

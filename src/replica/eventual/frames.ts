@@ -216,18 +216,20 @@ export class Frames {
     for (let i = 0; i < frame.writes.length; i++) {
       const write = frame.writes[i]!;
       const { request, version, record } = write;
-      const { old, new: held } = changes[begin + i]!;
+      const { old, new: newRecord } = changes[begin + i]!;
       write.isNew = !hasLiveValue(old, this.#core.peers.clocks.agreedWallMs);
       if (frame.isStoredFirst) {
         // All siblings are sent. Why: a context holds only the latest stamp that its reader saw from each
         // origin. A replica with a version must therefore have every earlier, unreplaced version of the same
         // origin. Otherwise a reader could replace siblings without having seen them (HAZARD H10).
         this.#versions.release(request, record.length);
-        const all = decodeRecord(held!);
+        const all = decodeRecord(newRecord!);
         write.beside = all.filter((other) => compareVersions(other, version) !== 0);
         sent.push(all);
       }
-      const by = !frame.isStoredFirst && held && !isSameFirst(held, record) ? firstDot(held) : undefined;
+      const by = !frame.isStoredFirst && newRecord && !isSameFirst(newRecord, record)
+        ? firstDot(newRecord)
+        : undefined;
       if (by !== undefined) this.#supersede(write, by);
       request.trace?.written("stored", selfId, { by, counts });
       if (frame.hasHints) request.trace?.step("owed_kept", { replicas: frame.others });

@@ -20,7 +20,7 @@ import { READ_MANY_VERSION, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { decodeRecord } from "../../versions/record.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import type { Core } from "../core/core.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
 import type { Leaves } from "../merkle/leaves.ts";
@@ -37,7 +37,7 @@ interface JoinedReadsOptions {
   readonly keyspace: Keyspace;
   readonly level: Level;
   /** `answered` lists the replicas that have these versions, in id order. */
-  readonly onAgreed: (at: number, versions: Held, answered: readonly ReplicaId[]) => void;
+  readonly onAgreed: (at: number, versions: Versions, answered: readonly ReplicaId[]) => void;
   readonly onAnswer: (at: number, answer: Result<Reply, Failure>) => void;
 }
 
@@ -54,7 +54,7 @@ interface Get {
   readonly leaf: number;
   /** What each of `peers` has said before the adoption. */
   readonly outcomes: (Copy | NoAnswer | undefined)[];
-  agreed: Held | undefined;
+  agreed: Versions | undefined;
   /** The answers that the level still needs. The get was answered here if this is 0. */
   neededCount: number;
   adopter: Asker<Copy> | undefined;
@@ -213,7 +213,7 @@ export class JoinedReads {
 }
 
 /** Whether all copies so far have exactly these versions. */
-function agrees({ agreed, adopter }: Get, versions: Held): boolean {
+function agrees({ agreed, adopter }: Get, versions: Versions): boolean {
   if (adopter !== undefined || versions.length > 1) return false;
   if (agreed === undefined || agreed === versions) return true;
   return isSame(agreed, versions) && agreed[0]?.extra === versions[0]?.extra;

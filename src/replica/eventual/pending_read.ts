@@ -5,7 +5,7 @@ import type { Vector } from "../../versions/version.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Level } from "../../protocol/level.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import type { Trace } from "../core/trace.ts";
 import type { Causal } from "../sessions/tokens.ts";
 import { isSame, type ReadRound, type WriteName } from "./read_round.ts";
@@ -24,9 +24,9 @@ export interface ReadRequest {
 
 /** A reply that waits until enough replicas store the versions in it (`read_repair = "blocking"`). */
 export interface Blocking {
-  readonly held: Held;
+  readonly versions: Versions;
   readonly answered: readonly ReplicaId[];
-  /** Whether `held` may lack versions that the session has seen. Later answers do not change this flag. */
+  /** Whether `versions` may lack versions that the session has seen. Later answers do not change this flag. */
   readonly maybeStale: boolean;
   /** The replicas for which a repair was started. */
   readonly asked: Set<ReplicaId>;
@@ -54,15 +54,19 @@ export interface PendingRead {
   /** The last reason why a replica did not answer, for error messages. */
   refusal: string | undefined;
   /** The size of the local record, which stays in memory until the other replicas answer. */
-  heldBytes: number;
+  bufferedBytes: number;
   /** The request numbers of the repeated reads sent to replicas. */
   readonly again: number[];
 }
 
-/** Creates the state of a reply that waits until read repair has stored the versions in `held`. */
-export function blockingFor(held: Held, answered: readonly ReplicaId[], maybeStale: boolean): Blocking {
+/** Creates the state of a reply that waits until read repair has stored the versions in `versions`. */
+export function blockingFor(
+  versions: Versions,
+  answered: readonly ReplicaId[],
+  maybeStale: boolean,
+): Blocking {
   return {
-    held,
+    versions,
     answered,
     maybeStale,
     asked: new Set(),
@@ -73,20 +77,20 @@ export function blockingFor(held: Held, answered: readonly ReplicaId[], maybeSta
 }
 
 /**
- * Whether enough replicas can still store `held`. Repaired replicas whose answers do not count towards levels
+ * Whether enough replicas can still store `versions`. Repaired replicas whose answers do not count towards levels
  * are not included.
  */
 export function canReachLevel(
   { round }: PendingRead,
-  { held, asked, repaired, counted, failed }: Blocking,
+  { versions, asked, repaired, counted, failed }: Blocking,
 ): boolean {
   const open = [...asked].filter((id) => !repaired.has(id) && !failed.has(id));
-  return round.areEnough(new Set([...counted, ...open, ...round.holders(held), ...round.waiting()]));
+  return round.areEnough(new Set([...counted, ...open, ...round.holders(versions), ...round.waiting()]));
 }
 
 /** The replicas that blocking read repair has already brought up to date. */
 export function alreadyRepaired({ round, blocking }: PendingRead): Set<ReplicaId> {
   // Repairs count only while the merged versions are unchanged. Why: later answers may have newer versions,
   // or a greater value for the same version (HAZARD H6).
-  return new Set(blocking && isSame(round.held(), blocking.held) ? blocking.repaired : []);
+  return new Set(blocking && isSame(round.merged(), blocking.versions) ? blocking.repaired : []);
 }

@@ -8,7 +8,7 @@ import type { Level } from "../../protocol/level.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import type { Version } from "../../versions/version.ts";
 import { type AddSeen, afterRead, type Causal } from "../sessions/tokens.ts";
 import { shownFirst, siblingsOf } from "./siblings.ts";
@@ -25,7 +25,7 @@ export interface Asked {
 
 /** The outcome of a coordinated read. */
 export interface ReadOutcome {
-  readonly held: Held;
+  readonly versions: Versions;
   readonly required: number;
   readonly answered: readonly ReplicaId[];
   readonly repaired: readonly ReplicaId[];
@@ -35,13 +35,13 @@ export interface ReadOutcome {
 /** The answer to a get: the reply, or the failure `not_found`. */
 export function readAnswer(
   { keyspace, key, level, causal }: Asked,
-  { held: found, required, answered, repaired, maybeStale = false }: ReadOutcome,
+  { versions: found, required, answered, repaired, maybeStale = false }: ReadOutcome,
   { coordinator, addSeen }: { readonly coordinator: ReplicaId; readonly addSeen: AddSeen },
 ): Result<Reply, Failure> {
-  const held = withoutExpired(found, () => causal.session?.expiredMs ?? 0);
-  const version = shownFirst(held);
+  const versions = withoutExpired(found, () => causal.session?.expiredMs ?? 0);
+  const version = shownFirst(versions);
   const tokens = {
-    ...afterRead(causal, keyspace.name, keyspace.wireKey(key), held, addSeen),
+    ...afterRead(causal, keyspace.name, keyspace.wireKey(key), versions, addSeen),
     ...(maybeStale ? { maybe_stale: true as const } : {}),
   };
   if (version?.value === undefined) {
@@ -49,7 +49,7 @@ export function readAnswer(
       code: "not_found",
       message: `key ${JSON.stringify(keyspace.wireKey(key))} ${missingText(version)}`,
       ...(version ? { version: versionName(version) } : {}),
-      ...siblingsOf(held),
+      ...siblingsOf(versions),
       required,
       acked: answered,
       coordinator,
@@ -68,7 +68,7 @@ export function readAnswer(
     version: versionName(version),
     ...tokens,
   };
-  return ok({ kind: "value", value: version.value, ...siblingsOf(held), receipt });
+  return ok({ kind: "value", value: version.value, ...siblingsOf(versions), receipt });
 }
 
 /** Explains why a key has no value. `version` is the key's latest version, if any. */

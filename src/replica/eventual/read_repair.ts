@@ -6,7 +6,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { encodeRecord } from "../../versions/record.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import * as failures from "../core/failures.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
@@ -16,7 +16,7 @@ import type { ReadRound } from "./read_round.ts";
 /** The replicas to repair, and the versions to send them. */
 export interface RepairPlan {
   readonly targets: readonly string[];
-  readonly held: Held;
+  readonly versions: Versions;
 }
 
 /** The maximum number of keys whose last comparison is remembered. */
@@ -38,7 +38,7 @@ interface RepairListener {
 export function planRepair(round: ReadRound): RepairPlan | undefined {
   const targets = round.stale();
   if (targets.length === 0) return undefined;
-  return { targets, held: round.held() };
+  return { targets, versions: round.merged() };
 }
 
 /** The repairs of the reads that one replica coordinates. */
@@ -84,16 +84,16 @@ export class ReadRepair {
     for (const id of targets) asked.add(id);
     const { selfId, counters } = this.#core;
     counters.add("read_repairs", targets.length);
-    trace?.repairing(targets, plan.held);
+    trace?.repairing(targets, plan.versions);
     const others = targets.filter((id) => id !== selfId);
-    this.#sendRepair(pending, others, plan.held);
-    if (others.length < targets.length) this.#repairLocal(pending, plan.held);
+    this.#sendRepair(pending, others, plan.versions);
+    if (others.length < targets.length) this.#repairLocal(pending, plan.versions);
   }
 
-  #repairLocal(pending: Pending, held: Held): void {
+  #repairLocal(pending: Pending, versions: Versions): void {
     const { keyspace, key, trace } = pending.request;
     const { queue, selfId, config, keptFloors } = this.#core;
-    const sifted = keptFloors.sift(keyspace, held, "repair");
+    const sifted = keptFloors.sift(keyspace, versions, "repair");
     if (sifted.kind === "known") return this.#noteKnown(pending);
     if (sifted.kind === "refused") return this.#noteRefused(pending, sifted.failure);
     const record = encodeRecord(sifted.versions);
@@ -127,10 +127,10 @@ export class ReadRepair {
   }
 
   /** Sends the versions to stale replicas. The trace and a blocking reply wait for the results. */
-  #sendRepair(pending: Pending, replicas: readonly ReplicaId[], held: Held): void {
+  #sendRepair(pending: Pending, replicas: readonly ReplicaId[], versions: Versions): void {
     if (replicas.length === 0) return;
     const { keyspace, key, trace } = pending.request;
-    const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions: held };
+    const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions };
     let openCount = replicas.length;
     trace?.hold();
     const onEnded = (): void => {

@@ -5,18 +5,18 @@
  */
 import { mark } from "../../base/mark.ts";
 import type { Quorum } from "../../placement/keyspace.ts";
-import { type Held, type Resolution, resolve } from "../../versions/resolve.ts";
+import { type Resolution, resolve, type Versions } from "../../versions/resolve.ts";
 import { compareVersions, descends, type Version } from "../../versions/version.ts";
 
 /** The state of a read. */
 export type ReadVerdict =
   | { readonly kind: "waiting" }
   /**
-   * `held` contains the merged versions of all answers so far. `answered` lists the replicas whose answers
+   * `versions` contains the merged versions of all answers so far. `answered` lists the replicas whose answers
    * count towards the level. If the level needs one answer and the coordinator's own copy counts towards the
    * level, both fields describe only that copy, unless `needsFresh` or `after` is set.
    */
-  | { readonly kind: "answered"; readonly held: Held; readonly answered: readonly string[] }
+  | { readonly kind: "answered"; readonly versions: Versions; readonly answered: readonly string[] }
   | { readonly kind: "failed"; readonly answered: readonly string[]; readonly required: number };
 
 /** The parameters of a read round. */
@@ -46,8 +46,8 @@ export interface ReadRoundOptions {
 
 const ONE_WINNER: Resolution = { siblings: false };
 
-interface Answer {
-  readonly held: Held;
+interface CopyAnswer {
+  readonly versions: Versions;
   readonly counts: boolean;
 }
 
@@ -56,9 +56,9 @@ export class ReadRound {
   /** The replicas in `asked`, followed by the other next replicas. */
   readonly all: readonly string[];
   readonly #options: ReadRoundOptions;
-  readonly #answers = new Map<string, Answer>();
+  readonly #answers = new Map<string, CopyAnswer>();
   readonly #failed = new Set<string>();
-  #held: Held = [];
+  #merged: Versions = [];
   /**
    * The greatest `floor` among the answers that count towards the level. Invariant: all versions in
    * `#answers` have a greater stamp.
@@ -69,7 +69,7 @@ export class ReadRound {
   /** Replicas that were asked again and whose new answers are awaited. Their earlier answers still count. */
   readonly #again = new Set<string>();
   /** For each replica that was asked again: the merged versions at that time. */
-  readonly #knownBefore = new Map<string, Held>();
+  readonly #knownBefore = new Map<string, Versions>();
   /** Whether a replica that was asked again has failed. */
   #isIncomplete = false;
 
@@ -89,7 +89,7 @@ export class ReadRound {
    */
   onAnswer(
     id: string,
-    held: Held,
+    versions: Versions,
     { counts, covered = [], floor = 0 }: {
       readonly counts: boolean;
       readonly covered?: readonly number[];
@@ -101,15 +101,15 @@ export class ReadRound {
     if (this.#answers.has(id) && !isAgain) return mark("read round: second answer ignored");
     if (this.#failed.delete(id)) mark("read round: answer after a failure");
     if (counts && floor > this.#floor) this.#raiseFloor(floor);
-    const kept = this.#withoutDeleted(held);
-    this.#answers.set(id, { held: kept, counts });
+    const undeleted = this.#withoutDeleted(versions);
+    this.#answers.set(id, { versions: undeleted, counts });
     if (counts) { for (const index of covered) this.#covered.add(index); }
-    this.#held = this.#resolve(this.#held, kept);
+    this.#merged = this.#resolve(this.#merged, undeleted);
   }
 
   /** Whether the answers so far show that all these versions were deleted. */
-  isDeleted(held: Held): boolean {
-    return held.length > 0 && this.#withoutDeleted(held).length === 0;
+  isDeleted(versions: Versions): boolean {
+    return versions.length > 0 && this.#withoutDeleted(versions).length === 0;
   }
 
   /** Notes that a replica refused, is unreachable or did not answer in time. */
@@ -129,17 +129,18 @@ export class ReadRound {
    * seen.
    */
   askAgain(): string[] {
-    const isIn = (held: Held, version: Version): boolean => held.some((other) => descends(other, version));
-    const late = this.#held.filter(({ deps }) => deps !== undefined);
+    const isIn = (versions: Versions, version: Version): boolean =>
+      versions.some((other) => descends(other, version));
+    const withDeps = this.#merged.filter(({ deps }) => deps !== undefined);
     const ids = this.all.filter((id) => {
       const answer = this.#answers.get(id);
       const known = this.#knownBefore.get(id) ?? [];
-      return answer && late.some((version) => !isIn(answer.held, version) && !isIn(known, version));
+      return answer && withDeps.some((version) => !isIn(answer.versions, version) && !isIn(known, version));
     });
     for (const id of ids) {
       mark("read round: replica asked again");
       this.#again.add(id);
-      this.#knownBefore.set(id, this.#held);
+      this.#knownBefore.set(id, this.#merged);
     }
     return ids;
   }
@@ -156,17 +157,17 @@ export class ReadRound {
     if (!this.isMet() || isSelfOpen) return { kind: "waiting" };
     const { needsFresh, after } = this.#options;
     if (needsFresh || after !== undefined) {
-      const hasWrite = after === undefined || reaches(this.#held, after);
+      const hasWrite = after === undefined || reaches(this.#merged, after);
       const isEnough = (hasWrite && (!needsFresh || this.#isCovered)) || this.isSettled();
-      return isEnough ? { kind: "answered", held: this.#held, answered } : { kind: "waiting" };
+      return isEnough ? { kind: "answered", versions: this.#merged, answered } : { kind: "waiting" };
     }
     const local = self === undefined ? undefined : this.#answers.get(self);
     // Only the local copy is used. Why: the result of a read at ONE must not depend on which other answers
     // arrive in time.
     if (required === 1 && next === undefined && local?.counts) {
-      return { kind: "answered", held: local.held, answered: [self!] };
+      return { kind: "answered", versions: local.versions, answered: [self!] };
     }
-    return { kind: "answered", held: this.#held, answered };
+    return { kind: "answered", versions: this.#merged, answered };
   }
 
   /** Whether enough answers count towards the level, including the answers of next replicas if required. */
@@ -208,23 +209,23 @@ export class ReadRound {
   }
 
   /** The merged versions of all answers so far. */
-  held(): Held {
-    return this.#held;
+  merged(): Versions {
+    return this.#merged;
   }
 
   /** The replicas whose answers differ from the merged versions, in id order. */
   stale(): string[] {
     return this.all.filter((id) => {
       const answer = this.#answers.get(id);
-      return answer !== undefined && !isSame(answer.held, this.#held);
+      return answer !== undefined && !isSame(answer.versions, this.#merged);
     });
   }
 
-  /** The replicas whose answers count towards the level and include or supersede `held`, in id order. */
-  holders(held: Held): string[] {
+  /** The replicas whose answers count towards the level and include or supersede `versions`, in id order. */
+  holders(versions: Versions): string[] {
     return this.all.filter((id) => {
       const answer = this.#answers.get(id);
-      return answer?.counts && isSame(this.#resolve(answer.held, held), answer.held);
+      return answer?.counts && isSame(this.#resolve(answer.versions, versions), answer.versions);
     });
   }
 
@@ -245,18 +246,18 @@ export class ReadRound {
 
   #raiseFloor(floor: number): void {
     this.#floor = floor;
-    if (this.isDeleted(this.#held)) mark("read round: deleted version ignored");
-    this.#held = this.#withoutDeleted(this.#held);
-    for (const [id, { held, counts }] of this.#answers) {
-      this.#answers.set(id, { held: this.#withoutDeleted(held), counts });
+    if (this.isDeleted(this.#merged)) mark("read round: deleted version ignored");
+    this.#merged = this.#withoutDeleted(this.#merged);
+    for (const [id, { versions, counts }] of this.#answers) {
+      this.#answers.set(id, { versions: this.#withoutDeleted(versions), counts });
     }
   }
 
-  #withoutDeleted(held: Held): Held {
-    return this.#floor === 0 ? held : held.filter(({ stamp }) => stamp > this.#floor);
+  #withoutDeleted(versions: Versions): Versions {
+    return this.#floor === 0 ? versions : versions.filter(({ stamp }) => stamp > this.#floor);
   }
 
-  #resolve(a: Held, b: Held): Held {
+  #resolve(a: Versions, b: Versions): Versions {
     return resolve(a, b, this.#options.resolution ?? ONE_WINNER);
   }
 }
@@ -265,12 +266,12 @@ export class ReadRound {
 export type WriteName = Pick<Version, "stamp" | "origin">;
 
 /** Whether one of the versions is this write, or a later one. */
-export function reaches(held: Held, write: WriteName): boolean {
-  return held.some((version) => compareVersions(version, write) >= 0);
+export function reaches(versions: Versions, write: WriteName): boolean {
+  return versions.some((version) => compareVersions(version, write) >= 0);
 }
 
 /** Whether `a` and `b` have the same versions. */
-export function isSame(a: Held, b: Held): boolean {
+export function isSame(a: Versions, b: Versions): boolean {
   return a.length === b.length && a.every((version, index) => {
     const other = b[index]!;
     return compareVersions(version, other) === 0 && version.value === other.value &&

@@ -11,7 +11,7 @@ import { READ_BYTES_IN_FLIGHT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limi
 import type { Session } from "../../protocol/tokens.ts";
 import { decodeRecord } from "../../versions/record.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
@@ -51,9 +51,9 @@ export class Reads {
   #unansweredCount = 0;
   /**
    * The total size of the local copies that unfinished reads keep in memory. Invariant: the sum of
-   * `heldBytes` over these reads, and of the bytes given to `addLoad`.
+   * `bufferedBytes` over these reads, and of the bytes given to `addLoad`.
    */
-  #heldBytes = 0;
+  #bufferedBytes = 0;
 
   constructor(options: {
     readonly core: CollectingCore;
@@ -90,9 +90,9 @@ export class Reads {
     const needsFresh = !this.#isLocalFresh(request);
     const after = this.#lackedWrite(request);
     if (after !== undefined) return this.#ask(request, { needsFresh, isLocalEnough: false, after });
-    const held = needsFresh || trace !== undefined ? undefined : this.readLocal(keyspace, key, level);
-    if (held !== undefined) {
-      return this.sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
+    const versions = needsFresh || trace !== undefined ? undefined : this.readLocal(keyspace, key, level);
+    if (versions !== undefined) {
+      return this.sendReply(request, { versions, required: 1, answered: this.#self, repaired: NO_REPLICAS });
     }
     const isLocalEnough = !needsFresh && this.#isLocalEnough(keyspace, key, level) &&
       !this.#readRepair.isComparisonDue(keyspace, key);
@@ -114,7 +114,7 @@ export class Reads {
    * The fast path: the local versions of a key, if a get needs no others. A comparison for read repair that is due
    * leaves later, together with others.
    */
-  readLocal(keyspace: Keyspace, key: ByteString, level: Level): Held | undefined {
+  readLocal(keyspace: Keyspace, key: ByteString, level: Level): Versions | undefined {
     const { queue, store, config } = this.#core;
     const comparesAll = config.settings.readRepairIntervalMs === 0 && this.#readRepair.isOn(keyspace);
     if (comparesAll || !this.#isLocalEnough(keyspace, key, level)) return undefined;
@@ -129,9 +129,9 @@ export class Reads {
   }
 
   /** Notes that a client reads these versions, and returns them without expired values. */
-  show(held: Held): Held {
-    this.#observe(held);
-    return withoutExpired(held, this.#core.peers.clocks.agreedWallMs);
+  show(versions: Versions): Versions {
+    this.#observe(versions);
+    return withoutExpired(versions, this.#core.peers.clocks.agreedWallMs);
   }
 
   /** Whether the keys still have the replicas that they have in `keyspace`. */
@@ -142,12 +142,12 @@ export class Reads {
   /** Counts the unanswered gets of `JoinedReads` and `TurnGets`, and their local copies, towards the limits. */
   addLoad(count: number, bytes: number): void {
     this.#unansweredCount += count;
-    this.#heldBytes += bytes;
+    this.#bufferedBytes += bytes;
   }
 
   /** Continues a get that `JoinedReads` has counted and sent to `peers`. Returns the handlers for their answers. */
   adopt(request: ReadRequest, { local, peers, isReplied, deadlineMs }: {
-    readonly local: Held | undefined;
+    readonly local: Versions | undefined;
     readonly peers: readonly ReplicaId[];
     readonly isReplied: boolean;
     readonly deadlineMs: number;
@@ -173,7 +173,7 @@ export class Reads {
       isSettled: false,
       blocking: undefined,
       refusal: undefined,
-      heldBytes: 0,
+      bufferedBytes: 0,
       again: [],
     });
   }
@@ -247,12 +247,12 @@ export class Reads {
     const isSelfAsked = others.length < round.all.length && !isLeftOut;
     const value = isSelfAsked ? store.get(keyspace.storeKey(key)) : undefined;
     // The size of the local copy is an estimate for the size of each peer's answer.
-    const heldBytes = others.length === 0 ? 0 : value?.length ?? 0;
-    if (this.#isTooMuch(heldBytes)) {
-      const what = `gets of ${this.#heldBytes} bytes`;
+    const bufferedBytes = others.length === 0 ? 0 : value?.length ?? 0;
+    if (this.#isTooMuch(bufferedBytes)) {
+      const what = `gets of ${this.#bufferedBytes} bytes`;
       return queue.refuse(request.id, failures.overloaded(selfId, what, READ_BYTES_IN_FLIGHT_MAX));
     }
-    this.#heldBytes += heldBytes;
+    this.#bufferedBytes += bufferedBytes;
     const pending: Pending = {
       request,
       round,
@@ -264,7 +264,7 @@ export class Reads {
       isSettled: false,
       blocking: undefined,
       refusal: undefined,
-      heldBytes,
+      bufferedBytes,
       again: [],
     };
     this.#unansweredCount++;
@@ -286,14 +286,14 @@ export class Reads {
   #onLocal({ request, round, vector }: Pending, value: Uint8Array | undefined): void {
     const { selfId, store } = this.#core;
     const covered = vector && this.#coverage.coveredOf(vector, request.keyspace);
-    const held = value ? decodeRecord(value) : [];
-    this.#observe(held);
+    const versions = value ? decodeRecord(value) : [];
+    this.#observe(versions);
     const counts = !this.#core.isRecovering();
-    round.onAnswer(selfId, held, { counts, covered });
+    round.onAnswer(selfId, versions, { counts, covered });
     const places = request.trace?.isSample === false &&
       store.explain?.(request.keyspace.storeKey(request.key));
     for (const message of places || []) request.trace!.step("searched", { replica: selfId, message });
-    request.trace?.answered(selfId, held, { counts });
+    request.trace?.answered(selfId, versions, { counts });
   }
 
   /** How long a read waits for more answers than its level needs; undefined if until its deadline. */
@@ -354,8 +354,8 @@ export class Reads {
    * of the local copy of the key. Reads of small values are always accepted.
    */
   #isTooMuch(bytes: number): boolean {
-    return bytes > SMALL_VALUE_BYTES && this.#heldBytes > 0 &&
-      this.#heldBytes + bytes > READ_BYTES_IN_FLIGHT_MAX;
+    return bytes > SMALL_VALUE_BYTES && this.#bufferedBytes > 0 &&
+      this.#bufferedBytes + bytes > READ_BYTES_IN_FLIGHT_MAX;
   }
 
   #onAnswer(pending: Pending, from: ReplicaId, answer: Copy): void {
@@ -395,8 +395,8 @@ export class Reads {
    * Advances the clock past the versions that a client reads. Why: if the client now writes through this
    * replica, its write must get a greater stamp than the value it has read.
    */
-  #observe(held: Held): void {
-    for (let i = 0; i < held.length; i++) this.#clock.observe(held[i]!.stamp);
+  #observe(versions: Versions): void {
+    for (let i = 0; i < versions.length; i++) this.#clock.observe(versions[i]!.stamp);
   }
 
   #advance(pending: Pending): void {
@@ -404,7 +404,7 @@ export class Reads {
     const { round } = pending;
     // If a later answer shows that the versions in the waiting reply were deleted, compute the reply again
     // (H30).
-    if (pending.blocking && round.isDeleted(pending.blocking.held)) pending.blocking = undefined;
+    if (pending.blocking && round.isDeleted(pending.blocking.versions)) pending.blocking = undefined;
     if (!pending.isReplied && pending.blocking) this.#continueBlocking(pending, pending.blocking);
     else if (!pending.isReplied) {
       const verdict = round.verdict();
@@ -412,7 +412,7 @@ export class Reads {
         mark("reads: level out of reach");
         this.#refuse(pending);
       } else if (verdict.kind === "answered" && this.#askAgain(pending)) return;
-      else if (verdict.kind === "answered") this.#answer(pending, verdict.held, verdict.answered);
+      else if (verdict.kind === "answered") this.#answer(pending, verdict.versions, verdict.answered);
     }
     if (round.isSettled() && pending.isReplied) this.#settle(pending);
   }
@@ -439,13 +439,13 @@ export class Reads {
     return true;
   }
 
-  #answer(pending: Pending, held: Held, answered: readonly ReplicaId[]): void {
+  #answer(pending: Pending, versions: Versions, answered: readonly ReplicaId[]): void {
     const { keyspace } = pending.request;
     if (keyspace.config.readRepair !== "blocking" || pending.round.stale().length === 0) {
-      return this.#reply(pending, held, answered, []);
+      return this.#reply(pending, versions, answered, []);
     }
     mark("reads: reply waits for read repair");
-    pending.blocking = blockingFor(held, answered, pending.needsFresh && !pending.round.isFresh());
+    pending.blocking = blockingFor(versions, answered, pending.needsFresh && !pending.round.isFresh());
     this.#continueBlocking(pending, pending.blocking);
   }
 
@@ -477,13 +477,18 @@ export class Reads {
     this.#advance(pending);
   }
 
-  #replyIfRepaired(pending: Pending, { held, answered, repaired, counted }: Blocking): void {
+  #replyIfRepaired(pending: Pending, { versions, answered, repaired, counted }: Blocking): void {
     // Replicas that answered late may already have the versions.
-    const holders = new Set([...counted, ...pending.round.holders(held)]);
-    if (pending.round.areEnough(holders)) this.#reply(pending, held, answered, [...repaired].sort());
+    const holders = new Set([...counted, ...pending.round.holders(versions)]);
+    if (pending.round.areEnough(holders)) this.#reply(pending, versions, answered, [...repaired].sort());
   }
 
-  #reply(pending: Pending, held: Held, answered: readonly ReplicaId[], repaired: readonly ReplicaId[]): void {
+  #reply(
+    pending: Pending,
+    versions: Versions,
+    answered: readonly ReplicaId[],
+    repaired: readonly ReplicaId[],
+  ): void {
     const { request, required } = pending;
     this.#close(pending);
     const keyspace = this.#keyspaces.get(request.keyspace.name) ?? request.keyspace;
@@ -493,16 +498,16 @@ export class Reads {
     }
     const maybeStale = pending.blocking?.maybeStale ?? (pending.needsFresh && !pending.round.isFresh());
     if (maybeStale) mark("reads: answer may lack versions that the session has seen");
-    this.sendReply(request, { held, required, answered, repaired, maybeStale });
+    this.sendReply(request, { versions, required, answered, repaired, maybeStale });
   }
 
   /** Answers a get that has reached its level. */
   sendReply(request: ReadRequest, outcome: ReadOutcome): void {
     const { queue, selfId, peers } = this.#core;
-    const causal = this.#withWritersOf(outcome.held, request);
+    const causal = this.#withWritersOf(outcome.versions, request);
     if (causal !== undefined) return this.start({ ...request, causal });
-    const held = withoutExpired(outcome.held, peers.clocks.agreedWallMs);
-    const answer = readAnswer(request, { ...outcome, held }, {
+    const versions = withoutExpired(outcome.versions, peers.clocks.agreedWallMs);
+    const answer = readAnswer(request, { ...outcome, versions }, {
       coordinator: selfId,
       addSeen: this.#coverage.addSeen,
     });
@@ -514,10 +519,10 @@ export class Reads {
    * A session that has seen nothing is served by any copy, unless that has a sibling whose writer had seen others.
    * Returns the tokens with which to read again in this case.
    */
-  #withWritersOf(held: Held, { causal, keyspace }: ReadRequest): Causal | undefined {
+  #withWritersOf(versions: Versions, { causal, keyspace }: ReadRequest): Causal | undefined {
     const { session } = causal;
     if (session === undefined || !keyspace.config.siblings || !isEmpty(session.vector)) return undefined;
-    const vector = this.#coverage.addSeen({}, held.filter(({ deps }) => deps !== undefined));
+    const vector = this.#coverage.addSeen({}, versions.filter(({ deps }) => deps !== undefined));
     return isEmpty(vector) ? undefined : { ...causal, session: { ...session, vector } };
   }
 
@@ -555,7 +560,7 @@ export class Reads {
    */
   #settle(pending: Pending): void {
     pending.isSettled = true;
-    this.#heldBytes -= pending.heldBytes;
+    this.#bufferedBytes -= pending.bufferedBytes;
     this.#readRepair.repair(pending, alreadyRepaired(pending));
     pending.request.trace?.release();
   }

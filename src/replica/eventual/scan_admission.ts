@@ -6,7 +6,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { READ_BYTES_IN_FLIGHT_MAX, SCAN_COUNT_MAX, SCANS_MAX } from "../../protocol/limits.ts";
-import { type HeldEntry, type PageBounds, pageBounds } from "../core/pages.ts";
+import { type PageBounds, pageBounds, type StoredEntry } from "../core/pages.ts";
 
 /** Every scan gets this much beyond what it expects. */
 const SPARE_BYTES = 16 * 1024;
@@ -81,11 +81,11 @@ export function bytesOfFullPage({ countMax, bytesMax }: PageBounds): number {
 }
 
 /** The memory of a page, as both sides count it. Wire format. */
-export function bytesOfPage(entries: readonly HeldEntry[]): number {
+export function bytesOfPage(entries: readonly StoredEntry[]): number {
   let bytes = 0;
-  for (const { key, held } of entries) {
+  for (const { key, versions } of entries) {
     bytes += key.length;
-    for (const { value = "", origin } of held) bytes += VERSION_BYTES + value.length + origin.length;
+    for (const { value = "", origin } of versions) bytes += VERSION_BYTES + value.length + origin.length;
   }
   return bytes;
 }

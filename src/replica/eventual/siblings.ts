@@ -9,7 +9,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Sibling } from "../../protocol/reply.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import { covers, type Origin, type Vector, type Version } from "../../versions/version.ts";
 import * as failures from "../core/failures.ts";
 
@@ -99,7 +99,7 @@ export function seenOf(
     readonly entriesMax: number;
     readonly isCurrent: (origin: Origin) => boolean;
     /** The local versions of the key. Their origins are kept first, or no write could ever replace them. */
-    readonly stored?: () => Held;
+    readonly stored?: () => Versions;
   },
 ): Pick<Version, "seen"> {
   const entries = Object.entries(context ?? {});
@@ -116,15 +116,15 @@ export function seenOf(
  * The version that a reply shows as the value: the newest version that is not a delete, or the newest delete
  * if there are only deletes.
  */
-export function shownFirst(held: Held): Version | undefined {
-  return held.find(({ value }) => value !== undefined) ?? held[0];
+export function shownFirst(versions: Versions): Version | undefined {
+  return versions.find(({ value }) => value !== undefined) ?? versions[0];
 }
 
 /** The field `siblings` of an answer, present if there are several versions. */
-export function siblingsOf(held: Held): { readonly siblings?: readonly Sibling[] } {
-  if (held.length < 2) return {};
+export function siblingsOf(versions: Versions): { readonly siblings?: readonly Sibling[] } {
+  if (versions.length < 2) return {};
   return {
-    siblings: held.map((version) => ({
+    siblings: versions.map((version) => ({
       ...(version.value === undefined ? {} : { value: version.value }),
       ...versionName(version),
     })),

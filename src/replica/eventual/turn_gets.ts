@@ -79,7 +79,8 @@ export class TurnGets {
       leaves,
       keyspace,
       level,
-      onAgreed: (at, held, answered) => reads.sendReply(end(at), { held, required, answered, repaired: [] }),
+      onAgreed: (at, versions, answered) =>
+        reads.sendReply(end(at), { versions, required, answered, repaired: [] }),
       onAnswer: (at, answer) => {
         const { id } = end(at);
         if (answer.ok) queue.reply(id, answer.value);

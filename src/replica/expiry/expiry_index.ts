@@ -67,12 +67,12 @@ export class ExpiryIndex {
   change(
     storeKey: ByteString,
     old: Uint8Array | undefined,
-    held: Uint8Array | undefined,
+    newRecord: Uint8Array | undefined,
     put: PutDerived,
   ): void {
     if (storeKey.charCodeAt(0) !== DATA) return;
     const before = old && soonestExpiry(old);
-    const after = held && soonestExpiry(held);
+    const after = newRecord && soonestExpiry(newRecord);
     if (before === after) return;
     const keyspace = storeKey.slice(1, storeKey.indexOf("\0"));
     const key = keyOfDataKey(storeKey);

@@ -213,8 +213,8 @@ export class HintedHandoff {
     // Without a copy, the key was deleted everywhere. But a recovering replica may have lost the copy with a
     // damaged table, and then fetches it again.
     if (copy === undefined && own === undefined) return this.#core.isRecovering() ? "later" : "known";
-    const held = copy === undefined ? [] : decodeRecord(copy);
-    const versions = own === undefined ? held : resolve(held, decodeRecord(own), keyspace.config);
+    const stored = copy === undefined ? [] : decodeRecord(copy);
+    const versions = own === undefined ? stored : resolve(stored, decodeRecord(own), keyspace.config);
     return {
       entry: { keyspace: keyspace.name, key: keyspace.wireKey(key), versions },
       bytes: key.length + (copy?.length ?? 0) + (own?.length ?? 0),

@@ -71,18 +71,18 @@ export function decodeHint(bytes: Uint8Array): Hint {
 
 /** The merge function for hint keys; `merge` combines the records in the hints. */
 export function mergeHints(
-  held: Uint8Array | undefined,
+  stored: Uint8Array | undefined,
   incoming: Uint8Array,
   merge: MergeRecords = mergeRecords,
 ): Uint8Array | undefined {
-  const before = held && decodeHint(held);
+  const before = stored && decodeHint(stored);
   if (incoming[0] === OLD_DELIVERED) {
     const record = incoming.subarray(OLD_HEADER_BYTES);
     const hasMore = before?.record !== undefined && !equalBytes(merge(before.record, record), record);
-    return hasMore ? held : undefined;
+    return hasMore ? stored : undefined;
   }
   if (incoming[0] === DELIVERED) {
-    return before === undefined || before.stamp <= viewOf(incoming).getFloat64(1) ? undefined : held;
+    return before === undefined || before.stamp <= viewOf(incoming).getFloat64(1) ? undefined : stored;
   }
   if (before === undefined) return incoming;
   const { sinceMs, stamp, record } = decodeHint(incoming);

@@ -264,18 +264,18 @@ export class KeyspaceLeaves extends LeafTable {
   change(
     storeKey: ByteString,
     old: Uint8Array | undefined,
-    held: Uint8Array | undefined,
+    newRecord: Uint8Array | undefined,
     put: PutDerived,
   ): void {
     const { name } = this.space;
     const key = storeKey.slice(this.prefix.length) as ByteString;
     const cell = this.space.cellOf(key);
     if (old !== undefined) this.#toggle(cell, key, old);
-    if (held !== undefined) this.#toggle(cell, key, held);
+    if (newRecord !== undefined) this.#toggle(cell, key, newRecord);
     if (old === undefined) put(cellKey(name, cell, key), NOTHING);
-    else if (held === undefined) put(cellKey(name, cell, key), undefined);
+    else if (newRecord === undefined) put(cellKey(name, cell, key), undefined);
     const before = old && oldestTombstone(old);
-    const after = held && oldestTombstone(held);
+    const after = newRecord && oldestTombstone(newRecord);
     if (before === after) return;
     if (before !== undefined) {
       put(tombstoneKey(name, before, key), undefined);
@@ -399,17 +399,17 @@ export class Leaves implements Derivation {
   onChanged(
     key: ByteString,
     old: Uint8Array | undefined,
-    held: Uint8Array | undefined,
+    newRecord: Uint8Array | undefined,
     put: PutDerived,
   ): void {
     const leaves = this.#leavesOf(key);
     if (leaves !== undefined) {
       const { tombstoneCount } = leaves;
-      leaves.change(key, old, held, put);
+      leaves.change(key, old, newRecord, put);
       if (leaves.tombstoneCount > tombstoneCount) this.tombstonesAddedCount++;
       if (leaves.tombstoneCount !== tombstoneCount) this.#noteTombstones(leaves);
     }
-    this.expiries.change(key, old, held, put);
+    this.expiries.change(key, old, newRecord, put);
   }
 
   /** See `Derivation`. */

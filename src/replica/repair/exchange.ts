@@ -192,13 +192,16 @@ export class RepairCore {
       this.core.queue.applyCopies(writes.slice(begin, end), (result) => {
         if (result.kind === "applied") {
           for (let i = begin; i < end; i++) {
-            const { old, new: held } = result.changes[i - begin]!;
-            if (old === undefined || held === undefined || !equalBytes(old, held)) changedCount++;
+            const { old, new: newRecord } = result.changes[i - begin]!;
+            if (old === undefined || newRecord === undefined || !equalBytes(old, newRecord)) changedCount++;
             // References are compared before bytes. Why: most records are stored unchanged.
-            if (held !== writes[i]!.value && (held === undefined || !equalBytes(held, writes[i]!.value))) {
+            if (
+              newRecord !== writes[i]!.value &&
+              (newRecord === undefined || !equalBytes(newRecord, writes[i]!.value))
+            ) {
               richer.push(keys[i]!);
             }
-            if (old === undefined && held !== undefined) this.#copied.add(keyspace, keys[i]!, held);
+            if (old === undefined && newRecord !== undefined) this.#copied.add(keyspace, keys[i]!, newRecord);
           }
         } else {
           mark("repairs: no room for versions from a peer");

@@ -7,7 +7,7 @@
 import { mark } from "../../base/mark.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { foldOlder, nameOf, partsOf } from "../../versions/dependence.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import { directoryOrigin, joinVectors, type Origin, originOf, type Vector } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
@@ -78,7 +78,7 @@ export class Coverage {
    * are below the floors of all replicas. Why: the vector is stored with each later write of the session, and
    * should therefore stay small.
    */
-  readonly addSeen = (vector: Vector, versions: Held): Vector => {
+  readonly addSeen = (vector: Vector, versions: Versions): Vector => {
     let joined = vector;
     for (const version of versions) {
       const { stamp, seen = {}, deps = {} } = version;

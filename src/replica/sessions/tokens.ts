@@ -16,7 +16,7 @@ import {
   parseSession,
   type Session,
 } from "../../protocol/tokens.ts";
-import type { Held } from "../../versions/resolve.ts";
+import type { Versions } from "../../versions/resolve.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import { contextOf, covers, type Vector, type Version } from "../../versions/version.ts";
 
@@ -27,7 +27,7 @@ export interface Causal {
 }
 
 /** Adds versions that a client has written or read to the vector of its session. */
-export type AddSeen = (vector: Vector, versions: Held) => Vector;
+export type AddSeen = (vector: Vector, versions: Versions) => Vector;
 
 /** The tokens of an answer. */
 export type CausalAnswer = Pick<Receipt, "session" | "context">;
@@ -100,7 +100,7 @@ export function afterWrite(
   key: WireKey,
   { version, beside, addSeen }: {
     readonly version: Version;
-    readonly beside: Held;
+    readonly beside: Versions;
     readonly addSeen: AddSeen;
   },
 ): CausalAnswer {
@@ -126,12 +126,12 @@ export function afterRead(
   causal: Causal,
   keyspace: string,
   key: WireKey,
-  held: Held,
+  versions: Versions,
   addSeen: AddSeen,
 ): CausalAnswer {
   if (causal === UNTOLD) return NO_TOKENS;
-  const stamp = Math.max(greatestOf(causal), ...held.map((version) => version.stamp)) + 1;
-  return answerOf(causal, keyspace, key, { versions: held, named: contextOf(held), stamp, addSeen });
+  const stamp = Math.max(greatestOf(causal), ...versions.map((version) => version.stamp)) + 1;
+  return answerOf(causal, keyspace, key, { versions, named: contextOf(versions), stamp, addSeen });
 }
 
 function answerOf(
@@ -139,7 +139,7 @@ function answerOf(
   keyspace: string,
   key: WireKey,
   { versions, named, stamp, addSeen }: {
-    readonly versions: Held;
+    readonly versions: Versions;
     readonly named: Vector;
     readonly stamp: Stamp;
     readonly addSeen: AddSeen;
@@ -156,7 +156,7 @@ function answerOf(
 }
 
 /** The latest expiry time among all expired values that the session has read, including `versions`. */
-function expiredMsOf({ expiredMs = 0 }: Session, versions: Held): Pick<Session, "expiredMs"> {
+function expiredMsOf({ expiredMs = 0 }: Session, versions: Versions): Pick<Session, "expiredMs"> {
   let latestMs = expiredMs;
   for (const { value, expires } of versions) {
     if (value === undefined && expires !== undefined && expires > latestMs) latestMs = expires;

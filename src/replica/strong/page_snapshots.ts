@@ -73,7 +73,7 @@ export class PageSnapshots {
     const { entries, more } = readPage(snapshot.values, keyspace, range, bounds);
     if (!more) this.#end(id);
     return ok({
-      entries: entries.filter(({ held }) => !hasExpiredValue(held[0]!, snapshot.wallMs))
+      entries: entries.filter(({ versions }) => !hasExpiredValue(versions[0]!, snapshot.wallMs))
         .map((entry) => pageEntry(keyspace, entry, range)),
       more,
       ...(more && { last: keyspace.wireKey(entries.at(-1)!.key) }),

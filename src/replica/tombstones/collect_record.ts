@@ -28,8 +28,8 @@ export function isCollect(bytes: Uint8Array): boolean {
 }
 
 /** Removes tombstones from a record. Requires: `collect` is from `encodeCollect`. */
-export function mergeCollect(held: Uint8Array | undefined, collect: Uint8Array): Uint8Array | undefined {
-  return held && withoutTombstones(held, viewOf(collect).getFloat64(1));
+export function mergeCollect(stored: Uint8Array | undefined, collect: Uint8Array): Uint8Array | undefined {
+  return stored && withoutTombstones(stored, viewOf(collect).getFloat64(1));
 }
 
 function viewOf(bytes: Uint8Array): DataView {

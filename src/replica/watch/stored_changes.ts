@@ -134,12 +134,12 @@ export class StoredChanges implements ChangeSource {
     if (state !== undefined) return state;
     const record = this.#core.store.get(storeKey);
     const { agreedWallMs } = this.#core.peers.clocks;
-    const held = record === undefined ? [] : withoutExpired(decodeRecord(record), agreedWallMs);
-    const shown = shownFirst(held);
+    const versions = record === undefined ? [] : withoutExpired(decodeRecord(record), agreedWallMs);
+    const shown = shownFirst(versions);
     if (shown === undefined) return {};
     return {
       ...(shown.value === undefined ? {} : { value: shown.value }),
-      ...siblingsOf(held),
+      ...siblingsOf(versions),
       version: versionName(shown),
     };
   }
@@ -156,7 +156,7 @@ export class StoredChanges implements ChangeSource {
 }
 
 /** Whether a store change may be visible to clients. The removal of a tombstone is not visible. */
-function isChange({ old, new: held }: StoreChange): boolean {
-  if (held === undefined) return old !== undefined && hasValue(old);
-  return old === undefined || old !== held && !equalBytes(old, held);
+function isChange({ old, new: newRecord }: StoreChange): boolean {
+  if (newRecord === undefined) return old !== undefined && hasValue(old);
+  return old === undefined || old !== newRecord && !equalBytes(old, newRecord);
 }

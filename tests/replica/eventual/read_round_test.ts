@@ -16,7 +16,7 @@ function begin(options: Partial<ReadRoundOptions> = {}): ReadRound {
 /** The values that the read returns, or else "waiting" or "failed". */
 function shown(round: ReadRound): string {
   const verdict = round.verdict();
-  return verdict.kind === "answered" ? verdict.held.map(({ value }) => value).join() : verdict.kind;
+  return verdict.kind === "answered" ? verdict.versions.map(({ value }) => value).join() : verdict.kind;
 }
 
 Deno.test("H26: during a move a read and its repair need the level among the next replicas too", () => {

@@ -4,7 +4,7 @@ import { Frame, type PendingWrite } from "../../../src/replica/eventual/acknowle
 import { ComparisonLimit, planRepair } from "../../../src/replica/eventual/read_repair.ts";
 import { ReadRound } from "../../../src/replica/eventual/read_round.ts";
 import { ScanRound } from "../../../src/replica/eventual/scan_round.ts";
-import type { Held } from "../../../src/versions/resolve.ts";
+import type { Versions } from "../../../src/versions/resolve.ts";
 import { type Command, playTranscript } from "../../harness/transcript.ts";
 
 function story(name: string): URL {
@@ -50,7 +50,7 @@ Deno.test("A frame matches its transcript", () => {
  * `7` is version 7, `7a` the same dot with the value "a", `7x` a tombstone, `7<5` a version whose writer had
  * seen all up to 5, `7+6` two siblings, and `none` no version.
  */
-function heldOf(text: string): Held {
+function versionsOf(text: string): Versions {
   if (text === "none") return [];
   return text.split("+").map((each) => {
     const [, stamp, value, seen] = /^(\d+)([a-z]?)(?:<(\d+))?$/.exec(each)!;
@@ -63,8 +63,8 @@ function heldOf(text: string): Held {
   });
 }
 
-function showHeld(held: Held): string {
-  return held.map(({ stamp, value }) => `${stamp}${value ?? "x"}`).join(" ") || "none";
+function showVersions(versions: Versions): string {
+  return versions.map(({ stamp, value }) => `${stamp}${value ?? "x"}`).join(" ") || "none";
 }
 
 function readVerdict(round: ReadRound): string {
@@ -74,7 +74,7 @@ function readVerdict(round: ReadRound): string {
     case "waiting":
       return `waiting${settled}`;
     case "answered":
-      return `answered v=${showHeld(verdict.held)} by=${list(verdict.answered)} stale=${
+      return `answered v=${showVersions(verdict.versions)} by=${list(verdict.answered)} stale=${
         list(round.stale())
       }${settled}`;
     case "failed":
@@ -97,7 +97,7 @@ function stepRound(round: ReadRound | undefined, { name, words, fields }: Comman
   }
   if (!round) return undefined;
   if (name === "answer") {
-    round.onAnswer(words[0]!, heldOf(fields.v!), {
+    round.onAnswer(words[0]!, versionsOf(fields.v!), {
       counts: !words.includes("uncounted"),
       covered: words.includes("fresh") ? [0, 1] : fields.covered?.split(",").map(Number),
       floor: Number(fields.floor ?? 0),
@@ -130,7 +130,8 @@ function scanVerdict(round: ScanRound): string {
       return `failed for next ${list(verdict.next.replicas)}`;
     case "answered": {
       const { entries, more, last } = round.page({ countMax: 9, bytesMax: 99 });
-      const keys = entries.map(({ key, held }) => `${key}=${showHeld(held)}`).join(" ") || "nothing";
+      const keys = entries.map(({ key, versions }) => `${key}=${showVersions(versions)}`).join(" ") ||
+        "nothing";
       return `answered ${keys}${more ? ` up to ${last}` : ""} by=${list(verdict.answered)}`;
     }
   }
@@ -158,7 +159,7 @@ Deno.test("The scan round matches its transcript", () => {
       const { floor = "0", ...keys } = fields;
       const entries = Object.entries(keys).map(([key, text]) => ({
         key: key as ByteString,
-        held: heldOf(text),
+        versions: versionsOf(text),
       }));
       round.onPage(id, { entries, more: more === "more", floor: Number(floor) });
     } else if (name === "fail") round.onFailure(words[0]!);
@@ -181,7 +182,7 @@ Deno.test("Read repair matches its transcript", () => {
     }
     if (name === "plan") {
       const plan = planRepair(round!);
-      return plan ? `repair ${list(plan.targets)} with ${showHeld(plan.held)}` : "nothing to repair";
+      return plan ? `repair ${list(plan.targets)} with ${showVersions(plan.versions)}` : "nothing to repair";
     }
     const next = stepRound(round, command);
     if (!next) throw new TypeError(`no command ${name}`);

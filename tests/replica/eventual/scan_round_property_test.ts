@@ -6,13 +6,13 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ByteString } from "../../../src/base/bytes.ts";
 import { Random } from "../../../src/base/random.ts";
-import type { HeldEntry, HeldPage } from "../../../src/replica/core/pages.ts";
+import type { StoredEntry, StoredPage } from "../../../src/replica/core/pages.ts";
 import { ScanRound } from "../../../src/replica/eventual/scan_round.ts";
-import { type Held, resolve } from "../../../src/versions/resolve.ts";
+import { resolve, type Versions } from "../../../src/versions/resolve.ts";
 import type { Version } from "../../../src/versions/version.ts";
 
 /** The copies of each replica, by key. */
-type Copies = ReadonlyMap<string, ReadonlyMap<ByteString, Held>>;
+type Copies = ReadonlyMap<string, ReadonlyMap<ByteString, Versions>>;
 
 interface World {
   readonly ids: readonly string[];
@@ -39,7 +39,7 @@ function draw(random: Random): World {
     { length: random.between(1, 4) },
     () => shuffled(random, ids).slice(0, copyCount).sort(),
   );
-  const copies = new Map(ids.map((id) => [id, new Map<ByteString, Held>()]));
+  const copies = new Map(ids.map((id) => [id, new Map<ByteString, Versions>()]));
   const world: World = { ids, replicas, required: random.between(1, copyCount), copies };
   const missing = random.pick([0, 100, 500]);
   const deleted = random.pick([0, 300, 950]);
@@ -67,32 +67,32 @@ function draw(random: Random): World {
 
 /** A page like one from a store: limited in count and bytes, with at least one entry. */
 function pageOf(
-  held: ReadonlyMap<ByteString, Held>,
+  held: ReadonlyMap<ByteString, Versions>,
   after: ByteString | undefined,
   countMax: number,
   bytesMax: number,
-): HeldPage {
+): StoredPage {
   const keys = [...held.keys()].sort().filter((key) => after === undefined || key > after);
-  const entries: HeldEntry[] = [];
+  const entries: StoredEntry[] = [];
   let bytes = 0;
   for (const key of keys) {
     bytes += key.length + (held.get(key)![0]!.value?.length ?? 0);
     if (entries.length === countMax || (entries.length > 0 && bytes > bytesMax)) break;
-    entries.push({ key, held: held.get(key)! });
+    entries.push({ key, versions: held.get(key)! });
   }
   return { entries, more: entries.length < keys.length };
 }
 
 /** The expected result: the merged copies of some replicas, computed at once. */
-function expectedOf(world: World, ids: readonly string[]): [ByteString, Held][] {
+function expectedOf(world: World, ids: readonly string[]): [ByteString, Versions][] {
   const keys = new Set(ids.flatMap((id) => [...world.copies.get(id)!.keys()]));
-  return [...keys].sort().flatMap((key): [ByteString, Held][] => {
+  return [...keys].sort().flatMap((key): [ByteString, Versions][] => {
     const replicas = replicasOf(world, key);
-    const held = ids.filter((id) => replicas.includes(id)).reduce<Held>(
+    const versions = ids.filter((id) => replicas.includes(id)).reduce<Versions>(
       (all, id) => resolve(all, world.copies.get(id)!.get(key) ?? [], { siblings: false }),
       [],
     );
-    return held.some(({ value }) => value !== undefined) ? [[key, held]] : [];
+    return versions.some(({ value }) => value !== undefined) ? [[key, versions]] : [];
   });
 }
 
@@ -105,7 +105,7 @@ function check(seed: number): void {
   );
   const countMax = random.pick([1, 2, 5, 300]);
   const bytesMax = random.pick([1, 100, 10_000]);
-  const found: [ByteString, Held][] = [];
+  const found: [ByteString, Versions][] = [];
   let after: ByteString | undefined;
   for (let more = true; more;) {
     const round = new ScanRound({
@@ -125,9 +125,12 @@ function check(seed: number): void {
     assertEquals(verdict, { kind: "answered", answered: world.ids.filter((id) => answering.has(id)) });
     const page = round.page({ countMax, bytesMax });
     assert(page.entries.length <= countMax);
-    const size = page.entries.reduce((sum, { key, held }) => sum + key.length + held[0]!.value!.length, 0);
+    const size = page.entries.reduce(
+      (sum, { key, versions }) => sum + key.length + versions[0]!.value!.length,
+      0,
+    );
     assert(size <= bytesMax || page.entries.length === 1, `${size} bytes`);
-    found.push(...page.entries.map(({ key, held }): [ByteString, Held] => [key, held]));
+    found.push(...page.entries.map(({ key, versions }): [ByteString, Versions] => [key, versions]));
     assertEquals(page.last !== undefined, page.more);
     if (page.more) assert(after === undefined || page.last! > after, "a scan must make progress");
     after = page.last;

@@ -17,7 +17,7 @@ import type { StateMachine } from "./state_machine.ts";
 import type { KeptLog } from "./kept_log.ts";
 import { entryBytes } from "./log_record.ts";
 import type { FoundGroup, GroupStore, MemberRecord } from "./raft_store.ts";
-import { heldIn } from "./stored_values.ts";
+import { fromSnapshot } from "./stored_values.ts";
 
 /** Changes are usually stored at this interval, or earlier if needed. */
 const STORE_MS = 1000;
@@ -309,7 +309,7 @@ export class AppliedState {
 
   #add(part: SnapshotPart, done: () => void): void {
     const state = this.#state;
-    for (const value of part.values) state.load(value[0], heldIn(value));
+    for (const value of part.values) state.load(value[0], fromSnapshot(value));
     for (const record of part.clients) state.loadClient(record);
     const save = (then: (isStored: boolean) => void): void => {
       // Even a first part waits for room. It may have freed nothing, and every keyspace may be getting one.

@@ -4,10 +4,10 @@ import type { Keyspace } from "../../../placement/keyspace.ts";
 import { keyOfDataKey } from "../../../placement/store_keys.ts";
 import { endOf } from "../../../placement/store_pages.ts";
 import type { EntryPage, EntryRange, KeyRange, StoreSnapshot } from "../../../ports.ts";
-import type { HeldValue } from "../../../messages/command.ts";
+import type { StoredValue } from "../../../messages/command.ts";
 import type { SnapshotValue } from "../../../messages/group.ts";
 import { scanChanged } from "./changed_pages.ts";
-import { heldOf } from "./stored_values.ts";
+import { decodeStoredValue } from "./stored_values.ts";
 
 /** The limits of one page. A larger value gets its own page. */
 export interface PageLimits {
@@ -18,7 +18,7 @@ export interface PageLimits {
 /** The limits of one store scan, apart from the byte limit. */
 const STORE_PAGE = { countMax: 512, passedMax: 2048 };
 
-type Entry = readonly [storeKey: ByteString, held: HeldValue | null];
+type Entry = readonly [storeKey: ByteString, stored: StoredValue | null];
 
 /** The values at one moment. `read` returns the keys in the store first, then keys that were only in memory. */
 export class FrozenValues {
@@ -28,7 +28,7 @@ export class FrozenValues {
   /** The first store key that has not been read. */
   #next: ByteString;
   /** The values that were not in the store yet; null for a deleted key. */
-  readonly #unstored: Map<ByteString, HeldValue | null>;
+  readonly #unstored: Map<ByteString, StoredValue | null>;
   /** Entries that did not fit into the last page. */
   #waiting: readonly Entry[] = [];
 
@@ -36,7 +36,7 @@ export class FrozenValues {
     readonly keyspace: Keyspace;
     readonly stored: StoreSnapshot;
     readonly range: KeyRange;
-    readonly unstored: Map<ByteString, HeldValue | null>;
+    readonly unstored: Map<ByteString, StoredValue | null>;
   }) {
     this.#keyspace = options.keyspace;
     this.#stored = options.stored;
@@ -64,12 +64,12 @@ export class FrozenValues {
     const values: SnapshotValue[] = [];
     let bytes = 0;
     let count = 0;
-    for (const [storeKey, held] of this.#waiting) {
-      if (held !== null) {
+    for (const [storeKey, stored] of this.#waiting) {
+      if (stored !== null) {
         const key = this.#keyspace.wireKey(keyOfDataKey(storeKey));
-        bytes += held.value.length + (typeof key === "number" ? 3 : key.length);
+        bytes += stored.value.length + (typeof key === "number" ? 3 : key.length);
         if (values.length === countMax || values.length > 0 && bytes > bytesMax) break;
-        const { value, stamp, origin, expires } = held;
+        const { value, stamp, origin, expires } = stored;
         values.push(
           expires === undefined ? [key, value, stamp, origin] : [key, value, stamp, origin, expires],
         );
@@ -97,7 +97,7 @@ export class FrozenValues {
     const page = this.#stored.scan({ begin: this.#next, end, ...STORE_PAGE, bytesMax: 2 * bytesMax });
     this.#next = endOf(page, end);
     return page.entries.map(({ key, value }) =>
-      this.#unstored.has(key) ? this.#take(key) : [key, heldOf(value)]
+      this.#unstored.has(key) ? this.#take(key) : [key, decodeStoredValue(value)]
     );
   }
 
@@ -109,8 +109,8 @@ export class FrozenValues {
   }
 
   #take(storeKey: ByteString): Entry {
-    const held = this.#unstored.get(storeKey)!;
+    const stored = this.#unstored.get(storeKey)!;
     this.#unstored.delete(storeKey);
-    return [storeKey, held];
+    return [storeKey, stored];
   }
 }

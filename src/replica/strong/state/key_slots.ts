@@ -1,6 +1,6 @@
 /** The cache of the keys that a strong keyspace has used recently, and the memory that it takes. @module */
 import type { ByteString } from "../../../base/bytes.ts";
-import type { HeldValue } from "../../../messages/command.ts";
+import type { StoredValue } from "../../../messages/command.ts";
 import type { WireKey } from "../../../protocol/request.ts";
 
 /** The maximum number of slots. */
@@ -16,7 +16,7 @@ const VALUE_BYTES = 110;
 const WIDE_CHARACTER = /[\u0100-\uffff]/;
 
 /** A value and its hash, which is computed on first use. */
-export interface HashedValue extends HeldValue {
+export interface HashedValue extends StoredValue {
   hash: number | undefined;
 }
 
@@ -28,7 +28,7 @@ export interface KeySlot {
   /** The size of the key with an empty value: see `storedBytesOf`. */
   readonly bytes: number;
   /** The value; undefined if the key does not exist. Requires: `isRead` is true. */
-  held: HashedValue | undefined;
+  stored: HashedValue | undefined;
   isRead: boolean;
   /** The generation that counts the memory of this slot. */
   generation: Generation;
@@ -60,7 +60,7 @@ export class KeySlots {
 
   /** Adds a slot whose value is not read yet. Requires: the key has no slot. */
   add(key: WireKey, { storeKey, hash, bytes }: Pick<KeySlot, "storeKey" | "hash" | "bytes">): KeySlot {
-    const slot = { storeKey, hash, bytes, held: undefined, isRead: false, generation: this.#young };
+    const slot = { storeKey, hash, bytes, stored: undefined, isRead: false, generation: this.#young };
     return this.#insert(key, slot);
   }
 
@@ -77,20 +77,20 @@ export class KeySlots {
 }
 
 /** Keeps a value in memory unless the value is large. */
-export function keep(slot: KeySlot, held: HashedValue | undefined): void {
-  slot.isRead = held === undefined || held.value.length <= KEPT_CHARS_MAX;
-  const kept = slot.isRead ? held : undefined;
-  slot.generation.memoryBytes += memoryOfValue(kept) - memoryOfValue(slot.held);
-  slot.held = kept;
+export function keep(slot: KeySlot, stored: HashedValue | undefined): void {
+  slot.isRead = stored === undefined || stored.value.length <= KEPT_CHARS_MAX;
+  const kept = slot.isRead ? stored : undefined;
+  slot.generation.memoryBytes += memoryOfValue(kept) - memoryOfValue(slot.stored);
+  slot.stored = kept;
 }
 
-function memoryOfSlot(key: WireKey, { storeKey, held }: KeySlot): number {
+function memoryOfSlot(key: WireKey, { storeKey, stored }: KeySlot): number {
   const keyBytes = typeof key === "string" ? memoryOfText(key) : 0;
-  return SLOT_BYTES + keyBytes + storeKey.length + memoryOfValue(held);
+  return SLOT_BYTES + keyBytes + storeKey.length + memoryOfValue(stored);
 }
 
-function memoryOfValue(held: HeldValue | undefined): number {
-  return held === undefined ? 0 : VALUE_BYTES + memoryOfText(held.value);
+function memoryOfValue(stored: StoredValue | undefined): number {
+  return stored === undefined ? 0 : VALUE_BYTES + memoryOfText(stored.value);
 }
 
 function memoryOfText(text: string): number {

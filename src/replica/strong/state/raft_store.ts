@@ -30,7 +30,7 @@ import type { StoreReader, StoreWrite } from "../../../ports.ts";
 import { encodeRecord } from "../../../versions/record.ts";
 import type { Core } from "../../core/core.ts";
 import type { EffectQueue } from "../../core/effect_queue.ts";
-import type { Command, HeldValue } from "../../../messages/command.ts";
+import type { Command, StoredValue } from "../../../messages/command.ts";
 import {
   type AppliedRecord,
   type Bases,
@@ -40,7 +40,7 @@ import {
   type SnapshotPart,
 } from "../../../messages/group.ts";
 import type { StateMachine } from "./state_machine.ts";
-import { heldIn } from "./stored_values.ts";
+import { fromSnapshot } from "./stored_values.ts";
 import { Batch } from "./batch.ts";
 import { OrderedWriter } from "./ordered_writer.ts";
 import { encodeRecords, readLog } from "./stored_log.ts";
@@ -203,7 +203,7 @@ export class GroupStore {
   stateWrites(state: StateMachine, applied: AppliedRecord): StateWrites {
     const { values, clients, outcomes, needless } = state.takeChanges();
     const writes: StoreWrite[] = [this.#appliedWrite({ ...applied, values: state.valuesRecord })];
-    for (const [key, held] of values) writes.push(valueWrite(key, held));
+    for (const [key, stored] of values) writes.push(valueWrite(key, stored));
     for (const [client, record] of clients) {
       writes.push({ key: this.#clientKey(client), value: record === undefined ? NOTHING : toJson(record) });
     }
@@ -267,7 +267,7 @@ export class GroupStore {
     for (const value of values) {
       const parsed = this.#keyspace.parseKey(value[0]);
       // A peer that does not validate keys may have sent a key that is invalid in this keyspace.
-      if (parsed.ok) writes.push(valueWrite(this.#keyspace.storeKey(parsed.value), heldIn(value)));
+      if (parsed.ok) writes.push(valueWrite(this.#keyspace.storeKey(parsed.value), fromSnapshot(value)));
     }
     this.#applyAll(writes, then);
   }
@@ -324,8 +324,8 @@ export class GroupStore {
 }
 
 /** The write that stores a value; null deletes it. */
-function valueWrite(key: ByteString, held: HeldValue | null): StoreWrite {
-  return { key, value: held === null ? NOTHING : encodeRecord([held]) };
+function valueWrite(key: ByteString, stored: StoredValue | null): StoreWrite {
+  return { key, value: stored === null ? NOTHING : encodeRecord([stored]) };
 }
 
 const NOTHING = new Uint8Array(0);

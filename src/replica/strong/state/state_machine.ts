@@ -12,8 +12,8 @@ import { versionName } from "../../../protocol/version_name.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
   Command,
-  HeldValue,
   Outcome,
+  StoredValue,
   TransactionCommand,
   TransactionOutcome,
   WriteCommand,
@@ -94,7 +94,7 @@ export class StateMachine {
     this.#values.dropSlots();
   }
 
-  get(key: WireKey): HeldValue | undefined {
+  get(key: WireKey): StoredValue | undefined {
     const slot = this.#values.find(key);
     return slot && this.#values.get(slot);
   }
@@ -124,8 +124,8 @@ export class StateMachine {
    * Adds a value from a snapshot to the key count and the hash. Requires: the value is stored before the next
    * command is applied.
    */
-  load(key: WireKey, held: HeldValue): void {
-    this.#values.load(key, held);
+  load(key: WireKey, stored: StoredValue): void {
+    this.#values.load(key, stored);
   }
 
   /** Adds a client record or an outcome, in the order of `FrozenState.clients`. */
@@ -183,10 +183,10 @@ export class StateMachine {
 
   #expire(key: WireKey, until: number): void {
     const slot = this.#values.find(key);
-    const held = slot && this.#values.get(slot);
-    if (held?.expires === undefined || held.expires > until) return;
-    this.#values.put(slot!, held, undefined);
-    this.#history?.add(slot!.storeKey, { version: versionName(held) });
+    const stored = slot && this.#values.get(slot);
+    if (stored?.expires === undefined || stored.expires > until) return;
+    this.#values.put(slot!, stored, undefined);
+    this.#history?.add(slot!.storeKey, { version: versionName(stored) });
   }
 
   /** Evaluates a transaction without changing the state. */
@@ -238,31 +238,31 @@ export class StateMachine {
     // A peer that does not validate keys may have sent a key that is invalid in this keyspace. Such a key has
     // no value.
     const slot = this.#values.find(key);
-    const held = slot && this.#values.get(slot);
-    if (expect !== undefined && !isMet(expect, held)) {
-      return { kind: "conflict", ...(held && { stamp: held.stamp, origin: held.origin }) };
+    const stored = slot && this.#values.get(slot);
+    if (expect !== undefined && !isMet(expect, stored)) {
+      return { kind: "conflict", ...(stored && { stamp: stored.stamp, origin: stored.origin }) };
     }
     const origin = this.leader;
     if (slot !== undefined) {
       this.#values.put(
         slot,
-        held,
+        stored,
         value === undefined ? undefined : { value, stamp, origin, expires, hash: undefined },
       );
       // Deleting a missing key changes nothing.
-      if (held !== undefined || value !== undefined) {
+      if (stored !== undefined || value !== undefined) {
         this.#history?.add(slot.storeKey, { value, version: versionName({ stamp, origin, expires }) });
       }
     }
-    const isNew = held === undefined;
+    const isNew = stored === undefined;
     if (expires === undefined) return { kind: "written", stamp, origin, isNew };
     this.hasExpiring = true;
     return { kind: "written", stamp, origin, isNew, expires };
   }
 }
 
-function isMet(expect: Expectation, held: HeldValue | undefined): boolean {
-  if ("absent" in expect) return held === undefined;
-  if ("value" in expect) return held?.value === expect.value;
-  return held?.stamp === expect.version;
+function isMet(expect: Expectation, stored: StoredValue | undefined): boolean {
+  if ("absent" in expect) return stored === undefined;
+  if ("value" in expect) return stored?.value === expect.value;
+  return stored?.stamp === expect.version;
 }

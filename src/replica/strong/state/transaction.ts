@@ -8,10 +8,10 @@ import { utf8Length } from "../../../base/bytes.ts";
 import type { Condition, Operation, WireKey } from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
-  HeldValue,
   Obstacle,
   OperationOutcome,
   Outcome,
+  StoredValue,
   TransactionCommand,
   TransactionOutcome,
 } from "../../../messages/command.ts";
@@ -28,10 +28,10 @@ const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
 const COUNTER_MAX = 2n ** 63n - 1n;
 
 /** Returns the value of a key. */
-export type Get = (key: WireKey) => HeldValue | undefined;
+export type Get = (key: WireKey) => StoredValue | undefined;
 
 /** The new value of a key; without `value` the key is deleted. */
-export type Written = Pick<Partial<HeldValue>, "value" | "expires">;
+export type Written = Pick<Partial<StoredValue>, "value" | "expires">;
 
 /** The outcome of a transaction, and its writes by key. */
 export interface Evaluation {
@@ -47,7 +47,7 @@ export function evaluate(command: TransactionCommand, origin: Origin, get: Get):
   const results: OperationOutcome[] = [];
   let bytes = 0;
   /** The value of a key after the earlier operations. */
-  const current = (key: WireKey): HeldValue | undefined => {
+  const current = (key: WireKey): StoredValue | undefined => {
     const written = writes.get(key);
     if (written === undefined) return get(key);
     const { value, expires } = written;
@@ -55,8 +55,8 @@ export function evaluate(command: TransactionCommand, origin: Origin, get: Get):
   };
   for (const operation of succeeded ? command.then : command.else) {
     const { key } = operation;
-    const held = current(key);
-    const result = resultOf(operation, held);
+    const stored = current(key);
+    const result = resultOf(operation, stored);
     if (typeof result === "string") return obstructed(result, key);
     bytes += bytesOf(result);
     if (bytes > room) return obstructed("too_large", key);
@@ -113,27 +113,27 @@ function obstructed(obstacle: Obstacle, key: WireKey): Evaluation {
   return { outcome: { kind: "obstructed", obstacle, key }, writes: new Map() };
 }
 
-function isMet(condition: Condition, held: HeldValue | undefined): boolean {
-  if ("absent" in condition) return held === undefined;
-  if ("exists" in condition) return held !== undefined;
-  return "value" in condition ? held?.value === condition.value : held?.stamp === condition.version;
+function isMet(condition: Condition, stored: StoredValue | undefined): boolean {
+  if ("absent" in condition) return stored === undefined;
+  if ("exists" in condition) return stored !== undefined;
+  return "value" in condition ? stored?.value === condition.value : stored?.stamp === condition.version;
 }
 
-function resultOf(operation: Operation, held: HeldValue | undefined): OperationOutcome | Obstacle {
-  const created = held === undefined ? { isNew: true } as const : {};
-  const { expires } = operation.op === "put" ? operation : held ?? {};
+function resultOf(operation: Operation, stored: StoredValue | undefined): OperationOutcome | Obstacle {
+  const created = stored === undefined ? { isNew: true } as const : {};
+  const { expires } = operation.op === "put" ? operation : stored ?? {};
   const expiry = expires === undefined ? {} : { expires };
   switch (operation.op) {
     case "get":
-      return held === undefined
+      return stored === undefined
         ? {}
-        : { value: held.value, stamp: held.stamp, origin: held.origin, ...expiry };
+        : { value: stored.value, stamp: stored.stamp, origin: stored.origin, ...expiry };
     case "put":
       return { ...created, ...expiry };
     case "delete":
       return {};
     case "increment": {
-      const { value } = held ?? { value: "0" };
+      const { value } = stored ?? { value: "0" };
       if (!INTEGER.test(value)) return "not_integer";
       const sum = BigInt(value) + BigInt(operation.by);
       if (sum > COUNTER_MAX || sum < -COUNTER_MAX) return "out_of_range";

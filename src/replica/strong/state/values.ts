@@ -18,13 +18,13 @@ import { dataRange, keyOfDataKey } from "../../../placement/store_keys.ts";
 import { endOf } from "../../../placement/store_pages.ts";
 import type { EntryPage, EntryRange, KeyRange, StoreView } from "../../../ports.ts";
 import type { WireKey } from "../../../protocol/request.ts";
-import type { HeldValue } from "../../../messages/command.ts";
+import type { StoredValue } from "../../../messages/command.ts";
 import type { ValuesRecord } from "../../../messages/group.ts";
 import { scanChanged } from "./changed_pages.ts";
 import { FrozenValues } from "./frozen_values.ts";
 import { type HashedValue, keep, type KeySlot, KeySlots } from "./key_slots.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
-import { heldOf } from "./stored_values.ts";
+import { decodeStoredValue } from "./stored_values.ts";
 
 /** Changed values by store key; null for deleted keys. */
 export type ChangedValues = ReadonlyMap<ByteString, HashedValue | null>;
@@ -107,13 +107,13 @@ export class StateValues {
     check.next = endOf(page, this.#range.end);
     for (const { key, value } of page.entries) {
       if (this.#changesOf(key) === undefined) {
-        check.totals.replace(this.#keyOf(key), undefined, { ...heldOf(value), hash: undefined });
+        check.totals.replace(this.#keyOf(key), undefined, { ...decodeStoredValue(value), hash: undefined });
       }
     }
     for (const changes of [this.#storing, this.#changed]) {
-      for (const [key, held] of changes) {
+      for (const [key, stored] of changes) {
         if (key < begin || key >= check.next || this.#changesOf(key) !== changes) continue;
-        check.totals.replace(this.#keyOf(key), undefined, held ?? undefined);
+        check.totals.replace(this.#keyOf(key), undefined, stored ?? undefined);
       }
     }
     if (page.more) return false;
@@ -139,29 +139,31 @@ export class StateValues {
 
   /** The value of a key. */
   get(slot: KeySlot): HashedValue | undefined {
-    if (slot.isRead) return slot.held;
-    const held = this.#read(slot.storeKey);
-    keep(slot, held);
-    return held;
+    if (slot.isRead) return slot.stored;
+    const stored = this.#read(slot.storeKey);
+    keep(slot, stored);
+    return stored;
   }
 
   #read(storeKey: ByteString): HashedValue | undefined {
-    let held = this.#changed.get(storeKey);
-    if (held === undefined) held = this.#storing.get(storeKey);
-    if (held !== undefined) return held ?? undefined;
+    let stored = this.#changed.get(storeKey);
+    if (stored === undefined) stored = this.#storing.get(storeKey);
+    if (stored !== undefined) return stored ?? undefined;
     const record = this.#store.get(storeKey);
-    return record && { ...heldOf(record), hash: undefined };
+    return record && { ...decodeStoredValue(record), hash: undefined };
   }
 
   /**
-   * Replaces the value `old`, which is undefined for a new key. If `held` is undefined, the key is deleted.
+   * Replaces the value `old`, which is undefined for a new key. If `next` is undefined, the key is deleted.
    */
-  put(slot: KeySlot, old: HashedValue | undefined, held: HashedValue | undefined): void {
+  put(slot: KeySlot, old: HashedValue | undefined, next: HashedValue | undefined): void {
     const { storeKey } = slot;
-    this.#changed.set(storeKey, held ?? null);
-    keep(slot, held);
-    this.#totals?.replace(slot, old, held);
-    if (this.#check !== undefined && storeKey < this.#check.next) this.#check.totals.replace(slot, old, held);
+    this.#changed.set(storeKey, next ?? null);
+    keep(slot, next);
+    this.#totals?.replace(slot, old, next);
+    if (this.#check !== undefined && storeKey < this.#check.next) {
+      this.#check.totals.replace(slot, old, next);
+    }
   }
 
   /** A page of the current values, in their stored form. */
@@ -170,9 +172,9 @@ export class StateValues {
   }
 
   /** Adds a value from a snapshot to the totals. The caller stores the value. */
-  load(key: WireKey, held: HeldValue): void {
+  load(key: WireKey, stored: StoredValue): void {
     const slot = this.find(key);
-    if (slot !== undefined) this.#totals?.replace(slot, undefined, { ...held, hash: undefined });
+    if (slot !== undefined) this.#totals?.replace(slot, undefined, { ...stored, hash: undefined });
   }
 
   /** The changes to store, which stay in memory until `onStored`. */
@@ -243,27 +245,27 @@ class Totals {
   replace(
     key: Pick<KeySlot, "hash" | "bytes">,
     old: HashedValue | undefined,
-    held: HashedValue | undefined,
+    stored: HashedValue | undefined,
   ): void {
     if (old !== undefined) {
       this.hash.remove(key.hash, hashOfValue(old));
       this.bytes -= key.bytes + old.value.length;
       this.#count--;
     }
-    if (held !== undefined) {
-      this.hash.add(key.hash, hashOfValue(held));
-      this.bytes += key.bytes + held.value.length;
+    if (stored !== undefined) {
+      this.hash.add(key.hash, hashOfValue(stored));
+      this.bytes += key.bytes + stored.value.length;
       this.#count++;
     }
   }
 }
 
-function hashOfValue(held: HashedValue): number {
-  return held.hash ??= hashText(
-    held.value,
+function hashOfValue(stored: HashedValue): number {
+  return stored.hash ??= hashText(
+    stored.value,
     hashText(
-      held.origin,
-      hashNumber(held.stamp, held.expires === undefined ? undefined : hashNumber(held.expires)),
+      stored.origin,
+      hashNumber(stored.stamp, stored.expires === undefined ? undefined : hashNumber(stored.expires)),
     ),
   );
 }

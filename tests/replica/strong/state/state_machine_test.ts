@@ -6,11 +6,11 @@ import type { EntryPage } from "../../../../src/ports.ts";
 import type { WireKey } from "../../../../src/protocol/request.ts";
 import type {
   Command,
-  HeldValue,
+  StoredValue,
   TransactionCommand,
   WriteCommand,
 } from "../../../../src/messages/command.ts";
-import { type HeldEntry, readPage } from "../../../../src/replica/core/pages.ts";
+import { readPage, type StoredEntry } from "../../../../src/replica/core/pages.ts";
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { type FrozenState, StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
 import { outcomeKey } from "../../../../src/replica/strong/state/stored_outcomes.ts";
@@ -165,9 +165,9 @@ function drawCommand(random: Random, state: StateMachine, stamp: number): Comman
 interface Reading {
   readonly view: FrozenState;
   /** All values at that moment. */
-  readonly expected: ReadonlyMap<WireKey, HeldValue>;
+  readonly expected: ReadonlyMap<WireKey, StoredValue>;
   readonly hash: number | undefined;
-  readonly read: Map<WireKey, HeldValue>;
+  readonly read: Map<WireKey, StoredValue>;
 }
 
 /** Reads the next page. */
@@ -180,7 +180,7 @@ function readOn({ view: { values }, read }: Reading, about: string): void {
 
 /** All keys with their values, read in pages of random size. */
 function listed(state: StateMachine, random: Random): string[] {
-  const all: HeldEntry[] = [];
+  const all: StoredEntry[] = [];
   const isReverse = random.chance(500);
   for (let more = true; more;) {
     const last = all.at(-1)?.key;
@@ -194,11 +194,11 @@ function listed(state: StateMachine, random: Random): string[] {
     ({ more } = page);
   }
   if (isReverse) all.reverse();
-  return all.map(({ key, held }) => `${key}=${held[0]!.value}`);
+  return all.map(({ key, versions }) => `${key}=${versions[0]!.value}`);
 }
 
 /** The hash of a state that has only these values. */
-function hashOf(values: ReadonlyMap<WireKey, HeldValue>): number {
+function hashOf(values: ReadonlyMap<WireKey, StoredValue>): number {
   const state = stateOf("r2.e2");
   for (const [key, held] of values) state.load(key, held);
   return state.hash!;
@@ -213,7 +213,7 @@ function checkState(seed: number): void {
   const about = `seed ${seed}`;
   let stage = new StrongState();
   let { state } = stage;
-  const expected = new Map<WireKey, HeldValue>();
+  const expected = new Map<WireKey, StoredValue>();
   const readings = new Set<Reading>();
   const finish = (reading: Reading): void => {
     while (!reading.view.values.isRead) readOn(reading, about);
@@ -317,7 +317,7 @@ Deno.test("H29: a start finds a value that was changed or lost on the disk, and 
 
 Deno.test("H29: different states have different hashes, and the hash of an empty state is 0", () => {
   const held = { value: "value", stamp: 7, origin: "r1.e1" };
-  const hashWith = (key: WireKey, changed: Partial<HeldValue> = {}): number => {
+  const hashWith = (key: WireKey, changed: Partial<StoredValue> = {}): number => {
     const state = stateOf("r1.e1");
     state.load("other", held);
     state.load(key, { ...held, ...changed });
