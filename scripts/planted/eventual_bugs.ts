@@ -16,7 +16,7 @@ const JOINED_GETS: DrawOptions = {
   library: true,
 };
 const WRITES = "replica/eventual/writes.ts";
-const FRAMES = "replica/eventual/frames.ts";
+const WRITE_BATCHES = "replica/eventual/write_batches.ts";
 const READS = "replica/eventual/reads.ts";
 const READ_ROUND = "replica/eventual/read_round.ts";
 const READ_REPAIR = "replica/eventual/read_repair.ts";
@@ -98,11 +98,15 @@ export const EVENTUAL_BUGS = {
   },
   count_hints: {
     changes: [
-      { file: WRITES, find: "const live = this.#core.counted(counting);", put: "const live = counting;" },
       {
-        file: FRAMES,
-        find: "if (!alive.includes(id)) frame.onFailure(id);",
-        put: "if (!alive.includes(id)) frame.onAck(id, { counts: true });",
+        file: WRITES,
+        find: "const live = this.#core.counted(preferenceList);",
+        put: "const live = preferenceList;",
+      },
+      {
+        file: WRITE_BATCHES,
+        find: "if (!alive.includes(id)) batch.onFailure(id);",
+        put: "if (!alive.includes(id)) batch.onAck(id, { counts: true });",
       },
     ],
     draw: { faults: ["kill"] },
@@ -222,9 +226,9 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   wait_for_all: {
     changes: [{
-      file: FRAMES,
+      file: WRITE_BATCHES,
       find: 'if (verdict === "done") this.#reply(',
-      put: 'if (verdict === "done" && frame.missing.length === 0) this.#reply(',
+      put: 'if (verdict === "done" && batch.missing.length === 0) this.#reply(',
     }],
     draw: { faults: ["pause", "kill"] },
     judge: "availability",
@@ -233,10 +237,10 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   definite_timeout: {
     changes: [{
-      file: FRAMES,
+      file: WRITE_BATCHES,
       find: "failures.writeTimeout(selfId, outcome)",
       put: `failures.unavailable(write.request.keyspace, level, required, {
-      live: frame.ackedFor(write),
+      live: batch.ackedFor(write),
       uncounted: [],
     })`,
     }],
@@ -246,9 +250,9 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   hint_first_only: {
     changes: [{
-      file: FRAMES,
-      find: "this.#keep(frame, lacking);",
-      put: "this.#keep(frame, lacking.slice(0, 1));",
+      file: WRITE_BATCHES,
+      find: "this.#addHints(batch, lacking);",
+      put: "this.#addHints(batch, lacking.slice(0, 1));",
     }],
     draw: { faults: ["partition"] },
     test: "tests/manual/exercises_test.ts",
@@ -374,9 +378,9 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   span_over_gap: {
     changes: [{
-      file: FRAMES,
-      find: "frames[0]!.after = Math.max(this.#closedUntil, this.#positions.run);",
-      put: "frames[0]!.after = 0;",
+      file: WRITE_BATCHES,
+      find: "batches[0]!.after = Math.max(this.#closedUntil, this.#positions.run);",
+      put: "batches[0]!.after = 0;",
     }],
     draw: { faults: ["partition"], ...SESSIONS },
     judge: "causality",
@@ -439,7 +443,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   seen_and_deps_mixed: {
     changes: [
-      { file: NEW_VERSIONS, find: "{ context }: Causal", put: "{ context, session }: Causal" },
+      { file: NEW_VERSIONS, find: "{ context }: CausalTokens", put: "{ context, session }: CausalTokens" },
       {
         file: NEW_VERSIONS,
         find: "return seenOf(context, {",
@@ -455,7 +459,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
   },
   ships_before_store: {
     changes: [{
-      file: FRAMES,
+      file: WRITE_BATCHES,
       find: "const { siblings: isStoredFirst, hintedHandoff } = keyspace.config;",
       put: "const { hintedHandoff } = keyspace.config;\n    const isStoredFirst = false;",
     }, {

@@ -6,7 +6,7 @@ const COPIES = "replica/eventual/copies.ts";
 const COVERAGE = "replica/sessions/coverage.ts";
 const FEED_LOG = "replica/feed/feed_log.ts";
 const FLOORS = "replica/feed/floors.ts";
-const FRAMES = "replica/eventual/frames.ts";
+const WRITE_BATCHES = "replica/eventual/write_batches.ts";
 const KEPT = "replica/feed/kept_floors.ts";
 const POSITIONS = "replica/feed/positions.ts";
 
@@ -56,7 +56,7 @@ export const FEED_BUGS = {
     }],
     ...foundBy("replica/feed/positions", "no stamp above the clock"),
   },
-  /** A frame advances its reader before the frame is on disk. */
+  /** A write batch advances its reader before it is on disk. */
   position_before_sync: {
     changes: [{
       file: COPIES,
@@ -73,7 +73,7 @@ export const FEED_BUGS = {
   },
   /** The acknowledgement of a lost directory still counts. */
   lost_directory_acknowledged: {
-    changes: [{ file: FRAMES, find: "frame.onLost(id);", put: ";" }],
+    changes: [{ file: WRITE_BATCHES, find: "batch.onLost(id);", put: ";" }],
     ...foundBy("replica/eventual/write", "a disk that was lost afterwards"),
   },
 
@@ -83,9 +83,9 @@ export const FEED_BUGS = {
     changes: [{ file: FEED_LOG, find: "this.#onGap(id);", put: "" }],
     ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
-  /** Without hinted handoff, a missed frame leaves no gap. */
+  /** Without hinted handoff, a missed write batch leaves no gap. */
   miss_without_gap: {
-    changes: [{ file: FRAMES, find: "this.#positions.onGap(id);", put: ";" }],
+    changes: [{ file: WRITE_BATCHES, find: "this.#positions.onGap(id);", put: ";" }],
     ...foundBy("sim/tombstones/floors", "a gap stops the floor"),
   },
   /** A write that the reader can never store stays in its backlog. */
@@ -163,7 +163,7 @@ export const FEED_BUGS = {
     changes: [{ file: FLOORS, find: "if (localFloor >= lastViewBegan) {", put: "{" }],
     ...foundBy("sim/tombstones/floors", "the end of a lost directory"),
   },
-  /** A late frame of a replaced directory is stored. */
+  /** A late write batch of a replaced directory is stored. */
   ended_feed_continues: {
     changes: [{ file: COPIES, find: "peers.hasReplaced(from, epoch)", put: "false" }],
     ...foundBy("sim/tombstones/floors", "hint of a replaced directory"),
@@ -196,14 +196,14 @@ export const FEED_BUGS = {
     }],
     ...foundBy("sim/tombstones/collecting", "an old hint does not bring back"),
   },
-  /** A frame below the lowest position is stored. */
-  late_frame_stored: {
+  /** A write batch below the lowest position is stored. */
+  late_batch_stored: {
     changes: [{
       file: KEPT,
       find: 'cause === "put" ? this.#lowest : this.of(name).highestKeptFloor',
       put: "this.of(name).highestKeptFloor",
     }],
-    ...foundBy("sim/tombstones/floors", "a frame is not"),
+    ...foundBy("sim/tombstones/floors", "a write batch is not"),
   },
   /** An old version from a pass is stored, whatever the floor of its sender was. */
   late_pass_stored: {

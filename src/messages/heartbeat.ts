@@ -65,7 +65,7 @@ const FLOOR_REPORT = record({
   /** Identifies the sender's view. A receiver with another view does not raise its floors. */
   layout: view,
   /**
-   * The sender's lowest position. The sender refuses frames up to this stamp, and creates only greater ones.
+   * The sender's lowest position. The sender refuses write batches up to this stamp, and creates only greater ones.
    */
   promise: FLOOR,
   /** By keyspace: the greatest stamp up to which the sender may have removed tombstones. */

@@ -174,7 +174,7 @@ export class Keyspace {
     return this.cellCount === BYTE_CELLS ? key.charCodeAt(0) : hashCellOf(key);
   }
 
-  /** The replicas of a key, in id order. Keys with the same replicas share one list, and so their frames. */
+  /** The replicas of a key, in id order. Keys with the same replicas share one list, and so their write batches. */
   replicasOf(key: ByteString): readonly ReplicaId[] {
     return this.#placement.isUniform ? this.#placement.replicas[0]! : this.replicasOfCell(this.cellOf(key));
   }

@@ -4,7 +4,7 @@
  * ```
  * "d" keyspace 00 key            the versions of a key (versions/record.ts)
  * "h" target 00 keyspace 00 key  a hint of an earlier quartet version (replica/feed/old_hint.ts)
- * "o" stamp as 8 bytes           the log of the feed: the keys of a frame (replica/feed/log_record.ts)
+ * "o" stamp as 8 bytes           the log of the feed: the keys of a write batch (replica/feed/log_record.ts)
  * "c" name                       state of this replica; see CEILING_KEY and the keys after it
  * "p"                            never stored; see PROBE_KEY
  * "m" replica id                 the known epochs of a member (JSON)
@@ -212,7 +212,7 @@ export function partsOfHintKey(
 }
 
 /**
- * The store key of a frame's record in the log of the feed. `stamp` is the first stamp of the frame.
+ * The store key of a write batch's record in the log of the feed. `stamp` is the first stamp of the write batch.
  * Requires: this replica created the stamp, so that the stamp is unique.
  */
 export function feedLogKey(stamp: Stamp): ByteString {

@@ -1,5 +1,5 @@
 /**
- * `put_many` and `get_many`. A batch is checked once, and its entries then go straight to the frames, the store or
+ * `put_many` and `get_many`. A batch is checked once, and its entries then go straight to the write batches, the store or
  * the peers. An entry that needs more, such as another coordinator or an error message, becomes a request of its own.
  * @module
  */
@@ -21,7 +21,7 @@ import type { RecentWrites } from "./eventual/recent_writes.ts";
 import { shownFirst } from "./eventual/siblings.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
-import { UNTOLD } from "./sessions/tokens.ts";
+import { WITHOUT_TOKENS } from "./sessions/tokens.ts";
 
 /** The keyspace and the level of a batch that this replica may coordinate as a unit. */
 export interface Unit {
@@ -77,8 +77,8 @@ export class Batches {
         deadlineStamp: deadline_stamp,
         level: unit!.level,
         trace: undefined,
-        causal: UNTOLD,
-        entry: { batch, at, measure: measure! },
+        causal: WITHOUT_TOKENS,
+        entry: { putMany: batch, at, measure: measure! },
       });
       if (isStarted) count++;
       else {alone(batch.idOf(at), {

@@ -27,13 +27,13 @@ import type { CollectingCore } from "./tombstones/collecting.ts";
 import { Counters } from "./core/counters.ts";
 import { EffectQueue } from "./core/effect_queue.ts";
 import { Peers } from "./core/peers.ts";
-import { Copies } from "./eventual/copies.ts";
+import { LocalCopies } from "./eventual/copies.ts";
 import { Forwards } from "./eventual/forwards.ts";
 import { Reads } from "./eventual/reads.ts";
 import { RecentWrites } from "./eventual/recent_writes.ts";
 import { Scans } from "./eventual/scans.ts";
 import { Writes } from "./eventual/writes.ts";
-import { Frames } from "./eventual/frames.ts";
+import { WriteBatches } from "./eventual/write_batches.ts";
 import { NewVersions } from "./eventual/new_versions.ts";
 import { ExpirySweep } from "./expiry/expiry_sweep.ts";
 import { HintedHandoff } from "./feed/hinted_handoff.ts";
@@ -99,7 +99,7 @@ class Services {
       log,
       clock: new Clock(),
       counters: new Counters(),
-      nextRound: (): number => ++lastRound,
+      nextRequestNumber: (): number => ++lastRound,
       topology,
       /** Only the eventual ones. */
       keyspaces: topology.eventual,
@@ -126,7 +126,7 @@ export class Parts extends Services {
   readonly peers: Peers = new Peers({
     ...this.#base,
     hasClusterChanged: () => this.directory.hasClusterChanged,
-    onReplaced: (peer) => this.frames.onReplaced(peer),
+    onReplaced: (peer) => this.writeBatches.onReplaced(peer),
     reportFor: (peer) =>
       !this.shared.isReady() ? {} : {
         ...this.positions.reportFor(peer),
@@ -136,8 +136,8 @@ export class Parts extends Services {
         ...(this.configuration && { configuration: this.configuration.report }),
       },
     account: (peer) => this.floorTables.encode(peer, this.floors.report()),
-    awaited: () => [...this.questions.awaited(), ...this.frames.awaited()],
-    isUninformed: (peer) => !this.positions.isTold(peer, this.frames.sentUntil),
+    awaited: () => [...this.questions.awaited(), ...this.writeBatches.awaited()],
+    isUninformed: (peer) => !this.positions.isTold(peer, this.writeBatches.sentUntil),
   });
   readonly lineage: Lineage = new Lineage({
     core: { ...this.shared, peers: this.peers },
@@ -165,7 +165,7 @@ export class Parts extends Services {
     ...this.#base,
     log: this.feedLog,
     isShared: () => this.topology.isShared,
-    oldestMissing: (peer) => this.frames.oldestMissing(peer),
+    oldestMissing: (peer) => this.writeBatches.oldestMissing(peer),
   });
   readonly floors = new Floors({
     ...this.#base,
@@ -239,16 +239,16 @@ export class Parts extends Services {
     lacksKeysOf: (keyspace) => this.directory.lacksKeysOf(keyspace),
   });
   readonly versions = new NewVersions({ ...this.#all, directory: this.directory });
-  readonly frames = new Frames({
+  readonly writeBatches = new WriteBatches({
     ...this.#all,
     versions: this.versions,
     log: this.feedLog,
     addSeen: this.coverage.addSeen,
   });
-  readonly writes = new Writes({ ...this.#all, versions: this.versions, frames: this.frames });
+  readonly writes = new Writes({ ...this.#all, versions: this.versions, writeBatches: this.writeBatches });
   readonly reads = new Reads({ ...this.#all, coverage: this.coverage });
   readonly scans = new Scans(this.#all);
-  readonly copies = new Copies({ ...this.#all, coverage: this.coverage, directory: this.directory });
+  readonly copies = new LocalCopies({ ...this.#all, coverage: this.coverage, directory: this.directory });
   readonly recentWrites = new RecentWrites(this.#all.core);
   readonly forwards: Forwards = new Forwards({
     ...this.#all,
@@ -274,7 +274,7 @@ export class Parts extends Services {
     handedOver: () => this.groups.handedOver,
     isReleased: (keyspace) => this.#isReleased(keyspace),
     isComplete: () => this.directory.isUpToDate,
-    hasWritesBefore: (round) => this.frames.hasFrameBefore(round),
+    hasWritesBefore: (round) => this.writeBatches.hasBatchBefore(round),
     hasOpenRequests: () => this.forwards.load.count + this.strong.load.count + this.reads.load > 0,
     compareWith: (peers) => this.repairs.compareWith(peers),
     newOffers: () => this.repairs.newOffers(),
@@ -312,7 +312,8 @@ export class Parts extends Services {
 
   #newCore(): CollectingCore {
     const { peers, questions, keptFloors, floors, collecting } = this;
-    const { selfId, epoch, config, queue, store, counters, warnings, nextRound, isRecovering } = this.#base;
+    const { selfId, epoch, config, queue, store, counters, warnings, nextRequestNumber, isRecovering } =
+      this.#base;
     const isCounted = (id: ReplicaId): boolean => id === selfId ? !isRecovering() : peers.isCounted(id);
     const reasonOf = (id: ReplicaId): Reason | undefined =>
       id === selfId ? this.reason() : peers.reasonOf(id);
@@ -324,7 +325,7 @@ export class Parts extends Services {
       store,
       counters,
       warnings,
-      nextRound,
+      nextRequestNumber: nextRequestNumber,
       isRecovering,
       peers,
       questions,
@@ -353,6 +354,7 @@ export class Parts extends Services {
   #isEmpty(): boolean {
     const hasKeys = !entriesOf(this.shared.store, DATA_RANGE)[Symbol.iterator]().next().done;
     const hasGroups = [...this.groups.all()].some((group) => !group.isUnfounded);
-    return !hasKeys && !hasGroups && this.writes.load.count === 0 && !this.frames.hasFrameBefore(Infinity);
+    return !hasKeys && !hasGroups && this.writes.load.count === 0 &&
+      !this.writeBatches.hasBatchBefore(Infinity);
   }
 }

@@ -146,7 +146,7 @@ export class Replica {
         this.#queue.onStored(event.ticket, event.result);
         this.#parts.requests.sendGets();
         // The next commit includes the writes that arrived during the previous commit.
-        this.#parts.frames.close();
+        this.#parts.writeBatches.close();
         break;
       case "kept":
         this.#queue.onKept(event.isKept);
@@ -157,7 +157,7 @@ export class Replica {
         break;
       case "turn":
         this.#parts.requests.sendGets();
-        if (!this.#queue.isStoring) this.#parts.frames.close();
+        if (!this.#queue.isStoring) this.#parts.writeBatches.close();
         this.#parts.groups.endTurn();
         this.#parts.watches.endTurn();
         this.#queue.endTurn();
@@ -325,7 +325,7 @@ export class Replica {
       copies,
       filling,
       scans,
-      frames,
+      writeBatches,
       questions,
       repairs,
     } = this.#parts;
@@ -366,7 +366,7 @@ export class Replica {
         return scans.onScan(from, message);
       case "written":
       case "refused":
-        if (frames.onAnswer(from, message) || questions.onAnswer(from, message)) return;
+        if (writeBatches.onAnswer(from, message) || questions.onAnswer(from, message)) return;
         return mark("replica: late acknowledgement ignored");
       case "answer":
       case "answer_many":

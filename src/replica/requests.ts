@@ -40,7 +40,7 @@ import type { Core } from "./core/core.ts";
 import * as failures from "./core/failures.ts";
 import { ForwardWindow } from "./core/forward_window.ts";
 import type { Trace } from "./core/trace.ts";
-import type { Copies } from "./eventual/copies.ts";
+import type { LocalCopies } from "./eventual/copies.ts";
 import type { Forwards } from "./eventual/forwards.ts";
 import type { Reads } from "./eventual/reads.ts";
 import { mayBeReadElsewhere, type RecentWrites } from "./eventual/recent_writes.ts";
@@ -49,7 +49,7 @@ import { TurnGets } from "./eventual/turn_gets.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
 import type { Repairs } from "./repair/repairs.ts";
-import { BLIND, type Causal, parseTokens, UNTOLD } from "./sessions/tokens.ts";
+import { BLIND, type CausalTokens, parseTokens, WITHOUT_TOKENS } from "./sessions/tokens.ts";
 import { valueChars } from "./strong/asked.ts";
 import type { Groups } from "./strong/groups.ts";
 import type { StrongRequests } from "./strong/requests/requests.ts";
@@ -77,7 +77,7 @@ interface Target {
   readonly keyspace: Keyspace;
   readonly key: ByteString;
   readonly level: Level;
-  readonly causal: Causal;
+  readonly causal: CausalTokens;
 }
 
 /** The parts of the replica that handle requests. */
@@ -93,7 +93,7 @@ export interface RequestsOptions {
   readonly groups: Groups;
   readonly strong: StrongRequests;
   readonly scans: Scans;
-  readonly copies: Copies;
+  readonly copies: LocalCopies;
   readonly repairs: Repairs;
   readonly watches: Watches;
   readonly configuration: Configuration | undefined;
@@ -395,7 +395,7 @@ export class Requests {
     const { replication } = keyspace.config;
     const fallback = defaultLevelOf(keyspace, request);
     if (request.op === "inspect") {
-      return ok({ keyspace, key: "" as ByteString, level: fallback, causal: UNTOLD });
+      return ok({ keyspace, key: "" as ByteString, level: fallback, causal: WITHOUT_TOKENS });
     }
     const isStrong = keyspace.config.mode === "strong";
     const isCounted = request.op === "increment" || request.op === "txn";
@@ -415,7 +415,7 @@ export class Requests {
       if (problem !== undefined) return fail(problem);
     }
     if (!("key" in request) && request.op !== "txn") {
-      return ok({ keyspace, key: "" as ByteString, level, causal: UNTOLD });
+      return ok({ keyspace, key: "" as ByteString, level, causal: WITHOUT_TOKENS });
     }
     const key = "key" in request ? keyspace.parseKey(request.key) : ok("" as ByteString);
     if (!key.ok) return key;
@@ -430,7 +430,12 @@ export class Requests {
     }
     const { session } = request;
     if (session === undefined && context === undefined) {
-      return ok({ keyspace, key: key.value, level, causal: keyspace.config.siblings ? BLIND : UNTOLD });
+      return ok({
+        keyspace,
+        key: key.value,
+        level,
+        causal: keyspace.config.siblings ? BLIND : WITHOUT_TOKENS,
+      });
     }
     const tokens = { session, context, key: keyspace.wireKey(key.value) };
     const causal = parseTokens(tokens, name, this.#parts.pushes.furthest());

@@ -76,10 +76,10 @@ Deno.test("A malformed put_many is refused as a whole, and the message names the
   assert(parsed({ entries: Array(PUT_MANY_MAX).fill(["a", "1"]) }).isRequest);
 });
 
-Deno.test("The puts of a batch share one frame if their keys have the same replicas, in whatever order", () => {
+Deno.test("The puts of a put_many share one write batch if their keys have the same replicas, in whatever order", () => {
   const main = { keys: "text", partitioner: "consistent-hash", replication: 3 };
   const stage = ReplicaStage.whole({ main, memberCount: 3 });
   stage.request({ op: "put_many", entries: Array.from({ length: 50 }, (_, at) => [`k${at}`, "v"]) });
-  const frames = stage.takeSent("write").filter(({ to }) => to === "r2");
-  assertEquals(frames.map(({ message }) => message.entries.length), [50]);
+  const sent = stage.takeSent("write").filter(({ to }) => to === "r2");
+  assertEquals(sent.map(({ message }) => message.entries.length), [50]);
 });

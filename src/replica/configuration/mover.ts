@@ -43,7 +43,10 @@ const CLOSING_MS = 3000;
 
 /** The parts of the replica that a move involves. */
 export interface MoverOptions {
-  readonly core: Pick<Core, "selfId" | "config" | "queue" | "store" | "peers" | "nextRound" | "isRecovering">;
+  readonly core: Pick<
+    Core,
+    "selfId" | "config" | "queue" | "store" | "peers" | "nextRequestNumber" | "isRecovering"
+  >;
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
   /** Whether the directory has all its keys, and has stored that it runs this configuration. */
   readonly isComplete: () => boolean;
@@ -79,7 +82,7 @@ export class Mover {
   constructor(options: MoverOptions, running: Known) {
     this.#options = options;
     this.#running = running;
-    this.#round = options.core.nextRound();
+    this.#round = options.core.nextRequestNumber();
     this.#waits = `${options.core.selfId} begins`;
   }
 

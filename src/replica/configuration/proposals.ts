@@ -43,7 +43,7 @@ interface OpenPoll {
 }
 
 export class Proposals {
-  readonly #core: Pick<Core, "selfId" | "queue" | "peers" | "nextRound">;
+  readonly #core: Pick<Core, "selfId" | "queue" | "peers" | "nextRequestNumber">;
   readonly #voter: Voter;
   readonly #entropy: Entropy;
   readonly #proposed: Proposed[] = [];
@@ -56,7 +56,11 @@ export class Proposals {
   /** What this replica has accepted for the next change, and when it first saw that. */
   #accepted: { readonly proposal?: Proposal<Agreed> | undefined; sinceMs: number } = { sinceMs: 0 };
 
-  constructor(core: Pick<Core, "selfId" | "queue" | "peers" | "nextRound">, voter: Voter, entropy: Entropy) {
+  constructor(
+    core: Pick<Core, "selfId" | "queue" | "peers" | "nextRequestNumber">,
+    voter: Voter,
+    entropy: Entropy,
+  ) {
     this.#core = core;
     this.#voter = voter;
     this.#entropy = entropy;
@@ -194,7 +198,7 @@ export class Proposals {
     const open: OpenPoll = this.#open = {
       base: this.#voter.chosen,
       poll,
-      round: this.#core.nextRound(),
+      round: this.#core.nextRequestNumber(),
       answers: new Map(),
       endMs: this.#nowMs + POLL_MS,
       resume: () => open.base === this.#voter.chosen && this.#run(polls, then, open.answers),

@@ -26,7 +26,7 @@ export interface Core {
    * Returns the next id for a request to peers. The ids begin at a random number at startup, so that late
    * answers to requests from before a restart match no current request.
    */
-  readonly nextRound: () => number;
+  readonly nextRequestNumber: () => number;
   /**
    * Whether this replica's data may be incomplete or outdated. If so, its answers do not count towards
    * consistency levels in eventual keyspaces.

@@ -1,5 +1,5 @@
 /**
- * Tracks unanswered requests to other replicas, except those that `Frames` and `Filling` track themselves.
+ * Tracks unanswered requests to other replicas, except those that `WriteBatches` and `Filling` track themselves.
  * Unless the caller stops waiting, each replica that is asked produces exactly one answer or one failure (a
  * refusal, a lost connection or a timeout).
  * @module
@@ -31,7 +31,7 @@ import type {
 import type { EffectQueue } from "./effect_queue.ts";
 
 /** The answer type of each kind of request. */
-interface Answers {
+interface AnswerByKind {
   readonly read: AnswerMessage;
   readonly read_many: AnswerManyMessage;
   readonly write: WrittenMessage;
@@ -42,7 +42,7 @@ interface Answers {
   readonly give: GivenMessage;
 }
 
-type Asked =
+type PeerQuestion =
   | ReadMessage
   | ReadManyMessage
   | WriteMessage
@@ -53,9 +53,12 @@ type Asked =
   | GiveMessage;
 
 /** A request without its request number (`round`). */
-export type Unnumbered<Kind extends keyof Answers> = Omit<Extract<Asked, { type: Kind }>, "round">;
+export type Unnumbered<Kind extends keyof AnswerByKind> = Omit<
+  Extract<PeerQuestion, { type: Kind }>,
+  "round"
+>;
 
-const ANSWER_TYPES: { readonly [Kind in keyof Answers]: Answers[Kind]["type"] } = {
+const ANSWER_TYPES: { readonly [Kind in keyof AnswerByKind]: AnswerByKind[Kind]["type"] } = {
   read: "answer",
   read_many: "answer_many",
   write: "written",
@@ -67,62 +70,62 @@ const ANSWER_TYPES: { readonly [Kind in keyof Answers]: Answers[Kind]["type"] } 
 };
 
 /** The answer to any kind of request. */
-export type PeerAnswer = Answers[keyof Answers];
+export type PeerAnswer = AnswerByKind[keyof AnswerByKind];
 
 /** The reason why a request to a replica failed. */
-export type NoAnswer =
+export type QuestionFailure =
   | { readonly kind: "refused"; readonly code: ErrorCode; readonly message: string }
   | { readonly kind: "died" }
   | { readonly kind: "late" };
 
 /** Receives the answer or the failure of each replica that was asked. */
-export interface Asker<Answer> {
+export interface QuestionCallbacks<Answer> {
   /** The deadline of the request, in monotonic time. */
   readonly deadlineMs: number;
   onAnswer(from: ReplicaId, answer: Answer): void;
   /** Whether the answer fits this request; other answers are ignored. */
   isAnswer?(answer: Answer): boolean;
-  onFailure(from: ReplicaId, why: NoAnswer): void;
+  onFailure(from: ReplicaId, why: QuestionFailure): void;
   /** Called at the deadline. The requests to `waiting` then fail, unless this call extends `deadlineMs`. */
   onDeadline?(waiting: readonly ReplicaId[]): void;
 }
 
 interface Open {
   readonly answerType: PeerAnswer["type"];
-  readonly asker: Asker<PeerAnswer>;
+  readonly callbacks: QuestionCallbacks<PeerAnswer>;
   /** The replicas that have neither answered nor failed. Invariant: not empty. */
   waiting: readonly ReplicaId[];
 }
 
-const DIED: NoAnswer = { kind: "died" };
-const LATE: NoAnswer = { kind: "late" };
+const DIED: QuestionFailure = { kind: "died" };
+const LATE: QuestionFailure = { kind: "late" };
 
 /** The unanswered requests of one replica to its peers, and to itself. */
 export class Questions {
   readonly #queue: EffectQueue;
-  readonly #nextRound: () => number;
+  readonly #nextRequestNumber: () => number;
   /** Open requests by number. Each answer contains the number of its request. */
   readonly #open = new PassingMap<number, Open>();
   /** The time of the next check. Invariant: no open request has an earlier deadline. */
   #nextDeadlineMs = Infinity;
 
-  constructor(options: { readonly queue: EffectQueue; readonly nextRound: () => number }) {
+  constructor(options: { readonly queue: EffectQueue; readonly nextRequestNumber: () => number }) {
     this.#queue = options.queue;
-    this.#nextRound = options.nextRound;
+    this.#nextRequestNumber = options.nextRequestNumber;
   }
 
   /**
    * Sends a request to `replicas` and returns its number. The caller may supply the number as `round`. Why:
    * forwarded requests are numbered separately.
    */
-  ask<Kind extends keyof Answers>(
+  ask<Kind extends keyof AnswerByKind>(
     replicas: readonly ReplicaId[],
     question: Unnumbered<Kind> & { readonly type: Kind },
-    asker: Asker<Answers[Kind]>,
-    round = this.#nextRound(),
+    callbacks: QuestionCallbacks<AnswerByKind[Kind]>,
+    round = this.#nextRequestNumber(),
   ): number {
-    this.expect(question.type, replicas, asker, round);
-    this.#queue.send(replicas, { ...question, round } as unknown as Extract<Asked, { type: Kind }>);
+    this.expect(question.type, replicas, callbacks, round);
+    this.#queue.send(replicas, { ...question, round } as unknown as Extract<PeerQuestion, { type: Kind }>);
     return round;
   }
 
@@ -130,29 +133,29 @@ export class Questions {
    * Registers a request without sending it. The caller either sends the request, or answers it locally
    * through `take`.
    */
-  expect<Kind extends keyof Answers>(
+  expect<Kind extends keyof AnswerByKind>(
     kind: Kind,
     replicas: readonly ReplicaId[],
-    asker: Asker<Answers[Kind]>,
-    round = this.#nextRound(),
+    callbacks: QuestionCallbacks<AnswerByKind[Kind]>,
+    round = this.#nextRequestNumber(),
   ): number {
     if (replicas.length === 0) return round;
     this.#open.set(round, {
       answerType: ANSWER_TYPES[kind],
-      asker: asker as Asker<PeerAnswer>,
+      callbacks: callbacks as QuestionCallbacks<PeerAnswer>,
       waiting: replicas,
     });
-    if (asker.deadlineMs < this.#nextDeadlineMs) this.#nextDeadlineMs = asker.deadlineMs;
+    if (callbacks.deadlineMs < this.#nextDeadlineMs) this.#nextDeadlineMs = callbacks.deadlineMs;
     return round;
   }
 
-  /** Stops waiting for `replica`. Returns the request's `Asker`, or undefined if no answer was pending. */
-  take(round: number, replica: ReplicaId): Asker<PeerAnswer> | undefined {
+  /** Stops waiting for `replica`. Returns the request's callbacks, or undefined if no answer was pending. */
+  take(round: number, replica: ReplicaId): QuestionCallbacks<PeerAnswer> | undefined {
     const open = this.#open.get(round);
     if (!open?.waiting.includes(replica)) return undefined;
     if (open.waiting.length === 1) this.#open.delete(round);
     else open.waiting = open.waiting.filter((id) => id !== replica);
-    return open.asker;
+    return open.callbacks;
   }
 
   get isEmpty(): boolean {
@@ -169,18 +172,18 @@ export class Questions {
     this.#open.delete(round);
   }
 
-  /** Passes an answer or a refusal to the request's `Asker`. Returns false if no pending request matches. */
+  /** Passes an answer or a refusal to the request's callbacks. Returns false if no pending request matches. */
   onAnswer(from: ReplicaId, answer: PeerAnswer | RefusedMessage): boolean {
     const isRefusal = answer.type === "refused";
     const open = this.#open.get(answer.round);
     if (open === undefined) return false;
-    if (!isRefusal && (open.answerType !== answer.type || open.asker.isAnswer?.(answer) === false)) {
+    if (!isRefusal && (open.answerType !== answer.type || open.callbacks.isAnswer?.(answer) === false)) {
       return false;
     }
-    const asker = this.take(answer.round, from);
-    if (asker === undefined) return false;
-    if (isRefusal) asker.onFailure(from, { kind: "refused", code: answer.code, message: answer.message });
-    else asker.onAnswer(from, answer);
+    const callbacks = this.take(answer.round, from);
+    if (callbacks === undefined) return false;
+    if (isRefusal) callbacks.onFailure(from, { kind: "refused", code: answer.code, message: answer.message });
+    else callbacks.onAnswer(from, answer);
     return true;
   }
 
@@ -196,10 +199,10 @@ export class Questions {
     // need not look at them.
     if (nowMs < this.#nextDeadlineMs) return;
     this.#nextDeadlineMs = Infinity;
-    for (const [round, { asker, waiting }] of this.#open) {
-      if (asker.deadlineMs <= nowMs) asker.onDeadline?.(waiting);
-      if (asker.deadlineMs > nowMs) {
-        this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, asker.deadlineMs);
+    for (const [round, { callbacks, waiting }] of this.#open) {
+      if (callbacks.deadlineMs <= nowMs) callbacks.onDeadline?.(waiting);
+      if (callbacks.deadlineMs > nowMs) {
+        this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, callbacks.deadlineMs);
         continue;
       }
       for (const id of waiting) this.take(round, id)?.onFailure(id, LATE);

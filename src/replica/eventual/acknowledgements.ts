@@ -1,6 +1,6 @@
 /**
- * A frame is a batch of client writes that go to the same replicas and are sent, stored and acknowledged
- * together. `Frame` only counts acknowledgements; `Frames` sends and stores the writes.
+ * A write batch has client writes that go to the same replicas and are sent, stored and acknowledged
+ * together. `WriteBatch` only counts acknowledgements; `WriteBatches` sends and stores the writes.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -18,10 +18,10 @@ import type { Version } from "../../versions/version.ts";
 import type { Trace } from "../core/trace.ts";
 import { encodeLogged } from "../feed/log_record.ts";
 import type { RefusedEntry } from "../../messages/copies.ts";
-import type { Causal } from "../sessions/tokens.ts";
+import type { CausalTokens } from "../sessions/tokens.ts";
 import type { BatchEntry } from "./put_batch.ts";
 
-/** An upper bound for the overhead of a write in a batch, without the names of its keyspace and replicas. */
+/** An upper bound for the overhead of a write on disk, without the names of its keyspace and replicas. */
 const WRITE_SLACK_BYTES = 64;
 
 /** The maximum number of characters that a byte of a key takes in JSON. */
@@ -41,14 +41,14 @@ export interface WriteRequest {
   readonly deadlineStamp?: Stamp | undefined;
   readonly level: Level;
   readonly trace: Trace | undefined;
-  readonly causal: Causal;
+  readonly causal: CausalTokens;
   /** Whether another replica has chosen this one as the coordinator. */
   readonly isForwarded?: boolean;
-  /** Set if the answer goes to a batch, whose request has the `id`. */
+  /** Set if the answer goes to a `put_many`, whose request has the `id`. */
   readonly entry?: BatchEntry;
 }
 
-/** A write in a frame. */
+/** A write in a batch. */
 export interface PendingWrite {
   readonly request: WriteRequest;
   readonly version: Version;
@@ -56,21 +56,21 @@ export interface PendingWrite {
   readonly record: Uint8Array;
   /** The number of acknowledgements that the level needs. */
   readonly required: number;
-  /** During a move, the replicas among which the level is needed, if they are not just those of the frame. */
+  /** During a move, the replicas among which the level is needed, if they are not just those of the batch. */
   readonly quorums: readonly Quorum[] | undefined;
   isReplied: boolean;
   /** The siblings of the version in the local copy; empty until the version is stored. */
-  beside: Versions;
+  siblings: Versions;
   /**
    * Whether the key had no live value in the local store before this write; false until the write is stored.
    */
   isNew: boolean;
   supersededBy: { readonly stamp: number; readonly origin: string } | undefined;
-  /** Replicas that stored the frame but rejected this write. */
+  /** Replicas that stored the batch but rejected this write. */
   refusedBy: readonly ReplicaId[];
 }
 
-type State = "waiting" | "acked" | "acked_uncounted" | "failed";
+type AckState = "waiting" | "acked" | "acked_uncounted" | "failed";
 
 /**
  * The state of one write: `done` if its level is met and the coordinator has stored it, `failed` if the write
@@ -78,17 +78,17 @@ type State = "waiting" | "acked" | "acked_uncounted" | "failed";
  */
 export type WriteVerdict = "waiting" | "done" | "failed";
 
-/** The parameters of a frame. */
-export interface FrameOptions {
-  /** Identifies the frame in messages. */
+/** The parameters of a batch. */
+export interface WriteBatchOptions {
+  /** Identifies the batch in messages. */
   readonly number: number;
-  /** The replicas of all keys in the frame. Invariant: the list is in id order. */
+  /** The replicas of all keys in the batch. Invariant: the list is in id order. */
   readonly replicas: readonly ReplicaId[];
-  /** The coordinator, one of `replicas`. A write is done only after the coordinator has stored the frame. */
+  /** The coordinator, one of `replicas`. A write is done only after the coordinator has stored the batch. */
   readonly self: ReplicaId;
-  /** Whether the frame is stored locally before being sent (HAZARD H10). */
+  /** Whether the batch is stored locally before being sent (HAZARD H10). */
   readonly isStoredFirst: boolean;
-  /** Whether replicas that miss the frame may get hints. */
+  /** Whether replicas that miss the batch may get hints. */
   readonly hasHints: boolean;
 }
 
@@ -96,7 +96,7 @@ export interface FrameOptions {
  * A batch of writes and its acknowledgements. Invariant: every replica is in exactly one state, and never
  * returns to `waiting`.
  */
-export class Frame {
+export class WriteBatch {
   readonly number: number;
   readonly replicas: readonly ReplicaId[];
   readonly self: ReplicaId;
@@ -108,34 +108,34 @@ export class Frame {
   bytes = 0;
   /** The time at which unanswered writes fail. */
   deadlineMs = 0;
-  /** Whether the frame was sent to any other replica. */
+  /** Whether the batch was sent to any other replica. */
   isSent = false;
   /**
-   * The frame contains every write of this coordinator with a stamp in (`after`, `lastStamp`]. Undefined if
+   * The batch contains every write of this coordinator with a stamp in (`after`, `lastStamp`]. Undefined if
    * no such stamp is known.
    */
   after: Stamp | undefined;
-  /** Whether the frame was passed to the local store. */
+  /** Whether the batch was passed to the local store. */
   isClosed = false;
-  /** Whether the frame no longer waits for other replicas, because its deadline has passed. */
-  isLate = false;
-  /** Whether the frame has waited for room on the local disk. Its traces have then ended. */
+  /** Whether the batch no longer waits for other replicas, because its deadline has passed. */
+  isTimedOut = false;
+  /** Whether the batch has waited for room on the local disk. Its traces have then ended. */
   isDelayed = false;
   /** The number of writes whose clients have no answer yet. */
   unansweredCount = 0;
   /** The last reason why a replica did not acknowledge, for error messages. */
   refusal: string | undefined;
-  readonly #states: State[];
-  /** The replicas that stored the frame but rejected some of its writes. */
+  readonly #states: AckState[];
+  /** The replicas that stored the batch but rejected some of its writes. */
   readonly #refusing = new Set<ReplicaId>();
   /**
-   * Cached results of `ackedFor` and `missing`, reset on each state change. Why: all receipts of a frame
+   * Cached results of `ackedFor` and `missing`, reset on each state change. Why: all receipts of a batch
    * share these lists.
    */
   #acked: readonly ReplicaId[] | undefined;
   #missing: readonly ReplicaId[] | undefined;
 
-  constructor({ number, replicas, self, isStoredFirst, hasHints }: FrameOptions) {
+  constructor({ number, replicas, self, isStoredFirst, hasHints }: WriteBatchOptions) {
     this.number = number;
     this.replicas = replicas;
     this.self = self;
@@ -159,28 +159,28 @@ export class Frame {
     return this.writes.at(-1)!.version.stamp;
   }
 
-  /** Notes that the frame is on a replica's disk. `counts` is false for a recovering replica (HAZARD H7). */
+  /** Notes that the batch is on a replica's disk. `counts` is false for a recovering replica (HAZARD H7). */
   onAck(id: ReplicaId, { counts }: { readonly counts: boolean }): void {
     const state = this.#stateOf(id);
     if (state === undefined) return;
     // An acknowledgement is accepted even after a failure. Why: a replica that acknowledges late needs no
     // hints.
-    if (state === "failed") mark("frame: acknowledgement after a failure");
-    else if (state !== "waiting") mark("frame: acknowledged twice");
+    if (state === "failed") mark("write batch: acknowledgement after a failure");
+    else if (state !== "waiting") mark("write batch: acknowledged twice");
     this.#set(id, counts ? "acked" : "acked_uncounted");
   }
 
-  /** Notes that a replica refused the frame, is unreachable or did not answer in time. */
+  /** Notes that a replica refused the batch, is unreachable or did not answer in time. */
   onFailure(id: ReplicaId): void {
     if (this.#stateOf(id) === "waiting") this.#set(id, "failed");
   }
 
-  /** Notes that a replica has lost its data directory, and the frame with it (HAZARD H7). */
+  /** Notes that a replica has lost its data directory, and the batch with it (HAZARD H7). */
   onLost(id: ReplicaId): void {
     if (this.isOnDisk(id)) this.#set(id, "failed");
   }
 
-  /** Notes that a replica stored the frame but rejected some of its writes. */
+  /** Notes that a replica stored the batch but rejected some of its writes. */
   onRefused(id: ReplicaId, refused: readonly RefusedEntry[]): void {
     this.#refusing.add(id);
     for (const { index } of refused) {
@@ -204,7 +204,7 @@ export class Frame {
     replicas: readonly ReplicaId[],
     required: number,
     refusedBy: readonly ReplicaId[],
-    own: State | undefined,
+    own: AckState | undefined,
   ): WriteVerdict {
     let acked = 0;
     let open = 0;
@@ -223,7 +223,7 @@ export class Frame {
     return !this.#states.includes("waiting");
   }
 
-  /** The other replicas that were sent the frame and have not answered yet. */
+  /** The other replicas that were sent the batch and have not answered yet. */
   get awaited(): ReplicaId[] {
     return this.isSent ? this.others.filter((id) => this.isWaitingFor(id)) : [];
   }
@@ -234,14 +234,14 @@ export class Frame {
   }
 
   /**
-   * Whether a replica has the frame on disk, even if its acknowledgement does not count towards any level.
+   * Whether a replica has the batch on disk, even if its acknowledgement does not count towards any level.
    */
   isOnDisk(id: ReplicaId): boolean {
     const state = this.#stateOf(id);
     return state === "acked" || state === "acked_uncounted";
   }
 
-  /** Whether a replica may lack any write of the frame. */
+  /** Whether a replica may lack any write of the batch. */
   isMissedBy(id: ReplicaId): boolean {
     return !this.isOnDisk(id) || this.#refusing.has(id);
   }
@@ -252,7 +252,7 @@ export class Frame {
     return refusedBy.length === 0 ? acked : acked.filter((id) => !refusedBy.includes(id));
   }
 
-  /** The replicas that have stored the frame while they were recovering. */
+  /** The replicas that have stored the batch while they were recovering. */
   get uncounted(): readonly ReplicaId[] {
     return this.replicas.filter((id) => this.#stateOf(id) === "acked_uncounted");
   }
@@ -265,23 +265,23 @@ export class Frame {
       : this.replicas.filter((id) => missing.includes(id) || refusedBy.includes(id));
   }
 
-  /** The replicas that have not acknowledged the frame, in id order. */
+  /** The replicas that have not acknowledged the batch, in id order. */
   get missing(): readonly ReplicaId[] {
     return this.#missing ??= this.replicas.filter((id) => !this.isOnDisk(id));
   }
 
-  #stateOf(id: ReplicaId): State | undefined {
+  #stateOf(id: ReplicaId): AckState | undefined {
     return this.#states[this.replicas.indexOf(id)];
   }
 
-  #set(id: ReplicaId, state: State): void {
+  #set(id: ReplicaId, state: AckState): void {
     this.#states[this.replicas.indexOf(id)] = state;
     this.#acked = this.#missing = undefined;
   }
 }
 
 /**
- * An upper bound for the size of a write in a batch. Includes its entry in the log of the feed,
+ * An upper bound for the size of a write on disk. Includes its entry in the log of the feed,
  * but not the ids of its replicas.
  */
 export function bytesOf({ request: { keyspace, key }, record }: PendingWrite): number {
@@ -289,21 +289,24 @@ export function bytesOf({ request: { keyspace, key }, record }: PendingWrite): n
   return 2 * keyspace.name.length + (JSON_CHARS_MAX + 1) * key.length + record.length + WRITE_SLACK_BYTES;
 }
 
-/** Whether a frame has room for another write of this size. */
-export function hasRoom(frame: Frame, bytes: number, bytesMax: number): boolean {
-  return frame.bytes + bytes <= bytesMax && frame.writes.length < WRITE_ENTRIES_MAX;
+/** Whether a batch has room for another write of this size. */
+export function hasRoom(batch: WriteBatch, bytes: number, bytesMax: number): boolean {
+  return batch.bytes + bytes <= bytesMax && batch.writes.length < WRITE_ENTRIES_MAX;
 }
 
 /**
- * Appends the store writes of a frame to `batch`, and returns it: the versions, and then the frame's record
+ * Appends the store writes of a batch to `storeWrites`, and returns these: the versions, and then the batch's record
  * in the log of the feed (HAZARD H8).
  */
-export function withWritesOf(frame: Frame, batch: StoreWrite[]): readonly StoreWrite[] {
-  for (const { request: { keyspace, key }, record } of frame.writes) {
-    batch.push({ key: keyspace.storeKey(key), value: record });
+export function withWritesOf(batch: WriteBatch, storeWrites: StoreWrite[]): readonly StoreWrite[] {
+  for (const { request: { keyspace, key }, record } of batch.writes) {
+    storeWrites.push({ key: keyspace.storeKey(key), value: record });
   }
-  if (!frame.hasHints) return batch;
-  const writes = frame.writes.map(({ request: { keyspace, key } }) => ({ keyspace: keyspace.name, key }));
-  batch.push({ key: feedLogKey(frame.firstStamp), value: encodeLogged({ writes, targets: frame.others }) });
-  return batch;
+  if (!batch.hasHints) return storeWrites;
+  const writes = batch.writes.map(({ request: { keyspace, key } }) => ({ keyspace: keyspace.name, key }));
+  storeWrites.push({
+    key: feedLogKey(batch.firstStamp),
+    value: encodeLogged({ writes, targets: batch.others }),
+  });
+  return storeWrites;
 }

@@ -77,7 +77,7 @@ interface LocalPage {
 }
 
 /** Serves reads and writes of the local data in eventual keyspaces. */
-export class Copies {
+export class LocalCopies {
   readonly #core: CollectingCore;
   readonly #clock: Clock;
   readonly #log: Log;

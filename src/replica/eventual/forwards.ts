@@ -39,7 +39,7 @@ import { compareVersions } from "../../versions/version.ts";
 import type { ClockPushes } from "../core/clock_pushes.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
-import type { Asker, NoAnswer } from "../core/questions.ts";
+import type { QuestionCallbacks, QuestionFailure } from "../core/questions.ts";
 import { isMuchSlower } from "../core/slowness.ts";
 import type { Trace } from "../core/trace.ts";
 import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
@@ -161,7 +161,7 @@ export class Forwards {
     this.#recentWrites = options.recentWrites;
     this.#coordinate = options.coordinate;
     // `#life` identifies the requests of this process, so that duplicates are detected.
-    this.#life = this.#lastRound = options.core.nextRound() + ROUNDS_BEGIN;
+    this.#life = this.#lastRound = options.core.nextRequestNumber() + ROUNDS_BEGIN;
   }
 
   /** The number of unanswered requests, and the total length of the values forwarded to other replicas. */
@@ -320,7 +320,7 @@ export class Forwards {
     }
   }
 
-  #onFailure(pending: Pending, from: ReplicaId, why: NoAnswer): void {
+  #onFailure(pending: Pending, from: ReplicaId, why: QuestionFailure): void {
     // Ignore failures of earlier coordinators.
     if (!this.#pending.has(pending) || pending.asked.at(-1) !== from) return;
     const { request, trace } = pending.forward;
@@ -509,7 +509,7 @@ export class Forwards {
     this.#core.questions.ask([target], question, this.#askerFor(pending), ++this.#lastRound);
   }
 
-  #askerFor(pending: Pending): Asker<ForwardedMessage> {
+  #askerFor(pending: Pending): QuestionCallbacks<ForwardedMessage> {
     const isGet = pending.forward.request.op === "get";
     return {
       deadlineMs: pending.deadlineMs,

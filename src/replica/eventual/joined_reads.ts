@@ -22,9 +22,9 @@ import type { WireKey } from "../../protocol/request.ts";
 import { decodeRecord } from "../../versions/record.ts";
 import type { Versions } from "../../versions/resolve.ts";
 import type { Core } from "../core/core.ts";
-import type { Asker, NoAnswer } from "../core/questions.ts";
+import type { QuestionCallbacks, QuestionFailure } from "../core/questions.ts";
 import type { Leaves } from "../merkle/leaves.ts";
-import { UNTOLD } from "../sessions/tokens.ts";
+import { WITHOUT_TOKENS } from "../sessions/tokens.ts";
 import { leafDigest, readDigest, readManyBytesMax } from "./read_digest.ts";
 import { isSame } from "./read_round.ts";
 import type { Reads } from "./reads.ts";
@@ -53,11 +53,11 @@ interface Get {
   readonly digest: number;
   readonly leaf: number;
   /** What each of `peers` has said before the adoption. */
-  readonly outcomes: (Copy | NoAnswer | undefined)[];
+  readonly outcomes: (Copy | QuestionFailure | undefined)[];
   agreed: Versions | undefined;
   /** The answers that the level still needs. The get was answered here if this is 0. */
   neededCount: number;
-  adopter: Asker<Copy> | undefined;
+  adopter: QuestionCallbacks<Copy> | undefined;
 }
 
 const NO_COPY: Copy = { versions: [] };
@@ -174,7 +174,7 @@ export class JoinedReads {
     for (const at of get.indexes) onAgreed(at, versions, answered);
   }
 
-  #onFailure(gets: readonly Get[], from: ReplicaId, why: NoAnswer): void {
+  #onFailure(gets: readonly Get[], from: ReplicaId, why: QuestionFailure): void {
     for (const get of gets) {
       if (get.adopter === undefined && get.neededCount === 0) get.outcomes[get.peers.indexOf(from)] = why;
       else this.#adopterOf(get).onFailure(from, why);
@@ -191,7 +191,7 @@ export class JoinedReads {
     questions.ask([peer], { type: "read", keyspace: keyspace.name, key: get.wireKey }, this.#adopterOf(get));
   }
 
-  #adopterOf(get: Get): Asker<Copy> {
+  #adopterOf(get: Get): QuestionCallbacks<Copy> {
     if (get.adopter !== undefined) return get.adopter;
     mark("joined reads: get continued on its own");
     const { core: { queue }, reads, keyspace, level, onAnswer } = this.#options;
@@ -200,7 +200,7 @@ export class JoinedReads {
     // A read that has replied never uses its id.
     const id = isReplied ? NaN : queue.internalId((answer) => indexes.forEach((at) => onAnswer(at, answer)));
     const adopter = get.adopter = reads.adopt(
-      { id, keyspace, key, level, trace: undefined, causal: UNTOLD },
+      { id, keyspace, key, level, trace: undefined, causal: WITHOUT_TOKENS },
       { local: get.local?.versions, peers, isReplied, deadlineMs: this.#deadlineMs },
     );
     get.outcomes.forEach((outcome, at) => {

@@ -8,7 +8,7 @@ import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import { type Origin, originOf, startOrigin, type Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import type { Directory } from "../directory/directory.ts";
-import { type Causal, depsOf, UNTOLD } from "../sessions/tokens.ts";
+import { type CausalTokens, depsOf, WITHOUT_TOKENS } from "../sessions/tokens.ts";
 import { seenOf, SiblingRoom } from "./siblings.ts";
 
 /** A client's write. */
@@ -18,7 +18,7 @@ export interface Writing {
   /** The value of a put; absent for a delete. */
   readonly value: string | undefined;
   readonly ttlMs?: number | undefined;
-  readonly causal: Causal;
+  readonly causal: CausalTokens;
 }
 
 /** Creates the versions of one replica. */
@@ -39,7 +39,7 @@ export class NewVersions {
     const origin = keyspace.config.siblings && !this.#directory.hasOwnWrites(keyspace)
       ? startOrigin(this.#origin, this.#directory.lineage.token)
       : this.#origin;
-    if (causal === UNTOLD && value !== undefined && ttlMs === undefined) {
+    if (causal === WITHOUT_TOKENS && value !== undefined && ttlMs === undefined) {
       return { stamp, origin, value };
     }
     return {
@@ -53,7 +53,7 @@ export class NewVersions {
   }
 
   /** The deadline of a value. The TTL never starts before the latest expiry that the session has seen. */
-  #deadlineOf(ttlMs: number, { session }: Causal, stamp: Stamp): Pick<Version, "expires" | "extra"> {
+  #deadlineOf(ttlMs: number, { session }: CausalTokens, stamp: Stamp): Pick<Version, "expires" | "extra"> {
     const { wallMs, isCertain } = this.#core.peers.clocks.ttlStart();
     const startMs = Math.max(wallMs, session?.expiredMs ?? 0);
     if (isCertain) return { expires: startMs + ttlMs };
@@ -91,7 +91,7 @@ export class NewVersions {
    * The versions that the writer has seen, according to its context. The session is ignored. Why: a session
    * covers all keys, so the write would replace siblings that the client has not read (HAZARD H11).
    */
-  #seenOf(keyspace: Keyspace, key: ByteString, { context }: Causal): Pick<Version, "seen"> {
+  #seenOf(keyspace: Keyspace, key: ByteString, { context }: CausalTokens): Pick<Version, "seen"> {
     const { peers, selfId, config, store } = this.#core;
     return seenOf(context, {
       entriesMax: config.settings.clockEntriesMax,

@@ -7,7 +7,7 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Versions } from "../../versions/resolve.ts";
 import type { Trace } from "../core/trace.ts";
-import type { Causal } from "../sessions/tokens.ts";
+import type { CausalTokens } from "../sessions/tokens.ts";
 import { isSame, type ReadRound, type WriteName } from "./read_round.ts";
 
 /** A client's get. */
@@ -17,7 +17,7 @@ export interface ReadRequest {
   readonly key: ByteString;
   readonly level: Level;
   readonly trace: Trace | undefined;
-  readonly causal: Causal;
+  readonly causal: CausalTokens;
   /** A write that the answer should not miss; see `recent_writes.ts`. */
   readonly after?: WriteName | undefined;
 }

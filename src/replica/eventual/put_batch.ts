@@ -7,7 +7,7 @@ import type { RequestId } from "../../protocol/request.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Measure } from "../core/request_meter.ts";
 
-interface Written {
+interface WrittenPut {
   readonly version: { readonly stamp: number; readonly expires?: number };
   readonly isNew: boolean;
   readonly supersededBy: object | undefined;
@@ -38,10 +38,10 @@ export class PutBatch {
     return this.#queue.internalId((answer) => this.#set(at, answer));
   }
 
-  /** Answers a put that succeeded. Writes of one frame that are answered together share the list `acked`. */
+  /** Answers a put that succeeded. Writes of one write batch that are answered together share the list `acked`. */
   onWritten(
     { at, measure }: BatchEntry,
-    { version, isNew, supersededBy }: Written,
+    { version, isNew, supersededBy }: WrittenPut,
     acked: readonly ReplicaId[],
     receipt: () => Receipt,
   ): void {
@@ -68,7 +68,7 @@ export class PutBatch {
 
 /** The place of a put in a `put_many`. */
 export interface BatchEntry {
-  readonly batch: PutBatch;
+  readonly putMany: PutBatch;
   readonly at: number;
   readonly measure: Measure;
 }

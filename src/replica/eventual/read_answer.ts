@@ -10,7 +10,7 @@ import { versionName } from "../../protocol/version_name.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
 import type { Versions } from "../../versions/resolve.ts";
 import type { Version } from "../../versions/version.ts";
-import { type AddSeen, afterRead, type Causal } from "../sessions/tokens.ts";
+import { type AddSeen, afterRead, type CausalTokens } from "../sessions/tokens.ts";
 import { shownFirst, siblingsOf } from "./siblings.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
@@ -20,7 +20,7 @@ export interface Asked {
   readonly keyspace: Keyspace;
   readonly key: ByteString;
   readonly level: Level;
-  readonly causal: Causal;
+  readonly causal: CausalTokens;
 }
 
 /** The outcome of a coordinated read. */

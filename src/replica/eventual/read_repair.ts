@@ -8,7 +8,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { encodeRecord } from "../../versions/record.ts";
 import type { Versions } from "../../versions/resolve.ts";
 import * as failures from "../core/failures.ts";
-import type { NoAnswer } from "../core/questions.ts";
+import type { QuestionFailure } from "../core/questions.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import type { PendingRead as Pending } from "./pending_read.ts";
 import type { ReadRound } from "./read_round.ts";
@@ -29,7 +29,7 @@ const COMPARISONS_BURST = 256;
 /** Learns how each repair has ended, because a reply may wait for that. */
 interface RepairListener {
   onRepaired(pending: Pending, id: ReplicaId, copy: { readonly counts: boolean }): void;
-  onFailure(pending: Pending, id: ReplicaId, why: NoAnswer): void;
+  onFailure(pending: Pending, id: ReplicaId, why: QuestionFailure): void;
   /** The local disk has refused the repair. */
   onUnstored(pending: Pending): void;
 }

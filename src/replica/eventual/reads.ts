@@ -15,10 +15,10 @@ import type { Versions } from "../../versions/resolve.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
-import type { Asker, NoAnswer } from "../core/questions.ts";
+import type { QuestionCallbacks, QuestionFailure } from "../core/questions.ts";
 import type { Copy } from "../../messages/copies.ts";
 import type { Coverage } from "../sessions/coverage.ts";
-import { type Causal, UNTOLD } from "../sessions/tokens.ts";
+import { type CausalTokens, WITHOUT_TOKENS } from "../sessions/tokens.ts";
 import {
   alreadyRepaired,
   type Blocking,
@@ -151,7 +151,7 @@ export class Reads {
     readonly peers: readonly ReplicaId[];
     readonly isReplied: boolean;
     readonly deadlineMs: number;
-  }): Asker<Copy> {
+  }): QuestionCallbacks<Copy> {
     const { selfId } = this.#core;
     const { keyspace, key, level } = request;
     const asked = keyspace.replicasOf(key);
@@ -187,7 +187,7 @@ export class Reads {
       const keyspace = this.#keyspaces.get(name);
       if (keyspace === undefined) continue;
       const id = queue.internalId(() => {});
-      const request = { id, keyspace, key, level: "ONE", trace: undefined, causal: UNTOLD } as const;
+      const request = { id, keyspace, key, level: "ONE", trace: undefined, causal: WITHOUT_TOKENS } as const;
       this.#ask(request, { needsFresh: false, isLocalEnough: false });
     }
   }
@@ -309,13 +309,13 @@ export class Reads {
   }
 
   /** Creates the handlers for the answers to a read. After `patienceMs` it stops waiting if the level is met. */
-  #askerFor(pending: Pending, patienceMs?: number): Asker<Copy> {
+  #askerFor(pending: Pending, patienceMs?: number): QuestionCallbacks<Copy> {
     const asker = {
       deadlineMs: patienceMs === undefined
         ? pending.deadlineMs
         : this.#core.queue.now.monotonicMs + patienceMs,
       onAnswer: (from: ReplicaId, answer: Copy) => this.#onAnswer(pending, from, answer),
-      onFailure: (from: ReplicaId, why: NoAnswer) => this.#onFailure(pending, from, why),
+      onFailure: (from: ReplicaId, why: QuestionFailure) => this.#onFailure(pending, from, why),
       onDeadline: (waiting: readonly ReplicaId[]) => {
         if (asker.deadlineMs < pending.deadlineMs && !pending.round.isMet()) {
           asker.deadlineMs = pending.deadlineMs;
@@ -376,7 +376,7 @@ export class Reads {
   }
 
   /** Handles a replica that did not answer or did not store a repair. */
-  #onFailure(pending: Pending, from: ReplicaId, why: NoAnswer): void {
+  #onFailure(pending: Pending, from: ReplicaId, why: QuestionFailure): void {
     const { trace } = pending.request;
     if (why.kind === "refused") {
       mark("reads: replica refused");
@@ -519,7 +519,7 @@ export class Reads {
    * A session that has seen nothing is served by any copy, unless that has a sibling whose writer had seen others.
    * Returns the tokens with which to read again in this case.
    */
-  #withWritersOf(versions: Versions, { causal, keyspace }: ReadRequest): Causal | undefined {
+  #withWritersOf(versions: Versions, { causal, keyspace }: ReadRequest): CausalTokens | undefined {
     const { session } = causal;
     if (session === undefined || !keyspace.config.siblings || !isEmpty(session.vector)) return undefined;
     const vector = this.#coverage.addSeen({}, versions.filter(({ deps }) => deps !== undefined));

@@ -14,10 +14,14 @@ import { decodeRecord } from "../../versions/record.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import type { WriteRequest } from "./acknowledgements.ts";
-import type { Frames } from "./frames.ts";
+import type { WriteBatches } from "./write_batches.ts";
 
 /** Whether a write renews a value that was replaced or deleted, or has expired. Unsynced writes count too. */
-export function isOutdatedRenewal(request: WriteRequest, core: CollectingCore, frames: Frames): boolean {
+export function isOutdatedRenewal(
+  request: WriteRequest,
+  core: CollectingCore,
+  writeBatches: WriteBatches,
+): boolean {
   const { keyspace, key, value, renews } = request;
   if (renews === undefined) return false;
   const storeKey = keyspace.storeKey(key);
@@ -25,7 +29,10 @@ export function isOutdatedRenewal(request: WriteRequest, core: CollectingCore, f
   // A missing copy may just be late, unless its tombstone can have been removed (HAZARD H14).
   if (stored === undefined && renews.stamp <= core.collecting.deletedUntil(keyspace, key)) return true;
   const records = [...stored ? [stored] : [], ...core.queue.unstoredCopiesOf(storeKey)];
-  const versions = [...records.flatMap((record) => decodeRecord(record)), ...frames.unstoredOf(request)];
+  const versions = [
+    ...records.flatMap((record) => decodeRecord(record)),
+    ...writeBatches.unstoredOf(request),
+  ];
   const nowMs = core.peers.clocks.agreedWallMs();
   return versions.some((version) => {
     const order = compareVersions(version, renews);

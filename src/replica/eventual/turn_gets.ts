@@ -8,7 +8,7 @@ import { requiredCount } from "../../protocol/level.ts";
 import { PUT_MANY_MAX } from "../../protocol/limits.ts";
 import type { Core } from "../core/core.ts";
 import type { Leaves } from "../merkle/leaves.ts";
-import { UNTOLD } from "../sessions/tokens.ts";
+import { WITHOUT_TOKENS } from "../sessions/tokens.ts";
 import { JoinedReads } from "./joined_reads.ts";
 import type { ReadRequest } from "./pending_read.ts";
 import type { Reads } from "./reads.ts";
@@ -42,7 +42,7 @@ export class TurnGets {
 
   /**
    * Starts the gets that were kept. Call it at the end of each turn, before the configuration changes, and before
-   * frames are closed, so that no write overtakes an earlier get.
+   * write batches are closed, so that no write overtakes an earlier get.
    */
   send(): void {
     if (this.#groups.length === 0) return;
@@ -55,7 +55,7 @@ export class TurnGets {
   }
 
   #mayJoin({ keyspace, key, level, trace, causal, after }: ReadRequest): boolean {
-    const isPlain = trace === undefined && causal === UNTOLD && after === undefined;
+    const isPlain = trace === undefined && causal === WITHOUT_TOKENS && after === undefined;
     if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
     const { siblings, also } = keyspace.config;
     // Without a local copy the size of the value is unknown, and a large one would take a second round trip.

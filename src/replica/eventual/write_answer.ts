@@ -3,35 +3,35 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { type AddSeen, afterWrite } from "../sessions/tokens.ts";
-import type { Frame, PendingWrite } from "./acknowledgements.ts";
+import type { PendingWrite, WriteBatch } from "./acknowledgements.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
 /** The receipt of a successful write. */
-export function receiptOf(frame: Frame, write: PendingWrite, addSeen: AddSeen): Receipt {
-  const { request, version, beside, isNew, supersededBy, required } = write;
+export function receiptOf(batch: WriteBatch, write: PendingWrite, addSeen: AddSeen): Receipt {
+  const { request, version, siblings, isNew, supersededBy, required } = write;
   const { keyspace, key, level, value, causal } = request;
   const { context, session } = afterWrite(causal, keyspace.name, keyspace.wireKey(key), {
     version,
-    beside,
+    beside: siblings,
     addSeen,
   });
   // Clients up to 0.4.0 take a context that they have not asked for as a sign of siblings, and delete again.
   const isPlainDelete = value === undefined && !keyspace.config.siblings && causal.context === undefined;
   return {
-    coordinator: frame.self,
+    coordinator: batch.self,
     keyspace: keyspace.name,
     level,
     required,
     copies: keyspace.copies,
-    acked: frame.ackedFor(write),
-    owed: frame.missingFor(write),
+    acked: batch.ackedFor(write),
+    owed: batch.missingFor(write),
     repaired: NO_REPLICAS,
     version: versionName(version),
     ...(isNew && value !== undefined ? { created: true } : {}),
     ...(supersededBy ? { superseded_by: versionName(supersededBy) } : {}),
     ...(context === undefined || isPlainDelete ? {} : { context }),
     ...(session === undefined ? {} : { session }),
-    ...(beside.length > 0 ? { beside: beside.length } : {}),
+    ...(siblings.length > 0 ? { beside: siblings.length } : {}),
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Coordinated puts and deletes: checks whether a write can succeed, assigns it a stamp, and adds it to the
- * next frame (a batch of writes).
+ * next write batch.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -15,18 +15,18 @@ import { encodeRecord } from "../../versions/record.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import * as failures from "../core/failures.ts";
-import { greatestOf, UNTOLD } from "../sessions/tokens.ts";
+import { greatestOf, WITHOUT_TOKENS } from "../sessions/tokens.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import { mayWrite } from "./forwards.ts";
 import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
-import type { Frames } from "./frames.ts";
+import type { WriteBatches } from "./write_batches.ts";
 import type { NewVersions } from "./new_versions.ts";
 import type { PendingWrite, WriteRequest } from "./acknowledgements.ts";
 import type { WriteLoad } from "./put_window.ts";
 import { isOutdatedRenewal } from "./renewal.ts";
 
 /** The replicas that get a write, and those that must acknowledge it. */
-interface Plan extends Pick<PendingWrite, "required" | "quorums"> {
+interface WritePlan extends Pick<PendingWrite, "required" | "quorums"> {
   readonly replicas: readonly ReplicaId[];
 }
 
@@ -37,9 +37,9 @@ export class Writes {
   readonly #core: CollectingCore;
   readonly #clock: Clock;
   readonly #versions: NewVersions;
-  readonly #frames: Frames;
+  readonly #writeBatches: WriteBatches;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
-  /** Requests that wait for a higher clock ceiling. Invariant: none of them is in a frame. */
+  /** Requests that wait for a higher clock ceiling. Invariant: none of them is in a write batch. */
   #parked: { readonly request: WriteRequest; readonly deadlineMs: number }[] = [];
   #parkedBytes = 0;
   /**
@@ -55,14 +55,14 @@ export class Writes {
     readonly core: CollectingCore;
     readonly clock: Clock;
     readonly versions: NewVersions;
-    readonly frames: Frames;
+    readonly writeBatches: WriteBatches;
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
   }) {
     this.#keyspaces = options.keyspaces;
     this.#core = options.core;
     this.#clock = options.clock;
     this.#versions = options.versions;
-    this.#frames = options.frames;
+    this.#writeBatches = options.writeBatches;
   }
 
   /** Whether this replica has coordinated a write to an eventual keyspace since startup. */
@@ -72,7 +72,7 @@ export class Writes {
 
   /** The unanswered writes, including those that wait for a stamp. */
   get load(): WriteLoad {
-    const { count, bytes, bytesMax } = this.#frames.load;
+    const { count, bytes, bytesMax } = this.#writeBatches.load;
     return {
       count: count + this.#parked.length + this.#outdated.length,
       bytes: bytes + this.#parkedBytes,
@@ -94,7 +94,9 @@ export class Writes {
     // The configuration may have changed while the request was parked.
     const keyspace = this.#keyspaces.get(given.keyspace.name) ?? given.keyspace;
     const request = keyspace === given.keyspace ? given : { ...given, keyspace, isForwarded: true };
-    if (isOutdatedRenewal(request, this.#core, this.#frames)) return void this.#outdated.push(request.id);
+    if (isOutdatedRenewal(request, this.#core, this.#writeBatches)) {
+      return void this.#outdated.push(request.id);
+    }
     const refusal = request.keyspace.config.siblings ? this.#versions.checkRoom(request) : undefined;
     if (refusal === undefined) this.#start(request, parkedUntilMs);
     else this.#core.queue.refuse(request.id, refusal);
@@ -107,9 +109,9 @@ export class Writes {
   #start(request: WriteRequest, parkedUntilMs: number): void {
     const plan = this.#planOf(request, request.value?.length ?? 0);
     if ("code" in plan) return this.#core.queue.refuse(request.id, plan);
-    if (request.causal !== UNTOLD) this.#clock.observe(greatestOf(request.causal));
+    if (request.causal !== WITHOUT_TOKENS) this.#clock.observe(greatestOf(request.causal));
     const { queue, selfId } = this.#core;
-    if (this.#isLate(request)) {
+    if (this.#isPastDeadline(request)) {
       mark("writes: refused because the deadline has passed");
       return queue.refuse(request.id, failures.missedDeadline(selfId, this.#clock.read(queue.now.wallMs)));
     }
@@ -128,13 +130,13 @@ export class Writes {
    * and one keyspace, without siblings or a move, and are all started in this step.
    */
   starter(chars: number): (request: WriteRequest) => boolean {
-    const plans = new Map<readonly ReplicaId[], Plan | Failure>();
+    const plans = new Map<readonly ReplicaId[], WritePlan | Failure>();
     return (request) => {
       const replicas = request.keyspace.replicasOf(request.key);
       const known = plans.get(replicas);
       const plan = known ?? this.#planOf(request, chars);
       if (known === undefined) plans.set(replicas, plan);
-      if ("code" in plan || this.#isLate(request)) return false;
+      if ("code" in plan || this.#isPastDeadline(request)) return false;
       const stamp = this.#clock.next(this.#core.queue.now.wallMs);
       if (stamp === undefined) return false;
       if (known === undefined && this.#mayRenew) this.renewCeiling();
@@ -147,12 +149,12 @@ export class Writes {
    * Whether the write would get a stamp after its deadline. Its client may have timed out and written the key
    * again, and a fresh stamp would let the old write replace the new one (HAZARD H35).
    */
-  #isLate({ deadlineStamp }: WriteRequest): boolean {
+  #isPastDeadline({ deadlineStamp }: WriteRequest): boolean {
     return deadlineStamp !== undefined && this.#clock.isPast(deadlineStamp, this.#core.queue.now.wallMs);
   }
 
   /** Where a write goes, or why it is refused. The disk needs room for values of this length. */
-  #planOf(request: WriteRequest, chars: number): Plan | Failure {
+  #planOf(request: WriteRequest, chars: number): WritePlan | Failure {
     const { selfId, keptFloors } = this.#core;
     const { keyspace, level } = request;
     const problem = this.#roomProblem(request, chars);
@@ -163,18 +165,18 @@ export class Writes {
       return clockProblem;
     }
     const required = requiredCount(level, keyspace.copies);
-    const counting = keyspace.replicasOf(request.key);
-    const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: counting, required });
-    const replicas = quorums === undefined ? counting : keyspace.holdersOf(request.key);
+    const preferenceList = keyspace.replicasOf(request.key);
+    const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: preferenceList, required });
+    const replicas = quorums === undefined ? preferenceList : keyspace.holdersOf(request.key);
     if (!replicas.includes(selfId)) return failures.noHolder(selfId, keyspace);
     if (!mayWrite(this.#core, keyspace, replicas)) {
       mark("writes: refused because siblings may be missing");
       return failures.lacksSiblings(selfId);
     }
-    const live = this.#core.counted(counting);
+    const live = this.#core.counted(preferenceList);
     if (live.length < required) {
       mark("writes: refused because too few replicas are live");
-      const standing = { live, uncounted: this.#core.uncounted(counting) };
+      const standing = { live, uncounted: this.#core.uncounted(preferenceList) };
       return failures.unlessStarting(this.#core, failures.unavailable(keyspace, level, required, standing));
     }
     const short = quorums?.find((quorum) => this.#core.counted(quorum.replicas).length < quorum.required);
@@ -197,7 +199,7 @@ export class Writes {
     }
     const lacksSpace = value === undefined
       ? disk.isFull && disk.refusesDeletes([keyspace.storeKey(key)])
-      : disk.refusesPut(this.#frames.load.bytes + chars);
+      : disk.refusesPut(this.#writeBatches.load.bytes + chars);
     if (lacksSpace) {
       mark("writes: refused to keep the disk reserve");
       return failures.reserveReached(selfId, disk);
@@ -208,7 +210,7 @@ export class Writes {
     return queue.isOverloaded ? failures.diskSlow(selfId) : undefined;
   }
 
-  #add(request: WriteRequest, stamp: Stamp, { replicas, required, quorums }: Plan): void {
+  #add(request: WriteRequest, stamp: Stamp, { replicas, required, quorums }: WritePlan): void {
     const version = this.#versions.of(request, stamp);
     const record = encodeRecord([version]);
     this.#hasWritten = true;
@@ -217,14 +219,14 @@ export class Writes {
       request.trace.step("stamped", { version: versionName(version) });
     }
     if (request.keyspace.config.siblings) this.#versions.reserve(request, record.length);
-    this.#frames.add({
+    this.#writeBatches.add({
       request,
       version,
       record,
       required,
       quorums,
       isReplied: false,
-      beside: NONE,
+      siblings: NONE,
       isNew: false,
       supersededBy: undefined,
       refusedBy: NONE,
@@ -237,13 +239,13 @@ export class Writes {
    */
   #quorumsOf(
     { keyspace, key, level, isForwarded }: WriteRequest,
-    counting: Quorum,
+    preferenceList: Quorum,
   ): readonly Quorum[] | undefined {
     const next = keyspace.nextQuorumOf(key, level);
-    if (next !== undefined) return [counting, next];
+    if (next !== undefined) return [preferenceList, next];
     const isFormer = keyspace.config.isHandedOver && isForwarded &&
-      !counting.replicas.includes(this.#core.selfId);
-    return isFormer ? [counting] : undefined;
+      !preferenceList.replicas.includes(this.#core.selfId);
+    return isFormer ? [preferenceList] : undefined;
   }
 
   /** The reason why this replica's clock must not stamp writes, if there is one. */

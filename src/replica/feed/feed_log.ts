@@ -1,7 +1,7 @@
 /**
  * The log of this replica's feed, and the backlog of each reader: the keys that the reader has missed.
  *
- * Each frame is stored together with a record of its keys (`log_record.ts`). The record is removed once no
+ * Each write batch is stored together with a record of its keys (`log_record.ts`). The record is removed once no
  * backlog needs it. A backlog has each key once, and points to the last record that names the key. So the log
  * grows with the number of missed keys, not with the number of writes. Users see each entry of a backlog as a
  * *hint*.
@@ -51,7 +51,7 @@ const NO_BACKLOG: Backlog = new Map();
 /** A record of the log that a backlog needs or has needed. */
 export interface LogRecord {
   readonly storeKey: ByteString;
-  /** The first stamp of the frame. */
+  /** The first stamp of the write batch. */
   readonly stamp: Stamp;
   /** The wall time from which the age of the record counts. A restart resets it, except for old hints. */
   readonly sinceMs: number;
@@ -219,15 +219,15 @@ export class FeedLog {
     return this.#changeCount;
   }
 
-  /** Removes the record of a frame that no reader has missed. `stamp` is the first stamp of the frame. */
+  /** Removes the record of a write batch that no reader has missed. `stamp` is the first stamp of the write batch. */
   release(stamp: Stamp): void {
     this.#removals.push({ key: feedLogKey(stamp), value: NOTHING });
   }
 
   /**
-   * Adds the keys of a frame to the backlogs of the readers that missed them, as far as the limits allow.
-   * `missed` has a list for each reader of the frame, which may be empty. Returns the keys that did not fit,
-   * by reader. Requires: the record of the frame is on disk.
+   * Adds the keys of a write batch to the backlogs of the readers that missed them, as far as the limits allow.
+   * `missed` has a list for each reader of the write batch, which may be empty. Returns the keys that did not fit,
+   * by reader. Requires: the record of the write batch is on disk.
    */
   keep(
     { stamp, names }: { readonly stamp: Stamp; readonly names: readonly ByteString[] },
@@ -291,7 +291,7 @@ export class FeedLog {
     this.#removals.push(...removals);
   }
 
-  /** Shortens and removes records. With `isIdle`, no frame will take the deletions soon. */
+  /** Shortens and removes records. With `isIdle`, no write batch will take the deletions soon. */
   tidy({ isIdle }: { readonly isIdle: boolean }): void {
     if (this.#queue.isDiskFull) return;
     let count = 0;
@@ -312,7 +312,7 @@ export class FeedLog {
   #add(id: ReplicaId, name: ByteString, record: LogRecord): boolean {
     const reader = this.#readers.get(id)!;
     const before = reader.backlog.get(name);
-    // Frames may finish out of order.
+    // Write batches may finish out of order.
     if (before !== undefined && before.stamp > record.stamp) return true;
     if (before === undefined) {
       if (!this.#hasRoom(reader, record)) {

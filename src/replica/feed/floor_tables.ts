@@ -30,7 +30,7 @@ interface Copy extends Pick<FloorReport, "floors" | "own"> {
 export class FloorTables {
   readonly #peers: Pick<Peers, "has" | "speaks" | "ping">;
   readonly #keyspaces: ReadonlyMap<string, unknown>;
-  readonly #nextRound: () => number;
+  readonly #nextRequestNumber: () => number;
   /** The local table. Each row has the number of its last change. */
   readonly #rows = new Map<string, { readonly row: FloorRow; readonly number: number }>();
   /** The numbers begin at random, so that `has` of an earlier process names no table of this one. */
@@ -46,11 +46,11 @@ export class FloorTables {
   constructor(options: {
     readonly peers: Pick<Peers, "has" | "speaks" | "ping">;
     readonly keyspaces: ReadonlyMap<string, unknown>;
-    readonly nextRound: () => number;
+    readonly nextRequestNumber: () => number;
   }) {
     this.#peers = options.peers;
     this.#keyspaces = options.keyspaces;
-    this.#nextRound = options.nextRound;
+    this.#nextRequestNumber = options.nextRequestNumber;
   }
 
   configure(): void {
@@ -103,7 +103,7 @@ export class FloorTables {
   #update(floors: ByKeyspace | undefined, own: ByKeyspace | undefined): Stamp | undefined {
     const before = this.#source;
     if (before !== undefined && before.floors === floors && before.own === own) return before.top;
-    if (before === undefined) this.#number = this.#oldest = this.#nextRound();
+    if (before === undefined) this.#number = this.#oldest = this.#nextRequestNumber();
     const top = own && Math.max(...Object.values(own));
     this.#source = { floors, own, top };
     const rows = new Map<string, FloorRow>();

@@ -5,12 +5,12 @@
  * common floor, and no older version can still arrive unnoticed. So the tombstone can be removed (HAZARD
  * H14).
  *
- * A floor never exceeds the replica's *lowest position* on disk, and the replica refuses frames up to that
+ * A floor never exceeds the replica's *lowest position* on disk, and the replica refuses write batches up to that
  * position. Below this limit, the floor rises in two ways:
  * - **Along the feeds**, up to the first gap in the feed of any replica that shares keys with this one.
  * - **Over the gaps**, after an anti-entropy pass with each of these replicas. A pass counts up to the lowest
  *   position that both sides had when it began. Why: a write up to that position is either on one of the two
- *   disks already, or will never reach them in a frame.
+ *   disks already, or will never reach them in a write batch.
  *
  * ```
  * feed of r1   ────────────────────────────▶ 90
@@ -262,7 +262,7 @@ export class Floors {
     }
     this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
-      // While keys move, their new replicas get no frames, and may need versions of any age.
+      // While keys move, their new replicas get no write batches, and may need versions of any age.
       const isMoving = space.keyspace.config.also !== undefined;
       if (!isMoving && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }

@@ -17,7 +17,7 @@ import type { Core } from "../core/core.ts";
 import { probeLink } from "../core/link_probe.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import { noteDroppedHints } from "../core/piles.ts";
-import type { NoAnswer } from "../core/questions.ts";
+import type { QuestionFailure } from "../core/questions.ts";
 import { RoomWait } from "../core/room_wait.ts";
 import { Transfer } from "../core/send_window.ts";
 import type { NamedEntry, WrittenMessage } from "../../messages/copies.ts";
@@ -250,7 +250,7 @@ export class HintedHandoff {
     for (const [name, record] of delivered) this.#log.remove(id, name, record);
   }
 
-  #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], why: NoAnswer): void {
+  #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], why: QuestionFailure): void {
     delivery.transfer.remove(sent);
     if (why.kind === "refused") return this.#onRefused(id, delivery, sent, why.code);
     mark("catch up: batch not answered");

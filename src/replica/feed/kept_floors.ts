@@ -46,9 +46,9 @@ export class KeptFloors {
   readonly #isRestored: boolean;
   readonly #layout: () => string;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
-  /** The lowest position, which may not be on disk yet. Frames up to this stamp are refused. */
+  /** The lowest position, which may not be on disk yet. Write batches up to this stamp are refused. */
   #lowest: Stamp = 0;
-  /** The lowest position on disk. Invariant: all accepted frames up to this stamp are on disk too. */
+  /** The lowest position on disk. Invariant: all accepted write batches up to this stamp are on disk too. */
   #storedLowest: Stamp = 0;
   /** Whether the directory is new and has not adopted the floors of its peers yet. */
   #isNew = false;
@@ -178,7 +178,7 @@ export class KeptFloors {
     return this.#storedFloors.get(keyspace)?.keptFloor ?? 0;
   }
 
-  /** Raises the lowest position. `onKept` runs when it is on disk, and with it all accepted frames. */
+  /** Raises the lowest position. `onKept` runs when it is on disk, and with it all accepted write batches. */
   raiseLowest(stamp: Stamp, onKept: () => void): void {
     if (stamp <= this.#lowest && this.#lowest === this.#storedLowest) return;
     this.#lowest = Math.max(this.#lowest, stamp);

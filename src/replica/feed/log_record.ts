@@ -1,5 +1,5 @@
 /**
- * The stored form of a record in the log of a feed (`feed_log.ts`): keys of one frame, and the readers that
+ * The stored form of a record in the log of a feed (`feed_log.ts`): keys of one write batch, and the readers that
  * may lack them. Disk format: only append.
  *
  * ```

@@ -30,7 +30,7 @@ const OLD_HEADER_BYTES = 9;
 export interface Hint {
   /** The wall time at which a missed write was last noted. */
   readonly sinceMs: number;
-  /** The stamp of the last missed write, or of the first write in the same frame (batch of writes). */
+  /** The stamp of the last missed write, or of the first write in the same write batch. */
   readonly stamp: Stamp;
   /** Versions that the local copy may lack. */
   readonly record?: Uint8Array;

@@ -4,13 +4,13 @@
  * writes to its own keys.
  *
  * **As a writer**, a replica has a *cursor* for each reader. The reader has all writes up to the cursor, or
- * newer versions, except those in a *gap*. The cursor stops before the oldest frame that the reader has not
+ * newer versions, except those in a *gap*. The cursor stops before the oldest write batch that the reader has not
  * acknowledged, and stands still while the reader has a backlog (`feed_log.ts`). A gap is a range of stamps
  * whose writes the writer can no longer send:
  * - the limits of the log were reached, or the keyspace has no hinted handoff;
  * - the reader can never store the write;
  * - the reader has a new data directory;
- * - the writer restarted. Frames leave before they are synced, so other replicas may have writes that the
+ * - the writer restarted. Write batches leave before they are synced, so other replicas may have writes that the
  *   writer has lost.
  *
  * **As a reader**, a replica learns from each heartbeat its *position*, which is the writer's cursor, and
@@ -69,7 +69,7 @@ interface PositionsOptions {
   readonly peerIds: readonly ReplicaId[];
   /** Whether any local key has a copy on another replica. */
   readonly isShared: () => boolean;
-  /** The first stamp of the oldest unfinished frame that a replica may lack; `Infinity` if there is none. */
+  /** The first stamp of the oldest unfinished write batch that a replica may lack; `Infinity` if there is none. */
   readonly oldestMissing: (id: ReplicaId) => Stamp;
 }
 
@@ -115,11 +115,11 @@ export class Positions {
     assert(this.#members.size === peerIds.length + 1, "the feed has other readers than the members");
     for (const [id, { cursor, told, gapUntil }] of this.#members) {
       assert(told <= cursor, () => `${id} was told a position beyond its cursor`);
-      // A new directory lacks frames that the earlier one had. They lie in its gap.
+      // A new directory lacks write batches that the earlier one had. They lie in its gap.
       const missing = oldestMissing(id);
       assert(
         cursor < missing || missing <= gapUntil,
-        () => `the cursor of ${id} has passed a frame that it lacks`,
+        () => `the cursor of ${id} has passed a write batch that it lacks`,
       );
       assert(cursor <= clock.last, () => `the cursor of ${id} is beyond the clock`);
       assert(gapUntil <= this.#gapsUntil, () => `a gap of ${id} is not counted`);
@@ -151,7 +151,7 @@ export class Positions {
     if (writeCount !== this.#writeCount) this.#writtenMs = now.monotonicMs;
     this.#writeCount = writeCount;
     if (now.monotonicMs - this.#storedMs < STORE_INTERVAL_MS || !isShared() || isDiskFull) return;
-    // Without a backlog the log has only unfinished frames, and no cursor is needed to skip the others.
+    // Without a backlog the log has only unfinished write batches, and no cursor is needed to skip the others.
     const hasMoved = log.hasBacklog && log.changeCount !== this.#storedChangeCount;
     if (!hasMoved && this.#writtenMs < this.#storedMs - SETTLE_MS) return;
     this.#storedMs = now.monotonicMs;

@@ -277,7 +277,7 @@ export class Filling {
   }
 
   #ask(source: Source): void {
-    const round = this.#core.nextRound();
+    const round = this.#core.nextRequestNumber();
     source.rounds.add(round);
     if (source.rounds.size > ROUNDS_MAX) source.rounds.delete(source.rounds.keys().next().value!);
     source.askedMs = this.#core.queue.now.monotonicMs;

@@ -33,7 +33,7 @@ import type { WireKey } from "../../protocol/request.ts";
 import * as failures from "../core/failures.ts";
 import { type DifferingSpan, MerkleWalk } from "../merkle/tree.ts";
 import { probeLink } from "../core/link_probe.ts";
-import type { NoAnswer } from "../core/questions.ts";
+import type { QuestionFailure } from "../core/questions.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
 import { bytesOf, listedDigest, type RepairCore, type Summary } from "./exchange.ts";
 import { Lists } from "./lists.ts";
@@ -192,7 +192,7 @@ export class RepairPass {
     this.#advance();
   }
 
-  #onFailure(question: Question, why: NoAnswer): void {
+  #onFailure(question: Question, why: QuestionFailure): void {
     if (why.kind === "refused") return this.#onRefused(question, why);
     if (this.#transfer.count > 0) mark("repairs: pass failed with several pages in flight");
     if (why.kind === "died") return this.end("failed", `${this.peer} is down`);
@@ -215,7 +215,7 @@ export class RepairPass {
     if (end === "agreed" || end === "unmended" || this.#hasSplit) {
       this.#bytes += this.#repair.send(this.peer, {
         type: "passed",
-        round: this.#repair.core.nextRound(),
+        round: this.#repair.core.nextRequestNumber(),
         differing: this.#differing,
         agreed,
         took_ms: Math.round(this.#nowMs - this.#beganMs),
@@ -490,7 +490,7 @@ export class RepairPass {
     this.#take(stage, message);
   }
 
-  #onRefused(question: Question, { code, message }: Extract<NoAnswer, { kind: "refused" }>): void {
+  #onRefused(question: Question, { code, message }: Extract<QuestionFailure, { kind: "refused" }>): void {
     // A peer that is out of disk space or memory, or has a lower segment_bytes, can still send its own
     // versions.
     if (question.type === "give" && (lacksRoom(code) || code === "malformed_request")) {

@@ -21,7 +21,7 @@ import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import { contextOf, covers, type Vector, type Version } from "../../versions/version.ts";
 
 /** The parsed tokens of a request. */
-export interface Causal {
+export interface CausalTokens {
   readonly session?: Session;
   readonly context?: Vector;
 }
@@ -33,13 +33,13 @@ export type AddSeen = (vector: Vector, versions: Versions) => Vector;
 export type CausalAnswer = Pick<Receipt, "session" | "context">;
 
 /** The parsed form of a request without tokens, whose answer has no tokens either. */
-export const UNTOLD: Causal = {};
+export const WITHOUT_TOKENS: CausalTokens = {};
 
 /**
  * The parsed form of a request without tokens in a keyspace with siblings. The answer still includes a
  * context token for the next write.
  */
-export const BLIND: Causal = {};
+export const BLIND: CausalTokens = {};
 const NO_TOKENS: CausalAnswer = {};
 
 /** Parses the tokens of a request. `stampMax` is the greatest allowed stamp. */
@@ -47,7 +47,7 @@ export function parseTokens(
   tokens: { readonly session?: string; readonly context?: string; readonly key: WireKey },
   keyspace: string,
   stampMax: Stamp,
-): Result<Causal, Failure> {
+): Result<CausalTokens, Failure> {
   const session = tokens.session === undefined ? undefined : parseSession(tokens.session);
   if (tokens.session !== undefined && session === undefined) {
     return fail(strange("session", "a session", 'or "" to start a session'));
@@ -71,14 +71,14 @@ export function parseTokens(
  * Caps the session's `expiredMs` at `latestMs`. A token contains a later time only if the clock of a replica
  * was wrong or a client has modified the token.
  */
-function withExpiryUntil(causal: Causal, latestMs: number): Causal {
+function withExpiryUntil(causal: CausalTokens, latestMs: number): CausalTokens {
   const { session } = causal;
   if (session?.expiredMs === undefined || session.expiredMs <= latestMs) return causal;
   return { ...causal, session: { ...session, expiredMs: latestMs } };
 }
 
 /** The greatest stamp in the tokens; a new write must get a greater stamp. */
-export function greatestOf({ session, context }: Causal): Stamp {
+export function greatestOf({ session, context }: CausalTokens): Stamp {
   return Math.max(session?.stamp ?? 0, ...Object.values(context ?? {}));
 }
 
@@ -86,7 +86,7 @@ export function greatestOf({ session, context }: Causal): Stamp {
  * The field `deps` of a new version: the vector of the writer's session. The field is never used to
  * resolve conflicts (HAZARD H11).
  */
-export function depsOf({ session }: Causal): Pick<Version, "deps"> {
+export function depsOf({ session }: CausalTokens): Pick<Version, "deps"> {
   return session === undefined || Object.keys(session.vector).length === 0 ? {} : { deps: session.vector };
 }
 
@@ -95,7 +95,7 @@ export function depsOf({ session }: Causal): Pick<Version, "deps"> {
  * coordinator's disk.
  */
 export function afterWrite(
-  causal: Causal,
+  causal: CausalTokens,
   keyspace: string,
   key: WireKey,
   { version, beside, addSeen }: {
@@ -104,7 +104,7 @@ export function afterWrite(
     readonly addSeen: AddSeen;
   },
 ): CausalAnswer {
-  if (causal === UNTOLD) return NO_TOKENS;
+  if (causal === WITHOUT_TOKENS) return NO_TOKENS;
   // A context includes all versions of an origin up to a stamp. So this version is left out if the context
   // would then also include versions that the client has not seen. An unseen version is a sibling with the
   // same origin, or a version of that origin that only the writer of a sibling had seen.
@@ -123,19 +123,19 @@ function isSeenBy({ origin, seen }: Version, stamp: Stamp | undefined): boolean 
 
 /** The tokens for the answer to a get. The session's stamp always increases, even if nothing new was read. */
 export function afterRead(
-  causal: Causal,
+  causal: CausalTokens,
   keyspace: string,
   key: WireKey,
   versions: Versions,
   addSeen: AddSeen,
 ): CausalAnswer {
-  if (causal === UNTOLD) return NO_TOKENS;
+  if (causal === WITHOUT_TOKENS) return NO_TOKENS;
   const stamp = Math.max(greatestOf(causal), ...versions.map((version) => version.stamp)) + 1;
   return answerOf(causal, keyspace, key, { versions, named: contextOf(versions), stamp, addSeen });
 }
 
 function answerOf(
-  { session }: Causal,
+  { session }: CausalTokens,
   keyspace: string,
   key: WireKey,
   { versions, named, stamp, addSeen }: {

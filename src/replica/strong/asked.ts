@@ -7,7 +7,7 @@ import type { Level } from "../../protocol/level.ts";
 import type { Operation, RequestId, StrongRequest } from "../../protocol/request.ts";
 import { mayLackLog } from "../../protocol/tokens.ts";
 import type { Trace } from "../core/trace.ts";
-import type { Causal } from "../sessions/tokens.ts";
+import type { CausalTokens } from "../sessions/tokens.ts";
 
 /** A parsed client request. */
 export interface StrongAsked {
@@ -18,7 +18,7 @@ export interface StrongAsked {
   readonly level: Level;
   /** The key of a request for one key; empty for other requests. */
   readonly key: ByteString;
-  readonly causal: Causal;
+  readonly causal: CausalTokens;
   readonly trace: Trace | undefined;
   /** Whether the request may be forwarded. False if another replica forwarded it. */
   readonly mayForward: boolean;

@@ -150,8 +150,8 @@ export class StoredChanges implements ChangeSource {
   }
 
   #newName(): string {
-    const { selfId, epoch, nextRound } = this.#core;
-    return hexOf(hash64(utf8ByteString(`${this.#keyspace.name} ${selfId} ${epoch} ${nextRound()}`)));
+    const { selfId, epoch, nextRequestNumber } = this.#core;
+    return hexOf(hash64(utf8ByteString(`${this.#keyspace.name} ${selfId} ${epoch} ${nextRequestNumber()}`)));
   }
 }
 

@@ -8,7 +8,7 @@ import type { ClientProfile, Step } from "../../sim/scenario/scenario.ts";
 import type { Lab } from "./lab.ts";
 import { type Recorded, TTL_MS } from "./span_judges.ts";
 
-/** Requests begin at multiples of this time, so that some meet in a frame. */
+/** Requests begin at multiples of this time, so that some meet in a write batch. */
 const GRID_MS = 20;
 const CLIENTS_MAX = 6;
 const EXPIRING_PER_MILLE = 80;

@@ -1,19 +1,19 @@
 /** Tests of `src/replica/core/questions.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
-import { type Asker, Questions } from "../../../src/replica/core/questions.ts";
+import { type QuestionCallbacks, Questions } from "../../../src/replica/core/questions.ts";
 import type { AnswerMessage } from "../../../src/messages/copies.ts";
 
 /** Questions at 0 ms, and a log of the calls of their asker. */
 function staged(): {
   readonly questions: Questions;
   readonly heard: string[];
-  readonly asker: (deadlineMs: number) => Asker<AnswerMessage>;
+  readonly asker: (deadlineMs: number) => QuestionCallbacks<AnswerMessage>;
   tick(nowMs: number): void;
 } {
   const queue = new EffectQueue();
   let round = 0;
-  const questions = new Questions({ queue, nextRound: () => ++round });
+  const questions = new Questions({ queue, nextRequestNumber: () => ++round });
   const heard: string[] = [];
   return {
     questions,

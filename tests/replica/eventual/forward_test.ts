@@ -406,7 +406,7 @@ function siblingsChoice(id: string, alive: readonly string[]): (op: KeyRequest["
   for (const peer of alive) peers.onLink(peer, "up");
   const counted = (replicas: readonly string[]): string[] =>
     replicas.filter((other) => other === id || peers.isCounted(other));
-  const nextRound = (): number => 1;
+  const nextRequestNumber = (): number => 1;
   const core: Core = {
     selfId: id,
     epoch: "e1",
@@ -416,8 +416,8 @@ function siblingsChoice(id: string, alive: readonly string[]): (op: KeyRequest["
     counters: new Counters(),
     peers,
     warnings: new Warnings(),
-    nextRound,
-    questions: new Questions({ queue, nextRound }),
+    nextRequestNumber: nextRequestNumber,
+    questions: new Questions({ queue, nextRequestNumber: nextRequestNumber }),
     isRecovering,
     counted,
     uncounted: () => [],

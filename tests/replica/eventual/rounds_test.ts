@@ -1,6 +1,6 @@
-/** Transcripts of frames, of read and scan rounds, and of read repair; see `testdata/`. @module */
+/** Transcripts of write batches, of read and scan rounds, and of read repair; see `testdata/`. @module */
 import type { ByteString } from "../../../src/base/bytes.ts";
-import { Frame, type PendingWrite } from "../../../src/replica/eventual/acknowledgements.ts";
+import { type PendingWrite, WriteBatch } from "../../../src/replica/eventual/acknowledgements.ts";
 import { ComparisonLimit, planRepair } from "../../../src/replica/eventual/read_repair.ts";
 import { ReadRound } from "../../../src/replica/eventual/read_round.ts";
 import { ScanRound } from "../../../src/replica/eventual/scan_round.ts";
@@ -15,14 +15,14 @@ function list(ids: readonly string[]): string {
   return ids.join(",") || "none";
 }
 
-Deno.test("A frame matches its transcript", () => {
-  let frame: Frame;
+Deno.test("A write batch matches its transcript", () => {
+  let batch: WriteBatch;
   let write: PendingWrite;
-  playTranscript(story("frame"), ({ name, words, fields }) => {
+  playTranscript(story("write_batch"), ({ name, words, fields }) => {
     const id = words[0]!;
-    if (name === "frame") {
+    if (name === "batch") {
       const { replicas = "", required, self = "" } = fields;
-      frame = new Frame({
+      batch = new WriteBatch({
         number: 1,
         replicas: replicas.split(","),
         self,
@@ -30,19 +30,19 @@ Deno.test("A frame matches its transcript", () => {
         hasHints: true,
       });
       write = { required: Number(required), refusedBy: [] } as unknown as PendingWrite;
-      frame.writes.push(write);
-    } else if (name === "ack") frame.onAck(id, { counts: words[1] !== "uncounted" });
-    else if (name === "refuse") frame.onRefused(id, [{ index: 0, code: "too_large", message: "" }]);
-    else if (name === "lose") frame.onLost(id);
-    else if (name === "fail") frame.onFailure(id);
+      batch.writes.push(write);
+    } else if (name === "ack") batch.onAck(id, { counts: words[1] !== "uncounted" });
+    else if (name === "refuse") batch.onRefused(id, [{ index: 0, code: "too_large", message: "" }]);
+    else if (name === "lose") batch.onLost(id);
+    else if (name === "fail") batch.onFailure(id);
     else throw new TypeError(`no command ${name}`);
-    const verdict = frame.verdictOf(write);
-    const settled = frame.isSettled ? ", settled" : "";
+    const verdict = batch.verdictOf(write);
+    const settled = batch.isSettled ? ", settled" : "";
     if (verdict === "waiting") return `waiting${settled}`;
     const missing = verdict === "failed" && name !== "lose"
       ? ""
-      : ` missing=${list(frame.missingFor(write))}`;
-    return `${verdict} acked=${list(frame.ackedFor(write))}${missing}${settled}`;
+      : ` missing=${list(batch.missingFor(write))}`;
+    return `${verdict} acked=${list(batch.ackedFor(write))}${missing}${settled}`;
   });
 });
 

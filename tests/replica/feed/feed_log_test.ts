@@ -10,7 +10,7 @@ import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 import { hintsSent, r4Status, refusalOf, withHintsForR4 } from "./hint_stages.ts";
 
-Deno.test("H8: the record of a frame is removed when all have acknowledged", () => {
+Deno.test("H8: the record of a write batch is removed when all have acknowledged", () => {
   const stage = ReplicaStage.whole();
   stage.put(7, "x");
   const { round } = stage.takeSent("write")[0]!.message;
@@ -58,7 +58,7 @@ Deno.test("H8: many records are read page by page after a restart", () => {
   assertEquals(stage.disk.keys("o").length, 256);
 });
 
-Deno.test("H8: hints for a full frame fit into the smallest segments, whatever the number of replicas", () => {
+Deno.test("H8: hints for a full write batch fit into the smallest segments, whatever the number of replicas", () => {
   const settings = { segment_bytes: 65_536, value_bytes_max: 16_384 };
   const stage = ReplicaStage.whole({ memberCount: 16, main: { replication: 16 }, settings });
   stage.disk.isHeld = true;
@@ -165,7 +165,7 @@ Deno.test("The log has at most twice the missed keys, and after restarts each ke
   cluster.crash("r3");
   for (let round = 0; round < 100; round++) {
     cluster.tick(50);
-    // Each large frame has one key that is never written again.
+    // Each large write batch has one key that is never written again.
     r1.disk.isHeld = true;
     for (let key = 0; key < 20; key++) r1.put(`hot${key}`, `v${round}`, "TWO");
     r1.put(`cold${round}`, "x", "TWO");
@@ -210,7 +210,7 @@ Deno.test("With a low memory limit, hints take only a small part of it", () => {
   assertEquals([stage.hints(), stage.counter("hints_dropped")], [[100], 50]);
 });
 
-/** Writes keys in one frame, which all peers except `missing` acknowledge. */
+/** Writes keys in one write batch, which all peers except `missing` acknowledge. */
 function putAll(stage: ReplicaStage, keys: readonly string[], missing: string): void {
   stage.disk.isHeld = true;
   for (const key of keys) stage.put(key, "x");
@@ -223,7 +223,7 @@ function putAll(stage: ReplicaStage, keys: readonly string[], missing: string): 
   }
 }
 
-Deno.test("H8: if two frames of a key end out of order, the log keeps the record of the later one", () => {
+Deno.test("H8: if two write batches of a key end out of order, the log keeps the record of the later one", () => {
   const stage = ReplicaStage.whole({ main: { keys: "text" } });
   stage.put("key", "earlier");
   const { round } = stage.takeSent("write")[0]!.message;
@@ -271,7 +271,7 @@ Deno.test("The cursors are stored even if a backlog begins long after the last w
   const stage = ReplicaStage.whole();
   stage.put(7, "x");
   const { round } = stage.takeSent("write")[0]!.message;
-  // Until the deadline, this frame holds all cursors back.
+  // Until the deadline, this write batch holds all cursors back.
   stage.tick(1900);
   for (const peer of ["r2", "r3"]) stage.ack(peer, round);
   stage.tick(1000);

@@ -32,7 +32,7 @@ export function r4Status(stage: ReplicaStage): { hints: number; hint_bytes: numb
   return { hints, hint_bytes };
 }
 
-/** A temporary refusal of a frame, which makes its keys hints at once. */
+/** A temporary refusal of a write batch, which makes its keys hints at once. */
 export function refusalOf(round: number): Message {
   return { type: "refused", round, code: "overloaded", message: "no" };
 }

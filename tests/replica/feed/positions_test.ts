@@ -69,7 +69,7 @@ Deno.test("H12: while a hint is pending, the reported stamp stays below its writ
   assert(toldTo(stage, "r4") < stamp);
 });
 
-Deno.test("H12: a frame adds to the spans of its reader only after the sync", () => {
+Deno.test("H12: a write batch adds to the spans of its reader only after the sync", () => {
   const stage = ReplicaStage.whole();
   const versions = [{ stamp: 5000, origin: "r2.e2", value: "x" }];
   const session = encodeSession({ stamp: 5000, vector: { "r2.e2": 5000 } });

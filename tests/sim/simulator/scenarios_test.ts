@@ -27,7 +27,7 @@ const SEEN: Readonly<Record<string, readonly string[]>> = {
 /** Marks that each scenario must reach: without them it would test something else. */
 const REACHED: Readonly<Record<string, readonly string[]>> = {
   missed_write: ["reads: local copy is stale"],
-  hint_delivered: ["frames: hints needed for missing replicas", "catch up: keys delivered"],
+  hint_delivered: ["write batches: hints needed for missing replicas", "catch up: keys delivered"],
   coordinator_dies_owing: ["feed log: record found after a restart", "catch up: keys delivered"],
   clocks_a_minute_apart: ["clock: raised the ceiling less because stamps run ahead"],
   clock_too_far_ahead: ["writes: refused because the clock is ahead"],

@@ -183,7 +183,7 @@ Deno.test("H14: only passes raise a floor over the end of a lost directory's fee
   assertEquals(cluster.values(7), NONE);
 });
 
-Deno.test("H14: a late frame or hint of a replaced directory is ignored", () => {
+Deno.test("H14: a late write batch or hint of a replaced directory is ignored", () => {
   const r2 = withEndedFeed().stage("r2");
   const version = { stamp: stampOf(STAGE_WALL_MS + r2.nowMs), origin: "r3.e3", value: "x" };
   const writes = [["put", "e3"], ["hint", "e3"], ["hint", "e9"]] as const;
@@ -264,7 +264,7 @@ Deno.test("H14: a pass brings back no tombstone or expired value below the kept 
   assertEquals([0, 1, 2].map((key) => r2.held(key).length), [0, 0, 1]);
 });
 
-Deno.test("H14: a repair between the kept floor and the lowest position is stored, and a frame is not", () => {
+Deno.test("H14: a repair between the kept floor and the lowest position is stored, and a write batch is not", () => {
   const cluster = settled();
   cluster.isCarried = (carried) => !isPass(carried);
   cluster.crash("r1");

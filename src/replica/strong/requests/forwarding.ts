@@ -53,7 +53,7 @@ export class Forwarding {
     this.#requests = requests;
     this.#targets = targets;
     this.#router = router;
-    this.#life = this.#lastRound = core.nextRound() + ROUNDS_BEGIN;
+    this.#life = this.#lastRound = core.nextRequestNumber() + ROUNDS_BEGIN;
     this.#names = new WriteNames({
       nameClient: () => `${originOf(core.selfId, core.epoch)}/${(++this.#lastRound).toString(36)}`,
       register: (keyspace, client) => this.#register(keyspace, client),

@@ -1,4 +1,4 @@
-/** Tests of `src/replica/eventual/frames.ts`: client writes that share their messages and syncs. @module */
+/** Tests of `src/replica/eventual/write_batches.ts`: client writes that share their messages and syncs. @module */
 import { assert, assertEquals } from "@std/assert";
 import { changeLive } from "../../../src/config/live.ts";
 import { BATCH_BYTES_MAX, WRITE_ENTRIES_MAX } from "../../../src/protocol/limits.ts";
@@ -70,7 +70,7 @@ Deno.test("After request_timeout_ms is lowered, a new write does not wait for th
   assertEquals([before, after].map((id) => stage.outcome(id)), ["waiting", "timeout indefinite acked=r1"]);
 });
 
-Deno.test("H10: a later version of a key is never in an earlier frame, although that one has room", () => {
+Deno.test("H10: a later version of a key is never in an earlier write batch, although that one has room", () => {
   const stage = busy();
   for (const [key, length] of [[1, 200], [2, BATCH_BYTES_MAX - 300], [2, 10]] as const) {
     stage.put(key, "x".repeat(length));
@@ -78,7 +78,7 @@ Deno.test("H10: a later version of a key is never in an earlier frame, although 
   assertEquals(keysSent(stage), [[1], [2, 2]]);
 });
 
-Deno.test("A frame is never larger than its limits, whatever its keys are", () => {
+Deno.test("A write batch is never larger than its limits, whatever its keys are", () => {
   for (const keyLength of [1, 30, 1000]) {
     const stage = busy({ [LONG_NAME]: { keys: "text", replication: 3 } });
     const key = "\x00".repeat(keyLength);
