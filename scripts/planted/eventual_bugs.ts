@@ -68,8 +68,8 @@ export const EVENTUAL_BUGS = {
   gossip_age_ignored: {
     changes: [{
       file: "membership/gossip.ts",
-      find: "this.#madeMs[index] = nowMs - ages[i]!;",
-      put: "this.#madeMs[index] = nowMs;",
+      find: "this.#lastHeartbeatMs[index] = nowMs - ages[i]!;",
+      put: "this.#lastHeartbeatMs[index] = nowMs;",
     }],
     test: "tests/manual/exercises_test.ts",
     testName: "Gossip passes on",
@@ -304,8 +304,8 @@ import { decodeRecord } from "../../versions/record.ts";`,
   list_only_known: {
     changes: [{
       file: "replica/repair/answers.ts",
-      find: 'if (claim === undefined) return "theirs";',
-      put: 'if (claim === undefined) return "none";',
+      find: 'if (peerDigest === undefined) return "peer";',
+      put: 'if (peerDigest === undefined) return "none";',
     }],
     draw: { faults: ["partition"], ...COMPARED_ONLY },
     test: "tests/manual/exercises_test.ts",

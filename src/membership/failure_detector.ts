@@ -10,7 +10,7 @@
  * a Raft leader thus relay the gossip of all members.
  * @module
  */
-import { Gossip, type Lives, roundMs } from "./gossip.ts";
+import { Gossip, type HeartbeatCounts, roundMs } from "./gossip.ts";
 import type { ReplicaId } from "./replica_id.ts";
 
 /** With at most this many peers, heartbeats go to all of them, and gossip is not needed. */
@@ -125,7 +125,7 @@ export class FailureDetector {
       this.#peers.set(id, peer);
       // Without gossip, only direct messages show that a peer is alive, so its silence counts from now.
       if (!isLarge && peer.isGossiping) {
-        peer.heardMs = Math.max(peer.heardMs!, this.#gossip!.madeMs(id));
+        peer.heardMs = Math.max(peer.heardMs!, this.#gossip!.lastHeartbeatMs(id));
         peer.isGossiping = false;
       }
     }
@@ -170,12 +170,12 @@ export class FailureDetector {
   }
 
   /** Merges the gossip in a heartbeat. Replicas of older versions send none. */
-  onHeartbeat(id: string, lives: Lives | undefined, nowMs: number): void {
+  onHeartbeat(id: string, heartbeatCounts: HeartbeatCounts | undefined, nowMs: number): void {
     this.onHeard(id, nowMs);
     const peer = this.#peers.get(id);
     if (!peer || !this.#gossip) return;
-    peer.isGossiping = lives !== undefined;
-    if (lives) this.#gossip.hear(lives, nowMs);
+    peer.isGossiping = heartbeatCounts !== undefined;
+    if (heartbeatCounts) this.#gossip.hear(heartbeatCounts, nowMs);
   }
 
   /** Called when a heartbeat was sent to the peer. The peer is now expected to answer. */
@@ -220,7 +220,7 @@ export class FailureDetector {
   }
 
   /** The gossip for a heartbeat; undefined in a small cluster. */
-  lives(nowMs: number, wallMs: number, { isBrief = false } = {}): Lives | undefined {
+  heartbeatCounts(nowMs: number, wallMs: number, { isBrief = false } = {}): HeartbeatCounts | undefined {
     return this.#gossip?.tell(nowMs, wallMs, { isBrief });
   }
 
@@ -309,7 +309,7 @@ export class FailureDetector {
 
   /** The time of the last sign of life of a linked peer, direct or through gossip. */
   #newsMs(id: string, { heardMs, isGossiping }: Peer): number {
-    return Math.max(heardMs!, isGossiping ? this.#gossip!.madeMs(id) : -Infinity);
+    return Math.max(heardMs!, isGossiping ? this.#gossip!.lastHeartbeatMs(id) : -Infinity);
   }
 
   /** The time until which other messages make gossip needless. */

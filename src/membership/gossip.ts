@@ -16,7 +16,7 @@ import type { ReplicaId } from "./replica_id.ts";
  * The newest heartbeat count of each member in `ids`, and its age in milliseconds.
  * Invariant: all three lists have the same length.
  */
-export interface Lives {
+export interface HeartbeatCounts {
   readonly ids: readonly string[];
   readonly counts: readonly number[];
   readonly ages: readonly number[];
@@ -45,7 +45,7 @@ export class Gossip {
    * By index: the approximate local time at which each member produced its newest known count; `-Infinity` if
    * no count is known.
    */
-  readonly #madeMs: number[];
+  readonly #lastHeartbeatMs: number[];
   readonly #settings: { readonly intervalMs: number };
   readonly #draw: () => number;
   /** The peers that have not been selected yet in the current gossip round. */
@@ -66,7 +66,7 @@ export class Gossip {
     this.#indexes = new Map(this.#ids.map((id, index) => [id, index]));
     this.#self = this.#indexes.get(options.selfId)!;
     this.#counts = this.#ids.map((id) => (before && before.#counts[before.#indexes.get(id) ?? -1]) ?? 0);
-    this.#madeMs = this.#ids.map((id) => before?.madeMs(id) ?? -Infinity);
+    this.#lastHeartbeatMs = this.#ids.map((id) => before?.lastHeartbeatMs(id) ?? -Infinity);
     this.#settings = options;
     this.#draw = options.draw;
   }
@@ -75,17 +75,19 @@ export class Gossip {
    * The gossip for a heartbeat. The local count is at least `wallMs`, rounded down. Why: after a restart the
    * count must be greater than before. With `isBrief`, it has only the local member.
    */
-  tell(nowMs: number, wallMs: number, { isBrief = false } = {}): Lives {
+  tell(nowMs: number, wallMs: number, { isBrief = false } = {}): HeartbeatCounts {
     this.#counts[this.#self] = Math.max(this.#counts[this.#self]! + 1, Math.floor(wallMs));
-    this.#madeMs[this.#self] = nowMs;
+    this.#lastHeartbeatMs[this.#self] = nowMs;
     if (isBrief) return { ids: [this.#ids[this.#self]!], counts: [this.#counts[this.#self]!], ages: [0] };
     // A member whose count is unknown has the count 0, which receivers ignore.
-    const ages = this.#madeMs.map((madeMs) => madeMs === -Infinity ? 0 : Math.round(nowMs - madeMs));
+    const ages = this.#lastHeartbeatMs.map((lastHeartbeatMs) =>
+      lastHeartbeatMs === -Infinity ? 0 : Math.round(nowMs - lastHeartbeatMs)
+    );
     return { ids: this.#ids, counts: [...this.#counts], ages };
   }
 
   /** Merges the gossip in a heartbeat. */
-  hear({ ids, counts, ages }: Lives, nowMs: number): void {
+  hear({ ids, counts, ages }: HeartbeatCounts, nowMs: number): void {
     for (let i = 0; i < ids.length; i++) {
       // Tries the same index first. Why: the sender nearly always has the same members, in the same order.
       const index = ids[i] === this.#ids[i] ? i : this.#indexes.get(ids[i]!);
@@ -93,13 +95,13 @@ export class Gossip {
       // higher.
       if (index === undefined || counts[i]! <= this.#counts[index]!) continue;
       this.#counts[index] = counts[i]!;
-      this.#madeMs[index] = nowMs - ages[i]!;
+      this.#lastHeartbeatMs[index] = nowMs - ages[i]!;
     }
   }
 
   /** The age of a member's newest known count, in milliseconds; `Infinity` if no count is known. */
   ageMs(id: ReplicaId, nowMs: number): number {
-    return nowMs - this.madeMs(id);
+    return nowMs - this.lastHeartbeatMs(id);
   }
 
   /** A member's newest known count; 0 if none is known. */
@@ -108,8 +110,8 @@ export class Gossip {
   }
 
   /** When a member made its newest known count; `-Infinity` if no count is known. */
-  madeMs(id: ReplicaId): number {
-    return this.#madeMs[this.#indexes.get(id) ?? -1] ?? -Infinity;
+  lastHeartbeatMs(id: ReplicaId): number {
+    return this.#lastHeartbeatMs[this.#indexes.get(id) ?? -1] ?? -Infinity;
   }
 
   /**

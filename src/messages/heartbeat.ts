@@ -1,5 +1,5 @@
 /** The heartbeat messages that members exchange. Wire format: only append. @module */
-import type { Lives } from "../membership/gossip.ts";
+import type { HeartbeatCounts } from "../membership/gossip.ts";
 import { isCount, isOptional, isString } from "../protocol/fields.ts";
 import {
   count,
@@ -28,7 +28,7 @@ const GROUP_NAME = guarded((value): value is GroupName =>
   Array.isArray(value) && isString(value[0]) && isCount(value[1]) && isOptional(value[2], BASES.is)
 );
 
-const LIVES: Shape<Lives> = where(
+const HEARTBEAT_COUNTS: Shape<HeartbeatCounts> = where(
   record({ ids, counts: list(count()), ages: list(count()) }),
   ({ ids, counts, ages }) => counts.length === ids.length && ages.length === ids.length,
 );
@@ -178,7 +178,7 @@ export const HEARTBEAT = record({
    * The newest heartbeat counts that the sender knows (`membership/gossip.ts`). Absent in clusters of up to four
    * members.
    */
-  "lives?": LIVES,
+  "lives?": HEARTBEAT_COUNTS,
   /** See `membership/round_trip.ts`. */
   "times?": list(FINITE),
   /** In milliseconds: the sender's recent pauses together, a write to its disk, and its round trip to a majority. */

@@ -5,7 +5,7 @@
  */
 import { Random } from "../../src/base/random.ts";
 import { FailureDetector } from "../../src/membership/failure_detector.ts";
-import type { Lives } from "../../src/membership/gossip.ts";
+import type { HeartbeatCounts } from "../../src/membership/gossip.ts";
 
 const TICK_MS = 25;
 const DELAY_MS_MAX = 3;
@@ -139,8 +139,8 @@ export class Detectors {
     this.sentCount++;
     if (type === "heartbeat") from.detector.onSent(to, this.nowMs);
     else from.detector.onTold(to, this.nowMs);
-    const news = from.detector.lives(this.nowMs, this.nowMs);
-    const lives: Lives | undefined = this.#old.includes(from.id) ? undefined : news;
+    const news = from.detector.heartbeatCounts(this.nowMs, this.nowMs);
+    const lives: HeartbeatCounts | undefined = this.#old.includes(from.id) ? undefined : news;
     if (this.#random.chance(this.#lossPerMille) || this.#cuts.has(`${from.id} ${to}`)) return;
     const atMs = this.nowMs + 1 + this.#random.below(DELAY_MS_MAX);
     const arrivals = this.#arrivals.get(atMs) ?? [];

@@ -203,8 +203,8 @@ Deno.test("an empty table file hides older values between its neighbours, or all
 Deno.test("two damaged tables of level 0 lose one block each, and the older one shows no outdated value", async () => {
   const copy = await copyOf(await withLevels(), { damaged: ["table-1", "table-2"], onLost: () => [] });
   copy.disk.flipBit("table-1", 10, 1);
-  const [, second] = (await Table.open(copy.disk, 2, new Map())).places();
-  copy.disk.flipBit("table-2", second!.place.offset, 1);
+  const [, second] = (await Table.open(copy.disk, 2, new Map())).handles();
+  copy.disk.flipBit("table-2", second!.handle.offset, 1);
   await copy.open();
   assertEquals([..."abcdlm"].map((name) => copy.get(name) ?? ".").join(""), "3..321");
 });

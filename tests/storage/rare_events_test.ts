@@ -87,16 +87,16 @@ Deno.test("A damaged block with keys of one keyspace is replaced, wherever it is
     Number(file.slice(6)),
     new Cache<number, never>(0, () => 1),
   );
-  const blocks = [...table.places()].slice(1);
+  const blocks = [...table.handles()].slice(1);
   assert(blocks.length > 2);
-  for (const { place } of blocks) {
+  for (const { handle } of blocks) {
     const copy = new StoreUnderTest({
       ...sizes,
       damaged: [file],
       onLost: (lost, reader) => writesForLost(lost, reader, { config, selfId: "r1" }),
     });
     for (const name of store.disk.names()) (await copy.disk.open(name)).write(store.disk.peek(name), 0);
-    copy.disk.flipBit(file, place.offset + 100, 1);
+    copy.disk.flipBit(file, handle.offset + 100, 1);
     await copy.open();
   }
 });

@@ -533,7 +533,11 @@ export class Peers {
   ): Heartbeat {
     peer.wasToldRecovering ||= this.#isRecovering();
     const collection = this.#account(peer.member.id);
-    const lives = this.#detector.lives(this.#queue.now.monotonicMs, this.#queue.now.wallMs, { isBrief });
+    const heartbeatCounts = this.#detector.heartbeatCounts(
+      this.#queue.now.monotonicMs,
+      this.#queue.now.wallMs,
+      { isBrief },
+    );
     return {
       type,
       epoch: this.#epoch,
@@ -547,7 +551,7 @@ export class Peers {
       ...(this.#queue.isFull ? { full: true } : {}),
       ...this.#reportFor(peer.member.id),
       ...(collection === undefined ? {} : { collection }),
-      ...(lives === undefined ? {} : { lives }),
+      ...(heartbeatCounts === undefined ? {} : { lives: heartbeatCounts }),
       ...reach,
     };
   }

@@ -477,7 +477,7 @@ export class WriteBatches {
     const missedBy = (id: ReplicaId): ByteString[] =>
       batch.writes.filter(({ refusedBy }) => !batch.isOnDisk(id) || refusedBy.includes(id)).map(storeKeyOf);
     for (const id of lacking) this.#positions.onMissed(id);
-    const dropped = this.#feedLog.keep(
+    const dropped = this.#feedLog.addHints(
       { stamp: batch.firstStamp, names: batch.writes.map(storeKeyOf) },
       new Map(batch.others.map((id) => [id, lacking.includes(id) ? missedBy(id) : []])),
     );

@@ -71,7 +71,7 @@ export interface LogRecord {
  */
 export type Backlog = ReadonlyMap<ByteString, LogRecord>;
 
-interface Reader {
+interface FeedReader {
   readonly backlog: Map<ByteString, LogRecord>;
   /** The total length of the store keys in the backlog. */
   keyBytes: number;
@@ -87,7 +87,7 @@ export class FeedLog {
   readonly #counters: Counters;
   readonly #onGap: (id: ReplicaId) => void;
   readonly #peerIds: readonly ReplicaId[];
-  readonly #readers = new Map<ReplicaId, Reader>();
+  readonly #readers = new Map<ReplicaId, FeedReader>();
   /** Deletions of records that no reader has missed. */
   readonly #removals: StoreWrite[] = [];
   /** Records that are no longer needed, or that list many keys or a reader needlessly. */
@@ -229,7 +229,7 @@ export class FeedLog {
    * `missed` has a list for each reader of the write batch, which may be empty. Returns the keys that did not fit,
    * by reader. Requires: the record of the write batch is on disk.
    */
-  keep(
+  addHints(
     { stamp, names }: { readonly stamp: Stamp; readonly names: readonly ByteString[] },
     missed: ReadonlyMap<ReplicaId, readonly ByteString[]>,
   ): ReadonlyMap<ReplicaId, readonly ByteString[]> {
@@ -329,7 +329,7 @@ export class FeedLog {
     return true;
   }
 
-  #hasRoom(reader: Reader, { storeKey, hasVersions }: LogRecord): boolean {
+  #hasRoom(reader: FeedReader, { storeKey, hasVersions }: LogRecord): boolean {
     // These versions may exist nowhere else.
     if (hasVersions) return true;
     const { hintCountMax, hintBytesMax } = this.#settings;
@@ -394,12 +394,12 @@ function lengthOf(names: readonly ByteString[]): number {
   return names.reduce((bytes, { length }) => bytes + length, 0);
 }
 
-function memoryBytesOf({ backlog, keyBytes }: Reader): number {
+function memoryBytesOf({ backlog, keyBytes }: FeedReader): number {
   return ENTRY_BYTES * backlog.size + keyBytes;
 }
 
 /** The keys count twice. Why: a record is shortened only when half of it is obsolete. */
-function diskBytesOf({ backlog, keyBytes }: Reader): number {
+function diskBytesOf({ backlog, keyBytes }: FeedReader): number {
   return RECORD_BYTES * backlog.size + 2 * keyBytes;
 }
 

@@ -42,7 +42,7 @@ const COMPARED_FIRST = 1000;
 const COMPARISON_MS_MAX = 30_000;
 
 /** An entry of a backlog. */
-type Missed = readonly [name: ByteString, record: LogRecord];
+type Hint = readonly [name: ByteString, record: LogRecord];
 
 /** The state of the delivery to one reader. */
 interface Delivery {
@@ -50,7 +50,7 @@ interface Delivery {
   allowance: number;
   allowanceMs: number;
   /** The batches in flight. */
-  readonly transfer: Transfer<readonly Missed[]>;
+  readonly transfer: Transfer<readonly Hint[]>;
   pauseUntilMs: number;
   readonly roomWait: RoomWait;
   /** The time until which the backlog waits for a pass; undefined until it begins to wait. */
@@ -64,7 +64,7 @@ interface Delivery {
 /** Delivers the backlogs of one replica. */
 export class HintedHandoff {
   readonly #core: Core;
-  readonly #log: FeedLog;
+  readonly #feedLog: FeedLog;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #deliveries = new Map<ReplicaId, Delivery>();
 
@@ -74,20 +74,20 @@ export class HintedHandoff {
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
   }) {
     this.#core = options.core;
-    this.#log = options.log;
+    this.#feedLog = options.log;
     this.#keyspaces = options.keyspaces;
   }
 
   /** Sends the batches that are due, and warns if many hints were dropped. */
   tick(): void {
     const { peers, warnings } = this.#core;
-    for (const id of this.#log.readerIds) {
-      const droppedCount = this.#log.droppedCountOf(id);
+    for (const id of this.#feedLog.readerIds) {
+      const droppedCount = this.#feedLog.droppedCountOf(id);
       if (peers.isAlive(id)) {
-        if (this.#log.backlogOf(id).size > 0) this.#deliver(id);
-        else this.#log.onCaughtUp(id);
+        if (this.#feedLog.backlogOf(id).size > 0) this.#deliver(id);
+        else this.#feedLog.onCaughtUp(id);
       }
-      if (droppedCount > 0) noteDroppedHints(warnings, id, this.#log.droppedCountOf(id));
+      if (droppedCount > 0) noteDroppedHints(warnings, id, this.#feedLog.droppedCountOf(id));
     }
   }
 
@@ -108,20 +108,22 @@ export class HintedHandoff {
     const delivery = this.#deliveryTo(id);
     delivery.comparedByMs = -Infinity;
     delivery.hasOldWrites = false;
-    for (const [name, record] of this.#log.backlogOf(id)) {
+    for (const [storeKey, record] of this.#feedLog.backlogOf(id)) {
       if (record.stamp > until || record.hasVersions) continue;
-      if (this.#keyspaces.get(keyspaceOfDataKey(name))?.isCompared) this.#removeKnown(id, [name, record]);
+      if (this.#keyspaces.get(keyspaceOfDataKey(storeKey))?.isCompared) {
+        this.#removeNeedless(id, [storeKey, record]);
+      }
     }
   }
 
   /** Whether the backlog of a reader is waiting for an anti-entropy pass with that reader. */
   needsComparison(id: ReplicaId): boolean {
-    if (this.#log.backlogOf(id).size === 0) return false;
+    if (this.#feedLog.backlogOf(id).size === 0) return false;
     return this.#deliveries.get(id)?.hasOldWrites === true || this.#awaitsComparison(id);
   }
 
   #awaitsComparison(id: ReplicaId): boolean {
-    if (this.#log.backlogOf(id).size < COMPARED_FIRST) return false;
+    if (this.#feedLog.backlogOf(id).size < COMPARED_FIRST) return false;
     if ([...this.#keyspaces.values()].some(({ config }) => config.hintedHandoff && !config.antiEntropy)) {
       return false;
     }
@@ -139,10 +141,10 @@ export class HintedHandoff {
     if (!transfer.hasRoom || now.monotonicMs < delivery.pauseUntilMs || !this.#hasAllowance(delivery)) {
       return;
     }
-    const sizeBefore = this.#log.backlogOf(id).size;
+    const sizeBefore = this.#feedLog.backlogOf(id).size;
     const { entries, sent, bytes } = this.#batchFor(id, delivery);
     if (entries.length === 0) {
-      if (this.#log.backlogOf(id).size === sizeBefore && transfer.count === 0) this.#pause(delivery);
+      if (this.#feedLog.backlogOf(id).size === sizeBefore && transfer.count === 0) this.#pause(delivery);
       return;
     }
     delivery.allowance -= entries.length;
@@ -154,7 +156,7 @@ export class HintedHandoff {
       onFailure: (_from, why) => this.#onFailure(id, delivery, sent, why),
     });
     // A backlog that fits into one batch has nothing to pace.
-    if (this.#log.backlogOf(id).size === sent.length) return;
+    if (this.#feedLog.backlogOf(id).size === sent.length) return;
     probeLink(this.#core, { peer: id, keyspace: entries[0]!.keyspace, transfer, page: sent });
   }
 
@@ -162,34 +164,34 @@ export class HintedHandoff {
   #batchFor(
     id: ReplicaId,
     delivery: Delivery,
-  ): { readonly entries: NamedEntry[]; readonly sent: Missed[]; readonly bytes: number } {
+  ): { readonly entries: NamedEntry[]; readonly sent: Hint[]; readonly bytes: number } {
     const { config: { settings }, peers, queue: { now } } = this.#core;
     // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
     const bytesMax = Math.min(BATCH_BYTES_MAX, settings.valueBytesMax + PAGE_SLACK_BYTES);
     // The age is based on two clocks. Why: the local clock may be wrong now.
     const wallMs = peers.clocks.isTimeConfirmed ? Math.min(now.wallMs, peers.clocks.agreedWallMs()) : 0;
     const entries: NamedEntry[] = [];
-    const sent: Missed[] = [];
+    const sent: Hint[] = [];
     let bytes = 0;
     let lookups = 0;
-    const inFlight = new Set(delivery.transfer.pages.flatMap((batch) => batch.map(([name]) => name)));
-    for (const missed of this.#log.backlogOf(id)) {
-      const [name, record] = missed;
-      if (inFlight.has(name)) continue;
+    const inFlight = new Set(delivery.transfer.pages.flatMap((batch) => batch.map(([storeKey]) => storeKey)));
+    for (const hint of this.#feedLog.backlogOf(id)) {
+      const [storeKey, record] = hint;
+      if (inFlight.has(storeKey)) continue;
       if (entries.length + 1 > delivery.allowance || ++lookups > LOOKUPS_MAX) break;
       // The age starts no earlier than the stamp. Why: the local clock may have been wrong when the write was
       // missed.
       const isOld = wallMs - Math.max(record.sinceMs, wallMsOf(record.stamp)) > settings.hintAgeMaxMs;
       if (isOld) mark("catch up: key dropped because of its age");
-      const found = isOld ? "dropped" : this.#lookUp(id, missed);
+      const found = isOld ? "dropped" : this.#lookUp(id, hint);
       if (found === "later") continue;
-      if (found === "dropped") this.#log.drop(id, name, record);
-      else if (found === "known") this.#removeKnown(id, missed);
+      if (found === "dropped") this.#feedLog.drop(id, storeKey, record);
+      else if (found === "known") this.#removeNeedless(id, hint);
       else if (entries.length > 0 && bytes + found.bytes > bytesMax) break;
       else {
         bytes += found.bytes;
         entries.push(found.entry);
-        sent.push(missed);
+        sent.push(hint);
       }
     }
     return { entries, sent, bytes };
@@ -198,39 +200,39 @@ export class HintedHandoff {
   /** The versions to send for an entry of a backlog, or the reason why there are none. */
   #lookUp(
     id: ReplicaId,
-    [name, record]: Missed,
+    [storeKey, record]: Hint,
   ): { readonly entry: NamedEntry; readonly bytes: number } | "dropped" | "known" | "later" {
-    const { writes: [logged] = [], record: own } = record.hasVersions ? this.#log.read(record) : {};
-    const keyspace = this.#keyspaces.get(logged?.keyspace ?? keyspaceOfDataKey(name));
-    const key = logged?.key ?? keyOfDataKey(name);
+    const { writes: [logged] = [], record: hinted } = record.hasVersions ? this.#feedLog.read(record) : {};
+    const keyspace = this.#keyspaces.get(logged?.keyspace ?? keyspaceOfDataKey(storeKey));
+    const key = logged?.key ?? keyOfDataKey(storeKey);
     if (keyspace === undefined) return "dropped";
     // The key may have moved to other replicas.
     if (!keyspace.isStoredBy(id, key)) return "known";
     const copy = this.#core.store.get(keyspace.storeKey(key));
-    if (copy === undefined && own === undefined && !keyspace.isStoredBy(this.#core.selfId, key)) {
+    if (copy === undefined && hinted === undefined && !keyspace.isStoredBy(this.#core.selfId, key)) {
       return "dropped";
     }
     // Without a copy, the key was deleted everywhere. But a recovering replica may have lost the copy with a
     // damaged table, and then fetches it again.
-    if (copy === undefined && own === undefined) return this.#core.isRecovering() ? "later" : "known";
+    if (copy === undefined && hinted === undefined) return this.#core.isRecovering() ? "later" : "known";
     const stored = copy === undefined ? [] : decodeRecord(copy);
-    const versions = own === undefined ? stored : resolve(stored, decodeRecord(own), keyspace.config);
+    const versions = hinted === undefined ? stored : resolve(stored, decodeRecord(hinted), keyspace.config);
     return {
       entry: { keyspace: keyspace.name, key: keyspace.wireKey(key), versions },
-      bytes: key.length + (copy?.length ?? 0) + (own?.length ?? 0),
+      bytes: key.length + (copy?.length ?? 0) + (hinted?.length ?? 0),
     };
   }
 
-  #removeKnown(id: ReplicaId, [name, record]: Missed): void {
+  #removeNeedless(id: ReplicaId, [storeKey, record]: Hint): void {
     mark("catch up: key needs no delivery");
     this.#core.counters.add("hints_known", 1);
-    this.#log.remove(id, name, record);
+    this.#feedLog.remove(id, storeKey, record);
   }
 
   #onDelivered(
     id: ReplicaId,
     delivery: Delivery,
-    sent: readonly Missed[],
+    sent: readonly Hint[],
     { refused = [] }: WrittenMessage,
   ): void {
     const { monotonicMs } = this.#core.queue.now;
@@ -247,10 +249,10 @@ export class HintedHandoff {
       delivery.roomWait.reset();
     }
     this.#core.counters.add("hints_delivered", delivered.length);
-    for (const [name, record] of delivered) this.#log.remove(id, name, record);
+    for (const [storeKey, record] of delivered) this.#feedLog.remove(id, storeKey, record);
   }
 
-  #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], why: QuestionFailure): void {
+  #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Hint[], why: QuestionFailure): void {
     delivery.transfer.remove(sent);
     if (why.kind === "refused") return this.#onRefused(id, delivery, sent, why.code);
     mark("catch up: batch not answered");
@@ -263,7 +265,7 @@ export class HintedHandoff {
    * Pauses the delivery if the reason is temporary. Otherwise the refused keys become a gap. Why: one write
    * must not stop the cursor, and with it the floors of all keyspaces.
    */
-  #onRefused(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], code: ErrorCode): void {
+  #onRefused(id: ReplicaId, delivery: Delivery, sent: readonly Hint[], code: ErrorCode): void {
     if (code === "clock_skew") delivery.hasOldWrites = true;
     if (lacksRoom(code)) delivery.roomWait.onFailure(this.#core.queue.now.monotonicMs);
     if (lacksRoom(code) || code === "overloaded" || code === "unavailable" || code === "clock_skew") {
@@ -271,7 +273,7 @@ export class HintedHandoff {
       return this.#pause(delivery);
     }
     this.#core.counters.add("hints_refused", sent.length);
-    for (const [name, record] of sent) this.#log.drop(id, name, record);
+    for (const [storeKey, record] of sent) this.#feedLog.drop(id, storeKey, record);
   }
 
   #pause(delivery: Delivery): void {

@@ -34,7 +34,7 @@ import { type Origin, originOf } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { FeedLog } from "./feed_log.ts";
-import { type Span, Spans } from "./spans.ts";
+import { Spans, type StampRange } from "./spans.ts";
 
 /** The shortest time between two writes of the spans and cursors to disk. */
 const STORE_INTERVAL_MS = 500;
@@ -220,7 +220,7 @@ export class Positions {
   }
 
   /** Records that the local disk has all writes of an origin in a span. */
-  onStored(origin: Origin, span: Span): void {
+  onStored(origin: Origin, span: StampRange): void {
     this.#spans.add(origin, span);
   }
 
@@ -261,7 +261,7 @@ export class Positions {
   }
 
   /** Whether this replica has all writes of an origin in a span. */
-  has(origin: Origin, span: Span): boolean {
+  has(origin: Origin, span: StampRange): boolean {
     if (origin === this.#origin) this.#readOwnFeed();
     return this.#spans.has(origin, span);
   }
@@ -302,7 +302,7 @@ export class Positions {
   /**
    * The span from a reader's last gap to its cursor. The span is empty until the cursor has passed the gap.
    */
-  #tell(id: ReplicaId): Span {
+  #tell(id: ReplicaId): StampRange {
     const member = this.#advance(id);
     member.told = member.cursor;
     return { after: Math.min(member.gapUntil, member.cursor), until: member.cursor };

@@ -13,17 +13,17 @@ import type { Stamp } from "../../versions/stamp.ts";
 import type { Origin } from "../../versions/version.ts";
 
 /** All writes of an origin with `after` < stamp <= `until`. */
-export interface Span {
+export interface StampRange {
   readonly after: Stamp;
   readonly until: Stamp;
 }
 
-interface OwnSpan extends Span {
+interface OwnSpan extends StampRange {
   until: Stamp;
 }
 
 /** The spans of one origin. */
-interface Known {
+interface OriginRanges {
   /** Invariant: the spans are sorted, and neither overlap nor touch. */
   readonly spans: readonly OwnSpan[];
   /**
@@ -33,7 +33,7 @@ interface Known {
   readonly runs: readonly Stamp[];
 }
 
-const UNKNOWN: Known = { spans: [], runs: [] };
+const UNKNOWN: OriginRanges = { spans: [], runs: [] };
 
 /** The maximum number of spans, and of runs, that are remembered for each origin. */
 const SPANS_MAX = 8;
@@ -51,7 +51,7 @@ const ORIGINS_PER_MEMBER_MAX = 8;
 /** The spans for which one replica has all writes. */
 export class Spans {
   #originsMax = 0;
-  #known = new Map<Origin, Known>();
+  #known = new Map<Origin, OriginRanges>();
 
   constructor({ memberCount }: { readonly memberCount: number }) {
     this.setMemberCount(memberCount);
@@ -62,7 +62,7 @@ export class Spans {
   }
 
   /** Adds a span, which may be empty or overlap with others. */
-  add(origin: Origin, span: Span): void {
+  add(origin: Origin, span: StampRange): void {
     const before = this.#known.get(origin) ?? UNKNOWN;
     let { after, until } = span;
     const last = before.spans.at(-1);
@@ -107,7 +107,7 @@ export class Spans {
   }
 
   /** Whether a known span of the origin contains the given span. */
-  has(origin: Origin, { after, until }: Span): boolean {
+  has(origin: Origin, { after, until }: StampRange): boolean {
     return this.reach(origin, after) >= until;
   }
 
@@ -127,7 +127,7 @@ export class Spans {
     return this.#known.get(origin)?.spans.at(-1)?.until ?? 0;
   }
 
-  #set(origin: Origin, known: Known): void {
+  #set(origin: Origin, known: OriginRanges): void {
     this.#known.set(origin, known);
     if (this.#known.size <= this.#originsMax) return;
     mark("spans: old origin forgotten");
@@ -135,11 +135,11 @@ export class Spans {
   }
 
   /** All origins, ordered by their latest stamp. */
-  #byLatestStamp(): [Origin, Known][] {
+  #byLatestStamp(): [Origin, OriginRanges][] {
     return [...this.#known].sort(([, a], [, b]) => latestIn(a) - latestIn(b));
   }
 }
 
-function latestIn({ spans, runs }: Known): Stamp {
+function latestIn({ spans, runs }: OriginRanges): Stamp {
   return Math.max(spans.at(-1)?.until ?? 0, runs.at(-1) ?? 0);
 }

@@ -81,7 +81,7 @@ export interface CellSpace {
 }
 
 /** A position in the order of keys: by cell, and within a cell by bytes. */
-export interface Place {
+export interface CellKey {
   readonly cell: number;
   readonly key: ByteString;
 }
@@ -156,7 +156,7 @@ export class KeyspaceLeaves extends LeafTable {
   isIndexStale = false;
   readonly #store: () => StoreReader;
   /** The positions of all byte keys, in order. */
-  #bytePlaces: readonly Place[] | undefined;
+  #byteCellKeys: readonly CellKey[] | undefined;
 
   constructor(space: CellSpace, store: () => StoreReader) {
     super(space.cellCount);
@@ -183,19 +183,19 @@ export class KeyspaceLeaves extends LeafTable {
   }
 
   /** The keys of the cells from `first` to `last`, in order. */
-  *keysIn(first: number, last: number): Iterable<Place> {
+  *keysIn(first: number, last: number): Iterable<CellKey> {
     const { space } = this;
     if (!space.hasByteKeys) return yield* this.#indexed(first, last);
-    this.#bytePlaces ??= BYTE_KEYS.map((key) => ({ cell: space.cellOf(key), key })).sort((a, b) =>
+    this.#byteCellKeys ??= BYTE_KEYS.map((key) => ({ cell: space.cellOf(key), key })).sort((a, b) =>
       a.cell - b.cell
     );
-    const places = this.#bytePlaces;
-    for (const [at, place] of places.entries()) {
-      const { cell, key } = place;
+    const cellKeys = this.#byteCellKeys;
+    for (const [at, each] of cellKeys.entries()) {
+      const { cell, key } = each;
       if (cell < first || cell > last || !this.hasKeys(cell)) continue;
       // The record may be large, so it is read only if the leaf could belong to another key.
-      const isAlone = places[at - 1]?.cell !== cell && places[at + 1]?.cell !== cell;
-      if (isAlone || this.#recordOf(key) !== undefined) yield place;
+      const isAlone = cellKeys[at - 1]?.cell !== cell && cellKeys[at + 1]?.cell !== cell;
+      if (isAlone || this.#recordOf(key) !== undefined) yield each;
     }
   }
 
@@ -205,7 +205,7 @@ export class KeyspaceLeaves extends LeafTable {
     return [...this.#indexed(0, HASH_CELLS - 1)].some(({ cell, key }) => cell !== this.space.cellOf(key));
   }
 
-  *#indexed(first: number, last: number): Iterable<Place> {
+  *#indexed(first: number, last: number): Iterable<CellKey> {
     const { name } = this.space;
     const range = { begin: cellRange(name, first).begin, end: cellRange(name, last).end };
     for (const { key } of entriesOf(this.#store(), range)) {

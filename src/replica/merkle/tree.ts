@@ -56,15 +56,15 @@ const HASH_CHARS = 11;
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /** A range of cells: [begin, end). */
-export interface Span {
+export interface CellRange {
   readonly begin: number;
   readonly end: number;
 }
 
 /** Cells in which two replicas differ. */
-export interface DifferingSpan extends Span {
+export interface DifferingRange extends CellRange {
   /** Whether the peer has no keys in these cells. */
-  readonly isLacking: boolean;
+  readonly isPeerEmpty: boolean;
 }
 
 /**
@@ -116,7 +116,7 @@ export class MerkleTree {
   }
 
   /** The cells of a span that are in the tree. */
-  cellsOf({ begin, end }: Span): Uint32Array {
+  cellsOf({ begin, end }: CellRange): Uint32Array {
     return this.#cells.subarray(lowerBound(this.#cells, begin), lowerBound(this.#cells, end));
   }
 
@@ -124,7 +124,7 @@ export class MerkleTree {
    * The hash of a span in its wire form; `EMPTY` if there are no records. Requires: the span is a range of a
    * split, or a part of one.
    */
-  hashOf(span: Span): string {
+  hashOf(span: CellRange): string {
     const { changes } = this.#leaves;
     const width = this.cellCount / changes.length;
     if (span.end - span.begin < width) {
@@ -135,7 +135,7 @@ export class MerkleTree {
     let lower = 0;
     for (let group = span.begin / width; group < span.end / width; group++) {
       if (this.#changes[group] !== changes[group]) {
-        const computed = this.#compute(spanOf(group, width));
+        const computed = this.#compute(rangeOf(group, width));
         this.#upper[group] = computed.upper;
         this.#lower[group] = computed.lower;
         this.#changes[group] = changes[group]!;
@@ -146,7 +146,7 @@ export class MerkleTree {
     return hashText(upper, lower);
   }
 
-  #compute(span: Span): { readonly upper: number; readonly lower: number } {
+  #compute(span: CellRange): { readonly upper: number; readonly lower: number } {
     const leaves = this.#leaves;
     const cells = this.cellsOf(span);
     let upper = 0;
@@ -162,14 +162,14 @@ export class MerkleTree {
   hashesOf(split: Split): string {
     const width = split.width / split.parts;
     let hashes = "";
-    for (const index of partsOf(split)) hashes += this.hashOf(spanOf(index, width));
+    for (const index of partsOf(split)) hashes += this.hashOf(rangeOf(index, width));
     return hashes;
   }
 
   get rootHash(): string {
     const { changeCount } = this.#leaves;
     if (this.#root.changeCount !== changeCount) {
-      this.#root = { changeCount, hash: this.hashOf(spanOf(0, this.cellCount)) };
+      this.#root = { changeCount, hash: this.hashOf(rangeOf(0, this.cellCount)) };
     }
     return this.#root.hash;
   }
@@ -187,7 +187,7 @@ export class MerkleTree {
     const lacking: number[] = [];
     let at = 0;
     for (const index of partsOf(split)) {
-      const own = this.hashOf(spanOf(index, width));
+      const own = this.hashOf(rangeOf(index, width));
       const theirs = hashes.slice(at, at += HASH_CHARS);
       if (own === theirs) continue;
       differ.push(index);
@@ -218,7 +218,7 @@ export class MerkleWalk {
   /** The differing ranges of the next smaller width. */
   #finer: number[] = [];
   #asked: Split | undefined;
-  readonly #found: DifferingSpan[] = [];
+  readonly #found: DifferingRange[] = [];
 
   /**
    * `bucketCount`: the maximum number of buckets at the lowest level. Requires: `bucketCount` is a power of
@@ -256,11 +256,11 @@ export class MerkleWalk {
     for (const index of differ) {
       // Ignore parts that were not requested.
       if (!parts.delete(index)) continue;
-      const span = spanOf(index, width);
+      const span = rangeOf(index, width);
       const isOursEmpty = this.#tree.hashOf(span) === EMPTY;
       if (isLacking.has(index) || isOursEmpty || width <= this.#bucketWidth) {
         if (width > this.#bucketWidth) mark("merkle tree: range not split because one side is empty");
-        this.#found.push({ ...span, isLacking: isLacking.has(index) });
+        this.#found.push({ ...span, isPeerEmpty: isLacking.has(index) });
       } else if (this.#isFirst) this.#ranges.push(index);
       else this.#finer.push(index);
     }
@@ -268,15 +268,15 @@ export class MerkleWalk {
   }
 
   /**
-   * The differing spans, ascending. Adjacent spans with the same `isLacking` are merged. Requires: the walk
+   * The differing spans, ascending. Adjacent spans with the same `isPeerEmpty` are merged. Requires: the walk
    * has ended.
    */
-  found(): DifferingSpan[] {
+  found(): DifferingRange[] {
     const found = this.#found.sort((a, b) => a.begin - b.begin);
-    const spans: DifferingSpan[] = [];
+    const spans: DifferingRange[] = [];
     for (const span of found) {
       const last = spans.at(-1);
-      if (last?.end !== span.begin || last.isLacking !== span.isLacking) spans.push(span);
+      if (last?.end !== span.begin || last.isPeerEmpty !== span.isPeerEmpty) spans.push(span);
       else spans[spans.length - 1] = { ...last, end: span.end };
     }
     return spans;
@@ -296,7 +296,7 @@ export function hashText(high: number, low: number): string {
     DIGITS[low >>> 4 & 63] + DIGITS[(low & 15) << 2];
 }
 
-function spanOf(index: number, width: number): Span {
+function rangeOf(index: number, width: number): CellRange {
   return { begin: index * width, end: (index + 1) * width };
 }
 

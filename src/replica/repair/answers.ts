@@ -13,10 +13,10 @@ import * as failures from "../core/failures.ts";
 import { digestOf } from "../merkle/leaves.ts";
 import { hashText } from "../merkle/tree.ts";
 import type { RepairCore } from "./exchange.ts";
-import { comparePlaces, listBytesOf, type Place, placeOf, placesIn } from "./page.ts";
+import { type CellKey, cellKeyOf, cellKeysIn, compareCellKeys, listBytesOf } from "./page.ts";
 
 /** The peer's record of a key: its greatest stamp and its digest. */
-interface Claim {
+interface PeerDigest {
   readonly stamp: number;
   readonly digest: string;
 }
@@ -71,10 +71,10 @@ export class RepairAnswers {
   onList(from: ReplicaId, message: ListMessage): void {
     const keyspace = this.#find(from, message);
     if (keyspace === undefined) return;
-    const claims = new Map<ByteString, Claim>();
+    const peerDigests = new Map<ByteString, PeerDigest>();
     for (const [wireKey, stamp, digest] of message.digests) {
       const key = keyspace.parseKey(wireKey);
-      if (key.ok) claims.set(key.value, { stamp, digest });
+      if (key.ok) peerDigests.set(key.value, { stamp, digest });
     }
     const entries: Entry[] = [];
     const wants: ByteString[] = [];
@@ -87,15 +87,15 @@ export class RepairAnswers {
     let count = 0;
     let last: ByteString | undefined;
     let isCut = false;
-    for (const key of this.#keysToCompare(from, keyspace, message, [...claims.keys()])) {
+    for (const key of this.#keysToCompare(from, keyspace, message, [...peerDigests.keys()])) {
       // The sender of an offer has limited its records, and needs the whole answer.
       isCut = count === REPAIR_KEYS_MAX || readBytes >= BATCH_READ_BYTES && !message.offer;
       if (isCut) break;
       const record = this.#repair.read(keyspace, key);
       readBytes += record?.length ?? 0;
-      const lack = this.#lackOf(keyspace, key, claims.get(key), record, message.floor);
-      if (lack !== "none") {
-        const isGiven = (lack === "theirs" || givesAll && record !== undefined) && message.dry_run !== true;
+      const lacking = this.#whoLacksVersions(keyspace, key, peerDigests.get(key), record, message.floor);
+      if (lacking !== "none") {
+        const isGiven = (lacking === "peer" || givesAll && record !== undefined) && message.dry_run !== true;
         const size = isGiven ? key.length + record!.length : 0;
         const listSize = isGiven ? 0 : listBytesOf(keyspace, key);
         const isFull = bytes + size > bytesMax ||
@@ -135,15 +135,15 @@ export class RepairAnswers {
       return this.refuse(from, round, failures.repairing(core.selfId));
     }
     if (core.queue.isOverloaded) return this.refuse(from, round, failures.diskSlow(core.selfId));
-    this.#repair.store(keyspace, from, message, ({ isWhole, richer, refusedCount, changedCount }) => {
+    this.#repair.store(keyspace, from, message, ({ hadRoom, toSendBack, refusedCount, changedCount }) => {
       core.counters.add("anti_entropy_keys_received", changedCount);
-      if (!isWhole) return this.refuse(from, round, failures.noRoom(core.selfId, core.queue));
+      if (!hadRoom) return this.refuse(from, round, failures.noRoom(core.selfId, core.queue));
       if (refusedCount > 0) {
         return this.refuse(from, round, failures.malformed("a record is larger than segment_bytes allows"));
       }
-      if (richer.length > 0) mark("repairs: answering side sends versions back");
-      const { entries, count } = this.#repair.readEntries(keyspace, richer);
-      const more = count < richer.length || undefined;
+      if (toSendBack.length > 0) mark("repairs: answering side sends versions back");
+      const { entries, count } = this.#repair.readEntries(keyspace, toSendBack);
+      const more = count < toSendBack.length || undefined;
       const floor = this.#repair.floorOf(keyspace);
       this.#repair.send(from, {
         type: "given",
@@ -189,37 +189,37 @@ export class RepairAnswers {
     from: ReplicaId,
     keyspace: Keyspace,
     message: ListMessage,
-    claimed: readonly ByteString[],
+    peerKeys: readonly ByteString[],
   ): Iterable<ByteString> {
-    const listed = claimed.map((key) => placeOf(keyspace, key)).sort(comparePlaces);
+    const listed = peerKeys.map((key) => cellKeyOf(keyspace, key)).sort(compareCellKeys);
     let next = 0;
-    for (const place of this.#askedPlaces(from, keyspace, message)) {
-      while (next < listed.length && comparePlaces(listed[next]!, place) < 0) yield listed[next++]!.key;
-      if (listed[next]?.key === place.key) next++;
-      yield place.key;
+    for (const cellKey of this.#askedKeys(from, keyspace, message)) {
+      while (next < listed.length && compareCellKeys(listed[next]!, cellKey) < 0) yield listed[next++]!.key;
+      if (listed[next]?.key === cellKey.key) next++;
+      yield cellKey.key;
     }
     while (next < listed.length) yield listed[next++]!.key;
   }
 
   /** The local keys in the range that the peer asks for. */
-  *#askedPlaces(
+  *#askedKeys(
     from: ReplicaId,
     keyspace: Keyspace,
     { spans, after, until }: ListMessage,
-  ): Iterable<Place> {
+  ): Iterable<CellKey> {
     const source = {
       tree: this.#repair.treeWith(from, keyspace),
       leaves: this.#repair.leaves.of(keyspace.name),
     };
     const [first, last] = [after, until].map((wireKey) => {
       const key = wireKey === undefined ? undefined : keyspace.parseKey(wireKey);
-      return key?.ok ? placeOf(keyspace, key.value) : undefined;
+      return key?.ok ? cellKeyOf(keyspace, key.value) : undefined;
     });
     for (let i = 0; i < spans.length; i += 2) {
-      for (const place of placesIn(source, { begin: spans[i]!, end: spans[i + 1]! })) {
-        if (first !== undefined && comparePlaces(place, first) <= 0) continue;
-        if (last !== undefined && comparePlaces(place, last) > 0) return;
-        yield place;
+      for (const cellKey of cellKeysIn(source, { begin: spans[i]!, end: spans[i + 1]! })) {
+        if (first !== undefined && compareCellKeys(cellKey, first) <= 0) continue;
+        if (last !== undefined && compareCellKeys(cellKey, last) > 0) return;
+        yield cellKey;
       }
     }
   }
@@ -228,21 +228,21 @@ export class RepairAnswers {
    * Which replica lacks versions of a key. If both lack some, the replica that receives versions first sends
    * its own versions back.
    */
-  #lackOf(
+  #whoLacksVersions(
     keyspace: Keyspace,
     key: ByteString,
-    claim: Claim | undefined,
+    peerDigest: PeerDigest | undefined,
     record: Uint8Array | undefined,
     theirFloor = 0,
-  ): "none" | "theirs" | "ours" {
+  ): "none" | "peer" | "self" {
     // If this replica lacks a key whose versions are below its kept floor, the key was deleted, unless the
     // peer has all those deletes too (`KeptFloors.siftPassed`).
     const { keptFloor } = this.#repair.core.keptFloors.of(keyspace.name);
-    const isGone = claim !== undefined && claim.stamp <= keptFloor && theirFloor < keptFloor;
-    if (record === undefined) return claim === undefined || isGone ? "none" : "ours";
-    if (claim === undefined) return "theirs";
+    const isGone = peerDigest !== undefined && peerDigest.stamp <= keptFloor && theirFloor < keptFloor;
+    if (record === undefined) return peerDigest === undefined || isGone ? "none" : "self";
+    if (peerDigest === undefined) return "peer";
     const { high, low } = digestOf(key, record);
-    if (hashText(high, low) === claim.digest) return "none";
-    return firstDot(record).stamp >= claim.stamp ? "theirs" : "ours";
+    if (hashText(high, low) === peerDigest.digest) return "none";
+    return firstDot(record).stamp >= peerDigest.stamp ? "peer" : "self";
   }
 }

@@ -80,7 +80,7 @@ export class RepairRun {
       peer,
       keyspaces,
       isDryRun,
-      isWhole,
+      hasAllKeyspaces: isWhole,
       differingMax: isBrief ? REPAIR_NAMED_MAX : undefined,
       onFound: ({ name }, spans) => {
         const named = spans.slice(0, REPAIR_NAMED_MAX - cells.length);

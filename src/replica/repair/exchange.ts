@@ -33,9 +33,9 @@ export interface Stored {
    * Whether there was room for all versions, on disk and in memory. If not, the other fields may be
    * incomplete.
    */
-  readonly isWhole: boolean;
+  readonly hadRoom: boolean;
   /** Keys for which this replica may have versions that the peer lacks. */
-  readonly richer: readonly ByteString[];
+  readonly toSendBack: readonly ByteString[];
   /** The number of keys whose versions exceed the size limit of this replica. */
   readonly refusedCount: number;
   /** The number of keys that changed on this replica. */
@@ -185,7 +185,7 @@ export class RepairCore {
     let isWhole = true;
     let openCount = 1;
     const close = (): void => {
-      if (--openCount === 0) then({ isWhole, richer, refusedCount, changedCount });
+      if (--openCount === 0) then({ hadRoom: isWhole, toSendBack: richer, refusedCount, changedCount });
     };
     for (const [begin, end] of batchesOf(writes, Math.min(REPAIR_PAGE_BYTES_MAX, limit))) {
       openCount++;

@@ -7,15 +7,15 @@
  * @module
  */
 import { BATCH_READ_BYTES } from "../../protocol/limits.ts";
-import type { Span } from "../merkle/tree.ts";
+import type { CellRange } from "../merkle/tree.ts";
 import {
   cellCountOf,
+  type CellKey,
+  cellKeyOf,
   type KeyPage,
   KeyPages,
   type KeySource,
   pageAfter,
-  type Place,
-  placeOf,
   splitPage,
 } from "./page.ts";
 
@@ -37,7 +37,7 @@ export class Lists {
   #answerKeys = 0;
   #peerReadBytes = 0;
 
-  constructor(source: KeySource, spans: readonly Span[]) {
+  constructor(source: KeySource, spans: readonly CellRange[]) {
     this.#source = source;
     this.#unread = new KeyPages(source, spans);
   }
@@ -74,7 +74,7 @@ export class Lists {
     if (count === page.keys.length) return page;
     const { keyspace } = this.#source;
     const until = page.keys[count - 1]!;
-    this.#rests.push(pageAfter(keyspace, page, placeOf(keyspace, until)));
+    this.#rests.push(pageAfter(keyspace, page, cellKeyOf(keyspace, until)));
     return { ...page, keys: page.keys.slice(0, count), until };
   }
 
@@ -84,7 +84,7 @@ export class Lists {
     { bytes, keys, last }: {
       readonly bytes: number;
       readonly keys: number;
-      readonly last: Place | undefined;
+      readonly last: CellKey | undefined;
     },
   ): void {
     const bytesPerCell = bytes / Math.max(1, cellCountOf(this.#source, page, last?.key));

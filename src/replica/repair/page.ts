@@ -2,8 +2,8 @@
 import type { ByteString } from "../../base/bytes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX, REPAIR_SPANS_MAX } from "../../protocol/limits.ts";
-import type { KeyspaceLeaves, Place } from "../merkle/leaves.ts";
-import type { MerkleTree, Span } from "../merkle/tree.ts";
+import type { CellKey, KeyspaceLeaves } from "../merkle/leaves.ts";
+import type { CellRange, MerkleTree } from "../merkle/tree.ts";
 
 /** An upper bound for the size of a key's stamp and digest in a list, with JSON punctuation. */
 const DIGEST_BYTES = 40;
@@ -18,23 +18,23 @@ export interface KeySource {
   readonly leaves: KeyspaceLeaves;
 }
 
-export type { Place };
+export type { CellKey };
 
 /** The position of a key. */
-export function placeOf(keyspace: Keyspace, key: ByteString): Place {
+export function cellKeyOf(keyspace: Keyspace, key: ByteString): CellKey {
   return { cell: keyspace.cellOf(key), key };
 }
 
 /** Compares two positions: negative if `a` comes before `b`. */
-export function comparePlaces(a: Place, b: Place): number {
+export function compareCellKeys(a: CellKey, b: CellKey): number {
   return a.cell - b.cell || (a.key < b.key ? -1 : a.key > b.key ? 1 : 0);
 }
 
 /** The keys of a span, in order. */
-export function* placesIn(
+export function* cellKeysIn(
   { tree, leaves }: Pick<KeySource, "tree" | "leaves">,
-  span: Span,
-): Iterable<Place> {
+  span: CellRange,
+): Iterable<CellKey> {
   const cells = tree.cellsOf(span);
   for (let i = 0; i < cells.length;) {
     const first = cells[i++]!;
@@ -56,7 +56,7 @@ export function listBytesOf(keyspace: Keyspace, key: ByteString): number {
 
 /** One page of local keys from the spans to compare. */
 export interface KeyPage {
-  readonly spans: readonly Span[];
+  readonly spans: readonly CellRange[];
   readonly keys: readonly ByteString[];
   /** The page covers the keys after `after` and up to `until`. An undefined bound means no limit. */
   readonly after: ByteString | undefined;
@@ -64,13 +64,13 @@ export interface KeyPage {
 }
 
 /** The part of a page after a key. */
-export function pageAfter(keyspace: Keyspace, page: KeyPage, place: Place): KeyPage {
+export function pageAfter(keyspace: Keyspace, page: KeyPage, cellKey: CellKey): KeyPage {
   return {
     ...page,
     // The spans are shortened too. Why: the peer need not search the cells before the key again.
-    spans: spansWithin(page.spans, place.cell, Infinity),
-    keys: page.keys.slice(countWhile(keyspace, page.keys, (other) => comparePlaces(other, place) <= 0)),
-    after: place.key,
+    spans: spansWithin(page.spans, cellKey.cell, Infinity),
+    keys: page.keys.slice(countWhile(keyspace, page.keys, (other) => compareCellKeys(other, cellKey) <= 0)),
+    after: cellKey.key,
   };
 }
 
@@ -107,7 +107,7 @@ export function splitPage(
 }
 
 /** The parts of the spans in the cells [first, end). */
-function spansWithin(spans: readonly Span[], first: number, end: number): Span[] {
+function spansWithin(spans: readonly CellRange[], first: number, end: number): CellRange[] {
   return spans.filter((span) => span.end > first && span.begin < end)
     .map((span) => ({ begin: Math.max(span.begin, first), end: Math.min(span.end, end) }));
 }
@@ -116,9 +116,9 @@ function spansWithin(spans: readonly Span[], first: number, end: number): Span[]
 function countWhile(
   keyspace: Keyspace,
   keys: readonly ByteString[],
-  test: (place: Place) => boolean,
+  test: (cellKey: CellKey) => boolean,
 ): number {
-  const index = keys.findIndex((key) => !test(placeOf(keyspace, key)));
+  const index = keys.findIndex((key) => !test(cellKeyOf(keyspace, key)));
   return index < 0 ? keys.length : index;
 }
 
@@ -128,12 +128,12 @@ function countWhile(
  */
 export class KeyPages {
   readonly #source: KeySource;
-  readonly #spans: readonly Span[];
+  readonly #spans: readonly CellRange[];
   #spanIndex = 0;
   /** The last key of the previous page, if that page ended within a span. */
-  #after: Place | undefined;
+  #after: CellKey | undefined;
 
-  constructor(source: KeySource, spans: readonly Span[]) {
+  constructor(source: KeySource, spans: readonly CellRange[]) {
     this.#source = source;
     this.#spans = spans;
   }
@@ -147,17 +147,17 @@ export class KeyPages {
   next(): KeyPage | undefined {
     if (this.leftCount === 0) return undefined;
     const after = this.#after;
-    const spans: Span[] = [];
+    const spans: CellRange[] = [];
     const keys: ByteString[] = [];
-    let last: Place | undefined;
+    let last: CellKey | undefined;
     let bytes = 0;
     for (; this.leftCount > 0 && spans.length < REPAIR_SPANS_MAX; this.#spanIndex++) {
       const span = this.#rest();
       spans.push(span);
       const previous = this.#after;
-      for (const place of placesIn(this.#source, span)) {
-        if (previous !== undefined && comparePlaces(place, previous) <= 0) continue;
-        const { key } = place;
+      for (const cellKey of cellKeysIn(this.#source, span)) {
+        if (previous !== undefined && compareCellKeys(cellKey, previous) <= 0) continue;
+        const { key } = cellKey;
         const size = listBytesOf(this.#source.keyspace, key);
         if (keys.length > 0 && (keys.length === REPAIR_KEYS_MAX || bytes + size > REPAIR_LIST_BYTES_MAX)) {
           this.#after = last;
@@ -165,7 +165,7 @@ export class KeyPages {
         }
         keys.push(key);
         bytes += size;
-        last = place;
+        last = cellKey;
       }
       this.#after = undefined;
     }
@@ -173,7 +173,7 @@ export class KeyPages {
   }
 
   /** The rest of the current span. */
-  #rest(): Span {
+  #rest(): CellRange {
     const span = this.#spans[this.#spanIndex]!;
     if (this.#after === undefined) return span;
     return { begin: Math.max(span.begin, this.#after.cell), end: span.end };

@@ -31,13 +31,13 @@ import { lacksRoom } from "../../protocol/error_codes.ts";
 import { REPAIR_KEYS_MAX, SUMMARIES_VERSION } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import * as failures from "../core/failures.ts";
-import { type DifferingSpan, MerkleWalk } from "../merkle/tree.ts";
+import { type DifferingRange, MerkleWalk } from "../merkle/tree.ts";
 import { probeLink } from "../core/link_probe.ts";
 import type { QuestionFailure } from "../core/questions.ts";
 import { BURST_PAGES_MAX, Transfer } from "../core/send_window.ts";
 import { bytesOf, listedDigest, type RepairCore, type Summary } from "./exchange.ts";
 import { Lists } from "./lists.ts";
-import { comparePlaces, type KeyPage, KeyPages, type Place, placeOf } from "./page.ts";
+import { type CellKey, cellKeyOf, compareCellKeys, type KeyPage, KeyPages } from "./page.ts";
 import type { PassEnd } from "./schedule.ts";
 
 /** The maximum number of times that a request is sent before the pass fails. */
@@ -49,12 +49,12 @@ const ATTEMPTS_MAX = 5;
  */
 const STORING_MAX = 2;
 
-type Question = CompareMessage | ListMessage | GiveMessage;
-type Answer = ComparedMessage | ListedMessage | GivenMessage;
+type RepairQuestion = CompareMessage | ListMessage | GiveMessage;
+type RepairAnswer = ComparedMessage | ListedMessage | GivenMessage;
 
 /** A request that has no answer yet. */
 interface OpenRequest {
-  readonly question: Question;
+  readonly question: RepairQuestion;
   readonly sentMs: number;
 }
 
@@ -82,11 +82,11 @@ export interface BegunPass {
   /** Whether the pass only compares, and repairs nothing. */
   readonly isDryRun: boolean;
   /** Whether `keyspaces` includes all keyspaces that scheduled passes compare. */
-  readonly isWhole: boolean;
+  readonly hasAllKeyspaces: boolean;
   /** A dry run ends once more than this many keys differ. */
   readonly differingMax?: number;
   /** Called with the cells in which the trees of a keyspace differ. */
-  readonly onFound?: (keyspace: Keyspace, spans: readonly DifferingSpan[]) => void;
+  readonly onFound?: (keyspace: Keyspace, spans: readonly DifferingRange[]) => void;
   /** Called for each key that differs. */
   readonly onDiffers: (keyspace: Keyspace, key: WireKey) => void;
   readonly onEnded: (result: PassResult) => void;
@@ -97,8 +97,8 @@ export interface PassOptions extends BegunPass {
   readonly repair: RepairCore;
   readonly bucketCount: number;
   /** Whether keys may be transferred now; checked again at each tick. */
-  readonly mayMove: () => boolean;
-  readonly onMoved: (count: number) => void;
+  readonly mayTransfer: () => boolean;
+  readonly onTransferred: (count: number) => void;
   /** Called with the time that a list or a page of versions took. */
   readonly onAnswered: (tookMs: number) => void;
 }
@@ -108,9 +108,9 @@ interface Stage {
   readonly keyspace: Keyspace;
   readonly walk: MerkleWalk;
   /** Local keys to compare with the keys of the peer; undefined during the walk. */
-  listed: Lists | undefined;
+  toCompare: Lists | undefined;
   /** Local keys in ranges where the peer has no keys; undefined during the walk. */
-  lacked: KeyPages | undefined;
+  onlyHere: KeyPages | undefined;
   /** Keys to send to the peer. */
   readonly toSend: ByteString[];
 }
@@ -157,8 +157,9 @@ export class RepairPass {
   get progress(): { readonly keyspace: string; readonly moved: number; readonly left: number } | undefined {
     // Usually the first comparison ends the pass, and there is no progress to show.
     if (this.#stage === undefined || !this.#hasSplit) return undefined;
-    const { keyspace, listed, lacked, toSend } = this.#stage;
-    const left = this.#transfer.count + (listed?.leftCount ?? 0) + (lacked?.leftCount ?? 0) + toSend.length;
+    const { keyspace, toCompare, onlyHere, toSend } = this.#stage;
+    const left = this.#transfer.count + (toCompare?.leftCount ?? 0) + (onlyHere?.leftCount ?? 0) +
+      toSend.length;
     return { keyspace: keyspace.name, moved: this.#sent + this.#received, left };
   }
 
@@ -192,7 +193,7 @@ export class RepairPass {
     this.#advance();
   }
 
-  #onFailure(question: Question, why: QuestionFailure): void {
+  #onFailure(question: RepairQuestion, why: QuestionFailure): void {
     if (why.kind === "refused") return this.#onRefused(question, why);
     if (this.#transfer.count > 0) mark("repairs: pass failed with several pages in flight");
     if (why.kind === "died") return this.end("failed", `${this.peer} is down`);
@@ -203,12 +204,12 @@ export class RepairPass {
   /** Ends the pass, completed or not. */
   end(end: PassEnd, reason = ""): void {
     if (this.#hasEnded) return;
-    const { isDryRun, isWhole } = this.#options;
+    const { isDryRun, hasAllKeyspaces } = this.#options;
     this.#hasEnded = true;
     for (const { question } of this.#transfer.pages) this.#repair.core.questions.close(question.round);
     this.#transfer.clear();
     const { floors } = this.#repair.core;
-    const agreed = end === "agreed" && !isDryRun && isWhole;
+    const agreed = end === "agreed" && !isDryRun && hasAllKeyspaces;
     const closes = agreed && this.#closableGaps.until > 0 && this.#epoch !== undefined &&
       floors.isCurrent(this.peer, this.#epoch);
     if (closes) floors.onCompared(this.peer, this.#closableGaps);
@@ -254,11 +255,11 @@ export class RepairPass {
 
   #advance(): void {
     const countMax = this.#transfer.count + BURST_PAGES_MAX;
-    while (!this.#hasEnded && this.#transfer.count < countMax && this.#step());
+    while (!this.#hasEnded && this.#transfer.count < countMax && this.#takeNextAction());
   }
 
   /** Takes the next step of the pass. Returns false if the pass must wait, or has ended. */
-  #step(): boolean {
+  #takeNextAction(): boolean {
     if (this.#storingBytes >= STORING_MAX * this.#repair.pageBytesMax || !this.#transfer.hasRoom) {
       return false;
     }
@@ -268,9 +269,9 @@ export class RepairPass {
       this.end(isCutShort || (this.#isRepaired && !this.#isPeerFull) ? "agreed" : "unmended");
       return false;
     }
-    return stage.listed === undefined
+    return stage.toCompare === undefined
       ? this.#walk(stage)
-      : this.#exchange(stage, stage.listed, stage.lacked!);
+      : this.#exchange(stage, stage.toCompare, stage.onlyHere!);
   }
 
   #walk(stage: Stage): boolean {
@@ -291,23 +292,23 @@ export class RepairPass {
     return false;
   }
 
-  #exchange(stage: Stage, listed: Lists, lacked: KeyPages): boolean {
+  #exchange(stage: Stage, toCompare: Lists, onlyHere: KeyPages): boolean {
     const { keyspace, toSend } = stage;
-    if (toSend.length + listed.leftCount + lacked.leftCount === 0) {
+    if (toSend.length + toCompare.leftCount + onlyHere.leftCount === 0) {
       // An answer may leave out a part of its range, and stored records may show that the peer lacks versions.
       if (this.#transfer.count > 0 || this.#storingBytes > 0) return false;
       this.#stage = undefined;
       return true;
     }
     // The rate limit applies to keys, not to the comparison of hashes.
-    if (!this.#options.mayMove()) return false;
-    if (toSend.length > 0) this.#give(stage);
-    else if (listed.leftCount > 0) {
+    if (!this.#options.mayTransfer()) return false;
+    if (toSend.length > 0) this.#sendVersions(stage);
+    else if (toCompare.leftCount > 0) {
       // The values may be so large that one answer fills the window.
-      if (listed.expected === undefined && this.#transfer.count > 0) return false;
-      this.#list(stage, listed);
+      if (toCompare.expected === undefined && this.#transfer.count > 0) return false;
+      this.#list(stage, toCompare);
     } else {
-      const { keys } = lacked.next()!;
+      const { keys } = onlyHere.next()!;
       this.#noteDiffering(keyspace, keys.map((key) => keyspace.wireKey(key)));
       if (!this.#options.isDryRun) toSend.push(...keys);
     }
@@ -343,16 +344,16 @@ export class RepairPass {
     if (keyspace === undefined) return undefined;
     const { bucketCount } = this.#options;
     const walk = new MerkleWalk(this.#repair.treeWith(this.peer, keyspace), bucketCount);
-    return { keyspace, walk, listed: undefined, lacked: undefined, toSend: [] };
+    return { keyspace, walk, toCompare: undefined, onlyHere: undefined, toSend: [] };
   }
 
-  #sortFound(stage: Stage, found: readonly DifferingSpan[]): void {
+  #sortFound(stage: Stage, found: readonly DifferingRange[]): void {
     const { keyspace } = stage;
     this.#options.onFound?.(keyspace, found);
     const tree = this.#repair.treeWith(this.peer, keyspace);
     const source = { keyspace, tree, leaves: this.#repair.leaves.of(keyspace.name) };
-    stage.listed = new Lists(source, found.filter(({ isLacking }) => !isLacking));
-    stage.lacked = new KeyPages(source, found.filter(({ isLacking }) => isLacking));
+    stage.toCompare = new Lists(source, found.filter(({ isPeerEmpty }) => !isPeerEmpty));
+    stage.onlyHere = new KeyPages(source, found.filter(({ isPeerEmpty }) => isPeerEmpty));
   }
 
   #list(stage: Stage, lists: Lists): void {
@@ -383,10 +384,10 @@ export class RepairPass {
     };
     const expected = lists.expected ?? { bytes: 0, keys: 0 };
     // The rate limit counts the keys in advance, or a whole window of lists would pass it at once.
-    this.#options.onMoved(expected.keys);
+    this.#options.onTransferred(expected.keys);
     this.#ask<ListedMessage>(question, Math.max(pageBytes, expected.bytes), (answer) => {
       const keys = answer.entries.length;
-      this.#options.onMoved(keys - expected.keys);
+      this.#options.onTransferred(keys - expected.keys);
       lists.onAnswer(page, { bytes: bytesOf(answer), keys, last: this.#lastOf(keyspace, page, answer) });
       this.#onListed(stage, answer);
     }, Math.max(readBytes, lists.peerReadBytes));
@@ -402,27 +403,27 @@ export class RepairPass {
         if (key.ok) stage.toSend.push(key.value);
       }
     }
-    this.#take(stage, message);
+    this.#storeReceived(stage, message);
   }
 
   /**
    * Where an incomplete answer ends. If the peer's answer made no progress, this pass skips the rest of the page.
    */
-  #lastOf(keyspace: Keyspace, page: KeyPage, { last }: ListedMessage): Place | undefined {
+  #lastOf(keyspace: Keyspace, page: KeyPage, { last }: ListedMessage): CellKey | undefined {
     if (last === undefined) return undefined;
     const key = keyspace.parseKey(last);
-    const place = key.ok ? placeOf(keyspace, key.value) : undefined;
-    const before = page.after === undefined ? undefined : placeOf(keyspace, page.after);
-    if (place === undefined || before !== undefined && comparePlaces(place, before) <= 0) {
+    const cellKey = key.ok ? cellKeyOf(keyspace, key.value) : undefined;
+    const before = page.after === undefined ? undefined : cellKeyOf(keyspace, page.after);
+    if (cellKey === undefined || before !== undefined && compareCellKeys(cellKey, before) <= 0) {
       mark("repairs: peer made no progress in a list");
       this.#isRepaired = false;
       return undefined;
     }
-    return place;
+    return cellKey;
   }
 
   /** Stores versions from the peer, and continues the pass without waiting for the disk. */
-  #take(stage: Stage, message: ListedMessage | GivenMessage): void {
+  #storeReceived(stage: Stage, message: ListedMessage | GivenMessage): void {
     const { core } = this.#repair;
     const bytes = bytesOf(message);
     this.#storingBytes += bytes;
@@ -430,21 +431,21 @@ export class RepairPass {
       stage.keyspace,
       this.peer,
       message,
-      ({ isWhole, richer, refusedCount, changedCount }) => {
+      ({ hadRoom, toSendBack, refusedCount, changedCount }) => {
         this.#storingBytes -= bytes;
         this.#received += changedCount;
         core.counters.add("anti_entropy_keys_received", changedCount);
-        if (!isWhole) return this.end("failed", failures.noRoom(core.selfId, core.queue).message);
+        if (!hadRoom) return this.end("failed", failures.noRoom(core.selfId, core.queue).message);
         if (refusedCount > 0) this.#isRepaired = false;
-        if (richer.length > 0) mark("repairs: starting side sends versions back");
-        stage.toSend.push(...richer);
+        if (toSendBack.length > 0) mark("repairs: starting side sends versions back");
+        stage.toSend.push(...toSendBack);
         this.#advance();
       },
     );
     this.#advance();
   }
 
-  #give(stage: Stage): void {
+  #sendVersions(stage: Stage): void {
     if (this.#isPeerFull) {
       stage.toSend.length = 0;
       return;
@@ -455,7 +456,7 @@ export class RepairPass {
     const { entries, count } = this.#repair.readEntries(keyspace, keys, this.#pageBytes);
     stage.toSend.splice(0, count);
     this.#sent += entries.length;
-    this.#options.onMoved(entries.length);
+    this.#options.onTransferred(entries.length);
     this.#repair.core.counters.add("anti_entropy_keys_sent", entries.length);
     if (entries.length === 0) return;
     const floor = this.#repair.floorOf(keyspace);
@@ -473,7 +474,7 @@ export class RepairPass {
       (answer) => this.#onGiven(stage, answer),
     );
     // Most passes send a single page, which has nothing to pace.
-    const isAlone = this.#transfer.count === 1 && stage.toSend.length + stage.lacked!.leftCount === 0;
+    const isAlone = this.#transfer.count === 1 && stage.toSend.length + stage.onlyHere!.leftCount === 0;
     if (isAlone) return;
     probeLink(this.#repair.core, {
       peer: this.peer,
@@ -486,11 +487,14 @@ export class RepairPass {
 
   #onGiven(stage: Stage, message: GivenMessage): void {
     if (message.more === true) this.#isRepaired = false;
-    this.#options.onMoved(message.entries.length);
-    this.#take(stage, message);
+    this.#options.onTransferred(message.entries.length);
+    this.#storeReceived(stage, message);
   }
 
-  #onRefused(question: Question, { code, message }: Extract<QuestionFailure, { kind: "refused" }>): void {
+  #onRefused(
+    question: RepairQuestion,
+    { code, message }: Extract<QuestionFailure, { kind: "refused" }>,
+  ): void {
     // A peer that is out of disk space or memory, or has a lower segment_bytes, can still send its own
     // versions.
     if (question.type === "give" && (lacksRoom(code) || code === "malformed_request")) {
@@ -508,13 +512,13 @@ export class RepairPass {
   }
 
   /** Sends a request, which takes `bytes` of the window until it is answered. */
-  #ask<A extends Answer>(
-    unnumbered: Question,
+  #ask<A extends RepairAnswer>(
+    unnumbered: RepairQuestion,
     bytes: number,
     onAnswer: (answer: A) => void,
     readBytes = 0,
   ): OpenRequest {
-    const round = this.#repair.core.questions.expect<Question["type"]>(unnumbered.type, [this.peer], {
+    const round = this.#repair.core.questions.expect<RepairQuestion["type"]>(unnumbered.type, [this.peer], {
       deadlineMs: this.#nowMs + ATTEMPTS_MAX * ANSWER_TIMEOUT_MS,
       onAnswer: (_from, answer) => {
         this.#onAnswered(request, answer);
@@ -533,7 +537,7 @@ export class RepairPass {
     return request;
   }
 
-  #onAnswered(request: OpenRequest, answer: Answer): void {
+  #onAnswered(request: OpenRequest, answer: RepairAnswer): void {
     this.#bytes += bytesOf(answer);
     // A comparison carries no page, so its round trip is no measure for those of pages.
     if (answer.type !== "compared") {

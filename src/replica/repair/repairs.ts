@@ -185,7 +185,7 @@ export class Repairs {
       peer,
       keyspaces: this.#comparedWith(peer),
       isDryRun: false,
-      isWhole: true,
+      hasAllKeyspaces: true,
       onDiffers: () => {},
       onEnded: () => {},
     });
@@ -345,8 +345,8 @@ export class Repairs {
       keyspaces: this.#passed,
       repair: this.#repair,
       bucketCount: this.#core.config.settings.merkleBuckets,
-      mayMove: () => pace?.mayMove(this.#nowMs) ?? (isFilling || this.#schedule.mayMove(this.#nowMs)),
-      onMoved: (count) => {
+      mayTransfer: () => pace?.mayMove(this.#nowMs) ?? (isFilling || this.#schedule.mayMove(this.#nowMs)),
+      onTransferred: (count) => {
         if (!isFilling) this.#schedule.onMoved(count);
       },
       onAnswered: (tookMs) =>
@@ -422,6 +422,6 @@ export class Repairs {
 }
 
 /** Whether the pass repairs all keyspaces that a scheduled pass would, and so counts as a scheduled pass. */
-function isComplete({ isDryRun, isWhole }: BegunPass): boolean {
-  return !isDryRun && isWhole;
+function isComplete({ isDryRun, hasAllKeyspaces }: BegunPass): boolean {
+  return !isDryRun && hasAllKeyspaces;
 }

@@ -40,7 +40,7 @@ const EMPTY_CELLS_MIN = 64;
 const STRIDE = 104_729;
 
 /** The last result of `keysFilling`. */
-interface Filling {
+interface FillingKeys {
   cells: number;
   keys: number;
 }
@@ -52,7 +52,7 @@ interface Estimate {
   /** The cells for which this replica counts towards consistency levels. */
   readonly cells: Uint32Array;
   readonly sample: { cells: number; keys: number; bytes: number };
-  readonly filling: Filling;
+  readonly filling: FillingKeys;
   next: number;
   lookedMs: number;
   lookCount: number;
@@ -154,7 +154,7 @@ export class Volumes {
 }
 
 /** The expected number of random keys needed to make `filledCount` cells non-empty. Continues the sum in `last`. */
-function keysFilling(last: Filling, filledCount: number, cellCount: number): number {
+function keysFilling(last: FillingKeys, filledCount: number, cellCount: number): number {
   while (last.cells < filledCount) last.keys += cellCount / (cellCount - last.cells++);
   while (last.cells > filledCount) last.keys -= cellCount / (cellCount - --last.cells);
   return last.keys;

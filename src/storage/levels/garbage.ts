@@ -8,7 +8,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { DELETED } from "../deleted.ts";
-import type { Place } from "../table/block.ts";
+import type { BlockHandle } from "../table/block.ts";
 import { hashOf } from "../table/bloom.ts";
 import type { Table } from "../table/table.ts";
 import { BLOCK_BYTES } from "../table/table_writer.ts";
@@ -50,12 +50,12 @@ export class Garbage {
     if (this.#newer.length === 0 && footer.deletedCount === 0) return 0;
     const sampled = { count: 0, bytes: 0, garbageBytes: 0 };
     let bytes = 0;
-    for (const { place, last } of this.#table.places()) {
-      bytes += place.length;
+    for (const { handle, last } of this.#table.handles()) {
+      bytes += handle.length;
       // The gaps between samples vary, because deletes may be regular too, such as every fourth key.
       if (bytes < (0.5 + sampled.count * GOLDEN_RATIO % 1) * footer.index.offset / samples) continue;
       sampled.bytes += bytes;
-      sampled.garbageBytes += bytes * this.#shareOf(place, last);
+      sampled.garbageBytes += bytes * this.#shareOf(handle, last);
       bytes = 0;
       if (++sampled.count % STEP_BLOCKS === 0 && await nextStep() === undefined) return undefined;
     }
@@ -63,11 +63,11 @@ export class Garbage {
   }
 
   /** The fraction of a block that is garbage. */
-  #shareOf(place: Place, last: ByteString): number {
+  #shareOf(handle: BlockHandle, last: ByteString): number {
     // Such a block has a single value, which need not be read.
-    if (place.length > 2 * BLOCK_BYTES) return anyHas(this.#newer, last) ? 1 : 0;
+    if (handle.length > 2 * BLOCK_BYTES) return anyHas(this.#newer, last) ? 1 : 0;
     const total = { bytes: 0, garbageBytes: 0 };
-    for (const cursor = this.#table.blockAt(place); cursor.key !== undefined; cursor.next()) {
+    for (const cursor = this.#table.blockAt(handle); cursor.key !== undefined; cursor.next()) {
       const { key, value } = cursor;
       total.bytes += key.length + value.length;
       if (this.has(key, value)) total.garbageBytes += key.length + value.length;

@@ -17,7 +17,7 @@ import { type Cursor, MergeCursor } from "../cursor.ts";
 import { DELETED } from "../deleted.ts";
 import { FILE_HEADER_BYTES } from "../file_header.ts";
 import { writeTables } from "../levels/write_tables.ts";
-import { Block, BLOCK_HEADER_BYTES, type BlockCursor, checkBlock, type Place } from "../table/block.ts";
+import { Block, BLOCK_HEADER_BYTES, type BlockCursor, type BlockHandle, checkBlock } from "../table/block.ts";
 import { Table } from "../table/table.ts";
 import { tableName } from "../table/table_writer.ts";
 import { readPart, writeAll } from "../transfer.ts";
@@ -106,7 +106,7 @@ async function openIntact(number: number, { damaged, open }: MendingOptions): Pr
 interface Intact {
   readonly number: number;
   readonly damage: CorruptionError;
-  readonly places: readonly Place[];
+  readonly handles: readonly BlockHandle[];
   readonly lost: readonly KeyRange[];
 }
 
@@ -148,23 +148,23 @@ async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise
     }
   };
   const name = tableName(number);
-  const read = (place: Place): Block | undefined =>
+  const read = (handle: BlockHandle): Block | undefined =>
     ifIntact(() => {
-      const bytes = readPart(file, place.offset, place.length);
-      checkBlock(bytes, number, name, place);
+      const bytes = readPart(file, handle.offset, handle.length);
+      checkBlock(bytes, number, name, handle);
       return new Block(bytes);
     });
-  const found = (): Intact => ({ number, damage: damage ?? endDamage(number, size), places, lost });
-  const places: Place[] = [];
+  const found = (): Intact => ({ number, damage: damage ?? endDamage(number, size), handles, lost });
+  const handles: BlockHandle[] = [];
   const lost: KeyRange[] = [];
   let { begin } = bounds;
   try {
     const index = await indexOf(disk, number);
     if (index !== undefined) {
       begin = index.first;
-      for (const { place, last } of index.blocks) {
+      for (const { handle, last } of index.blocks) {
         const end = `${last}\0` as ByteString;
-        if (read(place) !== undefined) places.push(place);
+        if (read(handle) !== undefined) handles.push(handle);
         // All keys of a block have the same first byte.
         else lost.push({ begin: begin < last[0]! ? last[0] as ByteString : begin, end });
         begin = end;
@@ -175,16 +175,16 @@ async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise
     for (let offset = FILE_HEADER_BYTES;;) {
       const header = ifIntact(() => readPart(file, offset, BLOCK_HEADER_BYTES));
       const length = header?.length === BLOCK_HEADER_BYTES ? new DataView(header.buffer).getUint32(4) : 0;
-      const place = { offset, length };
+      const handle = { offset, length };
       const isWithin = length >= BLOCK_HEADER_BYTES && offset + length <= size;
-      const cursor = isWithin ? read(place)?.from("" as ByteString) : undefined;
+      const cursor = isWithin ? read(handle)?.from("" as ByteString) : undefined;
       if (cursor === undefined) {
         lost.push({ begin, end: bounds.end });
         return found();
       }
       // The scan has reached the index, which begins with the last key of the first data block.
       if (cursor.key === undefined || cursor.key < begin) return found();
-      places.push(place);
+      handles.push(handle);
       let last = cursor.key;
       for (; cursor.key !== undefined; cursor.next()) last = cursor.key;
       begin = `${last}\0` as ByteString;
@@ -207,14 +207,14 @@ async function indexOf(
 ): Promise<
   | {
     readonly first: ByteString;
-    readonly blocks: readonly { readonly place: Place; readonly last: ByteString }[];
+    readonly blocks: readonly { readonly handle: BlockHandle; readonly last: ByteString }[];
   }
   | undefined
 > {
   let table: Table | undefined;
   try {
     table = await Table.open(disk, number, { get: () => undefined, set: () => {} });
-    return { first: table.first, blocks: [...table.places()] };
+    return { first: table.first, blocks: [...table.handles()] };
   } catch (error) {
     if (error instanceof CorruptionError) return undefined;
     throw error;
@@ -235,11 +235,11 @@ async function rewrite(
   const files: DiskFile[] = [];
   try {
     const intact: Cursor[] = [];
-    for (const { number, places } of found) {
+    for (const { number, handles } of found) {
       const file = await disk.open(tableName(number));
       files.push(file);
       intact.push(
-        new PlacesCursor(places, ({ offset, length }) => new Block(readPart(file, offset, length))),
+        new PlacesCursor(handles, ({ offset, length }) => new Block(readPart(file, offset, length))),
       );
     }
     const lost = found.flatMap((each) => each.lost);
@@ -260,12 +260,12 @@ const STEP_BYTES = 1024 * 1024;
 
 /** Iterates over the entries of the given blocks. */
 class PlacesCursor implements Cursor {
-  readonly #read: (place: Place) => Block;
-  readonly #places: Iterator<Place>;
+  readonly #read: (handle: BlockHandle) => Block;
+  readonly #handles: Iterator<BlockHandle>;
   #block: BlockCursor | undefined;
 
-  constructor(places: Iterable<Place>, read: (place: Place) => Block) {
-    this.#places = places[Symbol.iterator]();
+  constructor(handles: Iterable<BlockHandle>, read: (handle: BlockHandle) => Block) {
+    this.#handles = handles[Symbol.iterator]();
     this.#read = read;
     this.#enter();
   }
@@ -284,7 +284,7 @@ class PlacesCursor implements Cursor {
   }
 
   #enter(): void {
-    const { done, value } = this.#places.next();
+    const { done, value } = this.#handles.next();
     this.#block = done ? undefined : this.#read(value).from("" as ByteString);
   }
 }

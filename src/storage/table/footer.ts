@@ -7,7 +7,7 @@
  */
 import { bytesOf, type ByteString, byteString } from "../../base/bytes.ts";
 import { getUint64, putUint64 } from "../log/frame.ts";
-import { BLOCK_HEADER_BYTES, type Place, sealBlock } from "./block.ts";
+import { BLOCK_HEADER_BYTES, type BlockHandle, sealBlock } from "./block.ts";
 
 /** Size of the tail of a table file, which stores the footer length twice so that damage can be detected. */
 export const TAIL_BYTES = 8;
@@ -28,8 +28,8 @@ export interface Footer {
   readonly dataBytes: number;
   readonly first: ByteString;
   readonly last: ByteString;
-  readonly index: Place;
-  readonly filter: Place;
+  readonly index: BlockHandle;
+  readonly filter: BlockHandle;
 }
 
 const FIXED_BYTES = 72;

@@ -7,7 +7,7 @@ import { FILE_HEADER_BYTES, fileHeader } from "../file_header.ts";
 import { writeBytes } from "../log/frame.ts";
 import { writeAll } from "../transfer.ts";
 import { numbersNamed } from "../log/wal.ts";
-import { BlockBuilder, type Place } from "./block.ts";
+import { BlockBuilder, type BlockHandle } from "./block.ts";
 import { filterBlock, hashOf } from "./bloom.ts";
 import { encodeFooter } from "./footer.ts";
 
@@ -162,20 +162,20 @@ export class TableWriter {
   #endBlock(): void {
     const { last } = this.#block;
     const { offset, length } = this.#write(this.#block.finish(this.#options.table));
-    this.#index.add(last, encodePlace({ offset, length }));
+    this.#index.add(last, encodeHandle({ offset, length }));
   }
 
-  #write(bytes: Uint8Array): Place {
-    const place = { offset: this.#end, length: bytes.length };
+  #write(bytes: Uint8Array): BlockHandle {
+    const handle = { offset: this.#end, length: bytes.length };
     if (this.#bufferedBytes + bytes.length > BUFFER_BYTES) this.#drain();
     if (bytes.length > BUFFER_BYTES) {
-      writeAll(this.#file, bytes, place.offset);
+      writeAll(this.#file, bytes, handle.offset);
     } else {
       this.#buffer.set(bytes, this.#bufferedBytes);
       this.#bufferedBytes += bytes.length;
     }
     this.#end += bytes.length;
-    return place;
+    return handle;
   }
 
   #drain(): void {
@@ -185,7 +185,7 @@ export class TableWriter {
 }
 
 /** Encodes the position of a data block for the index. The bytes stay valid until the next call. */
-function encodePlace({ offset, length }: Place): Uint8Array {
+function encodeHandle({ offset, length }: BlockHandle): Uint8Array {
   PLACE_VIEW.setUint32(0, Math.floor(offset / 0x1_0000_0000));
   PLACE_VIEW.setUint32(4, offset % 0x1_0000_0000);
   PLACE_VIEW.setUint32(8, length);
@@ -193,7 +193,7 @@ function encodePlace({ offset, length }: Place): Uint8Array {
 }
 
 /** Decodes the position of a data block. */
-export function decodePlace(bytes: Uint8Array): Place {
+export function decodeHandle(bytes: Uint8Array): BlockHandle {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return { offset: view.getUint32(0) * 0x1_0000_0000 + view.getUint32(4), length: view.getUint32(8) };
 }

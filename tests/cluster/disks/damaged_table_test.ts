@@ -84,9 +84,9 @@ async function dataBlockIn(directory: string): Promise<{ readonly file: string; 
   let found = { file: "", offset: 0, count: 0 };
   for (const number of tableNumbers(await disk.list())) {
     const table = await Table.open(disk, number, new Cache<number, Block>(0, () => 1));
-    const places = [...table.places()].filter(({ last }) => last.startsWith("dmain\0"));
+    const places = [...table.handles()].filter(({ last }) => last.startsWith("dmain\0"));
     table.close();
-    const { place: { offset, length } } = places.at(-1) ?? { place: { offset: 0, length: 0 } };
+    const { handle: { offset, length } } = places.at(-1) ?? { handle: { offset: 0, length: 0 } };
     if (places.length > found.count) {
       found = { file: table.name, offset: offset + Math.floor(length / 2), count: places.length };
     }

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import { LeafTable } from "../../../src/replica/merkle/leaf_table.ts";
-import { type DifferingSpan, MerkleTree, MerkleWalk } from "../../../src/replica/merkle/tree.ts";
+import { type DifferingRange, MerkleTree, MerkleWalk } from "../../../src/replica/merkle/tree.ts";
 
 /** Digests of records, by cell: a simple model of a replica. */
 type Cells = ReadonlyMap<number, readonly [number, number][]>;
@@ -45,7 +45,7 @@ function draw(random: Random): Sides {
 }
 
 function walk(sides: Sides, bucketCount: number): {
-  readonly spans: DifferingSpan[];
+  readonly spans: DifferingRange[];
   readonly hashCount: number;
 } {
   const ours = treeOf(sides, sides.ours);
@@ -81,14 +81,14 @@ Deno.test("A Merkle walk finds the same differences as a full comparison, for an
     const width = Math.max(1, sides.cellCount / bucketCount);
     const isIn = (cell: number): boolean => spans.some(({ begin, end }) => begin <= cell && cell < end);
     assertEquals(differ.filter((cell) => !isIn(cell)), [], message);
-    for (const [i, { begin, end, isLacking }] of spans.entries()) {
+    for (const [i, { begin, end, isPeerEmpty }] of spans.entries()) {
       assert(i === 0 || spans[i - 1]!.end <= begin, message);
       assertEquals([begin % width, end % width], [0, 0], message);
       const here = sides.shared.filter((cell) => begin <= cell && cell < end);
-      assertEquals(isLacking, here.every((cell) => !sides.theirs.has(cell)), message);
-      lackingCount += isLacking ? 1 : 0;
+      assertEquals(isPeerEmpty, here.every((cell) => !sides.theirs.has(cell)), message);
+      lackingCount += isPeerEmpty ? 1 : 0;
       // Equal keys are listed only in buckets with a difference, and in ranges that are empty on one side.
-      const isOneSided = isLacking || here.every((cell) => !sides.ours.has(cell));
+      const isOneSided = isPeerEmpty || here.every((cell) => !sides.ours.has(cell));
       for (let bucket = begin; !isOneSided && bucket < end; bucket += width) {
         assert(differ.some((cell) => bucket <= cell && cell < bucket + width), message);
       }
@@ -106,7 +106,7 @@ Deno.test("A Merkle walk needs one hash for equal trees, and some dozens if one 
   assertEquals(walk(equal, 65_536).hashCount, 1);
   const one = { ...equal, theirs: new Map([...ours, [4711, [[1, 2]]]]) } as unknown as Sides;
   assertEquals(walk(one, 65_536), {
-    spans: [{ begin: 4711, end: 4712, isLacking: false }],
+    spans: [{ begin: 4711, end: 4712, isPeerEmpty: false }],
     hashCount: 1 + 4 * 16,
   });
 });
