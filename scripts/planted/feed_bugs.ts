@@ -142,7 +142,7 @@ export const FEED_BUGS = {
   pass_with_lagging_peer: {
     changes: [{
       file: "replica/repair/pass.ts",
-      find: "until: Math.min(this.#closableGaps.until, theirs)",
+      find: "until: Math.min(this.#closableGaps.until, peerLowest)",
       put: "until: this.#closableGaps.until",
     }],
     ...foundBy("replica/feed/kept_floors", "up to the lower position"),

@@ -4,10 +4,10 @@ import type { Bug, SourceChange } from "./bug.ts";
 const RAFT = "consensus/raft.ts";
 const LEADERSHIP = "consensus/leadership.ts";
 const LEASE = "consensus/lease.ts";
-const BOUND_VOTER = "this.#isBound && request.transfer !== true";
+const BOUND_VOTER = "this.#isBoundByLease && request.transfer !== true";
 const MAY_HAVE_PROMISED = "state.makesPromises === true || (state.term > 0 && lease.isOn())";
 const MAY_USE = "!lease.isOn() || !this.hasCommitted || this.#hasSentTimeoutNow";
-const PROMISE_LEFT = "leftMsOf(this.#progress.get(voter)!.promise, now)";
+const GRANT_LEFT = "leftMsOf(this.#progress.get(voter)!.grant, now)";
 const PASSED = "Math.max(monotonicMs, wallMs)";
 
 /** A bug that a test of Raft alone notices. */
@@ -40,17 +40,17 @@ export const LEASE_BUGS = {
   }),
   promise_allows_campaign: inRaft("does not stand", {
     file: RAFT,
-    find: "    if (this.#isBound) {",
+    find: "    if (this.#isBoundByLease) {",
     put: "    if (false) {",
   }),
   promise_ends_with_connection: searched(inRaft("does not stand", {
     file: RAFT,
-    find: "return this.#nowMs < this.#promises.untilMs;",
-    put: 'return this.cause !== "broken_connection" && this.#nowMs < this.#promises.untilMs;',
+    find: "return this.#nowMs < this.#grants.untilMs;",
+    put: 'return this.cause !== "broken_connection" && this.#nowMs < this.#grants.untilMs;',
   })),
   promise_has_no_limit: inRaft("after a restart", {
     file: LEASE,
-    find: "this.#startedMs + PROMISE_MS_MAX",
+    find: "this.#startedMs + GRANT_MS_MAX",
     put: "this.#startedMs + this.#ms",
   }),
   promise_forgotten_with_setting: inRaft("after a restart", {
@@ -65,13 +65,13 @@ export const LEASE_BUGS = {
   }),
   promise_before_stored: inRaft("only when its disk", {
     file: RAFT,
-    find: "this.#saves.makesPromises && this.#isBound",
-    put: "this.#isBound",
+    find: "this.#saves.grantsLeases && this.#isBoundByLease",
+    put: "this.#isBoundByLease",
   }),
   lease_from_arrival: inRaft("from the time of its request", {
     file: LEADERSHIP,
-    find: "progress.onPromise(promise);",
-    put: "progress.onPromise(promise && { ...promise, sent: leaseRequestAt(this.#options.lease.now()) });",
+    find: "progress.onGrant(grant);",
+    put: "progress.onGrant(grant && { ...grant, sent: leaseRequestAt(this.#options.lease.now()) });",
   }),
   lease_without_margin: inRaft("from the time of its request", {
     file: LEASE,
@@ -80,19 +80,19 @@ export const LEASE_BUGS = {
   }),
   lease_without_echo: inRaft("only when its disk", {
     file: LEADERSHIP,
-    find: "progress.onPromise(promise);",
-    put: "progress.onPromise(promise ?? { ms: 300, sent: leaseRequestAt(this.#options.lease.now()) });",
+    find: "progress.onGrant(grant);",
+    put: "progress.onGrant(grant ?? { ms: 300, sent: leaseRequestAt(this.#options.lease.now()) });",
   }),
   lease_from_beats: inReplica("Beats", {
     file: LEADERSHIP,
     find: "if (progress !== undefined) progress.heardMs = nowMs;",
     put: `if (progress !== undefined) progress.heardMs = nowMs;
-    progress?.onPromise({ ms: 500, sent: leaseRequestAt(this.#options.lease.now()) });`,
+    progress?.onGrant({ ms: 500, sent: leaseRequestAt(this.#options.lease.now()) });`,
   }),
   lease_from_one_follower: inRaft("a majority of the present voters", {
     file: LEADERSHIP,
-    find: PROMISE_LEFT,
-    put: "Math.max(...Array.from(this.#progress.values(), ({ promise }) => leftMsOf(promise, now)))",
+    find: GRANT_LEFT,
+    put: "Math.max(...Array.from(this.#progress.values(), ({ grant }) => leftMsOf(grant, now)))",
   }),
   lease_from_former_voters: inRaft("a majority of the present voters", {
     file: LEADERSHIP,

@@ -11,8 +11,8 @@ export const STRONG_BUGS = {
   vote_twice: {
     changes: [{
       file: RAFT,
-      find: "const isFree = this.#vote === undefined || this.#vote === from;",
-      put: "const isFree = true;",
+      find: "const canVote = this.#vote === undefined || this.#vote === from;",
+      put: "const canVote = true;",
     }],
     draw: { ...STRONG, faults: ["kill", "partition"] },
     test: "tests/consensus/stories_test.ts",

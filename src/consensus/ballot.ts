@@ -15,7 +15,7 @@ export interface ElectionView {
 }
 
 /** The votes for one candidate. */
-export class Ballot {
+export class VoteTally {
   readonly #candidate: MemberName;
   readonly #votes: Map<MemberName, boolean>;
   readonly request: VoteRequest;

@@ -3,12 +3,12 @@
  * acknowledged. `progress.ts` is the leader's view.
  * @module
  */
-import type { Appended, LeasePromise, MemberName } from "./messages.ts";
+import type { Appended, LeaseGrant, MemberName } from "./messages.ts";
 
 /** The state of a follower during one term. */
 export class Following {
-  /** The latest promise to the leader of this term. */
-  promise: LeasePromise | undefined;
+  /** The latest lease grant to the leader of this term. */
+  grant: LeaseGrant | undefined;
   readonly #term: number;
   #matched = 0;
   /** The latest ReadIndex round that the leader has sent. */

@@ -6,7 +6,7 @@
 import { mark } from "../base/mark.ts";
 import type { BatchLimits, RaftEffect } from "./effect.ts";
 import { type LeaseOptions, leaseRequestAt, leftMsOf } from "./lease.ts";
-import { type Append, type Appended, type Entry, type MemberName, PROMISE_MS_MAX } from "./messages.ts";
+import { type Append, type Appended, type Entry, GRANT_MS_MAX, type MemberName } from "./messages.ts";
 import { Progress } from "./progress.ts";
 import { isMajority, majorityOf, reachedByMajority } from "./quorum.ts";
 import type { RaftLog } from "./raft_log.ts";
@@ -60,7 +60,7 @@ const LATE_MS_MIN = 10;
 /** Reads avoid a follower that takes this much more than twice the time of a majority. */
 const SLOW_MARGIN_MS = 50;
 
-/** A read renews a lease that has less than this part of a promise left. */
+/** A read renews a lease that has less than this part of a grant left. */
 const RENEWAL_SHARE = 0.25;
 
 /** A member that may lack room also gets heartbeats once its entries were sent again this often. It may ignore those. */
@@ -293,10 +293,10 @@ export class Leadership<C> {
     const now = lease.now();
     const leftMs = reachedByMajority(
       this.#log.membership,
-      (voter) => voter === self ? PROMISE_MS_MAX : leftMsOf(this.#progress.get(voter)!.promise, now),
+      (voter) => voter === self ? GRANT_MS_MAX : leftMsOf(this.#progress.get(voter)!.grant, now),
     );
     if (leftMs <= 0) return false;
-    if (leftMs < RENEWAL_SHARE * Math.min(PROMISE_MS_MAX, timeoutMs)) reads.want();
+    if (leftMs < RENEWAL_SHARE * Math.min(GRANT_MS_MAX, timeoutMs)) reads.want();
     return true;
   }
 
@@ -336,13 +336,13 @@ export class Leadership<C> {
   }
 
   /** Handles the answer to an append. The caller then advances the commit index. */
-  onAppended(from: MemberName, { match, round, rejected, promise, watched }: Appended): void {
+  onAppended(from: MemberName, { match, round, rejected, promise: grant, watched }: Appended): void {
     const progress = this.#progress.get(from);
     if (progress === undefined) return;
     const nowMs = this.#options.nowMs();
     progress.heardMs = nowMs;
     progress.isWatched = watched === true;
-    progress.onPromise(promise);
+    progress.onGrant(grant);
     progress.onRoundConfirmed(round, nowMs);
     if (rejected === undefined) progress.onMatch(match, nowMs);
     else {

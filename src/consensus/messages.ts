@@ -50,17 +50,17 @@ export interface Vote {
   readonly pre?: true;
 }
 
-/** Asks a follower for a promise (`lease.ts`). These are the leader's clocks before it sent the request. */
+/** Asks a follower to grant a lease (`lease.ts`). These are the leader's clocks before it sent the request. */
 export interface LeaseRequest {
   readonly monotonic_ms: number;
   readonly wall_ms: number;
 }
 
-/** The longest promise. Never raise it: a member that has just started relies on this limit. */
-export const PROMISE_MS_MAX = 500;
+/** The longest grant. Never raise it: a member that has just started relies on this limit. */
+export const GRANT_MS_MAX = 500;
 
 /** The sender neither stands nor votes for `ms` after the request `sent` has reached it. */
-export interface LeasePromise {
+export interface LeaseGrant {
   readonly sent: LeaseRequest;
   readonly ms: number;
 }
@@ -92,7 +92,8 @@ export interface Appended {
   readonly round: number;
   /** Set if `previous_index` did not match. The leader continues from `next`. */
   readonly rejected?: { readonly index: number; readonly next: number };
-  readonly promise?: LeasePromise;
+  /** The follower's lease grant. */
+  readonly promise?: LeaseGrant;
   /** Clients wait at the follower for changes, so it wants each entry and each commit at once. */
   readonly watched?: true;
 }

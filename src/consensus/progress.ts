@@ -1,5 +1,5 @@
 /** A leader's view of one member: how much of the log it has, and which entries are in flight. @module */
-import type { LeasePromise } from "./messages.ts";
+import type { LeaseGrant } from "./messages.ts";
 
 /** The maximum number of appends with entries in flight to one member. Further entries wait. */
 const WINDOW = 4;
@@ -14,8 +14,8 @@ export class Progress {
   round = 0;
   /** The latest round that was sent to the member. */
   sentRound = 0;
-  /** The member's latest promise in this term (HAZARD H37). */
-  promise: LeasePromise | undefined;
+  /** The member's latest lease grant in this term (HAZARD H37). */
+  grant: LeaseGrant | undefined;
   /** The time of the member's last answer; before the first answer, the time when this object was created. */
   heardMs: number;
   /** The time of the last append to the member. */
@@ -119,9 +119,9 @@ export class Progress {
     this.sentCommit = Math.max(this.sentCommit, Math.min(commit, Math.max(last, this.match)));
   }
 
-  onPromise(promise: LeasePromise | undefined): void {
-    if (promise === undefined) return;
-    if (promise.sent.monotonic_ms >= (this.promise?.sent.monotonic_ms ?? 0)) this.promise = promise;
+  onGrant(grant: LeaseGrant | undefined): void {
+    if (grant === undefined) return;
+    if (grant.sent.monotonic_ms >= (this.grant?.sent.monotonic_ms ?? 0)) this.grant = grant;
   }
 
   /** Entries up to `last` were sent. */

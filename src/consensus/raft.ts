@@ -28,7 +28,7 @@
  *   (4.2.3), and a candidate asks for pre-votes before raising its term (9.6). So a member that returns
  *   after a partition does not disrupt the group.
  * - A leader that loses contact with a majority steps down, so that its clients look for a new one (6.2).
- * - A member that has promised its leader a lease neither stands nor votes until the promise ends (`lease.ts`).
+ * - A member that has granted its leader a lease neither stands nor votes until the grant ends (`lease.ts`).
  * - Entries that a full disk refused are written again later, and are not acknowledged until then.
  *
  * **References.** Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm*, 2014 (“Raft”).
@@ -37,12 +37,12 @@
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { mark } from "../base/mark.ts";
-import { Ballot, type ElectionView } from "./ballot.ts";
+import { type ElectionView, VoteTally } from "./ballot.ts";
 import { contradictionIn } from "./contradiction.ts";
 import type { RaftEffect } from "./effect.ts";
 import { Following } from "./following.ts";
 import { Leadership, type LeaderView } from "./leadership.ts";
-import { Promises } from "./lease.ts";
+import { LeaseGrants } from "./lease.ts";
 import type { Append, Entry, MemberName, Membership, RaftMessage, Vote, VoteRequest } from "./messages.ts";
 import { type ElectionCause, ElectionTimer } from "./election_timer.ts";
 import { isOneStep } from "./quorum.ts";
@@ -59,14 +59,14 @@ export class Raft<C> {
   readonly #saves: Saves;
   readonly #reads = new ReadRounds();
   readonly #timer: ElectionTimer;
-  readonly #promises: Promises;
+  readonly #grants: LeaseGrants;
   #nowMs = 0;
   #effects: RaftEffect<C>[] = [];
 
   #role: Role = "follower";
   #term: number;
   #vote: MemberName | undefined;
-  #makesPromises: true | undefined;
+  #grantsLeases: true | undefined;
   #leader: MemberName | undefined;
   /** Invariant: every entry up to this index is on the disks of a majority, and never changes. */
   #commit: number;
@@ -76,7 +76,7 @@ export class Raft<C> {
   /** The state of this member as a follower in the current term. */
   #following: Following;
 
-  #ballot: Ballot | undefined;
+  #ballot: VoteTally | undefined;
   /** The candidate that gets this member's vote when the vote is on disk. */
   #votePending: MemberName | undefined;
 
@@ -92,12 +92,12 @@ export class Raft<C> {
     this.#term = state.term;
     this.#following = new Following(state.term);
     this.#vote = state.vote;
-    this.#makesPromises = state.makesPromises;
-    this.#promises = new Promises({
+    this.#grantsLeases = state.makesPromises;
+    this.#grants = new LeaseGrants({
       electionTimeoutMs: options.electionTimeoutMs,
       startedMs: lease.now().monotonicMs,
-      // A directory that was put back from a copy may not know that it has made promises.
-      mayHavePromised: () => state.makesPromises === true || (state.term > 0 && lease.isOn()),
+      // A directory that was put back from a copy may not know that it has granted leases.
+      mayHaveGranted: () => state.makesPromises === true || (state.term > 0 && lease.isOn()),
     });
     this.#saves = new Saves(this.state, log.lastIndex);
     this.#commit = options.commit ?? log.begin.index;
@@ -113,7 +113,7 @@ export class Raft<C> {
 
   /** Invariant: term and vote are on disk before this member grants a vote or acknowledges entries. */
   get state(): HardState {
-    return { term: this.#term, vote: this.#vote, ...(this.#makesPromises && { makesPromises: true }) };
+    return { term: this.#term, vote: this.#vote, ...(this.#grantsLeases && { makesPromises: true }) };
   }
 
   /** The leader of this term, if known. */
@@ -335,14 +335,14 @@ export class Raft<C> {
     return this.isComplete && this.#log.isVoter(this.#self, this.#commit);
   }
 
-  get #isBound(): boolean {
-    return this.#nowMs < this.#promises.untilMs;
+  get #isBoundByLease(): boolean {
+    return this.#nowMs < this.#grants.untilMs;
   }
 
   #preCampaign(): void {
-    if (this.#isBound) {
-      mark("raft: an election waits for the end of a promise");
-      return this.#timer.waitUntil(this.#promises.untilMs);
+    if (this.#isBoundByLease) {
+      mark("raft: an election waits for the end of a lease grant");
+      return this.#timer.waitUntil(this.#grants.untilMs);
     }
     // An excluded member must notice too that nobody leads, because only an operator may be able to help.
     if (!this.isComplete) this.#leader = undefined;
@@ -362,7 +362,11 @@ export class Raft<C> {
   #beginBallot(role: Role, request: Pick<VoteRequest, "term" | "pre" | "transfer">): void {
     this.#role = role;
     this.#leader = undefined;
-    this.#ballot = new Ballot(this.#self, { ...this.#log.end, ...request }, this.#options.electionTimeoutMs);
+    this.#ballot = new VoteTally(
+      this.#self,
+      { ...this.#log.end, ...request },
+      this.#options.electionTimeoutMs,
+    );
     this.#requestVotes();
   }
 
@@ -379,17 +383,17 @@ export class Raft<C> {
       mark("raft: a candidate refused because there is a leader");
       return this.#refuseVote(from, { isPre });
     }
-    // A promise also holds against a candidate of the present term, which this member may have entered since.
-    if (this.#isBound && request.transfer !== true) {
-      mark("raft: a candidate refused because of a promise");
+    // A grant also holds against a candidate of the present term, which this member may have entered since.
+    if (this.#isBoundByLease && request.transfer !== true) {
+      mark("raft: a candidate refused because of a lease grant");
       return this.#refuseVote(from, { isPre });
     }
     if (isNewer && !isPre) this.#follow(term, undefined);
-    const isCovered = this.#log.isCoveredBy(request);
+    const isLogUpToDate = this.#log.isCoveredBy(request);
     if (isPre) {
       // The candidate may be a spare follower. The election need not wait until this member's time is up too.
-      if (isNewer && !isCovered && this.#role === "follower") this.campaignSoon(this.#timer.cause);
-      if (!isNewer || !isCovered) return this.#refuseVote(from, { isPre });
+      if (isNewer && !isLogUpToDate && this.#role === "follower") this.campaignSoon(this.#timer.cause);
+      if (!isNewer || !isLogUpToDate) return this.#refuseVote(from, { isPre });
       if (this.#following.givesWayTo(from)) {
         this.#timer.postpone(this.#nowMs);
         // Two elections at the same time could split the votes.
@@ -397,9 +401,9 @@ export class Raft<C> {
       }
       return this.#send([from], { kind: "vote", term, granted: true, pre: true });
     }
-    const isFree = this.#vote === undefined || this.#vote === from;
-    if (term < this.#term || !isFree || !isCovered) {
-      if (term === this.#term && !isFree) mark("raft: a second candidate of a term refused");
+    const canVote = this.#vote === undefined || this.#vote === from;
+    if (term < this.#term || !canVote || !isLogUpToDate) {
+      if (term === this.#term && !canVote) mark("raft: a second candidate of a term refused");
       return this.#refuseVote(from, { isPre });
     }
     this.#vote = from;
@@ -442,7 +446,7 @@ export class Raft<C> {
   #lead(): void {
     this.#role = "leader";
     this.#leader = this.#self;
-    this.#options.witness?.onLeader(this.#self, this.#term, this.#log);
+    this.#options.observer?.onLeader(this.#self, this.#term, this.#log);
     this.#leading = new Leadership({
       self: this.#self,
       term: this.#term,
@@ -499,7 +503,7 @@ export class Raft<C> {
 
   #commitUpTo(index: number): void {
     this.#commit = index;
-    this.#options.witness?.onCommit(this.#self, this.#term, index, this.#log);
+    this.#options.observer?.onCommit(this.#self, this.#term, index, this.#log);
   }
 
   #onAppend(from: MemberName, message: Append<C>): void {
@@ -513,13 +517,13 @@ export class Raft<C> {
     if (contradiction !== undefined) return this.#contradict(from, contradiction);
     this.#follow(term, from);
     this.#timer.onLeaderHeard(this.#nowMs);
-    const isFitting = previous <= this.#log.begin.index ||
+    const matchesPrevious = previous <= this.#log.begin.index ||
       this.#log.termAt(previous) === message.previous_term;
-    if (!isFitting) return this.#reject(from, message);
+    if (!matchesPrevious) return this.#reject(from, message);
     this.#append(previous, entries);
     if (message.lease !== undefined) {
-      this.#makesPromises = true;
-      this.#following.promise = this.#promises.make(message.lease, this.#nowMs);
+      this.#grantsLeases = true;
+      this.#following.grant = this.#grants.make(message.lease, this.#nowMs);
     }
     if (!message.notice) {
       this.#following.onAppend(previous + entries.length, message.round, this.#saves.index);
@@ -530,7 +534,7 @@ export class Raft<C> {
   }
 
   #contradict(from: MemberName, sentence: string): void {
-    this.#options.witness?.onContradiction(this.#self, from, sentence);
+    this.#options.observer?.onContradiction(this.#self, from, sentence);
     this.#effects.push({ kind: "contradicted", from, sentence });
   }
 
@@ -538,7 +542,7 @@ export class Raft<C> {
     mark("raft: entries that do not match the log rejected");
     const { lastIndex } = this.#log;
     if (known) {
-      this.#options.witness?.onEntryLost(this.#self, leader, previous);
+      this.#options.observer?.onEntryLost(this.#self, leader, previous);
       this.#effects.push({ kind: "entries_lost", index: previous, last: lastIndex });
     }
     const next = previous > lastIndex ? lastIndex + 1 : this.#log.firstOfTermAt(previous);
@@ -570,9 +574,9 @@ export class Raft<C> {
     let answer = this.#following.answer(this.#saves.index);
     if (answer === undefined) return;
     if (this.#options.isWatched?.()) answer = { ...answer, watched: true };
-    // A promise may leave only if the next start will wait it out.
-    const promise = this.#saves.makesPromises && this.#isBound ? this.#following.promise : undefined;
-    this.#send([this.#leader], promise === undefined ? answer : { ...answer, promise });
+    // A grant may leave only if the next start will wait it out.
+    const grant = this.#saves.grantsLeases && this.#isBoundByLease ? this.#following.grant : undefined;
+    this.#send([this.#leader], grant === undefined ? answer : { ...answer, promise: grant });
   }
 
   #isStateSaved(): boolean {

@@ -7,7 +7,7 @@ import type { RaftLog } from "./raft_log.ts";
 import type { HardState } from "./saves.ts";
 
 /** Observes every member of a simulated group, and checks the invariants between them. */
-export interface RaftWitness<C> {
+export interface RaftObserver<C> {
   onLeader(name: MemberName, term: number, log: RaftLog<C>): void;
   /** All entries up to `index` are committed, according to this member in `term`. */
   onCommit(name: MemberName, term: number, index: number, log: RaftLog<C>): void;
@@ -37,7 +37,7 @@ export interface RaftOptions<C> {
   /** Whether clients wait at this member for changes. A wrong answer only delays them, or costs messages. */
   readonly isWatched?: () => boolean;
   readonly lease: LeaseOptions;
-  readonly witness?: RaftWitness<C>;
+  readonly observer?: RaftObserver<C>;
 }
 
 /** The role of a member. A pre-candidate asks for pre-votes before raising its term. */

@@ -5,7 +5,7 @@ import type { MemberName } from "./messages.ts";
 export interface HardState {
   readonly term: number;
   readonly vote: MemberName | undefined;
-  /** Set for good once a leader has asked this member for a promise (`lease.ts`). */
+  /** Set for good once a leader has asked this member to grant a lease (`lease.ts`). The name is on disk. */
   readonly makesPromises?: true | undefined;
 }
 
@@ -69,8 +69,8 @@ export class Saves {
     this.#isDiskFull = false;
   }
 
-  /** Whether the disk says that this member makes promises. */
-  get makesPromises(): boolean {
+  /** Whether the disk says that this member grants leases. */
+  get grantsLeases(): boolean {
     return this.#state.makesPromises === true;
   }
 

@@ -1,7 +1,7 @@
 /** The options of a replica. @module */
 import type { Warnings } from "../base/warnings.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
-import type { RaftWitness } from "../consensus/raft_options.ts";
+import type { RaftObserver } from "../consensus/raft_options.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { DiskSpace, Entropy, Log, StoreView } from "../ports.ts";
 import type { Status } from "../protocol/status.ts";
@@ -55,6 +55,9 @@ export interface ReplicaOptions {
   readonly isRestored?: boolean;
   /** The histories that the last clean stop has saved, by their names. The replica empties the map, to free its memory. */
   readonly savedHistories?: Map<string, SavedHistory>;
-  /** Returns an observer for the Raft group of a strong keyspace. Used by the simulator. */
-  readonly witness?: (keyspace: string) => RaftWitness<Command>;
+  /**
+   * Returns an observer for the Raft group of a strong keyspace. The simulator also passes this option to the previous
+   * release, so it must keep its name.
+   */
+  readonly witness?: (keyspace: string) => RaftObserver<Command>;
 }

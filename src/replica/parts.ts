@@ -219,7 +219,7 @@ export class Parts extends Services {
     savedHistories: this.shared.savedHistories ?? new Map(),
     restMsMax: REST_MS_MAX,
     expiries: this.shared.leaves.expiries,
-    witness: this.shared.witness,
+    observerOf: this.shared.witness,
     acceptLoss: this.shared.acceptLoss ?? [],
     directory: this.directory,
     mayKeep: (peer, keyspace) => this.configuration?.mayKeep(peer, keyspace) === true,

@@ -5,7 +5,7 @@
  */
 import type { Entry, MemberName } from "../consensus/messages.ts";
 import type { RaftLog } from "../consensus/raft_log.ts";
-import type { RaftWitness } from "../consensus/raft_options.ts";
+import type { RaftObserver } from "../consensus/raft_options.ts";
 
 /**
  * Limit on the committed entries kept for comparison. The history checkers cover the effects of older
@@ -14,7 +14,7 @@ import type { RaftWitness } from "../consensus/raft_options.ts";
 const REMEMBERED = 5000;
 
 /** Checks the safety properties of one Raft group. */
-export class GroupWatch<C> implements RaftWitness<C> {
+export class GroupWatch<C> implements RaftObserver<C> {
   /** Set if several directories have gone back, so that they may have formed a second quorum. */
   mayBeForked = false;
   readonly #onWrong: (sentence: string) => void;

@@ -1,13 +1,13 @@
 /** Tests of `src/consensus/ballot.ts`. @module */
 import { assertEquals } from "@std/assert";
-import { Ballot } from "../../src/consensus/ballot.ts";
+import { VoteTally } from "../../src/consensus/ballot.ts";
 
 const REQUEST = { term: 1, last_index: 0, last_term: 0 };
 
 /** The verdict for r1 after these answers: `r2` grants its vote, `-r2` refuses. */
 function verdictAfter(answers: readonly string[], { voterCount = 3, isOwnSaved = true } = {}): string {
   const voters = Array.from({ length: voterCount }, (_, index) => `r${index + 1}`);
-  const ballot = new Ballot("r1", REQUEST, 500);
+  const ballot = new VoteTally("r1", REQUEST, 500);
   for (const answer of answers) ballot.onVote(answer.replace("-", ""), !answer.startsWith("-"));
   return ballot.verdict({ voters, learners: ["r9"] }, { isOwnSaved });
 }
@@ -34,7 +34,7 @@ Deno.test("A candidate's vote for itself counts once it is on disk", () => {
 });
 
 Deno.test("A vote request is repeated to the voters that have not answered", () => {
-  const ballot = new Ballot("r1", REQUEST, 500);
+  const ballot = new VoteTally("r1", REQUEST, 500);
   const membership = { voters: ["r1", "r2", "r3", "r4"], learners: ["r9"] };
   assertEquals(ballot.due(membership, 1000), ["r2", "r3", "r4"]);
   for (const voter of ["r2", "r3"]) ballot.onVote(voter, voter === "r2");

@@ -232,7 +232,7 @@ export class GroupByHand {
         isOn: () => this.#hasLeases,
         now: () => ({ monotonicMs: this.#nowMs, wallMs: this.#nowMs + member.wallMs }),
       },
-      witness: this.#watch,
+      observer: this.#watch,
     });
     this.#act(name, (raft) => raft.tick(this.#nowMs));
   }

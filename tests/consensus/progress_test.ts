@@ -134,11 +134,11 @@ Deno.test("A late answer takes back neither the match, nor the round, nor the pr
   for (const number of [10, 11, 10]) {
     progress.onMatch(number, 20);
     progress.onRoundConfirmed(number, 20);
-    progress.onPromise({ sent: { monotonic_ms: number, wall_ms: 0 }, ms: 300 });
+    progress.onGrant({ sent: { monotonic_ms: number, wall_ms: 0 }, ms: 300 });
   }
   assertEquals(progress.match, 11, "the match");
   assertEquals(progress.round, 11, "the round");
-  assertEquals(progress.promise?.sent.monotonic_ms, 11, "the promise");
-  progress.onPromise(undefined);
-  assertEquals(progress.promise?.sent.monotonic_ms, 11, "an answer without a promise leaves the last one");
+  assertEquals(progress.grant?.sent.monotonic_ms, 11, "the promise");
+  progress.onGrant(undefined);
+  assertEquals(progress.grant?.sent.monotonic_ms, 11, "an answer without a promise leaves the last one");
 });

@@ -89,7 +89,7 @@ export class RaftStage {
       electionTimeoutMs: TIMEOUT_MS,
       batch: { countMax: 8, bytesMax: 1000, sizeOf: () => 10 },
       lease: { isOn: () => false, now: () => ({ monotonicMs: this.queue.nowMs, wallMs: this.queue.nowMs }) },
-      witness: this.watch,
+      observer: this.watch,
     });
     const tick = (): void => {
       if (member.life !== life || !member.raft) return;
@@ -191,7 +191,7 @@ export class RaftStage {
       case "send_snapshot":
         return this.#sendSnapshot(member, effect.to);
       case "contradicted":
-        // The witness has recorded it already.
+        // The observer has recorded it already.
         return;
     }
   }

@@ -26,7 +26,7 @@ export class DiskGuard {
   #space: DiskSpace = { spareBytes: Infinity, marginBytes: 0 };
   #store: StoreReader | undefined;
   readonly #waitingBytes: () => number;
-  #promisedBytes = 0;
+  #reservedBytes = 0;
 
   /** `waitingBytes` returns the size of the writes that the store has not finished. */
   constructor(waitingBytes: () => number) {
@@ -40,13 +40,13 @@ export class DiskGuard {
   }
 
   /** Counts space that accepted writes will take, although the store has not got them yet. Negative `bytes` free it. */
-  promise(bytes: number): void {
-    this.#promisedBytes += bytes;
-    assert(this.#promisedBytes >= 0, "more disk space was given back than was promised");
+  reserve(bytes: number): void {
+    this.#reservedBytes += bytes;
+    assert(this.#reservedBytes >= 0, "more disk space was given back than was reserved");
   }
 
-  get promisedBytes(): number {
-    return this.#promisedBytes;
+  get reservedBytes(): number {
+    return this.#reservedBytes;
   }
 
   /** See `DiskSpace`. */
@@ -91,7 +91,7 @@ export class DiskGuard {
   }
 
   #roomFor(need: keyof typeof SHARES): number {
-    const takenBytes = this.#waitingBytes() + this.#promisedBytes;
+    const takenBytes = this.#waitingBytes() + this.#reservedBytes;
     return this.#space.spareBytes + SHARES[need] * this.marginBytes - takenBytes;
   }
 }

@@ -8,10 +8,10 @@
  * The maximum number of `life` values (sender incarnations) remembered per peer. Why: a peer uses two values
  * each time it starts, and messages may arrive after their sender has restarted.
  */
-const LIVES_MAX = 4;
+const INCARNATIONS_MAX = 4;
 
 /** The request numbers (`round`) that a peer has sent under one value of `life`. */
-interface Life {
+interface Incarnation {
   /** The request numbers received so far, in order of arrival. */
   readonly seen: Set<number>;
   /** Request numbers up to this value have been evicted and are treated as already seen. */
@@ -22,7 +22,7 @@ interface Life {
 export class ForwardWindow {
   readonly #roundsMax: number;
   /** By peer, then by `life`; the latest `life` comes last. */
-  readonly #peers = new Map<string, Map<number, Life>>();
+  readonly #peers = new Map<string, Map<number, Incarnation>>();
 
   /**
    * `roundsMax` is how many request numbers are remembered per `life`. A request is ignored if more than
@@ -37,25 +37,25 @@ export class ForwardWindow {
    * to tell. A request whose `life` has been evicted counts as new.
    */
   isFirst(peer: string, { life: number, round }: { readonly life: number; readonly round: number }): boolean {
-    const life = this.#lifeOf(peer, number);
-    if (round <= life.below || life.seen.has(round)) return false;
-    life.seen.add(round);
-    if (life.seen.size > this.#roundsMax) {
-      const oldest = life.seen.values().next().value!;
-      life.seen.delete(oldest);
-      life.below = Math.max(life.below, oldest);
+    const incarnation = this.#incarnationOf(peer, number);
+    if (round <= incarnation.below || incarnation.seen.has(round)) return false;
+    incarnation.seen.add(round);
+    if (incarnation.seen.size > this.#roundsMax) {
+      const oldest = incarnation.seen.values().next().value!;
+      incarnation.seen.delete(oldest);
+      incarnation.below = Math.max(incarnation.below, oldest);
     }
     return true;
   }
 
-  #lifeOf(peer: string, number: number): Life {
-    let lives = this.#peers.get(peer);
-    if (lives === undefined) this.#peers.set(peer, lives = new Map());
-    let life = lives.get(number);
-    if (life === undefined) {
-      lives.set(number, life = { seen: new Set(), below: 0 });
-      if (lives.size > LIVES_MAX) lives.delete(lives.keys().next().value!);
+  #incarnationOf(peer: string, number: number): Incarnation {
+    let incarnations = this.#peers.get(peer);
+    if (incarnations === undefined) this.#peers.set(peer, incarnations = new Map());
+    let incarnation = incarnations.get(number);
+    if (incarnation === undefined) {
+      incarnations.set(number, incarnation = { seen: new Set(), below: 0 });
+      if (incarnations.size > INCARNATIONS_MAX) incarnations.delete(incarnations.keys().next().value!);
     }
-    return life;
+    return incarnation;
   }
 }

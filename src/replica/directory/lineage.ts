@@ -157,8 +157,11 @@ export class Lineage {
     return Object.entries(doubted?.members ?? {}).flatMap(([keyspace, note]) => {
       const bytes = this.#options.core.store.get(groupKey(keyspace, "m"));
       if (bytes === undefined) return [];
-      const { group, generation = 0, life = 0 } = JSON.parse(decodeText(bytes)) as Record<string, unknown>;
-      return note === `${group} ${generation} ${life}` ? [keyspace] : [];
+      const { group, generation = 0, life: replacementCount = 0 } = JSON.parse(decodeText(bytes)) as Record<
+        string,
+        unknown
+      >;
+      return note === `${group} ${generation} ${replacementCount}` ? [keyspace] : [];
     });
   }
 

@@ -144,7 +144,7 @@ export class Forwards {
   readonly #orphans = new Set<Pending>();
   /** For how long each coordinator had owed its oldest answer at the last tick. */
   readonly #owedMs = new Map<ReplicaId, number>();
-  readonly #life: number;
+  readonly #incarnation: number;
   #lastRound: number;
   #tickedMs = -Infinity;
   #bytes = 0;
@@ -160,8 +160,8 @@ export class Forwards {
     this.#pushes = options.pushes;
     this.#recentWrites = options.recentWrites;
     this.#coordinate = options.coordinate;
-    // `#life` identifies the requests of this process, so that duplicates are detected.
-    this.#life = this.#lastRound = options.core.nextRequestNumber() + ROUNDS_BEGIN;
+    // `#incarnation` identifies the requests of this process, so that duplicates are detected.
+    this.#incarnation = this.#lastRound = options.core.nextRequestNumber() + ROUNDS_BEGIN;
   }
 
   /** The number of unanswered requests, and the total length of the values forwarded to other replicas. */
@@ -505,7 +505,7 @@ export class Forwards {
     pending.askedMs = this.#core.queue.now.monotonicMs;
     this.#core.counters.add("forwarded", 1);
     trace?.step("forwarded", { replicas: [target] });
-    const question = { type: "forward", life: this.#life, request } as const;
+    const question = { type: "forward", life: this.#incarnation, request } as const;
     this.#core.questions.ask([target], question, this.#askerFor(pending), ++this.#lastRound);
   }
 

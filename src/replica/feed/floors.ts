@@ -271,7 +271,10 @@ export class Floors {
   /** Whether some tombstones wait only for higher positions, because their floor has reached the present ones. */
   #hasCaughtUp(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
     const { keptFloors, withTombstones } = this.#options;
-    const lowest = Math.min(keptFloors.lowest, ...Array.from(reports.values(), ({ promise }) => promise));
+    const lowest = Math.min(
+      keptFloors.lowest,
+      ...Array.from(reports.values(), ({ promise: lowest }) => lowest),
+    );
     return withTombstones().some(({ name }) => keptFloors.of(name).commonFloor >= lowest);
   }
 

@@ -242,8 +242,8 @@ export class RepairPass {
   #isSameDirectory(message: ComparedMessage | ListedMessage | GivenMessage): boolean {
     if (message.type === "given" || message.epoch === undefined) return true;
     if (this.#epoch === undefined) {
-      const theirs = message.type === "compared" ? message.promise ?? 0 : 0;
-      this.#closableGaps = { ...this.#closableGaps, until: Math.min(this.#closableGaps.until, theirs) };
+      const peerLowest = message.type === "compared" ? message.promise ?? 0 : 0;
+      this.#closableGaps = { ...this.#closableGaps, until: Math.min(this.#closableGaps.until, peerLowest) };
       this.#epoch = message.epoch;
     }
     return message.epoch === this.#epoch;

@@ -16,7 +16,7 @@ import { isMajority } from "../../consensus/quorum.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { Command } from "../../messages/command.ts";
 import type { CopyMark, GroupMessage } from "../../messages/group.ts";
-import { lifeOf, memberName, replicaOf } from "./members.ts";
+import { memberName, replacementCountOf, replicaOf } from "./members.ts";
 import type { MemberIdentity } from "./identity.ts";
 import type { GroupLogger } from "./logger.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
@@ -113,10 +113,10 @@ export class CopyWatch {
    * which the leader compares with the hashes of the other members.
    */
   onWrongHash(): void {
-    const { identity, identity: { self }, logger, group: { witness } } = this.#options;
+    const { identity, identity: { self }, logger, group: { observer } } = this.#options;
     if (identity.isExcluded) return identity.exclude("damaged");
     logger.onWrongHash();
-    witness?.onContradiction(self, self, "the stored values do not match their hash");
+    observer?.onContradiction(self, self, "the stored values do not match their hash");
   }
 
   /** Excludes this member, because its log has lost entries that the member had acknowledged. */
@@ -142,10 +142,10 @@ export class CopyWatch {
     const { group } = this.#options;
     for (const wrong of this.#wrong) {
       const directory = directoryOf(group, replicaOf(wrong));
-      const life = directory === undefined ? undefined : lifeOf(wrong, directory);
-      if (life === undefined || ![...voters, ...learners].includes(wrong)) continue;
+      const replacementCount = directory === undefined ? undefined : replacementCountOf(wrong, directory);
+      if (replacementCount === undefined || ![...voters, ...learners].includes(wrong)) continue;
       const isRight = (name: MemberName): boolean => name !== wrong;
-      const next = memberName(directory!, life + 1);
+      const next = memberName(directory!, replacementCount + 1);
       return { voters: voters.filter(isRight), learners: [...learners.filter(isRight), next] };
     }
     return undefined;
@@ -166,7 +166,7 @@ export class CopyWatch {
     if (isCalm && this.#warned.size === 0) return;
     const keyspace = group.keyspace.name;
     const isRenewed = (name: MemberName): boolean =>
-      (lifeOf(name, directoryOf(group, replicaOf(name)) ?? name) ?? 0) > 0;
+      (replacementCountOf(name, directoryOf(group, replicaOf(name)) ?? name) ?? 0) > 0;
     const learning = [...new Set([...membership.learners, self])].filter((name) =>
       isRenewed(name) && !membership.voters.includes(name) || name === self && isExcluded
     );
@@ -217,7 +217,7 @@ export class CopyWatch {
   }
 
   #compare(index: number, raft: Raft<Command>): void {
-    const { identity: { self, isExcluded }, applied, logger, group: { witness } } = this.#options;
+    const { identity: { self, isExcluded }, applied, logger, group: { observer } } = this.#options;
     const { membership } = raft.log;
     const members = [...membership.voters, ...membership.learners];
     const hashes = new Map<MemberName, number>();
@@ -245,7 +245,7 @@ export class CopyWatch {
       else this.#wrong.add(name);
       this.#suspects.add(replicaOf(name));
       logger.onWrongCopy(name, index);
-      witness?.onContradiction(self, name, `the state differs at entry ${index}`);
+      observer?.onContradiction(self, name, `the state differs at entry ${index}`);
     }
   }
 }

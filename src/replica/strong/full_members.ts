@@ -24,7 +24,7 @@ import { MEMORY_REPORTS_VERSION } from "../../protocol/limits.ts";
 import type { MemberNeed } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import { replicaOf } from "./members.ts";
-import { addedBytes, COPIES_ON_DISK } from "./promised_space.ts";
+import { addedBytes, COPIES_ON_DISK } from "./reserved_space.ts";
 import type { Lack, SnapshotSender, StalledSnapshot } from "./state/snapshots.ts";
 
 /** The first pause. Each further failure multiplies it by `PAUSE_FACTOR`. */

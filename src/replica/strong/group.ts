@@ -17,7 +17,7 @@ import type { Decision, Proposal } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import { lostVoters, replicaOf, wantedReplicas } from "./members.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
-import { addedBytes } from "./promised_space.ts";
+import { addedBytes } from "./reserved_space.ts";
 import type { Waiting } from "./group_waits.ts";
 import { NO_COPY } from "./restored_copies.ts";
 import type { StateMachine } from "./state/state_machine.ts";
@@ -237,7 +237,7 @@ export class Group {
   /** Sends the messages and stores the entries that were collected in this turn of the event loop. */
   endTurn(): void {
     if (!this.#member.isReplacing) this.#member.act((raft) => raft.flush());
-    this.#member.space.promised.endTurn();
+    this.#member.space.reserved.endTurn();
   }
 
   onMessage(from: ReplicaId, message: GroupMessage): void {
@@ -247,8 +247,8 @@ export class Group {
     this.#recovery.onMessage(message);
     if (member.state === "chosen") return mark("group: a message before a forced recovery ignored");
     if (body.kind === "restored") return this.#restore.onCopy(from, { ...body, generation, group });
-    const life = member.raft && member.identity.newLife(message);
-    if (life !== undefined) return this.#onSuperseded(message, life);
+    const replacementCount = member.raft && member.identity.newReplacementCount(message);
+    if (replacementCount !== undefined) return this.#onSuperseded(message, replacementCount);
     if (member.raft === undefined) this.#joining.joinIfRenamed(message);
     else this.#compareGenerations(message);
     const refusal = member.identity.refusalOf(message);
@@ -289,11 +289,11 @@ export class Group {
   }
 
   /** A leader has a later generation, or a later name for this member. */
-  #onSuperseded(message: GroupMessage, life: number): void {
+  #onSuperseded(message: GroupMessage, replacementCount: number): void {
     const { group, generation = 0, bases } = message;
     // The leader repeats its message, so a replacement that is under way can end first.
     if (this.#member.isReplacing) return;
-    if (this.yieldTo([group, generation, bases])) this.#joining.rejoin(message, life);
+    if (this.yieldTo([group, generation, bases])) this.#joining.rejoin(message, replacementCount);
   }
 
   onDied(id: ReplicaId): void {

@@ -9,7 +9,7 @@
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
 import { IDLE_PAUSE_SHARE } from "../../consensus/leadership.ts";
-import type { RaftWitness } from "../../consensus/raft_options.ts";
+import type { RaftObserver } from "../../consensus/raft_options.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -49,7 +49,7 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
   /** The longest time between two ticks of the replica. */
   readonly restMsMax: number;
   readonly entropy: Entropy;
-  readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
+  readonly observerOf: ((keyspace: string) => RaftObserver<Command>) | undefined;
   /** The keyspaces to recover from this replica alone. */
   readonly acceptLoss: readonly string[];
   /** Whether the copy of a keyspace that has moved away must stay; see `configuration/surplus.ts`. */
@@ -122,7 +122,7 @@ export class Groups {
     keyspace: Keyspace,
     { acceptLoss, isRestored }: Pick<GroupsOptions, "acceptLoss" | "isRestored">,
   ): Group {
-    const { core, clock, entropy, witness, directory, mayKeep, log } = this.#options;
+    const { core, clock, entropy, observerOf, directory, mayKeep, log } = this.#options;
     const { name } = keyspace;
     const history = new History(this.#options.historyMemory);
     const group: Group = new Group({
@@ -141,7 +141,7 @@ export class Groups {
       history,
       seed: entropy.uint32(),
       acceptsLoss: acceptLoss.includes(name),
-      witness: witness?.(name),
+      observer: observerOf?.(name),
     });
     this.#histories.set(name, history);
     this.#groups.set(name, group);

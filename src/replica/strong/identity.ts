@@ -10,7 +10,7 @@ import type { HardState } from "../../consensus/saves.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { History } from "../watch/history.ts";
 import type { Bases, CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
-import { lifeOf, memberName } from "./members.ts";
+import { memberName, replacementCountOf } from "./members.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
 import type { CopyState } from "./states.ts";
 
@@ -33,7 +33,7 @@ export class MemberIdentity {
   #group = "";
   #generation = 0;
   #bases: Bases | undefined;
-  #life = 0;
+  #replacementCount = 0;
   /** The generation of the forced recovery that this replica has started, if any. */
   #recovery: number | undefined;
   #self: MemberName;
@@ -77,7 +77,7 @@ export class MemberIdentity {
 
   /** Whether neither an exclusion nor a forced recovery has ever concerned this member. */
   get isOriginal(): boolean {
-    return this.#generation === 0 && this.#life === 0 && !this.isExcluded;
+    return this.#generation === 0 && this.#replacementCount === 0 && !this.isExcluded;
   }
 
   exclude(copy: Exclude<CopyState, "sound">): void {
@@ -105,8 +105,9 @@ export class MemberIdentity {
    * Whether a name is the leader's answer to this member's report of its exclusion. Any other name may have voted in a
    * time that the directory has forgotten.
    */
-  isUnused(generation: number, life: number): boolean {
-    return this.#hasReported && generation === this.#generation && life === this.#life + 1;
+  isUnused(generation: number, replacementCount: number): boolean {
+    return this.#hasReported && generation === this.#generation &&
+      replacementCount === this.#replacementCount + 1;
   }
 
   /** The latest one that this process has met. */
@@ -138,16 +139,15 @@ export class MemberIdentity {
   }
 
   /** Sets the member and its group. */
-  set(
-    { group, generation = 0, bases, life = 0, isDamaged, isOld }: Omit<MemberRecord, keyof HardState>,
-  ): void {
+  set(record: Omit<MemberRecord, keyof HardState>): void {
+    const { group, generation = 0, bases, life: replacementCount = 0, isDamaged, isOld } = record;
     this.#group = group;
     this.#generation = generation;
     this.#bases = bases;
     this.#missedRestore = undefined;
     this.#history.name = hexOf(hash64(utf8ByteString(`${this.#keyspace} ${group} ${generation}`)));
-    this.#life = life;
-    this.#self = memberName(this.#directory, life);
+    this.#replacementCount = replacementCount;
+    this.#self = memberName(this.#directory, replacementCount);
     this.#copy = "sound";
     if (isDamaged) this.exclude(isOld ? "old" : "damaged");
     this.#hasReported = false;
@@ -159,18 +159,23 @@ export class MemberIdentity {
   }
 
   /**
-   * The number in the next member name (see `lifeOf`) if this replica must rejoin as a new member, because
+   * The number in the next member name (see `replacementCountOf`) if this replica must rejoin as a new member, because
    * the group was recovered without it or has excluded it. Undefined if the replica need not rejoin.
    */
-  newLife(message: GroupMessage): number | undefined {
-    const life = this.lifeIn(message);
+  newReplacementCount(message: GroupMessage): number | undefined {
+    const replacementCount = this.replacementCountIn(message);
     const isNewer = (message.generation ?? 0) > this.#generation;
-    return life !== undefined && (isNewer || this.fits(message) && life > this.#life) ? life : undefined;
+    return replacementCount !== undefined &&
+        (isNewer || this.fits(message) && replacementCount > this.#replacementCount)
+      ? replacementCount
+      : undefined;
   }
 
   /** The number in the name under which a leader sends entries to this directory. */
-  lifeIn({ body, to }: GroupMessage): number | undefined {
-    return body.kind === "append" ? to.flatMap((name) => lifeOf(name, this.#directory) ?? [])[0] : undefined;
+  replacementCountIn({ body, to }: GroupMessage): number | undefined {
+    return body.kind === "append"
+      ? to.flatMap((name) => replacementCountOf(name, this.#directory) ?? [])[0]
+      : undefined;
   }
 
   /**
@@ -180,7 +185,9 @@ export class MemberIdentity {
    */
   refusalOf(message: GroupMessage): GroupMessage | undefined {
     if (message.body.kind !== "append" || !this.fits(message)) return undefined;
-    const from = message.to.find((name) => (lifeOf(name, this.#directory) ?? Infinity) < this.#life);
+    const from = message.to.find((name) =>
+      (replacementCountOf(name, this.#directory) ?? Infinity) < this.#replacementCount
+    );
     const body = { kind: "appended", term: 0, match: 0, round: 0 } as const;
     return from === undefined ? undefined : { ...this.message([message.from], body), from, damaged: true };
   }
@@ -192,7 +199,7 @@ export class MemberIdentity {
       group: this.#group,
       generation: generation || undefined,
       bases: this.#bases,
-      life: this.#life || undefined,
+      life: this.#replacementCount || undefined,
       isDamaged: this.isExcluded || undefined,
       isOld: this.#copy === "old" || undefined,
     };

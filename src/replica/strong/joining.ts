@@ -127,22 +127,24 @@ export class Joining {
    * deleted its copy, so the name may have been used.
    */
   joinIfRenamed(message: GroupMessage): void {
-    const life = this.#member.identity.lifeIn(message) ?? 0;
-    if (life > 0) this.#member.begin({ ...message, ...NEW_STATE, life, isDamaged: true });
+    const replacementCount = this.#member.identity.replacementCountIn(message) ?? 0;
+    if (replacementCount > 0) {
+      this.#member.begin({ ...message, ...NEW_STATE, life: replacementCount, isDamaged: true });
+    }
   }
 
   /** Rejoins as a new member, because the group was recovered without this member or has excluded it. */
-  rejoin({ group, generation = 0, bases }: GroupMessage, life: number): void {
+  rejoin({ group, generation = 0, bases }: GroupMessage, replacementCount: number): void {
     if (this.#member.awaitsExclusion) return;
     mark("group: a member starts again in a group that continued without it");
     const { identity } = this.#member;
     // If the member stays excluded, the leader gives it the next name.
-    const staysExcluded = identity.isExcluded && !identity.isUnused(generation, life);
+    const staysExcluded = identity.isExcluded && !identity.isUnused(generation, replacementCount);
     this.#member.beginAgain({
       group,
       generation,
       bases,
-      life,
+      life: replacementCount,
       ...NEW_STATE,
       isDamaged: staysExcluded || undefined,
     });

@@ -94,7 +94,7 @@ export class Member {
       history,
       batchBytesMax: () => unstoredBytesMax(core),
       isUrgent: () => hasManyUnstored(core.queue),
-      onStoring: (index) => this.space.promised.onStoring(index),
+      onStoring: (index) => this.space.reserved.onStoring(index),
       kept: this.#kept,
       onStamp: (stamp) => clock.observe(stamp),
       onWrongHash: () => this.copies.onWrongHash(),
@@ -210,7 +210,7 @@ export class Member {
     this.identity.set(record);
     this.#stamps = new LogStamps();
     // A start reads back entries whose changes are not stored yet.
-    if (this.#raft === undefined) this.space.promised.onLogged(commit + 1, log.entriesFrom(commit + 1));
+    if (this.#raft === undefined) this.space.reserved.onLogged(commit + 1, log.entriesFrom(commit + 1));
     const isWatched = (): boolean => this.#isWatched;
     this.#raft = raftOf(this.#options, { self: this.identity.self, state: record, log, commit, isWatched });
     this.#raft.isComplete = !this.applied.isIncomplete && !this.identity.isExcluded;
@@ -225,7 +225,7 @@ export class Member {
     if (record.life) this.logger.onCopyReplaced();
     this.proposals.abandon();
     this.#isExcludedAgain = false;
-    this.space.promised.clear();
+    this.space.reserved.clear();
     // The new name may have been used in a time that the directory has meanwhile found to have forgotten.
     const next = (): MemberRecord => this.#isExcludedAgain ? { ...record, isDamaged: true } : record;
     this.applied.forget(next, () => {
@@ -252,7 +252,7 @@ export class Member {
     this.enter("closed");
     this.store.close();
     this.#kept.clear();
-    this.space.promised.clear();
+    this.space.reserved.clear();
     this.copies.close();
     this.#sender.stop();
     this.#raft = undefined;
@@ -412,7 +412,7 @@ export class Member {
     { ticket, state, first, entries }: Extract<RaftEffect<Command>, { kind: "save" }>,
   ): void {
     const member = state && this.identity.record(state);
-    this.space.promised.onLogged(first, entries);
+    this.space.reserved.onLogged(first, entries);
     this.store.saveLog({ member, log: raft.log, first, entries }, (isStored) => {
       // If this member has rejoined since, the same ticket may refer to a different save.
       if (raft === this.#raft) this.act(() => raft.onSaved(ticket, { isStored }));
@@ -494,7 +494,7 @@ export class Member {
   #install(part: SnapshotPart, done: () => void): void {
     const raft = this.#raft!;
     raft.isComplete = false;
-    this.space.promised.clear();
+    this.space.reserved.clear();
     this.applied.install(part, () => this.identity.record(raft.state), () => {
       if (part.last) {
         raft.isComplete = !this.identity.isExcluded;

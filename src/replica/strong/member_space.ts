@@ -15,7 +15,7 @@ import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupBody, GroupMessage } from "../../messages/group.ts";
 import { replicaOf } from "./members.ts";
-import { addedBytesOf, COPIES_ON_DISK, PromisedSpace } from "./promised_space.ts";
+import { addedBytesOf, COPIES_ON_DISK, ReservedSpace } from "./reserved_space.ts";
 
 /** A member reports its room only below this size, which is far more than the writes in flight. */
 const REPORTED_BYTES_MAX = 256 * 1024 * 1024;
@@ -41,7 +41,7 @@ export function unstoredBytesMax(
  * replaced many times counts on disk with all its values.
  */
 export function hasManyUnstored({ disk, memory }: Core["queue"]): boolean {
-  return UNSTORED_TIMES * disk.promisedBytes > Math.min(disk.putBytes, memory.putBytes);
+  return UNSTORED_TIMES * disk.reservedBytes > Math.min(disk.putBytes, memory.putBytes);
 }
 
 /** Unstored values are stored early unless this many times their size is still free for puts. */
@@ -57,7 +57,7 @@ export class FollowerDisks {
 
 /** The disk space of one group. */
 export class MemberSpace {
-  readonly promised: PromisedSpace;
+  readonly reserved: ReservedSpace;
   readonly #core: Pick<Core, "queue" | "peers">;
   readonly #followers: FollowerDisks;
   /** The followers that have reported in `#term`. */
@@ -65,7 +65,7 @@ export class MemberSpace {
   #term = 0;
 
   constructor(core: Pick<Core, "queue" | "peers">, followers: FollowerDisks) {
-    this.promised = new PromisedSpace(core.queue.disk);
+    this.reserved = new ReservedSpace(core.queue.disk);
     this.#core = core;
     this.#followers = followers;
   }
@@ -83,7 +83,7 @@ export class MemberSpace {
     if (bytes === 0) return true;
     if (this.#core.queue.disk.refusesPut(COPIES_ON_DISK * bytes)) return false;
     if (!this.#fitsMajority(raft, COPIES_ON_DISK * (this.#followers.pendingBytes + bytes))) return false;
-    this.promised.onAccepted(bytes);
+    this.reserved.onAccepted(bytes);
     return true;
   }
 
@@ -103,7 +103,7 @@ export class MemberSpace {
     const bytes = body.kind === "append" ? addedBytesOf(body.entries) : 0;
     if (bytes === 0) return true;
     if (disk.refusesCopy(COPIES_ON_DISK * bytes)) return false;
-    this.promised.onAccepted(bytes);
+    this.reserved.onAccepted(bytes);
     return true;
   }
 

@@ -54,20 +54,22 @@ export function lostVoters({ voters }: Membership, wanted: readonly WantedReplic
  * lost acknowledged entries must not vote under its old name again, but the rest of the directory is intact
  * (HAZARD H17).
  */
-const LIFE_DIGITS = 4;
+const REPLACEMENT_DIGITS = 4;
 
-/** The member name of a replica that has rejoined `life` times with the same data directory. */
-export function memberName(directory: MemberName, life: number): MemberName {
-  return life === 0 ? directory : directory + life.toString(16).padStart(LIFE_DIGITS, "0");
+/** The member name of a replica that has rejoined so many times with the same data directory. */
+export function memberName(directory: MemberName, replacementCount: number): MemberName {
+  return replacementCount === 0
+    ? directory
+    : directory + replacementCount.toString(16).padStart(REPLACEMENT_DIGITS, "0");
 }
 
 /**
  * The number of rejoins that a member name encodes; undefined if the name belongs to a different data
  * directory.
  */
-export function lifeOf(name: MemberName, directory: MemberName): number | undefined {
+export function replacementCountOf(name: MemberName, directory: MemberName): number | undefined {
   if (name === directory) return 0;
-  const isOther = !name.startsWith(directory) || name.length !== directory.length + LIFE_DIGITS;
+  const isOther = !name.startsWith(directory) || name.length !== directory.length + REPLACEMENT_DIGITS;
   return isOther ? undefined : parseInt(name.slice(directory.length), 16);
 }
 
@@ -80,8 +82,8 @@ export function wantedReplicas(
   return ids.map((id) => {
     const directory = directoryOf(id);
     if (directory === undefined) return { id, name: undefined };
-    const lives = [...voters, ...learners].map((name) => lifeOf(name, directory) ?? 0);
-    return { id, name: memberName(directory, Math.max(0, ...lives)) };
+    const counts = [...voters, ...learners].map((name) => replacementCountOf(name, directory) ?? 0);
+    return { id, name: memberName(directory, Math.max(0, ...counts)) };
   });
 }
 

@@ -5,7 +5,7 @@ import { Random } from "../../base/random.ts";
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import { Raft } from "../../consensus/raft.ts";
 import type { RaftLog } from "../../consensus/raft_log.ts";
-import type { RaftWitness } from "../../consensus/raft_options.ts";
+import type { RaftObserver } from "../../consensus/raft_options.ts";
 import type { HardState } from "../../consensus/saves.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -53,7 +53,7 @@ export interface GroupOptions {
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;
-  readonly witness?: RaftWitness<Command>;
+  readonly observer?: RaftObserver<Command>;
 }
 
 /**
@@ -69,7 +69,7 @@ export function directoryOf(
 
 /** Creates the `Raft` of a member from its stored state. */
 export function raftOf(
-  { core, keyspace: { name }, seed, witness, followerDisks }: GroupOptions,
+  { core, keyspace: { name }, seed, observer, followerDisks }: GroupOptions,
   { self, state, log, commit, isWatched }: {
     readonly self: MemberName;
     readonly state: HardState;
@@ -103,7 +103,7 @@ export function raftOf(
       isOn: () => core.config.keyspaces.get(name)?.leaderLease === true,
       now: () => core.queue.now,
     },
-    witness,
+    observer,
   });
 }
 

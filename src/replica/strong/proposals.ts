@@ -3,7 +3,7 @@ import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
 import type { Decision, Proposal } from "../../messages/command.ts";
-import { addedBytes } from "./promised_space.ts";
+import { addedBytes } from "./reserved_space.ts";
 import { commandChars } from "./state/log_record.ts";
 
 type Listener = (decision: Decision) => void;

@@ -321,9 +321,9 @@ export class Accidents {
 
   /** Starts a replica after a delay, unless the replica was started or stopped in the meantime. */
   protected startAfter(replica: SimReplica, ms: number): void {
-    const { life } = replica;
+    const { incarnation } = replica;
     this.#options.world.queue.after(ms, () => {
-      if (replica.life === life) replica.revive();
+      if (replica.incarnation === incarnation) replica.revive();
     });
   }
 

@@ -69,7 +69,7 @@ export class SimDisk implements Disk {
   #changes: DirectoryChange[] = [];
   #isLocked = false;
   /** Incremented when the process dies, which cancels its pending syncs and disables its writes. */
-  #life = 0;
+  #incarnation = 0;
 
   /** Knob: the duration of a sync. */
   syncMs: { readonly first: number; readonly last: number } = { first: 1, last: 3 };
@@ -107,10 +107,10 @@ export class SimDisk implements Disk {
    * never settle. Why: a crash may happen between two microtasks.
    */
   mount(): Disk {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     const ifAlive = <T>(fn: () => Promise<T>): Promise<T> => {
       this.#onUse();
-      return life === this.#life ? fn() : new Promise<never>(() => {});
+      return incarnation === this.#incarnation ? fn() : new Promise<never>(() => {});
     };
     return {
       open: (name) => ifAlive(() => this.open(name)),
@@ -185,10 +185,10 @@ export class SimDisk implements Disk {
 
   /** See `Disk`. */
   pause(ms = 0): Promise<void> {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     return new Promise((resolve) =>
       this.#after(ms, () => {
-        if (life === this.#life) resolve();
+        if (incarnation === this.#incarnation) resolve();
       })
     );
   }
@@ -197,7 +197,7 @@ export class SimDisk implements Disk {
    * Kills the process, but not the machine, so the page cache survives. Pending operations never complete.
    */
   kill(): void {
-    this.#life++;
+    this.#incarnation++;
     this.#isLocked = false;
     for (const inode of this.#names.values()) inode.forgetSyncs();
   }
@@ -293,11 +293,11 @@ export class SimDisk implements Disk {
 
   /** The operations of an open file, which work until the process dies. */
   #portsOf(inode: SimInode): FilePorts {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     return {
       isAlive: () => {
         this.#onUse();
-        return life === this.#life;
+        return incarnation === this.#incarnation;
       },
       take: (bytes, offset) => this.#take(inode, bytes, offset),
       sync: () => this.#sync(inode),
@@ -348,10 +348,10 @@ export class SimDisk implements Disk {
 
   /** Runs a function after the duration of a sync, unless the process has died. */
   #later(fn: () => void): void {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     const syncMs = this.#random.between(this.syncMs.first, this.syncMs.last) + (this.#wander?.ms() ?? 0);
     this.#after(syncMs, () => {
-      if (life === this.#life) fn();
+      if (incarnation === this.#incarnation) fn();
     });
   }
 

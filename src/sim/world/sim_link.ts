@@ -44,7 +44,7 @@ export class SimLink implements Link {
   readonly #random: Random;
   readonly #replicas: ReadonlyMap<string, SimReplica>;
   readonly #numbers: RequestNumbers;
-  /** The replicas to which the client has connected, each with its value of `life` at connection time. */
+  /** The replicas to which the client has connected, each with its value of `incarnation` at connection time. */
   readonly #connected = new Map<string, number>();
 
   constructor(options: LinkOptions) {
@@ -63,7 +63,7 @@ export class SimLink implements Link {
       isOpen = false;
       done(this.#world.queue.nowMs, result);
     };
-    if (this.#connected.get(replica.id) === replica.life) return this.#ask(replica, attempt, end);
+    if (this.#connected.get(replica.id) === replica.incarnation) return this.#ask(replica, attempt, end);
     const unreachable = (reason: string): void => end({ kind: "unreachable", reason });
     const { queue } = this.#world;
     let isConnected = false;
@@ -74,18 +74,18 @@ export class SimLink implements Link {
       if (!replica.isUp) return this.#later(() => unreachable("connection refused"));
       // A paused process accepts the connection, but does not answer.
       if (replica.isPaused) return;
-      const { life } = replica;
+      const { incarnation } = replica;
       this.#later(() => {
         if (!isOpen) return;
         isConnected = true;
-        this.#connected.set(replica.id, life);
+        this.#connected.set(replica.id, incarnation);
         this.#ask(replica, attempt, end);
       });
     });
   }
 
   #ask(replica: SimReplica, { request }: Attempt, end: (result: AttemptEnd) => void): void {
-    const { life } = replica;
+    const { incarnation } = replica;
     const lose = (): void =>
       this.#later(() =>
         end({
@@ -98,7 +98,7 @@ export class SimLink implements Link {
         })
       );
     this.#later(() => {
-      if (replica.life !== life) return lose();
+      if (replica.incarnation !== incarnation) return lose();
       deliver(replica, this.#numbers.next(), request, {
         onReply: (result) => this.#later(() => end({ kind: "answered", result })),
         onLost: lose,

@@ -6,7 +6,7 @@
  * @module
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";
-import type { RaftWitness } from "../../consensus/raft_options.ts";
+import type { RaftObserver } from "../../consensus/raft_options.ts";
 import type { Command } from "../../messages/command.ts";
 import type { MemoryUse } from "../../replica/core/memory_guard.ts";
 
@@ -24,14 +24,14 @@ export class SimMemory {
   }
 
   /** Wraps the observer of a group, through which the gauge finds the group's log. */
-  watching(keyspace: string, witness: RaftWitness<Command>): RaftWitness<Command> {
+  watching(keyspace: string, observer: RaftObserver<Command>): RaftObserver<Command> {
     return {
-      onLeader: witness.onLeader.bind(witness),
-      onContradiction: witness.onContradiction.bind(witness),
-      onEntryLost: witness.onEntryLost.bind(witness),
+      onLeader: observer.onLeader.bind(observer),
+      onContradiction: observer.onContradiction.bind(observer),
+      onEntryLost: observer.onEntryLost.bind(observer),
       onCommit: (name, term, index, log) => {
         this.#logs.set(keyspace, log);
-        witness.onCommit(name, term, index, log);
+        observer.onCommit(name, term, index, log);
       },
     };
   }

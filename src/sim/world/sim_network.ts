@@ -17,7 +17,7 @@ import { WanderingDelay } from "./wandering_delay.ts";
 export interface SimEndpoint {
   readonly isUp: boolean;
   /** Identifies the current incarnation of the process. Incremented when the process starts or exits. */
-  readonly life: number;
+  readonly incarnation: number;
   /** The running configuration. The process dials only its members. Without it, the process dials everyone. */
   readonly config?: ClusterConfig;
   /** The code that the process runs; by default this checkout. */
@@ -41,14 +41,14 @@ interface Link {
   /** Decides which lines of handshakes are lost. */
   readonly greetings: Random;
   pace: DialPace;
-  /** The `life` of the process that `pace` belongs to. */
-  paceLife?: number;
-  /** The `life` of the process that is waiting for a lost line of its handshake, if any. */
-  waitingLife?: number | undefined;
+  /** The `incarnation` of the process that `pace` belongs to. */
+  paceIncarnation?: number;
+  /** The `incarnation` of the process that is waiting for a lost line of its handshake, if any. */
+  waitingIncarnation?: number | undefined;
   isUp: boolean;
-  /** The values of `life` at both ends when the connection was opened. */
-  fromLife: number;
-  toLife: number;
+  /** The values of `incarnation` at both ends when the connection was opened. */
+  fromIncarnation: number;
+  toIncarnation: number;
   resetCount: number;
   /** The number of active faults that block this direction. */
   cutCount: number;
@@ -151,7 +151,7 @@ export class SimNetwork {
   /** Whether a request and its response can pass over the connection from `from` to `to`. */
   isOpen(from: ReplicaId, to: ReplicaId): boolean {
     const link = this.#link(from, to);
-    return link.isUp && link.toLife === this.#endpoints.get(to)!.life && !this.#isCut(link);
+    return link.isUp && link.toIncarnation === this.#endpoints.get(to)!.incarnation && !this.#isCut(link);
   }
 
   /** Whether a request and its response can pass without additional delay. */
@@ -223,7 +223,10 @@ export class SimNetwork {
       : 1;
     if (copies === 0) return;
     const line = joinMessages(encoded, this.#lineBytesMax);
-    const lives = { source: this.#endpoints.get(from)!.life, target: this.#endpoints.get(to)!.life };
+    const incarnations = {
+      source: this.#endpoints.get(from)!.incarnation,
+      target: this.#endpoints.get(to)!.incarnation,
+    };
     const { carryLine } = this.#endpoints.get(to)!.release ?? THIS_RELEASE;
     const queuedMs = this.#enqueue(way, line);
     const wanderMs = this.#world.isWandering ? way.wander.at(this.#world.queue.nowMs) : 0;
@@ -236,7 +239,7 @@ export class SimNetwork {
       const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
       const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {
-        if (link.resetCount !== resetCount || !this.#arrives(way, lives)) return;
+        if (link.resetCount !== resetCount || !this.#arrives(way, incarnations)) return;
         onArrival?.();
         this.#endpoints.get(to)!.onMessages(from, carried(), line);
       });
@@ -256,9 +259,10 @@ export class SimNetwork {
   }
 
   /** Whether a connection has outlived the process at its far end, whose successor would refuse a new one. */
-  #skipsHandshake({ from, to, toLife }: Link): boolean {
+  #skipsHandshake({ from, to, toIncarnation }: Link): boolean {
     const target = this.#endpoints.get(to)!;
-    return toLife !== target.life && target.isUp && !mayLink(this.#endpoints.get(from)!, target, to);
+    return toIncarnation !== target.incarnation && target.isUp &&
+      !mayLink(this.#endpoints.get(from)!, target, to);
   }
 
   /** Queues a line behind the earlier ones. Returns the time until its last byte has left. */
@@ -276,13 +280,13 @@ export class SimNetwork {
     return way.arrivalMs - nowMs;
   }
 
-  #arrives(way: Link, lives: { readonly source: number; readonly target: number }): boolean {
+  #arrives(way: Link, incarnations: { readonly source: number; readonly target: number }): boolean {
     const source = this.#endpoints.get(way.from)!;
     const target = this.#endpoints.get(way.to)!;
     // Messages to a dead process are lost with its connection. About half of the messages from a dead process
     // are lost too.
-    if (!target.isUp || target.life !== lives.target || way.cutCount > 0) return false;
-    return source.life === lives.source || !way.random.chance(500);
+    if (!target.isUp || target.incarnation !== incarnations.target || way.cutCount > 0) return false;
+    return source.incarnation === incarnations.source || !way.random.chance(500);
   }
 
   #dial(from: ReplicaId, to: ReplicaId, delays: Delays): void {
@@ -295,8 +299,8 @@ export class SimNetwork {
       greetings: this.#world.draw(`greetings ${from}>${to}`),
       pace: new DialPace(),
       isUp: false,
-      fromLife: 0,
-      toLife: 0,
+      fromIncarnation: 0,
+      toIncarnation: 0,
       resetCount: 0,
       cutCount: 0,
       slowMs: 0,
@@ -320,23 +324,23 @@ export class SimNetwork {
     const source = this.#endpoints.get(link.from)!;
     const target = this.#endpoints.get(link.to)!;
     if (!source.isUp || this.#isCut(link)) return;
-    const isStale = link.isUp && (link.toLife !== target.life || !target.isUp);
+    const isStale = link.isUp && (link.toIncarnation !== target.incarnation || !target.isUp);
     if (isStale) this.#drop(link);
     if (link.isUp || !target.isUp || !mayLink(source, target, link.to)) return;
-    if (link.waitingLife === source.life) return;
-    if (link.paceLife !== source.life) link.pace = new DialPace();
-    link.paceLife = source.life;
+    if (link.waitingIncarnation === source.incarnation) return;
+    if (link.paceIncarnation !== source.incarnation) link.pace = new DialPace();
+    link.paceIncarnation = source.incarnation;
     this.handshakeCount++;
     if (this.#losesGreeting(link, source)) return;
     link.pace = DialPace.afterOutage();
     link.isUp = true;
-    link.fromLife = source.life;
-    link.toLife = target.life;
+    link.fromIncarnation = source.incarnation;
+    link.toIncarnation = target.incarnation;
     source.onLink(link.to, "up", target.release?.REPLICA_PROTOCOL_VERSION);
   }
 
   /** Draws whether a line of a handshake is lost. If so, dials again when a real link would. */
-  #losesGreeting(link: Link, { config, life }: SimEndpoint): boolean {
+  #losesGreeting(link: Link, { config, incarnation }: SimEndpoint): boolean {
     if (this.#isCalm || config === undefined) return false;
     const { greetings, pace } = link;
     let arrived = 0;
@@ -349,13 +353,13 @@ export class SimNetwork {
     const { redialCapMs } = config.settings;
     const patienceMs = pace.patienceMs({ redialCapMs, peerCount: config.members.length - 1 });
     if (patienceMs !== undefined) pace.onSpareDial();
-    link.waitingLife = life;
+    link.waitingIncarnation = incarnation;
     // The spare dial's own hello is part of the time until it takes over.
     const heldMs = arrived > 0 ? pace.takeoverMs - helloMs : 0;
     const waitMs = Math.min(Math.max(patienceMs ?? Infinity, heldMs), dialTimeoutMs(redialCapMs));
     this.#world.queue.after(helloMs + waitMs, () => {
-      if (link.waitingLife !== life) return;
-      link.waitingLife = undefined;
+      if (link.waitingIncarnation !== incarnation) return;
+      link.waitingIncarnation = undefined;
       this.#attempt(link);
     });
     return true;
@@ -364,9 +368,9 @@ export class SimNetwork {
   #drop(link: Link): void {
     const source = this.#endpoints.get(link.from)!;
     const target = this.#endpoints.get(link.to)!;
-    if (!link.isUp || (link.toLife === target.life && target.isUp)) return;
+    if (!link.isUp || (link.toIncarnation === target.incarnation && target.isUp)) return;
     link.isUp = false;
-    if (source.isUp && source.life === link.fromLife) source.onLink(link.to, "down");
+    if (source.isUp && source.incarnation === link.fromIncarnation) source.onLink(link.to, "down");
   }
 
   #isCut({ from, to }: Link): boolean {

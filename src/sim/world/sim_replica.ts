@@ -6,7 +6,7 @@ import type { FinalState } from "../../checker/history/history.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { digestOf } from "../../config/digest.ts";
-import type { RaftWitness } from "../../consensus/raft_options.ts";
+import type { RaftObserver } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, keyspaceOfDataKey, LINEAGE_KEY } from "../../placement/store_keys.ts";
@@ -85,7 +85,7 @@ export interface SimReplicaOptions {
   readonly memoryBytes?: number | undefined;
   readonly clock: SimClock;
   /** Returns the observer of a strong keyspace's Raft group. */
-  readonly witness: (keyspace: string) => RaftWitness<Command>;
+  readonly witness: (keyspace: string) => RaftObserver<Command>;
   /** Called for each sent message, once for each receiver. */
   readonly onSent: (message: Message) => void;
   /** Called when a write was acknowledged to a client, which is the worst moment for a crash. */
@@ -156,7 +156,7 @@ export class SimReplica implements SimEndpoint {
   readonly #random: Random;
   #disk: SimDisk;
   #diskCount = 0;
-  #life = 0;
+  #incarnation = 0;
   #startCount = 0;
   #release: Release = THIS_RELEASE;
   #isUp = false;
@@ -231,8 +231,8 @@ export class SimReplica implements SimEndpoint {
     return this.#isPaused;
   }
 
-  get life(): number {
-    return this.#life;
+  get incarnation(): number {
+    return this.#incarnation;
   }
 
   /** The code that the process runs, or ran last. */
@@ -315,15 +315,15 @@ export class SimReplica implements SimEndpoint {
 
   start(): void {
     if (!this.isMember && !this.#options.isAbsent()) return;
-    const life = ++this.#life;
+    const incarnation = ++this.#incarnation;
     this.#isStarting = true;
     this.#startCount++;
-    this.#world.trace(`start ${this.id} life ${life}`);
+    this.#world.trace(`start ${this.id} life ${incarnation}`);
     this.#chooseRelease();
     this.#world.queue.needsSettling = true;
     for (const asker of this.#unclosed.splice(0)) asker.onLost();
-    this.#boot(life).catch((error: unknown) => {
-      if (life === this.#life) this.#onFailedStart(error);
+    this.#boot(incarnation).catch((error: unknown) => {
+      if (incarnation === this.#incarnation) this.#onFailedStart(error);
     });
   }
 
@@ -383,20 +383,23 @@ export class SimReplica implements SimEndpoint {
    * `onEnded` is not called if the process dies first.
    */
   stop(onEnded: () => void): void {
-    const { life } = this;
+    const { incarnation } = this;
     const { queue } = this.#world;
     const endMs = queue.nowMs + HAND_OVER_MS;
     this.#world.trace(`stop ${this.id}`);
     this.#isLeaving = true;
     this.#feed({ kind: "leaving" });
     const look = (): void => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       const mustWait = this.#isPaused || (this.#machine!.isLeading && queue.nowMs < endMs);
       if (mustWait) return queue.after(TICK_MS, look);
       this.#runner = undefined;
       queue.needsSettling = true;
       // After a failed sync, the process halts instead.
-      this.#engine!.close().then(() => life === this.#life && this.#endCleanly(onEnded), this.#halt);
+      this.#engine!.close().then(
+        () => incarnation === this.#incarnation && this.#endCleanly(onEnded),
+        this.#halt,
+      );
     };
     queue.after(0, look);
   }
@@ -407,12 +410,12 @@ export class SimReplica implements SimEndpoint {
   }
 
   #endCleanly(onEnded: () => void): void {
-    const { life } = this;
+    const { incarnation } = this;
     // The previous release saves nothing.
     const histories = this.#machine!.historiesToSave?.() ?? [];
     this.#world.queue.needsSettling = true;
     saveHistories(this.#disk.mount(), histories, this.#log).then(() => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       this.#end("kill");
       onEnded();
     });
@@ -468,29 +471,32 @@ export class SimReplica implements SimEndpoint {
   #onDirectory(state: DirectoryState): void {
     this.#options.supervisor?.onDirectory(state);
     if (state !== "left out" || !this.#isOldCopy && !this.#wasOutside) return;
-    const { life } = this;
-    this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onLeftOut(this));
+    const { incarnation } = this;
+    this.#world.queue.after(
+      RESTART_MS,
+      () => incarnation === this.#incarnation && this.#options.onLeftOut(this),
+    );
   }
 
   /** What looks into a new process: the observers of its Raft groups, and its memory gauge if it has a limit. */
   #observersOf({ settings }: ClusterConfig): Pick<ReplicaOptions, "witness" | "memory"> {
     const { memoryBytes } = this.#options;
-    if (memoryBytes === undefined) return { witness: (keyspace) => this.#witnessOf(keyspace) };
+    if (memoryBytes === undefined) return { witness: (keyspace) => this.#observerOf(keyspace) };
     const memory = new SimMemory({ limitBytes: memoryBytes, storeBytes: settings.storeMemoryBytes });
     return {
-      witness: (keyspace) => memory.watching(keyspace, this.#witnessOf(keyspace)),
+      witness: (keyspace) => memory.watching(keyspace, this.#observerOf(keyspace)),
       memory: () => memory.use(),
     };
   }
 
   /** The observer of a Raft group. An old copy lacks entries that it has acknowledged, which is no bug. */
-  #witnessOf(keyspace: string): RaftWitness<Command> {
-    const witness = this.#options.witness(keyspace);
-    if (!this.#isOldCopy) return witness;
+  #observerOf(keyspace: string): RaftObserver<Command> {
+    const observer = this.#options.witness(keyspace);
+    if (!this.#isOldCopy) return observer;
     return {
-      onLeader: witness.onLeader.bind(witness),
-      onCommit: witness.onCommit.bind(witness),
-      onContradiction: witness.onContradiction.bind(witness),
+      onLeader: observer.onLeader.bind(observer),
+      onCommit: observer.onCommit.bind(observer),
+      onContradiction: observer.onContradiction.bind(observer),
       onEntryLost(): void {},
     };
   }
@@ -539,14 +545,14 @@ export class SimReplica implements SimEndpoint {
   }
 
   #startLater(): void {
-    const { life } = this;
+    const { incarnation } = this;
     if (this.#options.supervisor !== undefined) return this.#options.supervisor.onExit("failure");
-    this.#world.queue.after(RESTART_MS, () => life === this.#life && this.start());
+    this.#world.queue.after(RESTART_MS, () => incarnation === this.#incarnation && this.start());
   }
 
   #end(death: Death): void {
     this.#hintsDropped = this.hintsDropped;
-    this.#life++;
+    this.#incarnation++;
     this.#isUp = false;
     this.#isStarting = false;
     this.#isPaused = false;
@@ -665,10 +671,10 @@ export class SimReplica implements SimEndpoint {
     return this.#hintsDropped + (this.#machine?.status().counters.hints_dropped ?? 0);
   }
 
-  async #boot(life: number): Promise<void> {
+  async #boot(incarnation: number): Promise<void> {
     const { queue } = this.#world;
     const { release } = this;
-    const isAlive = (): boolean => life === this.#life;
+    const isAlive = (): boolean => incarnation === this.#incarnation;
     const log = this.#log;
     const entropy: Entropy = { uint32: () => this.#random.uint32() };
     const disk = this.#disk.mount();
@@ -715,7 +721,7 @@ export class SimReplica implements SimEndpoint {
       damaged: this.#damage.noticed,
       onLost: (lost, store) => this.#onLost(lost, store),
       log,
-      entropy: this.#world.draw(`log ${life} of ${this.id}`),
+      entropy: this.#world.draw(`log ${incarnation} of ${this.id}`),
       halt,
     });
     await removeHistories(disk, log);

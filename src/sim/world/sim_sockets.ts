@@ -80,7 +80,7 @@ class Socket {
   isSpare = false;
   reinstatedMs = -Infinity;
   readonly #options: SocketsOptions;
-  readonly #life: number;
+  readonly #incarnation: number;
   readonly #idleMsMax: number;
   readonly #out: Pipe;
   readonly #in: Pipe;
@@ -95,7 +95,7 @@ class Socket {
   constructor(options: SocketsOptions, replica: SimReplica, idleMsMax: number) {
     this.replica = replica;
     this.#options = options;
-    this.#life = replica.life;
+    this.#incarnation = replica.incarnation;
     this.#idleMsMax = idleMsMax;
     this.#out = new Pipe(options);
     this.#in = new Pipe(options);
@@ -151,7 +151,7 @@ class Socket {
     this.#inFlight.set(end, { attempt, request });
     if (!this.#passes()) return;
     this.#out.send(() => {
-      if (replica.life !== this.#life) return;
+      if (replica.incarnation !== this.#incarnation) return;
       const onReply = (result: Result<Reply, Failure>): void => this.#toClient(() => end(result));
       deliver(replica, numbers.next(), request, { onReply, onLost(): void {} });
     });

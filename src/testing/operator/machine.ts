@@ -117,7 +117,7 @@ export class Machine implements Supervisor {
       clock: new SimClock(
         lab.conditions.clocks.find(({ replica }) => replica === id) ?? { skewMs: 0, driftPpm: 0 },
       ),
-      witness: (keyspace) => lab.spans.witnessOf(keyspace, this.directory),
+      witness: (keyspace) => lab.spans.observerOf(keyspace, this.directory),
       onUsed: (config) => this.#watchOf(config.agreement!.number)?.onUsed(id, config),
       onAcknowledged: (replica) => lab.accidents.onAcknowledged(replica),
       onSync: (replica) => lab.accidents.onSync(replica),

@@ -8,7 +8,7 @@
  */
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
-import type { RaftWitness } from "../../consensus/raft_options.ts";
+import type { RaftObserver } from "../../consensus/raft_options.ts";
 import type { Command } from "../../messages/command.ts";
 import type { Known } from "../../messages/configuration.ts";
 import { ConfigurationWatch } from "../../sim/configuration_watch.ts";
@@ -86,7 +86,7 @@ export class Spans {
   }
 
   /** Raft's checker, for whichever group the directory is in at each call. */
-  witnessOf(keyspace: string, directory: Directory): RaftWitness<Command> {
+  observerOf(keyspace: string, directory: Directory): RaftObserver<Command> {
     const watch = (): GroupWatch<Command> | undefined => this.#groupWatch(keyspace, directory);
     return {
       onLeader: (...facts) => watch()?.onLeader(...facts),

@@ -7,10 +7,10 @@
  */
 import {
   type Entry,
-  type LeasePromise,
+  GRANT_MS_MAX,
+  type LeaseGrant,
   type LeaseRequest,
   type Membership,
-  PROMISE_MS_MAX,
 } from "../../consensus/messages.ts";
 import { ENTRIES_MAX, EXPIRED_KEYS_MAX, MEMBERS_MAX, SNAPSHOT_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Expectation, Once } from "../../protocol/request.ts";
@@ -81,7 +81,7 @@ function isBody(body: Fields): body is Fields & GroupBody {
         areEntries(body.entries);
     case "appended":
       return isCount(body.term) && isCount(body.match) && isCount(body.round) &&
-        isOptional(body.promise, isPromise) && isOptional(body.watched, isTrue) &&
+        isOptional(body.promise, isLeaseGrant) && isOptional(body.watched, isTrue) &&
         (body.rejected === undefined ||
           isFields(body.rejected) && isCount(body.rejected.index) && isCount(body.rejected.next));
     case "request_vote":
@@ -103,8 +103,8 @@ function isLeaseRequest(value: unknown): value is LeaseRequest {
   return isFields(value) && isCount(value.monotonic_ms) && isCount(value.wall_ms);
 }
 
-function isPromise(value: unknown): value is LeasePromise {
-  return isFields(value) && isLeaseRequest(value.sent) && isCount(value.ms) && value.ms <= PROMISE_MS_MAX;
+function isLeaseGrant(value: unknown): value is LeaseGrant {
+  return isFields(value) && isLeaseRequest(value.sent) && isCount(value.ms) && value.ms <= GRANT_MS_MAX;
 }
 
 function areEntries(value: unknown): value is readonly Entry<Command>[] {

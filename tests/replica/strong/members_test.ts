@@ -4,9 +4,9 @@ import { Random } from "../../../src/base/random.ts";
 import type { Membership } from "../../../src/consensus/messages.ts";
 import { isOneStep } from "../../../src/consensus/quorum.ts";
 import {
-  lifeOf,
   memberName,
   nextMembership,
+  replacementCountOf,
   replicaOf,
   type WantedReplica,
   wantedReplicas,
@@ -98,7 +98,7 @@ Deno.test("H17: any majority before a change and any after it overlap, whichever
 
 Deno.test("H29: a member that was replaced in its directory keeps its new name until the directory changes", () => {
   const later = memberName("r2.8575b7b4", 17);
-  assertEquals([later, lifeOf(later, "r2.8575b7b4"), lifeOf(later, "r2.8575b7b5")], [
+  assertEquals([later, replacementCountOf(later, "r2.8575b7b4"), replacementCountOf(later, "r2.8575b7b5")], [
     "r2.8575b7b40011",
     17,
     undefined,

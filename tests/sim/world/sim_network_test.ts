@@ -21,7 +21,7 @@ const GOOD: NetworkProfile = {
 /** A process that records its messages and connections. */
 class Listener implements SimEndpoint {
   isUp = true;
-  life = 1;
+  incarnation = 1;
   config?: ClusterConfig;
   readonly rounds: number[] = [];
   readonly messages: Message[] = [];
@@ -83,7 +83,7 @@ Deno.test("An old connection does not reach a restarted process with which no ha
   const { a, b, send, pass } = pair();
   a.config = configOf({ memberCount: 3 });
   b.config = configOf({ memberCount: 4 });
-  b.life++;
+  b.incarnation++;
   send(1);
   pass(10);
   assertEquals(b.rounds, []);
@@ -130,13 +130,13 @@ Deno.test("A death breaks connections and loses messages in flight; the next lif
   const { network, a, b, send, pass } = pair();
   send(1);
   b.isUp = false;
-  b.life++;
+  b.incarnation++;
   network.onDeath("b");
   pass(100);
   assertEquals([a.links, b.rounds], [["b up", "b down"], []]);
   send(2);
   b.isUp = true;
-  b.life++;
+  b.incarnation++;
   pass(2000);
   assertEquals(a.links, ["b up", "b down", "b up"]);
   assertEquals(b.rounds, [], "questions need an open connection");
@@ -163,7 +163,7 @@ Deno.test("After a death some of the messages it had sent still arrive", () => {
   const { network, a, b, send, pass } = pair();
   for (let round = 1; round <= 200; round++) send(round);
   a.isUp = false;
-  a.life++;
+  a.incarnation++;
   network.onDeath("a");
   pass(10);
   assert(b.rounds.length > 60 && b.rounds.length < 140, `${b.rounds.length} of 200`);

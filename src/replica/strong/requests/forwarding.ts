@@ -44,7 +44,7 @@ export class Forwarding {
   readonly #router: Router;
   readonly #names: WriteNames;
   readonly #links = new Map<ReplicaId, ForwardLink>();
-  readonly #life: number;
+  readonly #incarnation: number;
   #lastRound: number;
 
   constructor({ core, groups, requests, targets, router }: ForwardingOptions) {
@@ -53,7 +53,7 @@ export class Forwarding {
     this.#requests = requests;
     this.#targets = targets;
     this.#router = router;
-    this.#life = this.#lastRound = core.nextRequestNumber() + ROUNDS_BEGIN;
+    this.#incarnation = this.#lastRound = core.nextRequestNumber() + ROUNDS_BEGIN;
     this.#names = new WriteNames({
       nameClient: () => `${originOf(core.selfId, core.epoch)}/${(++this.#lastRound).toString(36)}`,
       register: (keyspace, client) => this.#register(keyspace, client),
@@ -227,7 +227,7 @@ export class Forwarding {
     counters.add("forwarded", 1);
     trace?.step("forwarded", { replicas: [target] });
     const named = { ...request, keyspace: keyspace.name, ...(hasLevel(request) ? { level } : {}) };
-    questions.ask([target], { type: "forward", life: this.#life, request: named }, {
+    questions.ask([target], { type: "forward", life: this.#incarnation, request: named }, {
       deadlineMs: pending.deadlineMs,
       onAnswer: (_from, { reply }) => {
         link.onAnswer(flight?.end ?? sentChars, sent.atMs);

@@ -1,9 +1,9 @@
-/** Tests of the disk space that a member promises for its entries: `src/replica/strong/promised_space.ts`. @module */
+/** Tests of the disk space that a member reserves for its entries: `src/replica/strong/reserved_space.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import type { Entry } from "../../../src/consensus/messages.ts";
 import type { Command } from "../../../src/messages/command.ts";
 import { DiskGuard } from "../../../src/replica/core/disk_guard.ts";
-import { PromisedSpace } from "../../../src/replica/strong/promised_space.ts";
+import { ReservedSpace } from "../../../src/replica/strong/reserved_space.ts";
 
 const PUT: Entry<Command> = {
   term: 1,
@@ -12,10 +12,10 @@ const PUT: Entry<Command> = {
 
 Deno.test("Entries that a new leader has replaced take no space, also if earlier ones of their batch stay", () => {
   const disk = new DiskGuard(() => 0);
-  const promised = new PromisedSpace(disk);
-  promised.onLogged(1, Array.from({ length: 10 }, () => PUT));
-  promised.onLogged(3, [{ term: 2 }]);
-  assert(disk.promisedBytes >= 2000, "the entries that stay still need their space");
-  promised.onStoring(3);
-  assertEquals(disk.promisedBytes, 0);
+  const reserved = new ReservedSpace(disk);
+  reserved.onLogged(1, Array.from({ length: 10 }, () => PUT));
+  reserved.onLogged(3, [{ term: 2 }]);
+  assert(disk.reservedBytes >= 2000, "the entries that stay still need their space");
+  reserved.onStoring(3);
+  assertEquals(disk.reservedBytes, 0);
 });

@@ -1,6 +1,6 @@
 /**
  * The disk space that the entries of one member will still take. A value is stored in the log, and again in the state.
- * The store counts neither copy until it gets the write, so the member promises the space to the replica's `DiskGuard`
+ * The store counts neither copy until it gets the write, so the member reserves the space at the replica's `DiskGuard`
  * when it accepts the entry. All keyspaces then see it as taken.
  *
  * ```
@@ -68,8 +68,8 @@ interface Batch {
   readonly bytes: number;
 }
 
-export class PromisedSpace {
-  readonly #disk: Pick<DiskGuard, "promise">;
+export class ReservedSpace {
+  readonly #disk: Pick<DiskGuard, "reserve">;
   /** Both copies of the values that were accepted in this turn, and not given to the log yet. */
   #acceptedBytes = 0;
   /** The entries whose values the state has yet to store, in the order of the log. */
@@ -77,19 +77,19 @@ export class PromisedSpace {
   /** The last entry whose changes the store has got. */
   #storingIndex = 0;
 
-  constructor(disk: Pick<DiskGuard, "promise">) {
+  constructor(disk: Pick<DiskGuard, "reserve">) {
     this.#disk = disk;
   }
 
   /** The member has accepted values of this size, from a client or from its leader. */
   onAccepted(bytes: number): void {
     this.#acceptedBytes += COPIES_ON_DISK * bytes;
-    this.#disk.promise(COPIES_ON_DISK * bytes);
+    this.#disk.reserve(COPIES_ON_DISK * bytes);
   }
 
   /** The log has got all accepted values by now, except for those that it had already. */
   endTurn(): void {
-    this.#disk.promise(-this.#acceptedBytes);
+    this.#disk.reserve(-this.#acceptedBytes);
     this.#acceptedBytes = 0;
   }
 
@@ -97,7 +97,7 @@ export class PromisedSpace {
   onLogged(first: number, entries: readonly Entry<Command>[]): void {
     if (entries.length === 0) return;
     this.endTurn();
-    while ((this.#batches.at(-1)?.first ?? 0) >= first) this.#disk.promise(-this.#batches.pop()!.bytes);
+    while ((this.#batches.at(-1)?.first ?? 0) >= first) this.#disk.reserve(-this.#batches.pop()!.bytes);
     // A batch that loses its end must not wait for those entries, because an idle log may never be as long again.
     const kept = this.#batches.at(-1);
     if (kept !== undefined) kept.last = Math.min(kept.last, first - 1);
@@ -105,17 +105,17 @@ export class PromisedSpace {
     const bytes = last > this.#storingIndex ? addedBytesOf(entries) : 0;
     if (bytes === 0) return;
     this.#batches.push({ first, last, bytes });
-    this.#disk.promise(bytes);
+    this.#disk.reserve(bytes);
   }
 
   /** The store gets the changes of the entries up to `index`. */
   onStoring(index: number): void {
     this.#storingIndex = index;
-    for (const { last, bytes } of this.#batches) if (last <= index) this.#disk.promise(-bytes);
+    for (const { last, bytes } of this.#batches) if (last <= index) this.#disk.reserve(-bytes);
     this.#batches = this.#batches.filter(({ last }) => last > index);
   }
 
-  /** Takes all promises back, because the log is replaced or the member ends. */
+  /** Gives all space back, because the log is replaced or the member ends. */
   clear(): void {
     this.endTurn();
     this.onStoring(Infinity);
