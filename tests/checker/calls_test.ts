@@ -139,6 +139,18 @@ Deno.test("In an outage the answer to a later call restarts a limit only in the 
   assertEquals(judge("items", "puts", 6500), "late");
 });
 
+Deno.test("If no side of a partition can serve all calls, any answer restarts the limits of its queue", () => {
+  const outage = { beginMs: 1000, endMs: 20_000, requestTimeoutMs: 2000, sides: [["r1"], ["r2", "r3"]] };
+  const refused = { holders: ["r1", "r2"], requiredCount: 2, invokedMs: 8000, endedMs: 14_000, error: "no" };
+  const judge = (...holders: string[]): string => {
+    const served = holders.map((id) => ({ holders: [id], requiredCount: 1, invokedMs: 9000, endedMs: 9010 }));
+    const calls = [refused, ...served];
+    return kinds(judgeStreams([{ keyspace: "main", name: "puts", limitMs: 5000, calls }], outage));
+  };
+  assertEquals(judge("r1", "r2"), "");
+  assertEquals(judge("r2", "r3"), "late");
+});
+
 const REFUSED = "not sent (fail_fast): no leader";
 
 /** A call that needs two of three replicas, and is refused at once. */

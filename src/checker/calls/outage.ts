@@ -56,9 +56,11 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   const servable = streams.flatMap(({ calls }) => calls).filter((call) => isServable(call, outage.sides));
   // A client has one coordinator at a time. If its keys lie on different sides of a partition, its calls take turns.
   const isOneSideEnough = outage.sides.some((side) => servable.every((call) => isServable(call, [side])));
+  // Until this time, a call may be refused first and served later.
+  const retriedUntilMs = isOneSideEnough ? noticedMsOf(outage) : outage.endMs;
   return streams.flatMap((stream) => [
     ...isOneSideEnough ? judgeServable(stream, outage) : [],
-    ...judgeUnservable(stream, outage, lastEarlyAnswerMs(stream, streams, outage)),
+    ...judgeUnservable(stream, outage, lastAnswerMs(stream, streams, retriedUntilMs)),
     ...judgeCauses(stream, outage),
   ]);
 }
@@ -68,14 +70,13 @@ function noticedMsOf({ beginMs, requestTimeoutMs }: Outage): number {
 }
 
 /**
- * The last answer in the queue of a stream before the outage was noticed. Until then a call may be refused first and
- * served later, and such an answer restarts the limits of the other refused calls, also of earlier ones.
+ * The last answer in the queue of a stream before `untilMs`. The answer to a call that was refused at first restarts the
+ * limits of the other refused calls, also of earlier ones.
  */
-function lastEarlyAnswerMs(stream: StreamOutcome, streams: readonly StreamOutcome[], outage: Outage): number {
-  const noticedMs = noticedMsOf(outage);
+function lastAnswerMs(stream: StreamOutcome, streams: readonly StreamOutcome[], untilMs: number): number {
   return streams.filter(({ keyspace, name }) => keyspace === stream.keyspace && name === stream.name)
     .flatMap(({ calls }) => calls)
-    .filter(({ error, endedMs }) => error === undefined && endedMs < noticedMs)
+    .filter(({ error, endedMs }) => error === undefined && endedMs < untilMs)
     .reduce((lastMs, { endedMs }) => Math.max(lastMs, endedMs), -Infinity);
 }
 
@@ -102,11 +103,11 @@ function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
 function judgeUnservable(
   stream: StreamOutcome,
   { beginMs, endMs, sides }: Outage,
-  earlyAnswerMs: number,
+  restartedMs: number,
 ): BrokenPromise[] {
   const late: StreamCall[] = [];
   // A call may queue behind the earlier ones of its stream, and then their answers restart its limit.
-  let answeredMs = earlyAnswerMs;
+  let answeredMs = restartedMs;
   for (const call of stream.calls) {
     const { invokedMs, endedMs, error } = call;
     if (error === undefined && endedMs < endMs) answeredMs = Math.max(answeredMs, endedMs);
