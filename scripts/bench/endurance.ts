@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { join } from "@std/path";
 import { usageOf } from "../../src/cli/local/os_process.ts";
-import type { Place } from "../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../src/testing/cluster_toml.ts";
 import { LocalCluster } from "../../tests/harness/processes.ts";
 import { printError } from "../print.ts";
 import { ROOT } from "../repository.ts";
@@ -77,7 +77,7 @@ async function measureUntil(endMs: number, cluster: LocalCluster, load: MixedLoa
   ];
 }
 
-async function sampleOf(cluster: LocalCluster, { id, host, httpPort }: Place): Promise<Sample> {
+async function sampleOf(cluster: LocalCluster, { id, host, httpPort }: TestMember): Promise<Sample> {
   const metrics = await (await fetch(`http://${host}:${httpPort}/metrics`)).text();
   const pid = cluster.pid(id);
   return {

@@ -1,5 +1,5 @@
 /** What a load generator is told, and what it answers. @module */
-import type { Place } from "../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../src/testing/cluster_toml.ts";
 import type { Run } from "./dialects.ts";
 import type { Histogram } from "./histogram.ts";
 import type { Phase } from "./library/schedule.ts";
@@ -37,7 +37,7 @@ export interface LoadCommand extends Run {
   /** The clients share the connections as evenly as possible. */
   readonly connectionCount: number;
   /** The servers. Each process assigns its connections to the servers round-robin. */
-  readonly places: readonly Pick<Place, "host" | "port">[];
+  readonly places: readonly Pick<TestMember, "host" | "port">[];
   /** The duration of the run after the warm-up. Clients use random keys. */
   readonly durationMs: number;
   /**

@@ -2,7 +2,7 @@
  * Measures quartet and another store alternately, so that background load affects both stores similarly.
  * @module
  */
-import type { Place } from "../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../src/testing/cluster_toml.ts";
 import { SystemCallTrace } from "../../tests/harness/system_calls.ts";
 import { type ProcessUsage, usageOf } from "../../src/cli/local/os_process.ts";
 import { operationName, type Run } from "./dialects.ts";
@@ -19,7 +19,7 @@ export interface System extends AsyncDisposable {
   /** The ids of the processes whose CPU time and memory are measured. */
   pids(): readonly number[];
   /** The servers that accept requests from clients. */
-  readonly places: readonly Place[];
+  readonly places: readonly TestMember[];
   /** The id of the leader. Absent if the store has no leader for linearizable operations. */
   leader?(): Promise<string>;
   /** The processes that generate load on this store. */

@@ -1,7 +1,7 @@
 /** What applications and scripts do to a cluster all day, at a steady rate and on a fixed set of keys. @module */
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, type KvClient } from "../../src/client/library/exports.ts";
-import type { Place } from "../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../src/testing/cluster_toml.ts";
 
 export const KEYSPACES = {
   items: { keys: "text", partitioner: "consistent-hash", replication: 3 },
@@ -18,20 +18,20 @@ export class MixedLoad implements AsyncDisposable {
   connectionCount = 0;
   failedCount = 0;
   firstError: string | undefined;
-  readonly #places: readonly Place[];
+  readonly #places: readonly TestMember[];
   readonly #items: KvClient;
   readonly #ledger: KvClient;
   readonly #end = new AbortController();
   readonly #running: Promise<unknown>;
 
-  private constructor(places: readonly Place[], items: KvClient) {
+  private constructor(places: readonly TestMember[], items: KvClient) {
     this.#places = places;
     this.#items = items;
     this.#ledger = items.keyspace("ledger");
     this.#running = Promise.all([this.#run(), this.#follow(items), this.#follow(this.#ledger)]);
   }
 
-  static async start(places: readonly Place[]): Promise<MixedLoad> {
+  static async start(places: readonly TestMember[]): Promise<MixedLoad> {
     return new MixedLoad(places, await connectTo(places, "items"));
   }
 
@@ -80,7 +80,7 @@ export class MixedLoad implements AsyncDisposable {
   }
 
   /** `fetch` would keep its connection. */
-  async #overHttp({ host, httpPort }: Place, request: string, body = ""): Promise<void> {
+  async #overHttp({ host, httpPort }: TestMember, request: string, body = ""): Promise<void> {
     this.connectionCount++;
     const socket = await Deno.connect({ hostname: host, port: httpPort });
     const fields =
@@ -103,6 +103,6 @@ export class MixedLoad implements AsyncDisposable {
   }
 }
 
-function connectTo(places: readonly Place[], keyspace: string): Promise<KvClient> {
+function connectTo(places: readonly TestMember[], keyspace: string): Promise<KvClient> {
   return connect({ addresses: places.map(({ host, port }) => `${host}:${port}`), keyspace });
 }

@@ -4,7 +4,7 @@ import { UsageError } from "../../src/cli/text/arguments.ts";
 import type { Status } from "../../src/protocol/status.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { ClusterClient } from "../../tests/harness/cluster_client.ts";
-import { pickPlaces, type Place } from "../../src/testing/cluster_toml.ts";
+import { pickPlaces, type TestMember } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { LocalCluster, runCommand } from "../../tests/harness/processes.ts";
 import { ROOT } from "../repository.ts";
@@ -197,12 +197,12 @@ export function syncsIn(metrics: string): number {
   return count("wal_fsync") + 2 * count("backend_commit");
 }
 
-async function findLeader(places: readonly Place[]): Promise<string | undefined> {
+async function findLeader(places: readonly TestMember[]): Promise<string | undefined> {
   const all = await readMetrics(places);
   return places.find((_, index) => /^etcd_server_is_leader 1$/m.test(all[index]!))?.id;
 }
 
-async function readMetrics(places: readonly Place[]): Promise<string[]> {
+async function readMetrics(places: readonly TestMember[]): Promise<string[]> {
   return await Promise.all(places.map(async ({ host, port }) => {
     const answer = await fetch(`http://${host}:${port}/metrics`);
     return await answer.text();
@@ -269,8 +269,8 @@ async function startNats(options: LoadOptions): Promise<System> {
 async function startServers(
   program: string,
   load: LoadProcesses,
-  argumentsOf: (place: Place, places: readonly Place[], directory: string) => string[],
-  isUp: (places: readonly Place[]) => Promise<boolean>,
+  argumentsOf: (place: TestMember, places: readonly TestMember[], directory: string) => string[],
+  isUp: (places: readonly TestMember[]) => Promise<boolean>,
 ): Promise<Pick<System, "load" | "places" | "pids"> & AsyncDisposable> {
   const directory = await Deno.makeTempDir({ prefix: `quartet-bench-${program}-` });
   const places = pickPlaces(3);

@@ -4,7 +4,7 @@
  * @module
  */
 import { connect } from "node:net";
-import type { Place } from "../../src/config/cluster.ts";
+import type { HostAndPort } from "../../src/config/cluster.ts";
 import type { Socket } from "../../src/transport/connection/line_channel.ts";
 import { parseCertificate } from "../../src/transport/tls/certificate.ts";
 import { SecureSocket } from "../../src/transport/tls/sockets.ts";
@@ -19,7 +19,7 @@ const PIECE_BYTES = 64 * 1024;
  * Opens a connection and ends it with a TCP reset, as some health checks do. The kernel completes the handshake, so
  * in a burst some resets arrive before the replica accepts. This uses `node:net`, because `Deno.TcpConn` has no reset.
  */
-export async function openAndReset({ host, port }: Place, budget: Budget): Promise<void> {
+export async function openAndReset({ host, port }: HostAndPort, budget: Budget): Promise<void> {
   budget.openCount++;
   const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS });
   socket.on("connect", () => {
@@ -55,7 +55,7 @@ export class HostileConnection {
    * connection is not a violation here, because the well-behaved clients check whether the replica is
    * available.
    */
-  static async open({ host, port }: Place, budget: Budget): Promise<HostileConnection | undefined> {
+  static async open({ host, port }: HostAndPort, budget: Budget): Promise<HostileConnection | undefined> {
     try {
       const signal = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
       return new HostileConnection(await Deno.connect({ hostname: host, port, signal }), budget);

@@ -20,11 +20,11 @@ const REPLY_KINDS = {
 type KnownOp = keyof typeof REPLY_KINDS;
 
 /** The result of a request with this `op`. */
-export type Answer<Op extends KnownOp> = Result<Extract<Reply, { kind: typeof REPLY_KINDS[Op] }>, Failure>;
+export type ResultOf<Op extends KnownOp> = Result<Extract<Reply, { kind: typeof REPLY_KINDS[Op] }>, Failure>;
 
 /** Turns a reply that does not belong to `op` into a failure. */
-export function answerTo<Op extends KnownOp>(op: Op, result: Result<Reply, Failure>): Answer<Op> {
-  if (!result.ok || result.value.kind === REPLY_KINDS[op]) return result as Answer<Op>;
+export function answerTo<Op extends KnownOp>(op: Op, result: Result<Reply, Failure>): ResultOf<Op> {
+  if (!result.ok || result.value.kind === REPLY_KINDS[op]) return result as ResultOf<Op>;
   return fail({ code: "internal", message: `the replica sent an unexpected answer: "${result.value.kind}"` });
 }
 
@@ -34,7 +34,7 @@ export async function ask<Op extends KnownOp>(
   replica: string,
   request: Request & { readonly op: Op },
   timeoutMs?: number,
-): Promise<Answer<Op>> {
+): Promise<ResultOf<Op>> {
   return answerTo<Op>(request.op, (await caller.ask(replica, request, timeoutMs)).result);
 }
 

@@ -4,7 +4,7 @@ import { type Failure, isDefinite } from "../protocol/failure.ts";
 import type { Receipt, Reply } from "../protocol/reply.ts";
 import type { KeyRequest } from "../protocol/request.ts";
 
-type Answer = Result<Reply, Failure>;
+type ReplyResult = Result<Reply, Failure>;
 type DeleteRequest = Exclude<KeyRequest, { op: "put" }>;
 
 const MAYBE_STALE: Failure = {
@@ -18,9 +18,9 @@ const MAYBE_STALE: Failure = {
  * only if an answer proves that the keyspace has siblings.
  */
 export async function deleteShown(
-  ask: (request: KeyRequest) => Promise<Answer>,
+  ask: (request: KeyRequest) => Promise<ReplyResult>,
   request: DeleteRequest,
-): Promise<Answer> {
+): Promise<ReplyResult> {
   const first = await ask(request);
   if (request.context !== undefined || request.expect !== undefined) return first;
   // A key with too many siblings refuses the delete. Nothing was written, so another attempt is safe.
@@ -33,10 +33,10 @@ export async function deleteShown(
 
 /** Reads the key after the delete that `first` answers, and deletes its versions if the keyspace has siblings. */
 async function deleteSiblings(
-  ask: (request: KeyRequest) => Promise<Answer>,
+  ask: (request: KeyRequest) => Promise<ReplyResult>,
   request: DeleteRequest,
-  first: Answer,
-): Promise<Answer> {
+  first: ReplyResult,
+): Promise<ReplyResult> {
   const { keyspace, key, level } = request;
   const shown = await ask({
     op: "get",
@@ -59,14 +59,14 @@ async function deleteSiblings(
  * Whether only a keyspace with siblings gives this answer to a request without a context. A context alone is no
  * proof: without siblings, a get in a session has one too, and so has a delete on replicas up to 0.4.0.
  */
-function provesSiblings(answer: Answer): boolean {
+function provesSiblings(answer: ReplyResult): boolean {
   const { context, session, beside = 0 } = receiptOf(answer);
   const content = answer.ok ? answer.value : answer.failure;
   const hasSeveralVersions = beside > 0 || ("siblings" in content && content.siblings !== undefined);
   return hasSeveralVersions || (context !== undefined && session === undefined);
 }
 
-function receiptOf(answer: Answer): Pick<Receipt, "context" | "session" | "beside" | "maybe_stale"> {
+function receiptOf(answer: ReplyResult): Pick<Receipt, "context" | "session" | "beside" | "maybe_stale"> {
   if (!answer.ok) return answer.failure;
   return "receipt" in answer.value ? answer.value.receipt : {};
 }

@@ -31,7 +31,7 @@ import { WATCH_MS_DEFAULT } from "../protocol/limits.ts";
 import type { Change, Changes, NumberedChange, Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
 import { unlessAborted } from "../base/abort.ts";
-import { type Answer, answerTo } from "./ask.ts";
+import { answerTo, type ResultOf } from "./ask.ts";
 import { scanPages } from "./pages.ts";
 
 /** The keys to watch, and the cursor to begin with. */
@@ -246,11 +246,11 @@ class StateReader {
   }
 
   /** Reads a page that reflects all changes before the cursor. */
-  async #page(after: WireKey | undefined): Promise<Answer<"scan"> | undefined> {
+  async #page(after: WireKey | undefined): Promise<ResultOf<"scan"> | undefined> {
     const { keyspace, key, prefix } = this.#watch;
     const scan = (
       range: { prefix?: string; after?: WireKey; limit?: number },
-    ): Promise<Answer<"scan"> | undefined> =>
+    ): Promise<ResultOf<"scan"> | undefined> =>
       this.#asker.ask({ op: "scan", keyspace, ...range, level: "ONE", watch: this.#cursor });
     if (key === undefined) return await scan({ prefix, after });
     if (!this.#isByteKey) {
@@ -315,7 +315,7 @@ class Asker {
   }
 
   /** Like `ask`, for a request that waits for changes. */
-  async poll(request: Request & { readonly op: "watch" }): Promise<Answer<"watch"> | undefined> {
+  async poll(request: Request & { readonly op: "watch" }): Promise<ResultOf<"watch"> | undefined> {
     // Asking again at once would displace the next watch, and so on without end.
     if (this.#isDisplaced) await unlessAborted(this.ports.pause(PAUSE_MS_MAX), this.#signal);
     const sentMs = this.ports.nowMs?.() ?? 0;
@@ -329,7 +329,7 @@ class Asker {
   /** Resolves to the answer or to a failure that a retry cannot fix; undefined if the signal was aborted. */
   async ask<Op extends "scan" | "watch">(
     request: Request & { readonly op: Op },
-  ): Promise<Answer<Op> | undefined> {
+  ): Promise<ResultOf<Op> | undefined> {
     while (this.#signal?.aborted !== true) {
       const result = await unlessAborted(this.ports.ask(request), this.#signal);
       if (result === undefined) return undefined;

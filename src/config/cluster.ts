@@ -24,16 +24,16 @@ import { stalenessProblem } from "./staleness.ts";
 import { type ConfigProblem, type Domain, type Range, Table } from "./table.ts";
 
 /** An address to listen on. */
-export interface Place {
+export interface HostAndPort {
   readonly host: string;
   readonly port: number;
 }
 
 /** One replica of the cluster, with the address for peers and clients. */
-export interface Member extends Place {
+export interface Member extends HostAndPort {
   readonly id: ReplicaId;
   /** The address for HTTP; absent if HTTP is off. */
-  readonly http?: Place;
+  readonly http?: HostAndPort;
   /**
    * Lowercase host names that are allowed in the `Host` header, besides loopback and wildcard addresses. The
    * header is checked only if `http` is a loopback address.
@@ -430,7 +430,7 @@ function parseMember(table: Table): Member {
   };
 }
 
-function parsePlace(table: Table, name: string, example: string): Place {
+function parsePlace(table: Table, name: string, example: string): HostAndPort {
   const text = table.word(name, ADDRESS, `HOST:PORT, such as "${example}"`);
   if (text !== "" && !isAddress(text)) {
     table.problem(name, advised(`port ${text.split(":").at(-1)} is out of range`, "allowed: 1 to 65535"));
@@ -493,7 +493,7 @@ function checkMembers(members: readonly Member[], top: Table): void {
 }
 
 /** Formats an address as `HOST:PORT`, with brackets around an IPv6 host. */
-export function placeText({ host, port }: Place): string {
+export function placeText({ host, port }: HostAndPort): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 

@@ -5,29 +5,29 @@
  * @module
  */
 import {
-  type Answer,
   type Ballot,
   isBefore,
   type Proposal,
-  type Question,
+  type VoterAnswer,
+  type VoterQuestion,
   type VoterState,
 } from "./register.ts";
 
 /** A question to some voters, of which `needed` must agree. */
 export interface Poll<Value> {
   readonly voters: readonly string[];
-  readonly question: Exclude<Question<Value>, { readonly kind: "learn" }>;
+  readonly question: Exclude<VoterQuestion<Value>, { readonly kind: "learn" }>;
   readonly needed: number;
 }
 
 /** The answers to a poll, by voter. Requires: all these voters know the same chosen value as the proposer. */
-export type Answers<Value> = ReadonlyMap<string, Answer<Value>>;
+export type VoterAnswers<Value> = ReadonlyMap<string, VoterAnswer<Value>>;
 
 /** A sequence of polls with a result. */
-export type Polls<Value, Result> = Generator<Poll<Value>, Result, Answers<Value>>;
+export type Polls<Value, Result> = Generator<Poll<Value>, Result, VoterAnswers<Value>>;
 
 /** The outcome of one ballot. */
-export type Outcome<Value> =
+export type BallotOutcome<Value> =
   /** A majority has accepted this value, which may be that of another proposer. */
   | { readonly kind: "chosen"; readonly value: Value }
   /** `round` is the greatest one that a voter has promised. With `mayHappen`, some voters may have accepted. */
@@ -48,7 +48,7 @@ const RECOVERY_ROUNDS = 1000;
 /** Whether further answers to a poll are not worth waiting for. */
 export function isDecided<Value>(
   { voters, question, needed }: Poll<Value>,
-  answers: Answers<Value>,
+  answers: VoterAnswers<Value>,
 ): boolean {
   const isOutbid = needed < voters.length &&
     [...answers.values()].some(({ promised }) => promised && isBefore(question.ballot, promised));
@@ -61,12 +61,12 @@ export function* propose<Value>(
     readonly number: number;
     readonly voters: readonly string[];
   },
-): Polls<Value, Outcome<Value>> {
+): Polls<Value, BallotOutcome<Value>> {
   const needed = Math.floor(voters.length / 2) + 1;
   const failed = (
-    answers: Answers<Value>,
+    answers: VoterAnswers<Value>,
     { mayHappen }: { readonly mayHappen: boolean },
-  ): Outcome<Value> => ({
+  ): BallotOutcome<Value> => ({
     kind: "failed",
     granted: grantedIn(answers),
     round: Math.max(ballot.round, roundIn(answers)),
@@ -110,16 +110,16 @@ export function* recoverVote<Value>(
   return { chosen, promised: ballot, ...(accepted && { accepted, abstainsLater: true }) };
 }
 
-function grantedIn<Value>(answers: Answers<Value>): string[] {
+function grantedIn<Value>(answers: VoterAnswers<Value>): string[] {
   return [...answers].filter(([, { isGranted }]) => isGranted).map(([id]) => id).sort();
 }
 
-function roundIn<Value>(answers: Answers<Value>): number {
+function roundIn<Value>(answers: VoterAnswers<Value>): number {
   return Math.max(0, ...Array.from(answers.values(), ({ promised }) => promised?.round ?? 0));
 }
 
 /** The accepted proposal with the greatest ballot. */
-function lastAccepted<Value>(answers: Answers<Value>): Proposal<Value> | undefined {
+function lastAccepted<Value>(answers: VoterAnswers<Value>): Proposal<Value> | undefined {
   return [...answers.values()].flatMap(({ accepted }) => accepted ?? []).reduce<Proposal<Value> | undefined>(
     (last, each) => last === undefined || isBefore(last.ballot, each.ballot) ? each : last,
     undefined,

@@ -44,13 +44,13 @@ export interface Proposal<Value> {
 }
 
 /** A request to a voter. `number` is the sequence number of the change. */
-export type Question<Value> =
+export type VoterQuestion<Value> =
   | { readonly kind: "prepare"; readonly number: number; readonly ballot: Ballot }
   | ({ readonly kind: "accept"; readonly number: number } & Proposal<Value>)
   | { readonly kind: "learn"; readonly chosen: Chosen<Value> };
 
 /** The answer of a voter. */
-export interface Answer<Value> {
+export interface VoterAnswer<Value> {
   /** The newest value that the voter knows. */
   readonly chosen: Chosen<Value>;
   /** Whether the voter has voted as asked, or has learned a new value. */
@@ -63,8 +63,8 @@ export interface Answer<Value> {
 /** Answers a question. Requires: the caller stores the new state before sending the answer. */
 export function answerTo<Value>(
   state: VoterState<Value>,
-  question: Question<Value>,
-): { readonly state: VoterState<Value>; readonly answer: Answer<Value> } {
+  question: VoterQuestion<Value>,
+): { readonly state: VoterState<Value>; readonly answer: VoterAnswer<Value> } {
   const { chosen, promised, accepted, abstains, abstainsLater } = state;
   if (question.kind === "learn") {
     const isNew = question.chosen.number > chosen.number;

@@ -15,12 +15,12 @@ import {
   visibleStatus,
 } from "../protocol/rights.ts";
 
-type Answer = Result<Reply, Failure>;
+type ReplyResult = Result<Reply, Failure>;
 
 export class Gate {
   readonly #rules: Rules;
   /** The watches that wait, and how to end them. */
-  readonly #watches = new Set<{ readonly bearer: Bearer; readonly done: (answer: Answer) => void }>();
+  readonly #watches = new Set<{ readonly bearer: Bearer; readonly done: (answer: ReplyResult) => void }>();
 
   /** `rules` is the running configuration, which changes in place. */
   constructor(rules: Rules) {
@@ -30,8 +30,8 @@ export class Gate {
   /** Passes a request to `send` if the token allows it, and calls `done` once with what the token may see. */
   pass(
     { bearer, request }: { readonly bearer: Bearer; readonly request: Request },
-    send: (done: (answer: Answer) => void) => void,
-    done: (answer: Answer) => void,
+    send: (done: (answer: ReplyResult) => void) => void,
+    done: (answer: ReplyResult) => void,
   ): void {
     const problem = requestProblem(bearer, request, this.#rules);
     if (problem !== undefined) return done(fail(problem));
@@ -54,7 +54,7 @@ export class Gate {
 
   /** The replica as the HTTP routes may use it for one token. */
   backendFor(bearer: Bearer, backend: Backend): Backend {
-    const pass = (request: Request, send: () => Promise<Answer>): Promise<Answer> =>
+    const pass = (request: Request, send: () => Promise<ReplyResult>): Promise<ReplyResult> =>
       new Promise((resolve, reject) =>
         this.pass({ bearer, request }, (done) => void send().then(done, reject), resolve)
       );

@@ -1,11 +1,11 @@
 /** Where a replica listens. Behind address translation, that differs from the addresses that others dial. @module */
 import { isIpAddress } from "../base/address.ts";
-import { isLoopback, type Listen, type Member, type Place } from "../config/cluster.ts";
+import { type HostAndPort, isLoopback, type Listen, type Member } from "../config/cluster.ts";
 import { addressesOf } from "../transport/connection/tcp_connect.ts";
 
 export interface Listening {
-  readonly wire: Place;
-  readonly http?: Place | undefined;
+  readonly wire: HostAndPort;
+  readonly http?: HostAndPort | undefined;
 }
 
 /** The address last chosen for each name. A replica restarts itself for some settings, also while DNS is down. */
@@ -22,7 +22,7 @@ export async function findListening(member: Member, { wire, http }: Listen = {})
 }
 
 /** Prefers an address that this machine has, and that other machines can reach. */
-async function resolved({ host, port }: Place): Promise<Place> {
+async function resolved({ host, port }: HostAndPort): Promise<HostAndPort> {
   if (isIpAddress(host) || isLoopback(host)) return { host, port };
   const all = await addressesOf(host);
   const outer = all.filter((each) => !isLoopback(each));

@@ -5,7 +5,7 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import { bytesOf, type ByteString, encodeText } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
-import { isLoopback, type Place } from "../config/cluster.ts";
+import { type HostAndPort, isLoopback } from "../config/cluster.ts";
 import { type Bearer, grantOf, revoked } from "../protocol/rights.ts";
 import { bearerOf } from "../transport/secret_proof.ts";
 import { isNamedOrigin, isPreflight, PREFLIGHT_RESPONSE } from "./cors.ts";
@@ -27,7 +27,7 @@ export class Access {
   readonly #hosts: ReadonlySet<string> | undefined;
 
   /** `place`: the address that the replica listens on for HTTP. */
-  constructor(backend: Backend, place: Place) {
+  constructor(backend: Backend, place: HostAndPort) {
     const { config: { secret, oldSecret, members }, selfId } = backend;
     this.#backend = backend;
     this.#secretHashes = [secret, oldSecret].flatMap((each) =>

@@ -4,7 +4,7 @@
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
-import type { Place } from "../config/cluster.ts";
+import type { HostAndPort } from "../config/cluster.ts";
 import { type Bearer, rightProblem, routeRight } from "../protocol/rights.ts";
 import { Access } from "./access.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
@@ -57,7 +57,7 @@ export class HttpApi {
   readonly #limited = new Map<string, readonly Route[]>();
 
   /** `place`: the address that the replica listens on for HTTP. */
-  constructor(backend: Backend, place: Place) {
+  constructor(backend: Backend, place: HostAndPort) {
     const routes = routesOf(backend);
     this.#backend = backend;
     this.routes = [...routes, ...docsRoutes(routes, { hasSecret: backend.config.secret !== undefined })];

@@ -35,7 +35,7 @@ export interface DialTerms {
 }
 
 /** The two lines that a dial waits for. */
-export type Answer = "hello" | "welcome";
+export type HandshakeLine = "hello" | "welcome";
 
 /** The time after which one step of a dial has failed. */
 export function dialTimeoutMs(redialCapMs: number): number {
@@ -68,7 +68,7 @@ export class DialPace {
   }
 
   /** The silence after which a spare dial begins; undefined if the dial waits for its timeout. */
-  patienceMs({ redialCapMs, peerCount }: DialTerms, awaited: Answer = "hello"): number | undefined {
+  patienceMs({ redialCapMs, peerCount }: DialTerms, awaited: HandshakeLine = "hello"): number | undefined {
     const leastMs = Math.max(PATIENCE_MS_MIN, redialCapMs / CAP_PARTS) * Math.max(1, peerCount / PEERS_MAX);
     const patienceMs = awaited === "hello" ? leastMs : Math.max(leastMs, 2 * this.#welcomeMs);
     const hasSpare = this.#usedCount < this.#allowedCount;

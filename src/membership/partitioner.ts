@@ -76,7 +76,7 @@ export class Placement {
   /** Cache of `holdingOf`, by member. */
   readonly #holdings = new Map<string, string>();
 
-  constructor(options: PlacementOptions, spans: Iterable<Span> = spansOf(options)) {
+  constructor(options: PlacementOptions, spans: Iterable<RingRange> = spansOf(options)) {
     const { members, cellCount } = options;
     this.cellCount = cellCount;
     const lists = new Map<string, { readonly index: number; readonly list: readonly string[] }>();
@@ -103,7 +103,7 @@ export class Placement {
   with(other: Placement, members: readonly string[]): Placement {
     const { cellCount } = this;
     assert(cellCount === other.cellCount, "the placements have different cell counts");
-    const spans: Span[] = [];
+    const spans: RingRange[] = [];
     for (const end of [...new Set([...this.#ends, ...other.#ends])].sort((a, b) => a - b)) {
       const [one, two] = [this.indexOf(end - 1), other.indexOf(end - 1)];
       spans.push({ end, list: [...new Set([...this.lists[one]!, ...other.lists[two]!])] });
@@ -170,12 +170,12 @@ function cached<Value>(values: Map<string, Value>, name: string, compute: () => 
 }
 
 /** A range of cells with the same preference list, from the previous span's end to `end` (exclusive). */
-interface Span {
+interface RingRange {
   readonly end: number;
   readonly list: readonly string[];
 }
 
-function spansOf({ partitioner, members, replication, cellCount }: PlacementOptions): Span[] {
+function spansOf({ partitioner, members, replication, cellCount }: PlacementOptions): RingRange[] {
   assert(
     replication >= 1 && replication <= members.length,
     () => `replication factor ${replication} is out of range for ${members.length} members`,
@@ -200,10 +200,10 @@ interface Token {
   readonly member: string;
 }
 
-function ringSpans(members: readonly string[], replication: number, cellCount: number): Span[] {
+function ringSpans(members: readonly string[], replication: number, cellCount: number): RingRange[] {
   const tokens = members.flatMap(tokensOf)
     .sort((a, b) => a.cell - b.cell || (a.member < b.member ? -1 : a.member > b.member ? 1 : 0));
-  const spans: Span[] = [];
+  const spans: RingRange[] = [];
   for (let index = 0; index < tokens.length; index++) {
     const { cell } = tokens[index]!;
     // If several tokens have the same cell, the walk starts at the first one.

@@ -107,7 +107,7 @@ export type TransactionOutcome =
   | { readonly kind: "obstructed"; readonly obstacle: Obstacle; readonly key: WireKey };
 
 /** The result of a command. */
-export type Outcome =
+export type CommandResult =
   /** The write was applied. `isNew`: the key had no value before. */
   | {
     readonly kind: "written";
@@ -135,7 +135,7 @@ export type Outcome =
 export type Decision =
   | {
     readonly kind: "applied";
-    readonly outcome: Outcome;
+    readonly outcome: CommandResult;
     readonly index: number;
     /** `acked`: the replicas that are known to have the entry on disk. `owed`: all others. */
     readonly acked: readonly ReplicaId[];

@@ -29,7 +29,7 @@ export const VOTE = record({
 export type VotedMessage = TypeOf<typeof VOTED>;
 export const VOTED = record({
   ...head("voted"),
-  /** See `Answer` in `consensus/register.ts`. */
+  /** See `VoterAnswer` in `consensus/register.ts`. */
   answer: record({
     chosen: KNOWN,
     isGranted: flag(),

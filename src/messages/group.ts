@@ -9,7 +9,7 @@ import type { WireKey } from "../protocol/request.ts";
 import { count, marker, oneOf, record, type TypeOf, upTo } from "../protocol/shape.ts";
 import type { Stamp } from "../versions/stamp.ts";
 import type { Origin } from "../versions/version.ts";
-import type { Command, Outcome } from "./command.ts";
+import type { Command, CommandResult } from "./command.ts";
 
 /** One value of a snapshot. `expires` is present only if the value expires. */
 export type SnapshotValue = readonly [
@@ -211,5 +211,5 @@ export interface OutcomeRecord {
   readonly sequence: number;
   /** The field `since` of the client that sent the write. */
   readonly since: number;
-  readonly outcome: Outcome;
+  readonly outcome: CommandResult;
 }

@@ -2,7 +2,7 @@
  * Carries the recent changes of strong keyspaces from a clean stop to the next start, for hosts and for the simulator.
  *
  * The file is a cache: without it, watches start over. So it is not synced, and none of these functions throws. A file
- * that outlives its start does no harm, because `History.restore` takes only what the stored state has applied.
+ * that outlives its start does no harm, because `WatchHistory.restore` takes only what the stored state has applied.
  * @module
  */
 import { encodeText } from "../base/bytes.ts";

@@ -31,7 +31,7 @@ export interface SeenServer {
   readonly identity: string | undefined;
 }
 
-interface Answer {
+interface JsonResponse {
   readonly status: number;
   readonly json: Record<string, unknown>;
 }
@@ -41,7 +41,7 @@ export type Send = (
   address: string,
   request: { readonly method: string; readonly path: string; readonly body?: unknown },
   timeoutMs: number,
-) => Promise<Answer | undefined>;
+) => Promise<JsonResponse | undefined>;
 
 export class ViewRequests {
   readonly #send: Send;

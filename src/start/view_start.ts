@@ -9,7 +9,7 @@ import { isAddress, splitAddress } from "../base/address.ts";
 import { utf8ByteString } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { hash64, hexOf } from "../base/hash64.ts";
-import { type ClusterConfig, parseClusterConfig, type Place, placeText } from "../config/cluster.ts";
+import { type ClusterConfig, type HostAndPort, parseClusterConfig, placeText } from "../config/cluster.ts";
 import { MEMBERS_MAX } from "../protocol/limits.ts";
 
 /** The environment variables, for the help page. */
@@ -63,7 +63,7 @@ export function parseView(
   if (!count.ok) return count;
   const faults = allowsFaults(wordOf(env, "QUARTET_FAULTS"));
   if (!faults.ok) return faults;
-  const memberId = ({ host, port }: Place): string => idOf({ host: spell(host), port });
+  const memberId = ({ host, port }: HostAndPort): string => idOf({ host: spell(host), port });
   const id = memberId(self);
   const parsed = parseClusterConfig({
     cluster: CLUSTER,
@@ -98,7 +98,7 @@ function wordOf(env: ReadonlyMap<string, string>, name: string): string {
 
 function viewOf(
   env: ReadonlyMap<string, string>,
-): Result<{ readonly places: readonly Place[]; readonly self: Place }, string> {
+): Result<{ readonly places: readonly HostAndPort[]; readonly self: HostAndPort }, string> {
   const own = wordOf(env, "IPPORT");
   const listed = (env.get("VIEW") ?? "").split(",").map((word) => word.trim()).filter((word) => word !== "");
   if (own === "" && listed.length === 0) {
@@ -111,7 +111,7 @@ function viewOf(
   }
   const self = parsePlace("IPPORT", own);
   if (!self.ok) return self;
-  const places = new Map<string, Place>();
+  const places = new Map<string, HostAndPort>();
   for (const word of listed) {
     const place = parsePlace("VIEW", word);
     if (!place.ok) return place;
@@ -131,14 +131,14 @@ function viewOf(
 }
 
 /** An address in lower case, because host names are case-insensitive. */
-function nameOf(place: Place): string {
+function nameOf(place: HostAndPort): string {
   return placeText(place).toLowerCase();
 }
 
 function aloneAt(
   host: string,
   port: string,
-): Result<{ readonly places: readonly Place[]; readonly self: Place }, string> {
+): Result<{ readonly places: readonly HostAndPort[]; readonly self: HostAndPort }, string> {
   if (!/^([A-Za-z0-9._-]+|\[[0-9a-fA-F:.]+\])$/.test(host)) {
     return fail(
       `QUARTET_HOST=${host} is not an address; write an IP address without a port, such as 0.0.0.0`,
@@ -148,7 +148,7 @@ function aloneAt(
   return self.ok ? ok({ places: [self.value], self: self.value }) : self;
 }
 
-function parsePlace(name: string, text: string): Result<Place, string> {
+function parsePlace(name: string, text: string): Result<HostAndPort, string> {
   // `placeAt` checks the port, which has a smaller range here.
   const [, host = "", port = ""] = /^(.*):([^:]*)$/.exec(text) ?? [];
   if (!isAddress(`${host}:1`)) {
@@ -174,7 +174,7 @@ export function isLinkLocal(address: string): boolean {
   return /^(169\.254\.|\[fe[89ab])/i.test(address);
 }
 
-function placeAt(name: string, text: string, host: string, port: string): Result<Place, string> {
+function placeAt(name: string, text: string, host: string, port: string): Result<HostAndPort, string> {
   const number = /^[0-9]{1,5}$/.test(port) ? Number(port) : NaN;
   const max = 65_535 - WIRE_PORT_OFFSET;
   if (number >= 1 && number <= max) return ok({ host, port: number });
@@ -205,7 +205,7 @@ function copyCount(text: string, memberCount: number): Result<number, string> {
  * Numbers are padded with zeros. Why: `10.0.0.9` must sort before `10.0.0.10`. Ids are not sequential (r1,
  * r2, …). Why: a new member must not change the ids of other members.
  */
-export function idOf({ host, port }: Place): string {
+export function idOf({ host, port }: HostAndPort): string {
   const end = `_${String(port).padStart(5, "0")}`;
   const parts = host.split(".");
   if (parts.length === 4 && parts.every((part) => /^[0-9]{1,3}$/.test(part))) {

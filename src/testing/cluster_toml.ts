@@ -41,7 +41,7 @@ export interface ClusterOptions {
 }
 
 /** The id and the address of one replica in a test cluster. */
-export interface Place {
+export interface TestMember {
   readonly id: string;
   readonly host: string;
   readonly port: number;
@@ -53,7 +53,7 @@ export function writeClusterToml(
   directory: string,
   { replicas = 4, keyspace = {}, keyspaces, settings = {}, top = {}, http = false, hosts }: ClusterOptions =
     {},
-): { configFile: string; places: Place[] } {
+): { configFile: string; places: TestMember[] } {
   const places = hosts?.map(placeAt) ?? pickPlaces(replicas);
   const tables = keyspaces ?? {
     main: { keys: "byte", partitioner: "all", replication: replicas, default_level: "QUORUM", ...keyspace },
@@ -86,7 +86,7 @@ export async function removeReplicas(configFile: string, ...ids: string[]): Prom
  * Uses a separate loopback host on Linux. Why: while a replica is down, another connection could take its
  * port on 127.0.0.1. Other systems may have only 127.0.0.1.
  */
-export function pickPlaces(count: number): Place[] {
+export function pickPlaces(count: number): TestMember[] {
   const ids = Array.from({ length: count }, (_, index) => `r${index + 1}`);
   if (Deno.build.os === "linux") {
     const [a, b, c] = randomBytes(3);
@@ -105,7 +105,7 @@ export function pickPlaces(count: number): Place[] {
   return places;
 }
 
-function placeAt(host: string, index: number): Place {
+function placeAt(host: string, index: number): TestMember {
   return { id: `r${index + 1}`, host, port: 7411 + index, httpPort: 8411 + index };
 }
 

@@ -8,7 +8,7 @@ import { join, resolve } from "@std/path";
 import { PROGRAM_ROOT, quartetCommand, quartetProgram } from "./quartet_command.ts";
 import { lastLines } from "../cli/local/log_file.ts";
 import { type Launch, ReplicaProcess } from "../cli/local/replica_process.ts";
-import { type ClusterOptions, type Place, writeClusterToml } from "./cluster_toml.ts";
+import { type ClusterOptions, type TestMember, writeClusterToml } from "./cluster_toml.ts";
 import type { TestReplica } from "./hosted_replica.ts";
 
 const UP_WITHIN = "20s";
@@ -43,7 +43,7 @@ export class ReplicaSet implements AsyncDisposable {
   /** The path of `cluster.toml`. */
   readonly config: string;
   /** The address of each replica, in the order of the ids. */
-  readonly places: readonly Place[];
+  readonly places: readonly TestMember[];
   /** One message for each replica that ended without a request. */
   readonly deaths: string[] = [];
   readonly #replicas: ReadonlyMap<string, TestReplica>;

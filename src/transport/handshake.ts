@@ -95,7 +95,7 @@ const NEWCOMER_MS = 5000;
  */
 export function rivalProblem(
   selfId: ReplicaId,
-  { hello, from }: Caller,
+  { hello, from }: InboundPeer,
   server: ServerHello,
   address: string,
 ): Failure | undefined {
@@ -123,14 +123,14 @@ export function rivalProblem(
 }
 
 /** A replica that connected to this one. */
-export interface Caller {
+export interface InboundPeer {
   readonly hello: PeerHello;
   /** The remote host of its connection; empty if unknown. */
   readonly from: string;
 }
 
 /** The address at which a caller listens, as far as this replica knows. */
-export function placeOf({ hello: { address }, from }: Caller): string {
+export function placeOf({ hello: { address }, from }: InboundPeer): string {
   if (address === undefined) return from;
   const isElsewhere = from !== "" && !isLoopback(from) && !address.includes(from);
   return isElsewhere ? `${address} (connected from ${from})` : address;

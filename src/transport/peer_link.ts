@@ -4,7 +4,7 @@
  * @module
  */
 import { type Member, placeText, type Settings } from "../config/cluster.ts";
-import { type Answer, DialPace, dialTimeoutMs, silenceMsMax } from "../membership/dial_pace.ts";
+import { DialPace, dialTimeoutMs, type HandshakeLine, silenceMsMax } from "../membership/dial_pace.ts";
 import { quietMsMax } from "../membership/failure_detector.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -17,9 +17,9 @@ import { decodeReply } from "./codec/reply.ts";
 import { LineChannel, type Socket } from "./connection/line_channel.ts";
 import type { Input, LineFaults } from "./connection/obstruction.ts";
 import {
-  type Caller,
   clientHello,
   clientWelcomeProblem,
+  type InboundPeer,
   peerHello,
   peerWelcomeProblem,
   placeOf,
@@ -57,7 +57,7 @@ export interface LinkContext {
   /** Called when the peer rejects this process after accepting another process with the same id. */
   onRejected(reason: string): void;
   /** The peer, if connected to this replica, and the approximate time at which the peer last sent bytes. */
-  callerOf(member: Member): (Caller & { readonly heardMs: number }) | undefined;
+  callerOf(member: Member): (InboundPeer & { readonly heardMs: number }) | undefined;
   /** Sets the warning that a peer cannot be reached, or clears it if `text` is undefined. */
   onUnreachable(id: ReplicaId, text: string | undefined): void;
   /** Logs a warning. */
@@ -185,7 +185,7 @@ export class PeerLink {
    * If no process answers, the caller is accepted, unless the link is still connected to another process.
    * That process may only be slow, so the caller must retry.
    */
-  async rivalOf(caller: Caller): Promise<Failure | undefined> {
+  async rivalOf(caller: InboundPeer): Promise<Failure | undefined> {
     const { run_id: runId } = caller.hello;
     if (runId === undefined) return undefined;
     // The dials of one process share a call, so that an earlier one is not admitted after a later one.
@@ -333,7 +333,7 @@ export class PeerLink {
   }
 
   /** Calls `dial` when the patience ends, which may grow meanwhile. The returned function cancels the call. */
-  #whenSpare(pace: DialPace, awaited: Answer, dial: () => void): () => void {
+  #whenSpare(pace: DialPace, awaited: HandshakeLine, dial: () => void): () => void {
     const { self, settings: { redialCapMs } } = this.#context;
     let cancel = (): void => {};
     const check = (waitedMs: number): void => {
@@ -527,7 +527,7 @@ export class PeerLink {
 }
 
 /** The warning about a connected peer that this replica cannot reach. */
-function unreachableText(selfId: ReplicaId, member: Member, caller: Caller): string {
+function unreachableText(selfId: ReplicaId, member: Member, caller: InboundPeer): string {
   const { id } = member;
   const address = placeText(member);
   const text =

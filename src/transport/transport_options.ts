@@ -1,6 +1,6 @@
 /** The options and the counters of a replica's transport. @module */
 import type { Warnings } from "../base/warnings.ts";
-import type { ClusterConfig, Place } from "../config/cluster.ts";
+import type { ClusterConfig, HostAndPort } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Request, RequestId } from "../protocol/request.ts";
@@ -18,7 +18,7 @@ export interface TransportOptions {
   readonly config: ClusterConfig;
   readonly selfId: ReplicaId;
   /** Where to listen; by default on the address in the configuration. */
-  readonly place?: Place;
+  readonly place?: HostAndPort;
   readonly epoch: string;
   readonly log: TransportLog;
   /** The replica's warnings, which `status` shows. */

@@ -1,14 +1,14 @@
 /** The statuses of the members, from which the command line and the dashboard make the same texts. @module */
 import type { Result } from "../base/failure.ts";
 import { printable } from "../base/printable.ts";
-import type { Place } from "../config/cluster.ts";
+import type { HostAndPort } from "../config/cluster.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
 import type { Status } from "../protocol/status.ts";
 
 /** The status of one replica, or the failure of the request. */
 export interface StatusView {
-  readonly replica: Place & { readonly id: string };
+  readonly replica: HostAndPort & { readonly id: string };
   readonly result: Result<Status, Failure>;
   /** Set if the client's token lacks the right `monitor`, so that the status has no warnings and no numbers. */
   readonly isLimited?: true;

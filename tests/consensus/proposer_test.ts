@@ -1,26 +1,32 @@
 /** Single polls of `src/consensus/proposer.ts`. `register_test.ts` has the races between proposers. @module */
 import { assertEquals } from "@std/assert";
-import { type Answers, isDecided, type Polls, propose, recoverVote } from "../../src/consensus/proposer.ts";
-import type { Answer } from "../../src/consensus/register.ts";
+import {
+  isDecided,
+  type Polls,
+  propose,
+  recoverVote,
+  type VoterAnswers,
+} from "../../src/consensus/proposer.ts";
+import type { VoterAnswer } from "../../src/consensus/register.ts";
 
 const CHOSEN = { number: 0, value: "old" };
 const BALLOT = { round: 5, by: "a" };
 const VOTERS = ["a", "b", "c"];
-const YES: Answer<string> = { chosen: CHOSEN, isGranted: true, promised: BALLOT };
-const OUTBID: Answer<string> = { chosen: CHOSEN, isGranted: false, promised: { round: 7, by: "c" } };
-const ABSTAINS: Answer<string> = { chosen: CHOSEN, isGranted: false, abstains: true };
+const YES: VoterAnswer<string> = { chosen: CHOSEN, isGranted: true, promised: BALLOT };
+const OUTBID: VoterAnswer<string> = { chosen: CHOSEN, isGranted: false, promised: { round: 7, by: "c" } };
+const ABSTAINS: VoterAnswer<string> = { chosen: CHOSEN, isGranted: false, abstains: true };
 
-function byVoter(answers: readonly Answer<string>[]): Answers<string> {
+function byVoter(answers: readonly VoterAnswer<string>[]): VoterAnswers<string> {
   return new Map(answers.map((answer, at) => [VOTERS[at]!, answer]));
 }
 
 /** The result after these answers to one poll after the other, or else the next poll. */
-function after(polls: Polls<string, unknown>, answers: readonly Answer<string>[][]): unknown {
+function after(polls: Polls<string, unknown>, answers: readonly VoterAnswer<string>[][]): unknown {
   return [[], ...answers].map((each) => polls.next(byVoter(each)).value).at(-1);
 }
 
 Deno.test("A poll ends with enough votes or all answers; a greater ballot ends it unless it needs every voter", () => {
-  const ends = (needed: number, ...answers: Answer<string>[]): boolean =>
+  const ends = (needed: number, ...answers: VoterAnswer<string>[]): boolean =>
     isDecided(
       { voters: VOTERS, needed, question: { kind: "prepare", number: 1, ballot: BALLOT } },
       byVoter(answers),
@@ -30,7 +36,7 @@ Deno.test("A poll ends with enough votes or all answers; a greater ballot ends i
 });
 
 Deno.test("A proposal needs two majorities, may happen after the first, and yields to the last accepted value", () => {
-  const outcome = (...answers: Answer<string>[][]): unknown =>
+  const outcome = (...answers: VoterAnswer<string>[][]): unknown =>
     after(propose({ number: 1, ballot: BALLOT, voters: VOTERS, value: "new" }), answers);
   const failed = { kind: "failed", granted: ["a"], round: 7 };
   assertEquals(outcome([YES, OUTBID]), { ...failed, mayHappen: false });
@@ -44,7 +50,7 @@ Deno.test("A proposal needs two majorities, may happen after the first, and yiel
 });
 
 Deno.test("H17: a vote is restored only if all others report their promises, and then promise or abstain", () => {
-  const state = (...answers: Answer<string>[][]): unknown =>
+  const state = (...answers: VoterAnswer<string>[][]): unknown =>
     after(recoverVote({ chosen: CHOSEN }, { by: "c", others: ["a", "b"] }), answers);
   const known = [OUTBID, ABSTAINS];
   assertEquals([state([OUTBID]), state(known, [YES]), state(known, [YES, OUTBID])], [

@@ -1,13 +1,19 @@
 /** Tests of `src/consensus/register.ts` and `proposer.ts` with random proposers, lost messages and wiped voters. @module */
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
-import { isDecided, type Outcome, type Polls, propose, recoverVote } from "../../src/consensus/proposer.ts";
 import {
-  type Answer,
+  type BallotOutcome,
+  isDecided,
+  type Polls,
+  propose,
+  recoverVote,
+} from "../../src/consensus/proposer.ts";
+import {
   answerTo,
   type Ballot,
   type Chosen,
-  type Question,
+  type VoterAnswer,
+  type VoterQuestion,
   type VoterState,
 } from "../../src/consensus/register.ts";
 
@@ -18,14 +24,14 @@ interface Value {
 }
 
 /** Resolves to undefined if the question or the answer is lost. */
-type Ask = (voter: string, question: Question<Value>) => Promise<Answer<Value> | undefined>;
+type Ask = (voter: string, question: VoterQuestion<Value>) => Promise<VoterAnswer<Value> | undefined>;
 
 /** Runs polls as a replica does: each question comes with the proposer's value, and late answers are ignored. */
 async function run<Result>(polls: Polls<Value, Result>, chosen: Chosen<Value>, ask: Ask): Promise<Result> {
   let next = polls.next(new Map());
   while (!next.done) {
     const poll = next.value;
-    const answers = new Map<string, Answer<Value>>();
+    const answers = new Map<string, VoterAnswer<Value>>();
     const decided = Promise.withResolvers<void>();
     const asked = poll.voters.map(async (voter) => {
       const answer = await ask(voter, { kind: "learn", chosen }) && await ask(voter, poll.question);
@@ -38,7 +44,7 @@ async function run<Result>(polls: Polls<Value, Result>, chosen: Chosen<Value>, a
   return next.value;
 }
 
-function proposed(ask: Ask, value: Value, ballot: Ballot, chosen = FIRST): Promise<Outcome<Value>> {
+function proposed(ask: Ask, value: Value, ballot: Ballot, chosen = FIRST): Promise<BallotOutcome<Value>> {
   return run(propose({ number: chosen.number + 1, voters: chosen.value.voters, ballot, value }), chosen, ask);
 }
 
@@ -83,8 +89,8 @@ class Play {
     }
   }
 
-  ask = (voter: string, question: Question<Value>): Promise<Answer<Value> | undefined> => {
-    const { promise, resolve } = Promise.withResolvers<Answer<Value> | undefined>();
+  ask = (voter: string, question: VoterQuestion<Value>): Promise<VoterAnswer<Value> | undefined> => {
+    const { promise, resolve } = Promise.withResolvers<VoterAnswer<Value> | undefined>();
     this.#waiting.push(() => {
       if (this.random.chance(50)) return resolve(undefined);
       const { state, answer } = answerTo(this.states.get(voter)!, question);

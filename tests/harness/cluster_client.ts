@@ -6,7 +6,7 @@ import type { Failure } from "../../src/protocol/failure.ts";
 import type { Held, Reply } from "../../src/protocol/reply.ts";
 import type { Status } from "../../src/protocol/status.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
-import type { Place } from "../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../src/testing/cluster_toml.ts";
 
 const TIMEOUT_MS = 3000;
 
@@ -16,7 +16,7 @@ export class ClusterClient implements Disposable {
 
   constructor(
     { places, secret, authority }: {
-      readonly places: readonly Place[];
+      readonly places: readonly TestMember[];
       readonly secret?: string;
       readonly authority?: string;
     },

@@ -5,7 +5,7 @@
  */
 import { join } from "@std/path";
 import { shellWord } from "../../src/cli/text/shell.ts";
-import { pickPlaces, type Place } from "../../src/testing/cluster_toml.ts";
+import { pickPlaces, type TestMember } from "../../src/testing/cluster_toml.ts";
 import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { AUTHORITY, Openssl } from "./certificate_sets.ts";
 import { NameServer } from "./name_server.ts";
@@ -23,7 +23,7 @@ export interface NamedCluster {
   /** Runs `quartet` with the mock name servers. */
   readonly launcher: string;
   /** With IP addresses, because the process of the test cannot resolve the names. */
-  readonly places: readonly Place[];
+  readonly places: readonly TestMember[];
   readonly secret: string;
   readonly authority: string;
   /** The two name servers of r1. The other replicas share a third. */

@@ -8,7 +8,7 @@ import { join } from "@std/path";
 import { lastLines } from "../../src/cli/local/log_file.ts";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { whyNoProgram } from "./abilities.ts";
-import { type ClusterOptions, type Place, writeClusterToml } from "../../src/testing/cluster_toml.ts";
+import { type ClusterOptions, type TestMember, writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, type CommandResult, runCommand } from "./processes.ts";
 
 const UP_WITHIN = "30s";
@@ -39,7 +39,7 @@ export class NamespaceCluster implements AsyncDisposable {
   readonly #tag: string;
   readonly #network: string;
   /** The address of each replica, in the order of the ids. */
-  readonly places: readonly Place[];
+  readonly places: readonly TestMember[];
   readonly #running = new Set<Deno.ChildProcess>();
   readonly #undo: string[][] = [];
 

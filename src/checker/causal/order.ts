@@ -17,7 +17,7 @@ import type { Touches } from "./touches.ts";
 const NUMBERS_MAX = 100_000_000;
 
 /** An operation's line (its index in the vector clocks), and its position on that line, counted from 1. */
-interface Place {
+interface LinePosition {
   readonly line: number;
   readonly number: number;
 }
@@ -44,7 +44,7 @@ export class CausalOrder {
   readonly sorted: readonly Operation[];
   /** Whether the history is too large for vector clocks. If so, only `cycle` and `between` may be called. */
   readonly isTooLong: boolean;
-  readonly #places = new Map<Operation, Place>();
+  readonly #places = new Map<Operation, LinePosition>();
   readonly #pasts = new Map<Operation, Past>();
   #lineCount = 0;
 
@@ -77,7 +77,7 @@ export class CausalOrder {
   }
 
   /** The line and position of an operation. Requires: the operation is in `sorted`. */
-  placeOf(operation: Operation): Place {
+  placeOf(operation: Operation): LinePosition {
     return this.#places.get(operation)!;
   }
 

@@ -26,7 +26,7 @@ export interface PictureSize {
 }
 
 /** One operation in the picture. */
-export interface Bar extends Place {
+export interface Bar extends BarPosition {
   readonly y: number;
   /** The label of the bar; empty if no label fits. */
   readonly label: string;
@@ -34,7 +34,7 @@ export interface Bar extends Place {
 }
 
 /** The horizontal position of a bar. */
-interface Place {
+interface BarPosition {
   readonly operation: Operation;
   readonly x: number;
   readonly width: number;
@@ -50,7 +50,7 @@ export interface Lane {
 }
 
 /** A fault on the lane of one replica. */
-export interface Span {
+export interface FaultBar {
   readonly fault: HistoryFault;
   readonly lane: Lane;
   readonly x: number;
@@ -80,7 +80,7 @@ export interface Layout {
   readonly clients: readonly Lane[];
   readonly replicas: readonly Lane[];
   readonly bars: readonly Bar[];
-  readonly spans: readonly Span[];
+  readonly spans: readonly FaultBar[];
   /** The faults in this picture. */
   readonly faults: readonly HistoryFault[];
 }
@@ -114,7 +114,7 @@ export function layOut(
   let y = HEAD_PX;
   const sorted = [...operations].sort(byTime);
   for (const client of [...new Set(operations.map((operation) => operation.client))].sort((a, b) => a - b)) {
-    const placed = sorted.filter((operation) => operation.client === client).map((operation): Place => {
+    const placed = sorted.filter((operation) => operation.client === client).map((operation): BarPosition => {
       const x = left + axis.x(operation.invokedMs);
       const width = barWidth(operation, x, left, axis, size, openEnd);
       return { operation, x, width, end: x + Math.max(width, linesWidth(operation, story, size)) };
@@ -143,7 +143,7 @@ export function layOut(
   }
   const spans = faults.flatMap((fault) =>
     replicas.filter(({ name }) => fault.replicas.length === 0 || fault.replicas.includes(name)).map(
-      (lane): Span => {
+      (lane): FaultBar => {
         const x = left + axis.x(fault.atMs);
         const untilMs = fault.untilMs ?? fault.atMs;
         const end = untilMs === Infinity ? right : left + axis.x(untilMs);
@@ -193,8 +193,8 @@ function badgeWidth(operation: Operation, story: TimelineStory, { hasLines }: Pi
 /**
  * Puts each bar into the first row that is free where the bar starts. Requires: `places` is sorted by `x`.
  */
-function packRows(places: readonly Place[]): Place[][] {
-  const rows: Place[][] = [];
+function packRows(places: readonly BarPosition[]): BarPosition[][] {
+  const rows: BarPosition[][] = [];
   for (const place of places) {
     const free = rows.find((row) => row.at(-1)!.end <= place.x);
     if (free) free.push(place);
@@ -207,7 +207,7 @@ function packRows(places: readonly Place[]): Place[][] {
  * Chooses a bar's label and its position: above the bar, or else inside or after the bar if the label fits.
  */
 function pickLabel(
-  { end, operation, width, x }: Place,
+  { end, operation, width, x }: BarPosition,
   roomEnd: number,
   story: TimelineStory,
   size: PictureSize,

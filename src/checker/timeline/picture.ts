@@ -5,7 +5,7 @@
 import { readableId } from "../../base/readable_ids.ts";
 import type { Operation } from "../history/history.ts";
 import { type BarOptions, drawBars } from "./bars.ts";
-import { type Lane, type Layout, layOut, type PictureSize, type Span } from "./lanes.ts";
+import { type FaultBar, type Lane, type Layout, layOut, type PictureSize } from "./lanes.ts";
 import {
   columnCount,
   cutText,
@@ -204,7 +204,7 @@ function faultMarks(story: TimelineStory, layout: Layout): Markup[] {
   });
 }
 
-function drawSpan(story: TimelineStory, { fault, lane, width, x }: Span): Markup {
+function drawSpan(story: TimelineStory, { fault, lane, width, x }: FaultBar): Markup {
   const kind = faultKind(fault);
   const y = lane.y + 4;
   const height = lane.height - 8;

@@ -6,8 +6,8 @@ import {
   type ClusterConfig,
   type Credentials,
   credentialsOf,
+  type HostAndPort,
   type LocalCluster,
-  type Place,
   placeText,
   withAuthority,
 } from "../../config/cluster.ts";
@@ -270,7 +270,7 @@ function runningAccess(
 
 /** The options for a `Caller` that knows only one address. */
 function connectOptions(
-  place: Place,
+  place: HostAndPort,
   { id, credentials, timeoutMs = TIMEOUT_DEFAULT_MS }: {
     readonly id: string;
     readonly credentials: Credentials;

@@ -5,7 +5,7 @@
 import { splitAddress } from "../../base/address.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
-import { type Credentials, isLoopback, type Place, placeText } from "../../config/cluster.ts";
+import { type Credentials, type HostAndPort, isLoopback, placeText } from "../../config/cluster.ts";
 import { ownAccount } from "../../config/file/local_record.ts";
 import type { LocalMark, Sender } from "../../config/local.ts";
 import { connectTcp } from "../../transport/connection/tcp_connect.ts";
@@ -26,7 +26,7 @@ export const SEARCHED = `${placeText({ host: HOST, port: PORTS[0]! })} to ${PORT
 /** A server that was found, and its cluster. */
 export interface RunningCluster {
   /** The address that accepted the connection. */
-  readonly place: Place;
+  readonly place: HostAndPort;
   /** Whether it runs under this account or a system account, or has accepted our secret. Our local clusters do not count. */
   readonly isService: boolean;
   /** Set if the handshake got no answer. Only a service is reported then. */
@@ -81,7 +81,7 @@ export function remoteMember(members: readonly ReplicaAddress[]): ReplicaAddress
 }
 
 async function look(
-  place: Place,
+  place: HostAndPort,
   { credentials, servicePorts }: PortSearch,
   timeoutMs: number,
 ): Promise<RunningCluster | undefined> {
@@ -113,7 +113,7 @@ async function look(
 }
 
 /** A proxy without a backend accepts a connection and closes it. A socket that is only for IPv6 accepts none. */
-async function acceptsConnections(place: Place): Promise<boolean> {
+async function acceptsConnections(place: HostAndPort): Promise<boolean> {
   const socket = await connectTcp(place, AbortSignal.timeout(ANSWER_MS)).catch(() => undefined);
   socket?.close();
   return socket !== undefined;

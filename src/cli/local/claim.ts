@@ -2,7 +2,7 @@
 import { join } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
 import { isWithout } from "../../config/agreed.ts";
-import { type Place, placeText } from "../../config/cluster.ts";
+import { type HostAndPort, placeText } from "../../config/cluster.ts";
 import { parseConfigFile, readConfigFile } from "../../config/file/config_file.ts";
 import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/file/local_record.ts";
 import { openAddressProblem } from "../../config/file/secret.ts";
@@ -35,7 +35,7 @@ export interface Claim {
   /** With the ports and the secret of this start. */
   readonly setup: ClusterSetup;
   /** The addresses that the cluster has left to somebody else. */
-  readonly left: readonly Place[];
+  readonly left: readonly HostAndPort[];
   /** The replicas of the file that a command has removed from the cluster. */
   readonly removed: readonly string[];
   release(): Promise<void>;
@@ -112,7 +112,7 @@ async function lockDirectory({ dataDirectory, isGenerated }: ClusterSetup): Prom
   );
 }
 
-async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly wanted: Place[] }> {
+async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly wanted: HostAndPort[] }> {
   const file = await parseConfigFile(setup.configFile);
   if (!file.ok) throw new Error(file.failure[0]!.message);
   const wanted = placesOf(file.value.members);
@@ -156,7 +156,7 @@ function openProblem({ config, configFile, isPrivate }: ClusterSetup): string | 
 
 /** The reasons why replicas cannot listen on their addresses. */
 function addressProblems({ config, configFile }: ClusterSetup): string[] {
-  const problem = (id: string, key: string, place?: Place): string[] => {
+  const problem = (id: string, key: string, place?: HostAndPort): string[] => {
     const why = place && whyTaken(place.host, place.port);
     if (why === undefined) return [];
     const name = key === "http" ? `${id} (http)` : id;

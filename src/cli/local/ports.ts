@@ -6,7 +6,7 @@
  * @module
  */
 import { createSocket, type Socket } from "node:dgram";
-import { type Member, type Place, placeText } from "../../config/cluster.ts";
+import { type HostAndPort, type Member, placeText } from "../../config/cluster.ts";
 import { codeOf } from "../../host/disk_error.ts";
 
 /** All ports move by a multiple of this number, so that they keep their last digit. */
@@ -19,12 +19,12 @@ export interface Reservation {
   release(): Promise<void>;
 }
 
-export function placesOf(members: readonly Member[]): Place[] {
+export function placesOf(members: readonly Member[]): HostAndPort[] {
   return members.flatMap(({ host, port, http }) => [{ host, port }, ...(http ? [http] : [])]);
 }
 
 /** Reserves the wanted ports, else those of the last start, else the next free ones. */
-export async function reservePorts(wanted: readonly Place[], lastOffset: number): Promise<Reservation> {
+export async function reservePorts(wanted: readonly HostAndPort[], lastOffset: number): Promise<Reservation> {
   const offsetMax = PORT_MAX - Math.max(...wanted.map(({ port }) => port));
   const others = Array.from({ length: offsetMax / STEP }, (_, index) => (index + 1) * STEP);
   for (const offset of new Set([0, Math.min(lastOffset, offsetMax), ...others])) {
@@ -41,7 +41,7 @@ export async function reservePorts(wanted: readonly Place[], lastOffset: number)
 }
 
 /** Takes the ports in order, so that one of two simultaneous starts gets all of them. */
-async function reserveAll(places: readonly Place[], sockets: Socket[]): Promise<boolean> {
+async function reserveAll(places: readonly HostAndPort[], sockets: Socket[]): Promise<boolean> {
   for (const place of places) {
     const socket = createSocket(place.host.includes(":") ? "udp6" : "udp4");
     sockets.push(socket);
@@ -54,7 +54,7 @@ async function reserveAll(places: readonly Place[], sockets: Socket[]): Promise<
 }
 
 /** Another port would not help against other errors, which the start reports later. */
-function isTaken({ host, port }: Place): boolean {
+function isTaken({ host, port }: HostAndPort): boolean {
   try {
     Deno.listen({ hostname: host, port }).close();
     return false;

@@ -3,7 +3,7 @@ import { userInfo } from "node:os";
 import { dirname, join } from "@std/path";
 import { splitAddress } from "../../base/address.ts";
 import { attempt } from "../../base/attempt.ts";
-import { type Place, placeText } from "../../config/cluster.ts";
+import { type HostAndPort, placeText } from "../../config/cluster.ts";
 import {
   findRecord,
   type LocalRecord,
@@ -24,7 +24,7 @@ export function lastOffset(configFile: string): number {
 }
 
 /** Records the owner, the ports, and with `--private` a secret. Throws an error with a message for the user. */
-export function writeRecord(setup: ClusterSetup, wanted: readonly Place[], offset: number): void {
+export function writeRecord(setup: ClusterSetup, wanted: readonly HostAndPort[], offset: number): void {
   const { configFile, dataDirectory, isGenerated, isPrivate } = setup;
   const last = findRecord(configFile);
   const moved = Object.fromEntries(

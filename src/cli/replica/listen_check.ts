@@ -1,6 +1,6 @@
 /** Checks whether a replica can listen on its addresses, and suggests a fix if listening fails. @module */
 import { isAddress, splitAddress } from "../../base/address.ts";
-import { isLoopback, type Listen, type Member, type Place, placeText } from "../../config/cluster.ts";
+import { type HostAndPort, isLoopback, type Listen, type Member, placeText } from "../../config/cluster.ts";
 import { findListening } from "../../host/listening.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
@@ -9,7 +9,7 @@ import { FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
 export interface ListenAddress {
   readonly id: string;
   readonly name: "address" | "HTTP address";
-  readonly place: Place;
+  readonly place: HostAndPort;
   /** Source of the address, for messages: the cluster file, or an environment variable. */
   readonly source: string;
   /** The host as the user has written it. */
@@ -114,7 +114,7 @@ function flagOf({ name }: ListenAddress): string {
 }
 
 /** Opens a listener and closes it again. Throws the same errors as `Deno.listen`. */
-export function tryListen({ host, port }: Place): void {
+export function tryListen({ host, port }: HostAndPort): void {
   Deno.listen({ hostname: host, port }).close();
 }
 

@@ -131,8 +131,12 @@ export async function missingForUp(
   const statuses = statusesIn(views);
   missing.push(...disagreements(statuses));
   // When all files have been edited, the change is about to be agreed.
-  const wishes = statuses.flatMap(({ warnings = [] }) => warnings.filter(({ name }) => name === "edit"));
-  if (areAll && wishes.length === views.length) missing.push(...wishes.slice(0, 1).map(({ text }) => text));
+  const editWarnings = statuses.flatMap(({ warnings = [] }) =>
+    warnings.filter(({ name }) => name === "edit")
+  );
+  if (areAll && editWarnings.length === views.length) {
+    missing.push(...editWarnings.slice(0, 1).map(({ text }) => text));
+  }
   for (const { replica: { id }, result } of views) {
     if (!result.ok) {
       if (isHopeless(result.failure)) return result;

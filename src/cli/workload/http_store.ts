@@ -25,7 +25,7 @@ export interface HttpStore {
   readonly timeoutMs: number;
 }
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly text: string;
   /** False if only the end of the connection ended the body. */
@@ -122,7 +122,11 @@ export async function askStore(
   return { ...completionOf(op, answer, store.field), exchange };
 }
 
-function completionOf(op: "get" | "put", answer: Answer | string, field: string | undefined): Completion {
+function completionOf(
+  op: "get" | "put",
+  answer: HttpResponse | string,
+  field: string | undefined,
+): Completion {
   // Only a refused connection proves that a put had no effect: a store may apply it and then report an error.
   if (typeof answer === "string") {
     return { outcome: answer === "ECONNREFUSED" ? "fail" : "info", code: answer };
@@ -137,7 +141,7 @@ function completionOf(op: "get" | "put", answer: Answer | string, field: string 
   return valueIn(answer.text, field);
 }
 
-function answerText({ status, text }: Answer): string {
+function answerText({ status, text }: HttpResponse): string {
   const body = text.trim().replaceAll(/\s*\n\s*/g, " ");
   const shown = body.length > SHOWN_CHARS_MAX ? `${body.slice(0, SHOWN_CHARS_MAX)}…` : body;
   return printable(`${status} ${shown || "(no body)"}`);
@@ -160,12 +164,12 @@ async function send(
   server: URL,
   { method, path, body }: RequestTemplate,
   timeoutMs: number,
-): Promise<Answer | string> {
+): Promise<HttpResponse | string> {
   const { request } = await import("node:http");
   const bytes = new TextEncoder().encode(body);
   const headers = body === "" ? {} : { "Content-Type": contentTypeOf(body), "Content-Length": bytes.length };
   const sent = request(server.origin + path, { method, headers, agent: false });
-  const { promise, resolve } = Promise.withResolvers<Answer | string>();
+  const { promise, resolve } = Promise.withResolvers<HttpResponse | string>();
   const onError = ({ code = "broken answer" }: Error & { code?: string }): void => resolve(code);
   const timer = setTimeout(() => resolve("timeout"), timeoutMs);
   sent.on("error", onError).on("response", (response) => {

@@ -175,7 +175,7 @@ function suggest(problem: ConfigProblem): Problem {
 }
 
 /** The location of a table or key in the cluster file. */
-interface Place {
+interface FileLocation {
   /** The path of the table or key, such as `keyspace.main.replication` or `replica[2].id`. */
   readonly path: string;
   /** Line number, starting at 1. */
@@ -201,8 +201,8 @@ function lineOf(problem: ConfigProblem, lines: readonly string[]): number | unde
 }
 
 /** Finds the lines of tables and keys. Regular expressions are accurate enough for error messages. */
-function placesIn(lines: readonly string[]): Place[] {
-  const places: Place[] = [];
+function placesIn(lines: readonly string[]): FileLocation[] {
+  const places: FileLocation[] = [];
   const counts = new Map<string, number>();
   let table = "";
   for (const [index, text] of lines.entries()) {

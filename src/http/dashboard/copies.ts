@@ -70,7 +70,7 @@ export interface CopiesRange {
 
 type Entries = Result<readonly Held[], Failure>;
 
-interface Answer {
+interface ReplicaEntries {
   readonly id: string;
   readonly result: Entries;
 }
@@ -153,7 +153,7 @@ function keyspaceOf({ config }: Backend, name: string): Result<Keyspace, Failure
 async function askAll(
   { config }: Backend,
   ask: (id: string) => Promise<Entries>,
-): Promise<Result<Answer[], Failure>> {
+): Promise<Result<ReplicaEntries[], Failure>> {
   const answers = await Promise.all(config.members.map(async ({ id }) => ({ id, result: await ask(id) })));
   for (const { result } of answers) {
     if (!result.ok && REQUEST_ERRORS.has(result.failure.code)) return result;
@@ -221,7 +221,7 @@ async function compare(
   backend: Backend,
   keyspace: Keyspace,
   keys: readonly WireKey[],
-  answers: readonly Answer[],
+  answers: readonly ReplicaEntries[],
 ): Promise<KeyCopies[]> {
   const rows = keys.map((key) => compareKey(keyspace, key, answers, []));
   const isAnyMissing = rows.some(({ copies }) => copies.some(({ state }) => state === "missing"));
@@ -235,7 +235,7 @@ async function compare(
 async function furthestInLog(
   { askMember }: Backend,
   keyspace: string,
-  answers: readonly Answer[],
+  answers: readonly ReplicaEntries[],
 ): Promise<string[]> {
   const ids = answers.filter(({ result }) => result.ok).map(({ id }) => id);
   const applied = await Promise.all(ids.map(async (id) => {
@@ -250,7 +250,7 @@ async function furthestInLog(
 function compareKey(
   keyspace: Keyspace,
   key: WireKey,
-  answers: readonly Answer[],
+  answers: readonly ReplicaEntries[],
   ahead: readonly string[],
 ): KeyCopies {
   const parsed = keyspace.parseKey(key);

@@ -1,7 +1,7 @@
 /** The HTTP server of one replica: accepts connections, and limits their number and their memory. @module */
 import type { Socket } from "node:net";
 import { InvariantError } from "../../base/assert.ts";
-import type { Place } from "../../config/cluster.ts";
+import type { HostAndPort } from "../../config/cluster.ts";
 import {
   CONNECTIONS_BEYOND_MAX,
   HTTP_CONNECTIONS_MAX,
@@ -17,7 +17,7 @@ import { type Repeat, repeatByTimer } from "../../transport/repeat.ts";
 
 /** Options of `HttpServer`. */
 export interface HttpServerOptions {
-  readonly place: Place;
+  readonly place: HostAndPort;
   /** Maximum size of a value. Read on each request. */
   readonly valueBytesMax: number;
   /**

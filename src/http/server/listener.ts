@@ -8,7 +8,7 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { clearImmediate, setImmediate } from "node:timers";
-import type { Place } from "../../config/cluster.ts";
+import type { HostAndPort } from "../../config/cluster.ts";
 import { countFreeDescriptors } from "../../transport/connection/descriptors.ts";
 
 const BACKLOG = 511;
@@ -16,7 +16,7 @@ const BACKLOG_TURNS_MAX = 10;
 
 /** Options of a listener. */
 export interface ListenerOptions {
-  readonly place: Place;
+  readonly place: HostAndPort;
   /** With `mayHaveWaited`, the connection may have been in the backlog for long. */
   onSocket(socket: Socket, arrival: { readonly mayHaveWaited: boolean }): void;
   /** Called with each sweep that finds no file descriptor for a new connection. */

@@ -17,14 +17,14 @@ import type { Reports } from "./reports.ts";
 import { isFinal, mayFollow, type State } from "./states.ts";
 import { type ConfigurationStart, runningConfig, startProblem } from "./stored.ts";
 import type { Voter } from "./voter.ts";
-import { type Wish, wishOf } from "./wish.ts";
+import { type PendingEdit, pendingEditOf } from "./pending_edit.ts";
 
 /** The longest wait for the members with lower ids, if a change needs a restart. */
 const TURN_MS = 15_000;
 
 export interface Taking {
   /** Whether this process has missed no step since the last configuration, and has done its part of a move that ends. */
-  readonly isWitnessed: boolean;
+  readonly hasMissedNothing: boolean;
 }
 
 export interface AdoptionOptions extends Omit<MoverOptions, "core" | "reportOf"> {
@@ -45,7 +45,7 @@ export class Adoption {
   #running: Known;
   #removedBy: Known | undefined;
   #mover: Mover | undefined;
-  #wish: Wish | undefined;
+  #pendingEdit: PendingEdit | undefined;
 
   constructor(options: AdoptionOptions, parts: { readonly voter: Voter; readonly reports: Reports }) {
     this.#options = options;
@@ -72,8 +72,8 @@ export class Adoption {
   }
 
   /** What the cluster file asks for beyond the running configuration. */
-  get wish(): Wish | undefined {
-    return this.#wish;
+  get pendingEdit(): PendingEdit | undefined {
+    return this.#pendingEdit;
   }
 
   /** Whether the host has been asked to end this process. */
@@ -99,7 +99,7 @@ export class Adoption {
     const reportOf = (id: ReplicaId): ConfigurationReport | undefined => this.#reports.of(id);
     this.#mover?.close();
     this.#mover = step && new Mover({ ...this.#options, reportOf }, this.#running);
-    this.#wish = wishOf(content, this.#voter.durable);
+    this.#pendingEdit = pendingEditOf(content, this.#voter.durable);
     this.#warnOfRestores();
     this.#warnOfEdits();
     this.#ignoredEdits.check(this.#voter.durable);
@@ -189,7 +189,7 @@ export class Adoption {
     this.#enter({ kind: "steady" });
     this.#running = chosen;
     this.#removedBy = undefined;
-    take(next, { isWitnessed: isInOrder && !endsMoveEarly });
+    take(next, { hasMissedNothing: isInOrder && !endsMoveEarly });
     this.begin();
     queue.tellHost("configured");
   }
@@ -239,8 +239,8 @@ export class Adoption {
 
   #warnOfEdits(): void {
     const { selfId, warnings, config } = this.#core;
-    if (this.#wish?.placing === undefined) return warnings.clear("edit");
-    const { placingText } = this.#wish;
+    if (this.#pendingEdit?.placing === undefined) return warnings.clear("edit");
+    const { placingText } = this.#pendingEdit;
     const text = config.isFromEnvironment
       ? `VIEW or K of ${selfId} has changed (${placingText}), which takes effect when all members have been ` +
         `restarted with this change; to take it back, restart ${selfId} with its earlier VIEW and K`

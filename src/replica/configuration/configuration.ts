@@ -25,7 +25,7 @@ import { Reports } from "./reports.ts";
 import { type ConfigurationStart, lostSecretText, spentText } from "./stored.ts";
 import { Voter } from "./voter.ts";
 
-/** The interval between reports while a move or a wish is open, and between two attempts to tell a peer. */
+/** The interval between reports while a move or an edit is pending, and between two attempts to tell a peer. */
 const REPORT_MS = 250;
 
 /** The number of peers to which an unchanged report goes in one interval. */
@@ -119,7 +119,7 @@ export class Configuration {
     if (this.#learner.rival !== undefined) {
       return [stopForeign([this.#learner.rival])];
     }
-    return this.#adoption.wish?.placing === undefined ? [] : [useAgreedFile([selfId])];
+    return this.#adoption.pendingEdit?.placing === undefined ? [] : [useAgreedFile([selfId])];
   }
 
   /** Whether a newer configuration is known, here or at a peer. It may have further keyspaces. */
@@ -166,7 +166,7 @@ export class Configuration {
       ...(this.#voter.latest.vote.abstains && { abstains: true }),
       ...reportedFacts(this.#initiator.facts, this.#core.config),
       ...this.#adoption.mover?.report,
-      ...this.#adoption.wish?.report,
+      ...this.#adoption.pendingEdit?.report,
     };
   }
 

@@ -68,10 +68,10 @@ export class Disposal {
   }
 
   /** Called just before the configuration changes, while the placement is still the old one. */
-  close({ isWitnessed }: Taking): void {
+  close({ hasMissedNothing }: Taking): void {
     const isClear = this.#surplus.close();
     const isMoving = this.#options.core.config.formerMembers !== undefined;
-    this.#isConfirmed = isWitnessed && (isMoving ? this.#isConfirmed : isClear);
+    this.#isConfirmed = hasMissedNothing && (isMoving ? this.#isConfirmed : isClear);
   }
 
   configure(): void {

@@ -37,7 +37,7 @@ import type { Learner } from "./learner.ts";
 import { changedMeanwhile, type Proposals } from "./proposals.ts";
 import type { Reports } from "./reports.ts";
 import type { Voter } from "./voter.ts";
-import { wishedContent } from "./wish.ts";
+import { contentAskedByAll } from "./pending_edit.ts";
 
 const PROPOSALS_MAX = 16;
 
@@ -131,23 +131,23 @@ export class Initiator {
     const { selfId, peers } = this.#core;
     // A former member may know no other member than this one.
     if (this.#returned !== undefined) return true;
-    const { mover, wish } = this.#adoption;
-    if (mover === undefined && wish === undefined) return false;
-    const sharesWish = (id: ReplicaId): boolean => {
+    const { mover, pendingEdit } = this.#adoption;
+    if (mover === undefined && pendingEdit === undefined) return false;
+    const hasSameEdit = (id: ReplicaId): boolean => {
       const report = this.#reports.of(id);
-      return !!report?.edit && report.wish === wish?.report.wish;
+      return !!report?.edit && report.wish === pendingEdit?.report.wish;
     };
-    // Every member knows the next step of a move, but only one with the same edits would propose a wish.
-    const isAble = (id: ReplicaId): boolean => peers.isAlive(id) && (mover !== undefined || sharesWish(id));
+    // Every member knows the next step of a move, but only one with the same edits would propose them.
+    const isAble = (id: ReplicaId): boolean => peers.isAlive(id) && (mover !== undefined || hasSameEdit(id));
     return votersOf(this.#adoption.running.value).find((id) => id === selfId || isAble(id)) === selfId;
   }
 
   #next(): Agreed | undefined {
     const { peers, warnings } = this.#core;
-    const { running, mover, wish } = this.#adoption;
+    const { running, mover, pendingEdit } = this.#adoption;
     if (mover !== undefined) return mover.next();
     if (this.#returned !== undefined) return afterReturn(running.value, this.#returned);
-    const content = wish && wishedContent(wish, peers.ids(), this.#reports);
+    const content = pendingEdit && contentAskedByAll(pendingEdit, peers.ids(), this.#reports);
     const next = content && this.#successor({ content });
     if (next?.ok === false) {
       const source = this.#core.config.isFromEnvironment ? "changed VIEW and K" : "edited cluster files";

@@ -99,7 +99,7 @@ export class Learner {
     const members = membersOf(chosen.value).join(" ");
     warnings.set("second_cluster", `another cluster of the same name lists ${selfId} too: ${members}`);
     this.#rival = { id: from, heardMs: queue.now.monotonicMs };
-    if (belonging === "earlier") directory.onAstray();
+    if (belonging === "earlier") directory.onEarlierClusterFound();
     return false;
   }
 

@@ -2,7 +2,7 @@
 import { mark } from "../../base/mark.ts";
 import { isSameContent, votersOf } from "../../config/agreed.ts";
 import { isDecided, type Poll, type Polls, propose, recoverVote } from "../../consensus/proposer.ts";
-import type { Answer, Proposal } from "../../consensus/register.ts";
+import type { Proposal, VoterAnswer } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Entropy } from "../../ports.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
@@ -36,7 +36,7 @@ interface OpenPoll {
   readonly base: Known;
   readonly poll: Poll<Agreed>;
   readonly round: number;
-  readonly answers: Map<ReplicaId, Answer<Agreed>>;
+  readonly answers: Map<ReplicaId, VoterAnswer<Agreed>>;
   readonly endMs: number;
   readonly resume: () => void;
   sentMs: number;

@@ -6,7 +6,7 @@ import type { Core } from "../core/core.ts";
 import type { Voter } from "./voter.ts";
 
 /** The last heartbeat of a member, or of a replica that this one does not know. */
-interface Heard {
+interface LastReport {
   readonly report: ConfigurationReport;
   /** The first directory of this replica that the sender has known. */
   readonly firstEpoch: string | undefined;
@@ -15,14 +15,14 @@ interface Heard {
 export class Reports {
   readonly #core: Pick<Core, "peers">;
   readonly #voter: Voter;
-  readonly #heard = new Map<ReplicaId, Heard>();
+  readonly #heard = new Map<ReplicaId, LastReport>();
 
   constructor(core: Pick<Core, "peers">, voter: Voter) {
     this.#core = core;
     this.#voter = voter;
   }
 
-  note(from: ReplicaId, heard: Heard): void {
+  note(from: ReplicaId, heard: LastReport): void {
     const { peers } = this.#core;
     // Only the last stranger is remembered, so that they take no memory.
     if (!peers.has(from)) {

@@ -4,7 +4,7 @@
  *
  * A cluster file counts in full only for a directory that has not joined a cluster yet. Later only its *edits* count:
  * the difference to the file that the replica has last taken over. Edits of members, keyspaces and placement are a
- * *wish*, which has no effect until it is agreed. All other edits take effect on this replica when it starts.
+ * *pending edit*, which has no effect until it is agreed. All other edits take effect on this replica when it starts.
  * @module
  */
 import { advised, type Problem } from "../../base/problem.ts";

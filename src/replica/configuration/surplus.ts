@@ -64,7 +64,7 @@ export function isDrop(bytes: Uint8Array): boolean {
 }
 
 /** An eventual keyspace, its cells that belong to other replicas, and the index of the next cell to clear. */
-interface Place {
+interface SurplusCursor {
   readonly keyspace: Keyspace;
   readonly cells: Uint32Array;
   next: number;
@@ -101,7 +101,7 @@ export class Surplus {
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
   readonly #leaves: Leaves;
-  readonly #places: readonly Place[];
+  readonly #places: readonly SurplusCursor[];
   /** The entries of strong keyspaces and of purged ones. */
   readonly #stretches: Stretch[];
   readonly #purging: readonly string[];

@@ -1,7 +1,7 @@
 /** The vote of one replica on the configuration. Nothing is answered or used before it is on disk. @module */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import { type Answer, answerTo, type Question, type VoterState } from "../../consensus/register.ts";
+import { answerTo, type VoterAnswer, type VoterQuestion, type VoterState } from "../../consensus/register.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Known } from "../../messages/configuration.ts";
@@ -65,7 +65,7 @@ export class Voter {
   }
 
   /** Votes, or with no question only reports. `then` runs when the vote is on disk; never if the disk is full. */
-  answer(question: Question<Agreed> | undefined, then: (answer: Answer<Agreed>) => void): void {
+  answer(question: VoterQuestion<Agreed> | undefined, then: (answer: VoterAnswer<Agreed>) => void): void {
     const { vote } = this.#latest;
     const { state, answer } = question === undefined
       ? { state: vote, answer: { chosen: vote.chosen, isGranted: false } }

@@ -15,14 +15,14 @@ import type { Request, RequestId } from "../../protocol/request.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 
 /** The outcome of a request: `ok`, or its error code. */
-export type Outcome = "ok" | ErrorCode;
+export type RequestOutcome = "ok" | ErrorCode;
 
 /** The number of requests with the same operation, level and outcome. */
 export interface RequestCount {
   readonly op: string;
   /** The level of the requests; empty if the requests have no level, or if the level is unknown. */
   readonly level: Level | "";
-  readonly outcome: Outcome;
+  readonly outcome: RequestOutcome;
   readonly count: number;
 }
 
@@ -59,7 +59,7 @@ export interface SlowRequest {
   readonly op: string;
   readonly keyspace: string;
   readonly level: string;
-  readonly outcome: Outcome;
+  readonly outcome: RequestOutcome;
   readonly ms: number;
   readonly steps: readonly TraceStep[] | undefined;
 }
@@ -88,7 +88,7 @@ export const REQUEST_TIME_BOUNDS_MS: readonly number[] = [
 ];
 
 const CODES = Object.keys(ERRORS) as readonly ErrorCode[];
-const OUTCOMES: readonly Outcome[] = ["ok", ...CODES];
+const OUTCOMES: readonly RequestOutcome[] = ["ok", ...CODES];
 const OUTCOME_INDEX = new Map<string, number>(OUTCOMES.map((outcome, index) => [outcome, index]));
 const LEVEL_NAMES: readonly (Level | "")[] = ["", ...LEVELS];
 const LEVEL_INDEX = new Map<string, number>(LEVEL_NAMES.map((level, index) => [level, index]));

@@ -257,7 +257,7 @@ export class Directory {
   }
 
   /** Called when the cluster of an earlier directory turns up, and this one has data of its own. */
-  onAstray(): void {
+  onEarlierClusterFound(): void {
     this.#enter("astray");
   }
 

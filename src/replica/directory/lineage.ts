@@ -23,7 +23,7 @@
  * - Until then the peer ignores the replica in Raft, where an outdated leader could replace the peer's log.
  *
  * A directory that went back cannot know which Raft groups it has served in the forgotten time. So it excludes every
- * stored member, running or dropped, in the write that stores the alarm. And it *doubts* every strong keyspace up to the
+ * stored member, running or dropped, in the write that records this. And it *doubts* every strong keyspace up to the
  * newest configuration that a witness of that time reports: where it has no member, it may have had one.
  *
  * Exclusions with other causes take the same way to the disk (`exclude`), so that one place repeats what is refused.
@@ -197,7 +197,7 @@ export class Lineage {
   }
 
   /** Whether the directory has gone back or was superseded, and the disk does not say so yet. */
-  get isStoringAlarm(): boolean {
+  get isStoringWentBack(): boolean {
     return this.#unstored !== undefined;
   }
 
@@ -363,7 +363,7 @@ export class Lineage {
 
   #goBack(known: Omit<Start, "epoch">, wallMs: number): void {
     mark("lineage: the directory has gone back");
-    // Other peers may know later starts of the forgotten time, which must raise no second alarm. No directory
+    // Other peers may know later starts of the forgotten time, which must not count as going back again. No directory
     // starts once a millisecond, so all their numbers are lower.
     const number = Math.max(known.number + 1, this.#starts.at(-1)!.number + 1, Math.floor(wallMs));
     this.#starts = [this.#newStart(number)];
@@ -445,7 +445,7 @@ export class Lineage {
     this.#isChanged = false;
     this.#storedMs = queue.now.monotonicMs;
     if (!consequences.every((writes) => writes !== undefined)) {
-      // An exclusion would undo the recovery. But the disk may refuse that, and then the alarm must not stand alone.
+      // An exclusion would undo the recovery. But the disk may refuse that, and then `wentBack` must not be stored alone.
       this.#isChanged = true;
       return;
     }

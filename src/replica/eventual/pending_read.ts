@@ -8,7 +8,7 @@ import type { Level } from "../../protocol/level.ts";
 import type { Versions } from "../../versions/resolve.ts";
 import type { Trace } from "../core/trace.ts";
 import type { CausalTokens } from "../sessions/tokens.ts";
-import { isSame, type ReadRound, type WriteName } from "./read_round.ts";
+import { type Dot, isSame, type ReadRound } from "./read_round.ts";
 
 /** A client's get. */
 export interface ReadRequest {
@@ -19,7 +19,7 @@ export interface ReadRequest {
   readonly trace: Trace | undefined;
   readonly causal: CausalTokens;
   /** A write that the answer should not miss; see `recent_writes.ts`. */
-  readonly after?: WriteName | undefined;
+  readonly after?: Dot | undefined;
 }
 
 /** A reply that waits until enough replicas store the versions in it (`read_repair = "blocking"`). */

@@ -16,7 +16,7 @@ import { shownFirst, siblingsOf } from "./siblings.ts";
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
 /** A get that needs an answer. */
-export interface Asked {
+export interface AskedGet {
   readonly keyspace: Keyspace;
   readonly key: ByteString;
   readonly level: Level;
@@ -34,7 +34,7 @@ export interface ReadOutcome {
 
 /** The answer to a get: the reply, or the failure `not_found`. */
 export function readAnswer(
-  { keyspace, key, level, causal }: Asked,
+  { keyspace, key, level, causal }: AskedGet,
   { versions: found, required, answered, repaired, maybeStale = false }: ReadOutcome,
   { coordinator, addSeen }: { readonly coordinator: ReplicaId; readonly addSeen: AddSeen },
 ): Result<Reply, Failure> {

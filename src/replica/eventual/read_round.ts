@@ -31,7 +31,7 @@ export interface ReadRoundOptions {
    */
   readonly needsFresh?: boolean;
   /** The read also waits for all reachable replicas until an answer has this write, or a later one. */
-  readonly after?: WriteName | undefined;
+  readonly after?: Dot | undefined;
   /** The number of entries in the session's vector; absent if the replicas do not receive the vector. */
   readonly entryCount?: number;
   /** The coordinator, if the coordinator has a copy. The coordinator's answer is always required. */
@@ -263,10 +263,10 @@ export class ReadRound {
 }
 
 /** Identifies one write of a key. */
-export type WriteName = Pick<Version, "stamp" | "origin">;
+export type Dot = Pick<Version, "stamp" | "origin">;
 
 /** Whether one of the versions is this write, or a later one. */
-export function reaches(versions: Versions, write: WriteName): boolean {
+export function reaches(versions: Versions, write: Dot): boolean {
   return versions.some((version) => compareVersions(version, write) >= 0);
 }
 

@@ -29,7 +29,7 @@ import {
 } from "./pending_read.ts";
 import { readAnswer, type ReadOutcome } from "./read_answer.ts";
 import { ReadRepair } from "./read_repair.ts";
-import { reaches, ReadRound, type WriteName } from "./read_round.ts";
+import { type Dot, reaches, ReadRound } from "./read_round.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
@@ -100,7 +100,7 @@ export class Reads {
   }
 
   /** The `after` of a get, unless the local copy counts and has reached it. */
-  #lackedWrite({ keyspace, key, level, after }: ReadRequest): WriteName | undefined {
+  #lackedWrite({ keyspace, key, level, after }: ReadRequest): Dot | undefined {
     if (after === undefined) return undefined;
     const record = this.#hasEveryWrite(keyspace, key, level)
       ? this.#core.store.get(keyspace.storeKey(key))
@@ -210,7 +210,7 @@ export class Reads {
     { needsFresh, isLocalEnough, after }: {
       readonly needsFresh: boolean;
       readonly isLocalEnough: boolean;
-      readonly after?: WriteName;
+      readonly after?: Dot;
     },
   ): void {
     const { queue, store, peers, selfId, config, questions } = this.#core;
@@ -299,7 +299,7 @@ export class Reads {
   /** How long a read waits for more answers than its level needs; undefined if until its deadline. */
   #patienceMs(
     { config }: Keyspace,
-    { needsFresh, after }: { readonly needsFresh: boolean; readonly after: WriteName | undefined },
+    { needsFresh, after }: { readonly needsFresh: boolean; readonly after: Dot | undefined },
   ): number | undefined {
     const { requestTimeoutMs, heartbeatIntervalMs } = this.#core.config.settings;
     // The reply may still have to wait for a repair.

@@ -34,18 +34,18 @@ export interface ExpiringKey {
 }
 
 /** A position in the index, and the expiry time at that position. */
-interface Place {
+interface IndexPosition {
   readonly place: ByteString;
   readonly wallMs: number;
 }
 
-const UNKNOWN: Pick<Place, "wallMs"> = { wallMs: 0 };
+const UNKNOWN: Pick<IndexPosition, "wallMs"> = { wallMs: 0 };
 
 /** The expiry index of one store. */
 export class ExpiryIndex {
   #store: StoreReader | undefined;
   /** For each keyspace, a position before which there are no entries; absent while unknown. */
-  readonly #first = new Map<string, Place>();
+  readonly #first = new Map<string, IndexPosition>();
   #isInvalid = false;
   /** The number of entries that were added since the start. */
   addedCount = 0;

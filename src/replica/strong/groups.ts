@@ -22,7 +22,7 @@ import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import type { ExpiryIndex } from "../expiry/expiry_index.ts";
-import { History, type HistoryMemory, type SavedHistory } from "../watch/history.ts";
+import { type HistoryMemory, type SavedHistory, WatchHistory } from "../watch/history.ts";
 import { newestOf } from "../watch/saved_history.ts";
 import { SendWindow } from "../core/send_window.ts";
 import { Beats } from "./beats.ts";
@@ -71,7 +71,7 @@ export class Groups {
   #sleepMs = Infinity;
   readonly #windows = new Map<ReplicaId, SendWindow>();
   /** The recent changes of each keyspace, for watches. */
-  readonly #histories = new Map<string, History>();
+  readonly #histories = new Map<string, WatchHistory>();
   readonly #logBudget: LogBudget;
   readonly #followerDisks = new FollowerDisks();
   readonly #options: GroupsOptions;
@@ -124,7 +124,7 @@ export class Groups {
   ): Group {
     const { core, clock, entropy, observerOf, directory, mayKeep, log } = this.#options;
     const { name } = keyspace;
-    const history = new History(this.#options.historyMemory);
+    const history = new WatchHistory(this.#options.historyMemory);
     const group: Group = new Group({
       core,
       clock,
@@ -169,7 +169,7 @@ export class Groups {
   }
 
   /** The recent changes of a strong keyspace; undefined if this replica has no `Group` for it. */
-  historyOf(keyspace: string): History | undefined {
+  historyOf(keyspace: string): WatchHistory | undefined {
     return this.#histories.get(keyspace);
   }
 
@@ -215,7 +215,7 @@ export class Groups {
     return newestOf(this.#soundHistories());
   }
 
-  #soundHistories(): History[] {
+  #soundHistories(): WatchHistory[] {
     return [...this.#histories].flatMap(([name, history]) => this.#groups.get(name)!.hasState ? history : []);
   }
 

@@ -8,7 +8,7 @@ import { hash64, hexOf } from "../../base/hash64.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { HardState } from "../../consensus/saves.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
-import type { History } from "../watch/history.ts";
+import type { WatchHistory } from "../watch/history.ts";
 import type { Bases, CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
 import { memberName, replacementCountOf } from "./members.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
@@ -27,7 +27,7 @@ interface MissedRestore {
 /** The identity of one member. */
 export class MemberIdentity {
   readonly #keyspace: string;
-  readonly #history: Pick<History, "name">;
+  readonly #history: Pick<WatchHistory, "name">;
   /** The name of the first member that used this data directory. */
   readonly #directory: MemberName;
   #group = "";
@@ -43,7 +43,7 @@ export class MemberIdentity {
   #missedRestore: MissedRestore | undefined;
 
   /** `set` gives `history` a name that is the same on all members of the group. */
-  constructor(keyspace: string, directory: MemberName, history: Pick<History, "name">) {
+  constructor(keyspace: string, directory: MemberName, history: Pick<WatchHistory, "name">) {
     this.#keyspace = keyspace;
     this.#history = history;
     this.#directory = this.#self = directory;

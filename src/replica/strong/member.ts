@@ -278,7 +278,7 @@ export class Member {
     this.identity.onExcluded();
     raft.isComplete = false;
     // A leader whose values are wrong still has a sound log, so it hands over, which is faster than an election.
-    const isLogSound = this.identity.copy === "damaged" && !this.#options.directory.lineage.isStoringAlarm;
+    const isLogSound = this.identity.copy === "damaged" && !this.#options.directory.lineage.isStoringWentBack;
     if (!isLogSound) this.act(() => raft.stepDown());
     return [this.store.exclusionWrite(this.identity.record(raft.state))];
   }

@@ -17,7 +17,7 @@ import type { Core } from "../core/core.ts";
 import type { SendWindow } from "../core/send_window.ts";
 import type { Command } from "../../messages/command.ts";
 import type { Directory } from "../directory/directory.ts";
-import type { History } from "../watch/history.ts";
+import type { WatchHistory } from "../watch/history.ts";
 import type { FollowerDisks } from "./member_space.ts";
 import type { LogBudget } from "./state/kept_log.ts";
 import { entryBytes } from "./state/log_record.ts";
@@ -52,7 +52,7 @@ export interface GroupOptions {
   readonly wake: () => void;
   readonly log: Log;
   /** The recent changes, for watches. */
-  readonly history: History;
+  readonly history: WatchHistory;
   readonly observer?: RaftObserver<Command>;
 }
 

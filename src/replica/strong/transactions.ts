@@ -5,7 +5,7 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { LoggedRequest, Once, Operation, Transaction, WireKey } from "../../protocol/request.ts";
-import type { ExpireCommand, Outcome, Proposal, RegisterCommand } from "../../messages/command.ts";
+import type { CommandResult, ExpireCommand, Proposal, RegisterCommand } from "../../messages/command.ts";
 import type { StrongAsked } from "./asked.ts";
 
 /** The maximum size of the result of an increment, in bytes. */
@@ -124,7 +124,7 @@ export function needsLog(name: string, op: "increment" | "txn"): Failure {
 /** The failure of a transaction that wrote nothing because one of its operations could not be applied. */
 export function obstructed(
   selfId: ReplicaId,
-  { obstacle, key }: Extract<Outcome, { kind: "obstructed" }>,
+  { obstacle, key }: Extract<CommandResult, { kind: "obstructed" }>,
 ): Failure {
   const name = JSON.stringify(key);
   switch (obstacle) {

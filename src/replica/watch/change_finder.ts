@@ -5,7 +5,7 @@
  */
 import { groupBy } from "../../base/group_by.ts";
 import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
-import type { History, KeptChange } from "./history.ts";
+import type { KeptChange, WatchHistory } from "./history.ts";
 import { type Wanted, wants } from "./waiting.ts";
 
 /** Passing so many changes of other keys costs about as much as building an index. */
@@ -18,13 +18,13 @@ interface Index {
 }
 
 export class ChangeFinder {
-  readonly #history: History;
+  readonly #history: WatchHistory;
   /** An index for each length of a prefix, and one for whole keys. */
   readonly #indexes = new Map<number, Index>();
   readonly #passedMax: number;
   #passedCount = 0;
 
-  constructor(history: History, passedMax: number = PASSED_MAX) {
+  constructor(history: WatchHistory, passedMax: number = PASSED_MAX) {
     this.#history = history;
     this.#passedMax = passedMax;
   }

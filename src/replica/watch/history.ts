@@ -33,7 +33,7 @@ export interface SavedHistory {
 /** The memory that the histories of one replica share. When it is full, the largest history shrinks. */
 export class HistoryMemory {
   /** The histories that may have changes. */
-  readonly histories = new Set<History>();
+  readonly histories = new Set<WatchHistory>();
   bytesInUse = 0;
   bytesMax: number;
   readonly #usualBytesMax: number;
@@ -61,7 +61,7 @@ const FREED_PART = 1 / 1024;
 const CHANGE_BYTES = 200;
 
 /** The changes that a replica keeps for the watches of one keyspace. */
-export class History {
+export class WatchHistory {
   /** Identifies this sequence of revisions in watch cursors. */
   name = "";
   /** Called for each change. */
@@ -164,7 +164,7 @@ export class History {
   makeRoom(): void {
     const memory = this.#memory;
     while (memory.bytesInUse > memory.bytesMax) {
-      const mayShrink = (history: History): boolean => history.#count > (history === this ? 1 : 0);
+      const mayShrink = (history: WatchHistory): boolean => history.#count > (history === this ? 1 : 0);
       const candidates = [...memory.histories].filter(mayShrink);
       if (candidates.length === 0) return;
       const largest = candidates.reduce((a, b) => b.#bytes > a.#bytes ? b : a);

@@ -5,7 +5,7 @@
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
-import type { ChangedState, History, KeptChange } from "./history.ts";
+import type { ChangedState, KeptChange, WatchHistory } from "./history.ts";
 import type { ChangeSource } from "./source.ts";
 
 /** The part of a Raft group that watches need. */
@@ -25,7 +25,7 @@ const LEADERLESS_MS = 1000;
 
 /** Reports the changes of one strong keyspace. */
 export class LoggedChanges implements ChangeSource {
-  readonly history: History;
+  readonly history: WatchHistory;
   readonly problem = undefined;
   readonly #group: WatchedGroup;
   readonly #queue: Pick<EffectQueue, "lacksSpace">;
@@ -35,7 +35,7 @@ export class LoggedChanges implements ChangeSource {
    */
   #ledMs: number | undefined;
 
-  constructor(group: WatchedGroup, history: History, queue: Pick<EffectQueue, "lacksSpace">) {
+  constructor(group: WatchedGroup, history: WatchHistory, queue: Pick<EffectQueue, "lacksSpace">) {
     this.#group = group;
     this.history = history;
     this.#queue = queue;

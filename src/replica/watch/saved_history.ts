@@ -1,14 +1,14 @@
 /** Chooses the changes that a clean stop saves for the next start. @module */
 import { utf8Length } from "../../base/bytes.ts";
 import { WATCH_SAVED_BYTES_MAX } from "../../protocol/limits.ts";
-import { bytesOf, type History, type KeptChange, type SavedHistory } from "./history.ts";
+import { bytesOf, type KeptChange, type SavedHistory, type WatchHistory } from "./history.ts";
 
 /** Room for the name and the bounds of a history, and for the first line of the file. */
 const BOUNDS_BYTES = 200;
 
 /** The newest changes of each history. All get an equal share, and a small one leaves the rest of its share to the others. */
 export function newestOf(
-  histories: readonly History[],
+  histories: readonly WatchHistory[],
   bytesMax: number = WATCH_SAVED_BYTES_MAX,
 ): SavedHistory[] {
   let leftBytes = bytesMax - BOUNDS_BYTES * histories.length;
@@ -19,7 +19,7 @@ export function newestOf(
   });
 }
 
-function newestWithin(history: History, bytesMax: number): { saved: SavedHistory; bytes: number } {
+function newestWithin(history: WatchHistory, bytesMax: number): { saved: SavedHistory; bytes: number } {
   const all = [...history.after(history.since)];
   let since = history.since;
   let bytes = 0;

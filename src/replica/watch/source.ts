@@ -1,11 +1,11 @@
 /** The interface through which watches read the changes of one keyspace. @module */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { ChangedState, History, KeptChange } from "./history.ts";
+import type { ChangedState, KeptChange, WatchHistory } from "./history.ts";
 
 /** Reports the changes of one keyspace. */
 export interface ChangeSource {
-  readonly history: History;
+  readonly history: WatchHistory;
   /**
    * The history name to put in a watcher's cursors; undefined while this replica cannot report changes.
    * `from` is the watching replica, or undefined for a client.

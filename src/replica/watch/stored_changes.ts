@@ -20,7 +20,7 @@ import { decodeRecord, hasValue } from "../../versions/record.ts";
 import type { Core } from "../core/core.ts";
 import { shownFirst, siblingsOf } from "../eventual/siblings.ts";
 import { Following } from "./following.ts";
-import { type ChangedState, History, type HistoryMemory, type KeptChange } from "./history.ts";
+import { type ChangedState, type HistoryMemory, type KeptChange, WatchHistory } from "./history.ts";
 import type { ChangeSource } from "./source.ts";
 
 /** A shorter separation is not reported, because a watch that moves must read all its keys again. */
@@ -28,7 +28,7 @@ const APART_MS = 2000;
 
 /** Reports the changes of one eventual keyspace. */
 export class StoredChanges implements ChangeSource {
-  readonly history: History;
+  readonly history: WatchHistory;
   /** The time of the last watch from a client. `askedMs` also counts watches from other replicas. */
   clientMs = -Infinity;
   askedMs = -Infinity;
@@ -47,7 +47,7 @@ export class StoredChanges implements ChangeSource {
     this.#core = core;
     this.#keyspace = keyspace;
     this.#begin = dataRange(keyspace.name).begin;
-    this.history = new History(memory);
+    this.history = new WatchHistory(memory);
     this.history.name = this.#newName();
     // The history starts at revision 1, not 0. Why: changes from before the first watch are not in the
     // history.

@@ -32,7 +32,7 @@ import * as failures from "../core/failures.ts";
 import { pageBounds, parseScanRange } from "../core/pages.ts";
 import { ChangeFinder } from "./change_finder.ts";
 import { askLatestCursor } from "./first_cursor.ts";
-import type { History, HistoryMemory } from "./history.ts";
+import type { HistoryMemory, WatchHistory } from "./history.ts";
 import { LoggedChanges, type WatchedGroup } from "./logged_changes.ts";
 import { compacted, noState, notFollowing, recovering, stopping, wrongCursor } from "./refusals.ts";
 import type { ChangeSource } from "./source.ts";
@@ -78,7 +78,7 @@ interface Watched {
 /** The strong keyspaces of this replica. */
 export interface WatchedGroups {
   get(keyspace: string): WatchedGroup | undefined;
-  historyOf(keyspace: string): History | undefined;
+  historyOf(keyspace: string): WatchHistory | undefined;
 }
 
 /** All watches of one replica. */

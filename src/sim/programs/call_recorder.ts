@@ -23,7 +23,7 @@ import { OpenCall } from "./open_call.ts";
 import { SiblingRequests } from "./sibling_requests.ts";
 import type { StoredWrites } from "./stored_writes.ts";
 
-type Answer = Result<Reply, Failure>;
+type ReplyResult = Result<Reply, Failure>;
 
 /** The library sends 64 calls of a keyspace at once, in groups of 16, and may queue further ones. */
 const OPEN_CALLS_MAX = 48;
@@ -52,7 +52,7 @@ export class CallRecorder {
   readonly #siblings = new SiblingRequests();
   readonly #open = new Set<OpenCall>();
   /** For each client that has an operation in progress, the function that ends it. */
-  readonly #ends = new Map<number, (answer: Answer) => void>();
+  readonly #ends = new Map<number, (answer: ReplyResult) => void>();
   readonly #nextMs: () => number;
 
   constructor(options: RecorderOptions) {
@@ -65,7 +65,7 @@ export class CallRecorder {
     step: Step,
     circumstances: () => Circumstances,
     done: (operation: Operation) => void,
-  ): { readonly request: KeyRequest; readonly end: (answer: Answer) => void } {
+  ): { readonly request: KeyRequest; readonly end: (answer: ReplyResult) => void } {
     const { program, hasSession, record } = this.#options;
     const { keyspace, op } = step;
     const { siblings = false, mode } = this.#options.config().keyspaces.get(keyspace) ?? {};
@@ -95,7 +95,7 @@ export class CallRecorder {
   }
 
   /** See `SocketsOptions`. */
-  onSend(sent: Sent): (answer: Answer) => void {
+  onSend(sent: Sent): (answer: ReplyResult) => void {
     const { request, replica: coordinator } = sent;
     const { keyspaces } = this.#options.config();
     const keyspace = this.#keyspaceOf(request);
@@ -130,13 +130,13 @@ export class CallRecorder {
 
   #beginOperation(
     request: KeyRequest,
-    onEnd: (begun: Omit<Asked, "coordinator">, answer: Answer) => void,
-  ): (answer: Answer) => void {
+    onEnd: (begun: Omit<Asked, "coordinator">, answer: ReplyResult) => void,
+  ): (answer: ReplyResult) => void {
     let client = this.#options.program;
     while (this.#ends.has(client)) client += CLIENT_STRIDE;
     const copies = this.#options.config().keyspaces.get(request.keyspace)?.replication ?? 1;
     const invokedMs = this.#nextMs();
-    const end = (answer: Answer): void => {
+    const end = (answer: ReplyResult): void => {
       if (this.#ends.get(client) !== end) return;
       this.#ends.delete(client);
       onEnd({ client, request, copies, invokedMs, endedMs: this.#nextMs() }, answer);

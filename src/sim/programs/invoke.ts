@@ -6,7 +6,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
 import type { KeyRequest } from "../clients/record.ts";
 
-type Answer = Result<Reply, Failure>;
+type ReplyResult = Result<Reply, Failure>;
 
 /** `read` tells the version of a key. `get` does not, but may share a request with other gets. */
 export type Reader = "get" | "read";
@@ -15,7 +15,7 @@ export async function invoke(
   kv: KvClient,
   request: KeyRequest,
   { reader, ...limits }: Pick<ReadOptions, "timeout_ms" | "signal"> & { readonly reader: Reader },
-): Promise<Answer> {
+): Promise<ReplyResult> {
   const { key, context } = request;
   // Calls that name a level are not joined into transactions, and this level is the default of a strong keyspace.
   const options = request.level === "LINEARIZABLE" && request.op !== "get"
@@ -40,11 +40,11 @@ export function failureOf(error: unknown): Failure {
   throw error;
 }
 
-function written(receipt: Receipt | undefined): Answer {
+function written(receipt: Receipt | undefined): ReplyResult {
   return receipt ? ok({ kind: "written", receipt }) : fail({ code: "conflict", message: "" });
 }
 
-function found({ value, ...receipt }: Partial<Receipt> & { readonly value?: string }): Answer {
+function found({ value, ...receipt }: Partial<Receipt> & { readonly value?: string }): ReplyResult {
   if (value === undefined) return fail({ ...receipt, code: "not_found", message: "" });
   return ok({ kind: "value", value, receipt: receipt as Receipt });
 }

@@ -10,24 +10,24 @@ import type { Reply } from "../../protocol/reply.ts";
 import { type Asked, type KeyRequest, recordOperation } from "../clients/record.ts";
 import { receiptOf } from "../clients/session.ts";
 
-type Answer = Result<Reply, Failure>;
+type ReplyResult = Result<Reply, Failure>;
 
 export class SiblingRequests {
   /** The answers to gets, by keyspace, key and context. */
-  readonly #answers = new Map<string, Answer>();
+  readonly #answers = new Map<string, ReplyResult>();
 
-  onAnswer(get: KeyRequest, answer: Answer): void {
+  onAnswer(get: KeyRequest, answer: ReplyResult): void {
     const { context } = receiptOf(answer);
     if (context !== undefined) this.#answers.set(nameOf(get, context), answer);
   }
 
   /** The replica's answer from which the library has made this one. */
-  whole(get: KeyRequest, answer: Answer): Answer {
+  whole(get: KeyRequest, answer: ReplyResult): ReplyResult {
     return this.#answers.get(nameOf(get, receiptOf(answer).context)) ?? answer;
   }
 
   /** One request of a delete as an operation. It replaces what the get with its context has shown. */
-  deletion(asked: Asked, answer: Answer): Operation {
+  deletion(asked: Asked, answer: ReplyResult): Operation {
     const { request } = asked;
     const shown = this.#answers.get(nameOf(request, request.context));
     const get = shown && recordOperation({ ...asked, request: { ...request, op: "get" } }, shown);

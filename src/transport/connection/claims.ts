@@ -9,7 +9,7 @@ import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { present } from "../../protocol/fields.ts";
-import type { Caller, Hmac, Self } from "../handshake.ts";
+import type { Hmac, InboundPeer, Self } from "../handshake.ts";
 import { digestOf, standingOf } from "../../config/digest.ts";
 import type { LinkContext, PeerLink } from "../peer_link.ts";
 import type { TransportOptions } from "../transport_options.ts";
@@ -52,7 +52,7 @@ export class Claims {
   readonly #options: TransportOptions;
   readonly #connected: Connected;
   /** The last accepted hello of each peer. */
-  readonly #callers = new Map<ReplicaId, Caller>();
+  readonly #callers = new Map<ReplicaId, InboundPeer>();
   #rejection: string | undefined;
 
   constructor({ options, runId, hmacOf, nowMs }: ClaimsOptions, connected: Connected) {
@@ -89,7 +89,7 @@ export class Claims {
   }
 
   /** The reason to reject a peer whose handshake was correct; undefined if the peer is accepted. */
-  async #admit(caller: Caller): Promise<Failure | undefined> {
+  async #admit(caller: InboundPeer): Promise<Failure | undefined> {
     const { id } = caller.hello;
     const problem = await this.#connected.links.get(id)?.rivalOf(caller);
     if (this.#rejection !== undefined) {
@@ -100,7 +100,7 @@ export class Claims {
   }
 
   /** The process that is connected to this replica as `id`, if any. */
-  #callerOf(id: ReplicaId): (Caller & { readonly heardMs: number }) | undefined {
+  #callerOf(id: ReplicaId): (InboundPeer & { readonly heardMs: number }) | undefined {
     const caller = this.#connected.inbound.has(id) ? this.#callers.get(id) : undefined;
     return caller && { ...caller, heardMs: this.#connected.heardMs.get(id) ?? -Infinity };
   }

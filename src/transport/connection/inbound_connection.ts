@@ -18,7 +18,7 @@ import { parseMessageLine } from "../codec/message.ts";
 import type { Line } from "../codec/ndjson.ts";
 import { encodeReply } from "../codec/reply.ts";
 import { asksOnlyFor, type ParsedRequest, parseRequestLine, type WireId } from "../codec/request.ts";
-import { type Caller, OWN_VERSIONS, provesOldSecret, type Self, welcomeFor } from "../handshake.ts";
+import { type InboundPeer, OWN_VERSIONS, provesOldSecret, type Self, welcomeFor } from "../handshake.ts";
 import {
   type ClientHello,
   encodeHello,
@@ -60,7 +60,7 @@ export interface InboundContext {
   /** Returns 32 random hex digits. */
   drawNonce(): string;
   /** The reason to reject a peer whose handshake was correct; undefined if the peer is accepted. */
-  admit(caller: Caller): Promise<Failure | undefined>;
+  admit(caller: InboundPeer): Promise<Failure | undefined>;
   /** Called when the peer `id` has completed the handshake on `connection`. */
   onPeer(id: ReplicaId, connection: InboundConnection): void;
   /** Called when bytes arrive from a peer. */

@@ -8,7 +8,7 @@
 import dns from "node:dns/promises";
 import { unlessAborted } from "../../base/abort.ts";
 import { isIpAddress } from "../../base/address.ts";
-import type { Place } from "../../config/cluster.ts";
+import type { HostAndPort } from "../../config/cluster.ts";
 import { connectToAny } from "./tcp_connect.ts";
 
 /** The lookups under way, by name. Like the threads, they belong to the whole process. */
@@ -31,7 +31,7 @@ export async function lookUp(host: string, signal: AbortSignal): Promise<readonl
 
 /** Like `connectTcp`, for the requests that a replica sends as a client. */
 export async function connectSharingLookup(
-  { host, port }: Place,
+  { host, port }: HostAndPort,
   signal: AbortSignal,
 ): Promise<Deno.TcpConn> {
   return await connectToAny(await lookUp(host, signal), port, signal);

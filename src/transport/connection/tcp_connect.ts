@@ -1,13 +1,13 @@
 /** Opens a TCP connection, for replicas and clients. @module */
 import { clearTimeout, setImmediate, setTimeout } from "../../base/real_time.ts";
 import { isIpAddress } from "../../base/address.ts";
-import type { Place } from "../../config/cluster.ts";
+import type { HostAndPort } from "../../config/cluster.ts";
 
 /** After this time without an answer, the other addresses of a name are tried too (RFC 8305). */
 const HEAD_START_MS = 250;
 
 /** Connects to whichever address of the host answers first. `Deno.connect` alone tries only one. */
-export function connectTcp(place: Place, signal: AbortSignal): Promise<Deno.TcpConn> {
+export function connectTcp(place: HostAndPort, signal: AbortSignal): Promise<Deno.TcpConn> {
   if (isIpAddress(place.host)) return connectOnce(place, signal);
   const findOthers = (): Promise<string[]> =>
     addressesOf(place.host).then((all) => all.length > 1 ? all : []);
@@ -26,7 +26,7 @@ export function connectToAny(
 }
 
 async function connectWithHeadStart(
-  place: Place,
+  place: HostAndPort,
   findOthers: () => Promise<readonly string[]>,
   signal: AbortSignal,
 ): Promise<Deno.TcpConn> {
@@ -70,7 +70,7 @@ export async function addressesOf(host: string): Promise<string[]> {
 }
 
 async function connectOnce(
-  { host, port }: Place,
+  { host, port }: HostAndPort,
   signal: AbortSignal,
   onOpen?: () => void,
 ): Promise<Deno.TcpConn> {

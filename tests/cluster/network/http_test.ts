@@ -1,6 +1,6 @@
 /** Tests of the HTTP API of real replicas: valid and invalid requests, and strong keyspaces. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT, type Place } from "../../../src/testing/cluster_toml.ts";
+import { PATIENT, type TestMember } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster, runQuartet } from "../../harness/processes.ts";
 import { parsePrometheus } from "../../http/prometheus_text.ts";
@@ -15,7 +15,7 @@ const ALONE = { main: { keys: "byte" }, items: { keys: "text", default_level: "O
 type Json = any;
 
 async function ask(
-  { host, httpPort }: Place,
+  { host, httpPort }: TestMember,
   method: string,
   target: string,
   body?: unknown,
@@ -37,7 +37,7 @@ clusterTest(
   "HTTP and the wire protocol use the same data and the same counters",
   { inProcess: true, replicas: 3, keyspaces: KEYSPACES, settings: PATIENT, http: true },
   async (cluster) => {
-    const [r1, r2, r3] = cluster.places as readonly [Place, Place, Place];
+    const [r1, r2, r3] = cluster.places as readonly [TestMember, TestMember, TestMember];
     const put = await ask(r1, "PUT", "/v1/keyspaces/main/keys/7", { value: "h\u00e9", level: "ALL" });
     assertEquals([put.status, put.json.acked], [200, ["r1", "r2", "r3"]]);
     assertEquals((await cluster.client("get", "7", "ALL")).stdout, "h\u00e9\n");
@@ -96,7 +96,7 @@ clusterTest(
   "Invalid HTTP requests are refused, and do not affect other clients",
   { inProcess: true, replicas: 1, keyspaces: ALONE, http: true },
   async (cluster) => {
-    const [r1] = cluster.places as readonly [Place];
+    const [r1] = cluster.places as readonly [TestMember];
     const cases: readonly (readonly [string, number])[] = [
       ["GET /healthz HTTP/1.1\r\nHost: evil.example\r\n\r\n", 400],
       [
@@ -139,7 +139,7 @@ Deno.test("With a secret, HTTP requests need it, and no answer contains it", asy
     http: true,
     top: { secret },
   });
-  const [r1] = cluster.places as readonly [Place];
+  const [r1] = cluster.places as readonly [TestMember];
   const answers = [
     await ask(r1, "GET", "/items/a"),
     await ask(r1, "GET", "/items/a", undefined, { authorization: "Bearer wrong wrong wrong wrong" }),
@@ -158,7 +158,7 @@ Deno.test("With a secret, HTTP requests need it, and no answer contains it", asy
 
 Deno.test("A start and --check report an HTTP address that is in use", async () => {
   await using cluster = await LocalCluster.create({ replicas: 1, keyspaces: ALONE, http: true });
-  const [{ host, httpPort }] = cluster.places as readonly [Place];
+  const [{ host, httpPort }] = cluster.places as readonly [TestMember];
   using _listener = Deno.listen({ hostname: host, port: httpPort });
   const words = ["replica", "--config", cluster.config, "--id", "r1"];
   const check = await runQuartet([...words, "--check"]);

@@ -6,7 +6,7 @@ import { readStored } from "../../../src/start/find_cluster.ts";
 import { siteAt } from "../../../src/start/site.ts";
 import { isUnjoined } from "../../../src/replica/configuration/stored.ts";
 import { PATIENT } from "../../../src/testing/cluster_toml.ts";
-import type { Place } from "../../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
 
@@ -37,7 +37,7 @@ clusterTest(
   { inProcess: true, replicas: 2, top: { secret: SECRET }, settings: PATIENT },
   async (cluster) => {
     assertEquals((await cluster.client("put", "1", "for friends", "ALL")).code, 0);
-    const [{ host, port }] = cluster.places as readonly [Place, ...Place[]];
+    const [{ host, port }] = cluster.places as readonly [TestMember, ...TestMember[]];
 
     const silent = await runQuartet(["client", "--connect", `${host}:${port}`, "get", "1"]);
     assertEquals([silent.code, silent.stdout], [8, ""]);
@@ -121,11 +121,11 @@ clusterTest(
       cluster.config,
     );
     await cluster.start("r2");
-    const wish =
+    const warning =
       /the cluster file of r2 was edited \(keyspace\.main\.replication\), which takes effect when all/;
-    await expectLogged(cluster, "r2", wish);
+    await expectLogged(cluster, "r2", warning);
     await cluster.waitUp();
-    assertMatch((await cluster.client("status")).stdout, wish);
+    assertMatch((await cluster.client("status")).stdout, warning);
     const put = async (key: string): Promise<string[]> =>
       JSON.parse((await cluster.client("--json", "put", key, "value", "ALL")).stdout).acked;
     assertEquals(await put("1"), ["r1", "r2"]);

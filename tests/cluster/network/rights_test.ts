@@ -7,7 +7,7 @@ import { TcpLink } from "../../../src/client/tcp_link.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { REQUEST_RIGHTS, routeRight } from "../../../src/protocol/rights.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
-import { PATIENT, type Place } from "../../../src/testing/cluster_toml.ts";
+import { PATIENT, type TestMember } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
 
 const SECRET = generateSecret();
@@ -240,7 +240,7 @@ clusterTest("rights: a revocation ends connections and watches, and names a repl
   replicas: 3,
   keyspaces: { main: { ...TEXT, replication: 3, default_level: "ONE" } },
 }, async (cluster) => {
-  const [{ host, port, httpPort }] = cluster.places as [Place];
+  const [{ host, port, httpPort }] = cluster.places as [TestMember];
   const token = await create(cluster, "shop --read main");
   await using kv = await connect({ addresses: `${host}:${port}`, token });
   assertStringIncludes(
@@ -287,7 +287,7 @@ clusterTest(
   "rights: a token for another keyspace than the default one can use it, but must name it",
   CLUSTER,
   async (cluster) => {
-    const [{ host, port }] = cluster.places as [Place];
+    const [{ host, port }] = cluster.places as [TestMember];
     const token = await create(cluster, "shop --read ledger");
     const exitOf = async (line: string): Promise<number> =>
       (await runQuartet(["client", "--connect", `${host}:${port}`, ...line.split(" ")], "", {
@@ -309,7 +309,7 @@ clusterTest(
   "rights: a token without monitor gets no verdict that needs it, and no copies of other keyspaces",
   CLUSTER,
   async (cluster) => {
-    const [{ host, port, httpPort }] = cluster.places as [Place];
+    const [{ host, port, httpPort }] = cluster.places as [TestMember];
     const [shop, monitor] = [
       await create(cluster, "shop --read main"),
       await create(cluster, "eye --monitor"),

@@ -1,7 +1,7 @@
 /** Tests of the cluster's secret and of file modes, on real processes. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import type { Place } from "../../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest, type CommandResult, LocalCluster, runQuartet } from "../../harness/processes.ts";
 
 const SECRET = "9f8e7d6c correct horse battery";
@@ -17,7 +17,7 @@ async function writeSecret(cluster: LocalCluster, text: string, mode = 0o600): P
 Deno.test("A secret comes from a file beside the configuration or from the environment, and no output contains it", async () => {
   await using cluster = await LocalCluster.create({ replicas: 2, top: { secret_file: "secret" } });
   const { config } = cluster;
-  const [{ host, port }] = cluster.places as readonly [Place, ...Place[]];
+  const [{ host, port }] = cluster.places as readonly [TestMember, ...TestMember[]];
   const path = await writeSecret(cluster, `${SECRET}\n`);
   await cluster.startAll();
   const shown: string[] = [];

@@ -7,7 +7,7 @@ import { askSupervisor } from "../../../src/cli/local/control.ts";
 import { findProcess, isRunning } from "../../../src/cli/local/os_process.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
-import { type Place, writeClusterToml } from "../../../src/testing/cluster_toml.ts";
+import { type TestMember, writeClusterToml } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../../harness/processes.ts";
 
@@ -19,7 +19,7 @@ class Bench implements AsyncDisposable {
   readonly directory = Deno.makeTempDirSync({ prefix: "quartet-task-" });
   readonly data = join(this.directory, "data");
   readonly config: string;
-  readonly places: readonly Place[];
+  readonly places: readonly TestMember[];
   readonly #children: Deno.ChildProcess[] = [];
 
   constructor() {
@@ -235,7 +235,7 @@ Deno.test("A changed cluster leaves taken ports and returns to them, with a wipe
   const kv = await connect({ config: bench.config, keyspace: "tour", level: "ALL", timeout_ms: 20_000 });
   using _client = { [Symbol.dispose]: () => kv.close() };
   await kv.put("greeting", "hello");
-  const [, { host, port }] = bench.places as [Place, Place];
+  const [, { host, port }] = bench.places as [TestMember, TestMember];
   for (const isTaken of [true, false]) {
     await bench.expect("stop");
     await bench.expect("clean", "r2");

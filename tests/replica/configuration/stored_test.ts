@@ -56,14 +56,14 @@ Deno.test("An edited setting takes effect at the start, and undoes no agreed cha
   assertEquals(shown(start(after(FIRST, table(4)), table(3, SEVEN))), [4, 7, "settings.hints_per_second"]);
 });
 
-Deno.test("An edit of the members is a wish, which ends when it is agreed or reverted", () => {
+Deno.test("An edit of the members is pending until it is agreed or reverted", () => {
   for (const stored of [FIRST.stored, after(FIRST, table(3))]) {
-    const wishing = start(stored, table(4));
-    assertEquals(shown(wishing), [3, 5000, "replica r4"]);
-    assertEquals(shown(start(wishing.stored, table(4))), [3, 5000, "replica r4"]);
-    assertEquals(shown(start(wishing.stored, table(3))), [3, 5000, ""]);
-    assertEquals(shown(start(after(wishing, table(4)), table(4))), [4, 5000, ""]);
-    assertEquals(shown(start(after(wishing, table(4), table(3)), table(4))), [3, 5000, ""]);
+    const edited = start(stored, table(4));
+    assertEquals(shown(edited), [3, 5000, "replica r4"]);
+    assertEquals(shown(start(edited.stored, table(4))), [3, 5000, "replica r4"]);
+    assertEquals(shown(start(edited.stored, table(3))), [3, 5000, ""]);
+    assertEquals(shown(start(after(edited, table(4)), table(4))), [4, 5000, ""]);
+    assertEquals(shown(start(after(edited, table(4), table(3)), table(4))), [3, 5000, ""]);
   }
 });
 

@@ -1,7 +1,7 @@
 /** Tests of votes on the configuration: `src/replica/configuration/`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
-import type { Answer } from "../../../src/consensus/register.ts";
+import type { VoterAnswer } from "../../../src/consensus/register.ts";
 import type { Agreed } from "../../../src/protocol/agreed.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/limits.ts";
 import { KNOWN, type VoteMessage } from "../../../src/messages/configuration.ts";
@@ -14,12 +14,12 @@ function table(hints = 5000, memberCount = 3): ClusterTable {
 }
 
 /** Delivers a question of r2, and returns the answers that have left. */
-function ask(stage: ReplicaStage, question: VoteMessage["question"] & object): Answer<Agreed>[] {
+function ask(stage: ReplicaStage, question: VoteMessage["question"] & object): VoterAnswer<Agreed>[] {
   stage.deliver("r2", { type: "vote", round: 9, chosen: stage.stored!.vote.chosen, question });
   return answersOf(stage);
 }
 
-function answersOf(stage: ReplicaStage): Answer<Agreed>[] {
+function answersOf(stage: ReplicaStage): VoterAnswer<Agreed>[] {
   return stage.takeSent("voted").map(({ message }) => message.answer);
 }
 

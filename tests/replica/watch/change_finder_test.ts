@@ -3,12 +3,12 @@ import { assert, assertEquals } from "@std/assert";
 import type { ByteString } from "../../../src/base/bytes.ts";
 import { Random } from "../../../src/base/random.ts";
 import { ChangeFinder } from "../../../src/replica/watch/change_finder.ts";
-import { History, HistoryMemory, type KeptChange } from "../../../src/replica/watch/history.ts";
+import { HistoryMemory, type KeptChange, WatchHistory } from "../../../src/replica/watch/history.ts";
 import { wants } from "../../../src/replica/watch/waiting.ts";
 
 Deno.test("With an index a watch finds the same changes as without, while the history grows and shrinks", () => {
   const random = new Random(1);
-  const history = new History(new HistoryMemory(20_000));
+  const history = new WatchHistory(new HistoryMemory(20_000));
   const finder = new ChangeFinder(history, 50);
   const drawKey = (): ByteString =>
     Array.from({ length: random.below(4) }, () => random.pick([..."ab"])).join("") as ByteString;
@@ -24,7 +24,7 @@ Deno.test("With an index a watch finds the same changes as without, while the hi
 
 Deno.test("Watches that resume together do not each read the whole history", () => {
   let readCount = 0;
-  const history = new class extends History {
+  const history = new class extends WatchHistory {
     override *after(revision: number): Iterable<KeptChange> {
       for (const change of super.after(revision)) yield (readCount++, change);
     }

@@ -2,18 +2,18 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ByteString } from "../../../src/base/bytes.ts";
 import { WATCH_CHANGES_MAX } from "../../../src/protocol/limits.ts";
-import { History, HistoryMemory } from "../../../src/replica/watch/history.ts";
+import { HistoryMemory, WatchHistory } from "../../../src/replica/watch/history.ts";
 import { Waiting } from "../../../src/replica/watch/waiting.ts";
 import { heapBytes, ownText } from "../../harness/heap.ts";
 
 const key = (text: string): ByteString => text as ByteString;
 
-function revisionsAfter(history: History, revision: number): number[] {
+function revisionsAfter(history: WatchHistory, revision: number): number[] {
   return [...history.after(revision)].map((change) => change.revision);
 }
 
 Deno.test("A history returns the changes after a revision, also if revisions are missing or repeated", () => {
-  const history = new History(new HistoryMemory(1_000_000));
+  const history = new WatchHistory(new HistoryMemory(1_000_000));
   history.reset(10);
   for (const revision of [12, 12, 15]) {
     history.begin(revision);
@@ -32,7 +32,7 @@ Deno.test("A history returns the changes after a revision, also if revisions are
 });
 
 Deno.test("A history drops its oldest changes beyond its limits, and says since when it is complete", () => {
-  const history = new History(new HistoryMemory(100_000_000));
+  const history = new WatchHistory(new HistoryMemory(100_000_000));
   const count = 3 * WATCH_CHANGES_MAX + 7;
   for (let revision = 1; revision <= count; revision++) {
     history.begin(revision);
@@ -41,7 +41,7 @@ Deno.test("A history drops its oldest changes beyond its limits, and says since 
   assertEquals(history.since, count - WATCH_CHANGES_MAX);
   assertEquals(revisionsAfter(history, 0).length, WATCH_CHANGES_MAX);
   assertEquals(revisionsAfter(history, history.since)[0], history.since + 1);
-  const small = new History(new HistoryMemory(1000));
+  const small = new WatchHistory(new HistoryMemory(1000));
   for (let revision = 1; revision <= 3; revision++) {
     small.begin(revision);
     small.add(key("k"), { value: "x".repeat(revision * 400) });
@@ -51,8 +51,8 @@ Deno.test("A history drops its oldest changes beyond its limits, and says since 
 
 Deno.test("Histories share their memory, and the largest one makes room", () => {
   const memory = new HistoryMemory(100_000);
-  const [busy, quiet] = [new History(memory), new History(memory)];
-  const countsAfter = (history: History, count: number): number[] => {
+  const [busy, quiet] = [new WatchHistory(memory), new WatchHistory(memory)];
+  const countsAfter = (history: WatchHistory, count: number): number[] => {
     for (let i = 0; i < count; i++) {
       history.begin(history.revision + 1);
       history.add(key("k"), { value: "x".repeat(9700) });
@@ -67,7 +67,7 @@ Deno.test("Histories share their memory, and the largest one makes room", () => 
 });
 
 Deno.test("The changes that a history has dropped use no memory", () => {
-  const history = new History(new HistoryMemory(1000));
+  const history = new WatchHistory(new HistoryMemory(1000));
   const before = heapBytes();
   for (let revision = 1; revision <= 50; revision++) {
     history.begin(revision);
@@ -99,7 +99,7 @@ Deno.test("Waiting watches are found by their key or prefix", () => {
 
 Deno.test("Histories shrink without a further change when memory is short, and grow again when it is not", () => {
   const memory = new HistoryMemory(100_000);
-  const history = new History(memory);
+  const history = new WatchHistory(memory);
   const fill = (): void => {
     for (let i = 0; i < 200; i++) {
       history.begin(history.revision + 1);

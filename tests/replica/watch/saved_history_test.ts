@@ -5,7 +5,7 @@ import { Random } from "../../../src/base/random.ts";
 import type { Disk, Log } from "../../../src/ports.ts";
 import { WATCH_SAVED_BYTES_MAX } from "../../../src/protocol/limits.ts";
 import { readHistories, removeHistories, saveHistories } from "../../../src/replica/history_file.ts";
-import { History, HistoryMemory, type SavedHistory } from "../../../src/replica/watch/history.ts";
+import { HistoryMemory, type SavedHistory, WatchHistory } from "../../../src/replica/watch/history.ts";
 import { newestOf } from "../../../src/replica/watch/saved_history.ts";
 import { SimDisk } from "../../../src/sim/world/sim_disk.ts";
 import { HISTORY_FILE } from "../../../src/storage/identity.ts";
@@ -13,8 +13,8 @@ import { HISTORY_FILE } from "../../../src/storage/identity.ts";
 const LOG: Log = { write(): void {} };
 
 /** A history whose revisions from 1 on have `keyCount` changes each. */
-function historyOf(name: string, { revisions = 10, keyCount = 1, value = "v" } = {}): History {
-  const history = new History(new HistoryMemory());
+function historyOf(name: string, { revisions = 10, keyCount = 1, value = "v" } = {}): WatchHistory {
+  const history = new WatchHistory(new HistoryMemory());
   history.name = name;
   for (let revision = 1; revision <= revisions; revision++) {
     history.begin(revision);

@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import type { Membership } from "../../../src/consensus/messages.ts";
-import type { Command, Outcome } from "../../../src/messages/command.ts";
+import type { Command, CommandResult } from "../../../src/messages/command.ts";
 import type { GroupBody, GroupMessage } from "../../../src/messages/group.ts";
 import { parseGroupMessage } from "../../../src/transport/codec/group.ts";
 import { roundTripMessages } from "../../../src/transport/codec/message.ts";
@@ -51,7 +51,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     once: fc.record({ client: name, sequence: count, acked_below: count }),
   }, { requiredKeys: ["op", "key", "stamp"] }),
 );
-const outcome: fc.Arbitrary<Outcome> = fc.oneof(
+const outcome: fc.Arbitrary<CommandResult> = fc.oneof(
   fc.record({ kind: fc.constant("written" as const), stamp, origin, isNew: fc.boolean() }),
   fc.record({ kind: fc.constant("conflict" as const), stamp, origin }, { requiredKeys: ["kind"] }),
   fc.record({

@@ -10,9 +10,9 @@ import { mark } from "../../../base/mark.ts";
 import type { RaftLog } from "../../../consensus/raft_log.ts";
 import type { Stamp } from "../../../versions/stamp.ts";
 import type { EffectQueue } from "../../core/effect_queue.ts";
-import type { Command, Outcome } from "../../../messages/command.ts";
+import type { Command, CommandResult } from "../../../messages/command.ts";
 import { type AppliedRecord, NOTHING_APPLIED, type SnapshotPart } from "../../../messages/group.ts";
-import type { History } from "../../watch/history.ts";
+import type { WatchHistory } from "../../watch/history.ts";
 import type { StateMachine } from "./state_machine.ts";
 import type { KeptLog } from "./kept_log.ts";
 import { entryBytes } from "./log_record.ts";
@@ -43,7 +43,7 @@ export class AppliedState {
   readonly #queue: EffectQueue;
   readonly #store: GroupStore;
   readonly #newState: () => StateMachine;
-  readonly #history: History;
+  readonly #history: WatchHistory;
   readonly #batchBytesMax: () => number;
   readonly #isUrgent: () => boolean;
   readonly #onStoring: (index: number) => void;
@@ -82,7 +82,7 @@ export class AppliedState {
     /** Creates a state with the values in the store. */
     readonly newState: () => StateMachine;
     /** The history to which the state adds its changes. */
-    readonly history: History;
+    readonly history: WatchHistory;
     /** The maximum size of an atomic write. */
     readonly batchBytesMax: () => number;
     /** Whether changes should be stored at the next tick, because memory or disk space is short. */
@@ -184,7 +184,7 @@ export class AppliedState {
   apply(
     log: RaftLog<Command>,
     commit: number,
-    onApplied: (index: number, term: number, outcome: Outcome | undefined) => void,
+    onApplied: (index: number, term: number, outcome: CommandResult | undefined) => void,
   ): void {
     // The index is read again in each iteration. Why: `onApplied` may start or repeat a request, which may
     // apply further entries.

@@ -83,7 +83,7 @@ export interface LogOwner {
 }
 
 /** Consecutive entries whose changes were stored together. */
-interface Span {
+interface StoredRun {
   readonly last: number;
   readonly bytes: number;
 }
@@ -93,10 +93,10 @@ export class KeptLog {
   readonly #budget: LogBudget;
   readonly #owner: LogOwner;
   /** The span that was dropped last; undefined until the member has stored changes, or the budget has taken entries. */
-  #dropped: Span | undefined;
+  #dropped: StoredRun | undefined;
   /** The entry after which the log began, at the start or after a snapshot. */
   #begin = 0;
-  #spans: Span[] = [];
+  #spans: StoredRun[] = [];
   #bytes = 0;
 
   constructor(budget: LogBudget, owner: LogOwner) {
@@ -112,14 +112,14 @@ export class KeptLog {
    * Begins with the entries after `begin` that a start has read back, or with none after a snapshot. All of them stay
    * until the member stores changes, or the budget needs them.
    */
-  recover(begin: number, spans: readonly Span[] = []): void {
+  recover(begin: number, spans: readonly StoredRun[] = []): void {
     this.clear();
     this.#begin = begin;
     for (const span of spans) this.#push(span);
   }
 
   /** Adds entries whose changes are on disk now, and drops what exceeds the limit of this group. */
-  add(span: Span, appliedIndex: number): void {
+  add(span: StoredRun, appliedIndex: number): void {
     if (this.#begin > 0) this.#dropped ??= { last: this.#begin, bytes: 0 };
     if (this.#dropped === undefined) {
       // The first entries of a group never stay, so a member without a log gets a snapshot. Only that deletes the values
@@ -188,12 +188,12 @@ export class KeptLog {
     return Math.max(1, Math.min(KEPT_FOR_LEARNERS_TIMES, times));
   }
 
-  #push(span: Span): void {
+  #push(span: StoredRun): void {
     this.#spans.push(span);
     this.#resize(span.bytes);
   }
 
-  #dropOldest(): Span {
+  #dropOldest(): StoredRun {
     const span = this.#spans.shift()!;
     this.#dropped = span;
     this.#resize(-span.bytes);

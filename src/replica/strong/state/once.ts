@@ -12,7 +12,7 @@ import { mark } from "../../../base/mark.ts";
 import { PassingMap } from "../../../base/passing_map.ts";
 import { ONCE_CLIENTS_MAX, ONCE_OUTCOMES_MAX, ONCE_RESULTS_CHARS_MAX } from "../../../protocol/limits.ts";
 import type { Once } from "../../../protocol/request.ts";
-import type { Outcome } from "../../../messages/command.ts";
+import type { CommandResult } from "../../../messages/command.ts";
 import type { ClientRecord, OutcomeRecord } from "../../../messages/group.ts";
 import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
@@ -47,7 +47,7 @@ interface KnownClient {
 
 interface KeptOutcome {
   /** Undefined if only the disk has it. */
-  outcome: Outcome | undefined;
+  outcome: CommandResult | undefined;
   readonly resultChars: number;
   readonly hash: number;
   /** Whether the outcome was loaded, or returned by `takeChanges`. */
@@ -55,9 +55,9 @@ interface KeptOutcome {
 }
 
 /** Identifies an outcome. */
-type Place = Pick<OutcomeRecord, "client" | "sequence">;
+type OutcomeKey = Pick<OutcomeRecord, "client" | "sequence">;
 
-export type ReadOutcome = (place: Place) => OutcomeRecord | undefined;
+export type ReadOutcome = (place: OutcomeKey) => OutcomeRecord | undefined;
 
 /** The changes since the last call of `takeChanges`. */
 export interface ClientChanges {
@@ -65,7 +65,7 @@ export interface ClientChanges {
   readonly clients: ReadonlyMap<string, ClientRecord | undefined>;
   readonly outcomes: readonly OutcomeRecord[];
   /** Outcomes to delete. None of them is in `outcomes`, and leaving them on disk does no harm. */
-  readonly needless: readonly Place[];
+  readonly needless: readonly OutcomeKey[];
 }
 
 /** All known clients. */
@@ -76,7 +76,7 @@ export class OnceClients {
   #resultChars = 0;
   /** The names of the clients that were changed or forgotten since the last call of `takeChanges`. */
   #changed = new Set<string>();
-  #needless: Place[] = [];
+  #needless: OutcomeKey[] = [];
   /** The outcomes that `takeChanges` has last returned. The disk may still refuse them. */
   #storing: KeptOutcome[] = [];
   readonly #hash: StateHash;
@@ -107,7 +107,7 @@ export class OnceClients {
    * Looks up the earlier outcome of a write. Returns `new` if the write must be applied now, or `expired` if
    * its outcome is unknown.
    */
-  look({ client, sequence, acked_below }: Once): Outcome | "new" {
+  look({ client, sequence, acked_below }: Once): CommandResult | "new" {
     const known = this.#clients.get(client);
     if (known === undefined || sequence < known.ackedBelow) {
       mark("once clients: the outcome of a repeated write is unknown");
@@ -121,7 +121,7 @@ export class OnceClients {
   }
 
   /** Remembers the outcome of a write. Requires: `look` just returned `new`. */
-  remember({ client, sequence }: Once, outcome: Outcome): void {
+  remember({ client, sequence }: Once, outcome: CommandResult): void {
     const known = this.#clients.get(client)!;
     this.#add(known, sequence, outcome, { isStored: false });
     if (this.#resultChars > ONCE_RESULTS_CHARS_MAX) this.#shrinkResults();
@@ -278,7 +278,7 @@ export class OnceClients {
   #add(
     known: KnownClient,
     sequence: number,
-    outcome: Outcome,
+    outcome: CommandResult,
     { isStored }: Pick<KeptOutcome, "isStored">,
   ): KeptOutcome {
     const hash = hashOf(outcome);
@@ -320,7 +320,7 @@ class OutcomeOnDisk implements OutcomeRecord {
     this.#read = read;
   }
 
-  get outcome(): Outcome {
+  get outcome(): CommandResult {
     return storedOutcome(this, this.#read);
   }
 }
@@ -335,7 +335,7 @@ function releaseIfLarge(kept: KeptOutcome): void {
 }
 
 /** Throws if the outcome cannot be read. Its write must not count as new (HAZARD H19). */
-function storedOutcome(place: Omit<OutcomeRecord, "outcome">, read: ReadOutcome): Outcome {
+function storedOutcome(place: Omit<OutcomeRecord, "outcome">, read: ReadOutcome): CommandResult {
   const record = read(place);
   assert(record?.since === place.since, "the stored outcome of a write is missing");
   return record.outcome;
@@ -361,7 +361,7 @@ function newClient({ client: name, ...known }: ClientRecord): KnownClient {
   };
 }
 
-function hashOf(outcome: Outcome): number {
+function hashOf(outcome: CommandResult): number {
   const { stamp = 0, origin = "" } = "stamp" in outcome ? outcome : {};
   const isNew = "isNew" in outcome && outcome.isNew;
   const hash = hashText(outcome.kind, hashText(origin, hashNumber(stamp, isNew ? 1 : 0)));

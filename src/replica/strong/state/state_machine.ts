@@ -12,14 +12,14 @@ import { versionName } from "../../../protocol/version_name.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
   Command,
-  Outcome,
+  CommandResult,
   StoredValue,
   TransactionCommand,
   TransactionOutcome,
   WriteCommand,
 } from "../../../messages/command.ts";
 import type { AppliedRecord, ClientRecord, OutcomeRecord, ValuesRecord } from "../../../messages/group.ts";
-import type { History } from "../../watch/history.ts";
+import type { WatchHistory } from "../../watch/history.ts";
 import type { FrozenValues } from "./frozen_values.ts";
 import { type ClientChanges, OnceClients } from "./once.ts";
 import { StateHash } from "./state_hash.ts";
@@ -44,7 +44,7 @@ export interface FrozenState {
 /** The state of one strong keyspace. */
 export class StateMachine {
   readonly #values: StateValues;
-  readonly #history: History | undefined;
+  readonly #history: WatchHistory | undefined;
   /** The sum of the hashes of all records of clients and outcomes. */
   readonly #clientsHash = new StateHash();
   readonly #clients: OnceClients;
@@ -55,7 +55,7 @@ export class StateMachine {
   hasExpiring = false;
 
   /** `store` holds the values that are on disk. Each change is added to `history`. */
-  constructor(keyspace: Keyspace, store: StoreView, history?: History) {
+  constructor(keyspace: Keyspace, store: StoreView, history?: WatchHistory) {
     this.#values = new StateValues(keyspace, store);
     this.#name = keyspace.name;
     this.#clients = new OnceClients(this.#clientsHash, outcomeReader(keyspace.name, store));
@@ -145,7 +145,7 @@ export class StateMachine {
   }
 
   /** Applies the next command of the log. */
-  apply(command: Command): Outcome {
+  apply(command: Command): CommandResult {
     if (command.op === "register") {
       this.#clients.register(command.client);
       return { kind: "registered" };
@@ -223,7 +223,7 @@ export class StateMachine {
     return this.#clients.changeBytesMax(command.once.client, resultBytesMax(command, (key) => this.get(key)));
   }
 
-  #change(command: WriteCommand | TransactionCommand): Outcome {
+  #change(command: WriteCommand | TransactionCommand): CommandResult {
     return command.op === "txn" ? this.#transact(command) : this.#write(command);
   }
 
@@ -234,7 +234,7 @@ export class StateMachine {
     return outcome;
   }
 
-  #write({ key, value, stamp, expires, expect }: WriteCommand): Outcome {
+  #write({ key, value, stamp, expires, expect }: WriteCommand): CommandResult {
     // A peer that does not validate keys may have sent a key that is invalid in this keyspace. Such a key has
     // no value.
     const slot = this.#values.find(key);

@@ -8,9 +8,9 @@ import { utf8Length } from "../../../base/bytes.ts";
 import type { Condition, Operation, WireKey } from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
+  CommandResult,
   Obstacle,
   OperationOutcome,
-  Outcome,
   StoredValue,
   TransactionCommand,
   TransactionOutcome,
@@ -161,13 +161,13 @@ function bytesOf({ value }: OperationOutcome): number {
 }
 
 /** The approximate size of the stored results of a transaction; 0 for other outcomes. */
-export function resultChars(outcome: Outcome): number {
+export function resultChars(outcome: CommandResult): number {
   if (outcome.kind !== "transacted") return 0;
   return outcome.results.reduce((sum, { value = "" }) => sum + RESULT_BYTES + value.length, 0);
 }
 
 /** Mixes the transaction-specific fields of an outcome into `hash`. */
-export function hashOfTransaction(outcome: Outcome, hash: number): number {
+export function hashOfTransaction(outcome: CommandResult, hash: number): number {
   if (outcome.kind === "obstructed") return hashText(String(outcome.key), hashText(outcome.obstacle, hash));
   if (outcome.kind !== "transacted") return hash;
   return outcome.results.reduce((sum, { value, stamp = 0, origin = "", isNew = false }) => {

@@ -3,7 +3,7 @@ import { join } from "@std/path";
 import { writeHeapSnapshot } from "node:v8";
 import { attempt } from "../../../../src/base/attempt.ts";
 
-/** Amounts by name: `descriptors`, `files`, `disk bytes`, and bytes for each owner, such as `History.#changes`. */
+/** Amounts by name: `descriptors`, `files`, `disk bytes`, and bytes for each owner, such as `WatchHistory.#changes`. */
 export type Census = Map<string, number>;
 
 interface HeapSnapshot {

@@ -16,7 +16,7 @@ import { AppliedState } from "../../../../src/replica/strong/state/applied_state
 import { KeptLog, LogBudget } from "../../../../src/replica/strong/state/kept_log.ts";
 import { GroupStore } from "../../../../src/replica/strong/state/raft_store.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import { History, HistoryMemory } from "../../../../src/replica/watch/history.ts";
+import { HistoryMemory, WatchHistory } from "../../../../src/replica/watch/history.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_CONFIG, STRONG_KEYSPACE, StrongState, valuesOf } from "../../../harness/strong_state.ts";
 
@@ -63,7 +63,7 @@ class Member {
     this.disk.recover(leavesOf(STRONG_CONFIG, { write: () => {} }), STRONG_CONFIG);
     const queue = this.#queue = new EffectQueue();
     this.applied = new AppliedState({
-      history: new History(new HistoryMemory(1000)),
+      history: new WatchHistory(new HistoryMemory(1000)),
       queue,
       store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES, BATCH_BYTES),
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),

@@ -6,16 +6,16 @@ import {
   ONCE_OUTCOMES_MAX,
   ONCE_RESULTS_CHARS_MAX,
 } from "../../../../src/protocol/limits.ts";
-import type { Outcome } from "../../../../src/messages/command.ts";
+import type { CommandResult } from "../../../../src/messages/command.ts";
 import type { ClientRecord, OutcomeRecord } from "../../../../src/messages/group.ts";
 import { type ClientChanges, OnceClients, plainRecord } from "../../../../src/replica/strong/state/once.ts";
 import { resultChars } from "../../../../src/replica/strong/state/transaction.ts";
 import { StateHash } from "../../../../src/replica/strong/state/state_hash.ts";
 import { heapBytes } from "../../../harness/heap.ts";
 
-const EXPIRED: Outcome = { kind: "expired" };
+const EXPIRED: CommandResult = { kind: "expired" };
 
-function written(stamp: number): Outcome {
+function written(stamp: number): CommandResult {
   return { kind: "written", stamp, origin: "r1.e1", isNew: false };
 }
 
@@ -28,7 +28,7 @@ function write(
     readonly acked_below?: number;
   },
   stamp: number,
-): Outcome {
+): CommandResult {
   const once = { client, sequence, acked_below };
   const known = clients.look(once);
   if (known !== "new") return known;
@@ -175,9 +175,13 @@ Deno.test("H19: only the log decides which clients are forgotten, despite restar
 Deno.test("Large results of transactions are removed from the least recently active client first", () => {
   const [hash, copyHash] = [new StateHash(), new StateHash()];
   const clients = new OnceClients(hash);
-  const outcome = (value: string): Outcome => ({ kind: "transacted", succeeded: true, results: [{ value }] });
+  const outcome = (value: string): CommandResult => ({
+    kind: "transacted",
+    succeeded: true,
+    results: [{ value }],
+  });
   const large = "x".repeat(ONCE_RESULTS_CHARS_MAX / 4);
-  const transact = (client: string, sequence: number, value: string): Outcome => {
+  const transact = (client: string, sequence: number, value: string): CommandResult => {
     const once = { client, sequence, acked_below: 0 };
     const known = clients.look(once);
     if (known === "new") clients.remember(once, outcome(value));
@@ -205,7 +209,11 @@ Deno.test("Large results of transactions are removed from the least recently act
 
 Deno.test("Results are kept up to exactly their limit, and a client without results loses nothing to them", () => {
   const clients = new OnceClients();
-  const outcome = (value: string): Outcome => ({ kind: "transacted", succeeded: true, results: [{ value }] });
+  const outcome = (value: string): CommandResult => ({
+    kind: "transacted",
+    succeeded: true,
+    results: [{ value }],
+  });
   const largest = outcome("x".repeat(ONCE_RESULTS_CHARS_MAX - resultChars(outcome(""))));
   for (const client of ["a", "b"]) clients.register(client);
   write(clients, { sequence: 0 }, 1);
@@ -222,7 +230,7 @@ Deno.test("The hash differs if a client or an outcome differs", () => {
   const hashes = [{}, { isNew: true }, { stamp: 2 }, { origin: "r2.e2" }].flatMap((change) =>
     [0, 1].map((ackedBelow) => {
       const hash = new StateHash();
-      const outcome = { ...written(1), ...change } as Outcome;
+      const outcome = { ...written(1), ...change } as CommandResult;
       const client = { client: "a", since: 1 };
       new Shelf([{ ...client, heardAt: 1, ackedBelow }, { ...client, sequence: 1, outcome }]).load(hash);
       return hash.value;
@@ -268,7 +276,11 @@ Deno.test("H19: a large result leaves the memory once it is stored, and is never
 
 for (const [where, chars] of [["in memory", 1], ["only on disk", 1100]] as const) {
   Deno.test(`The records for a snapshot take little memory if their outcomes are ${where}`, () => {
-    const outcome: Outcome = { kind: "transacted", succeeded: true, results: [{ value: "x".repeat(chars) }] };
+    const outcome: CommandResult = {
+      kind: "transacted",
+      succeeded: true,
+      results: [{ value: "x".repeat(chars) }],
+    };
     const clients = new OnceClients();
     clients.load({ client: "a", since: 1, heardAt: 1, ackedBelow: 0 });
     for (let sequence = 0; sequence < 4000; sequence++) {

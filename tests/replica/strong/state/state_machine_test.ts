@@ -14,7 +14,7 @@ import { readPage, type StoredEntry } from "../../../../src/replica/core/pages.t
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { type FrozenState, StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
 import { outcomeKey } from "../../../../src/replica/strong/state/stored_outcomes.ts";
-import { History, HistoryMemory } from "../../../../src/replica/watch/history.ts";
+import { HistoryMemory, WatchHistory } from "../../../../src/replica/watch/history.ts";
 import { encodeRecord } from "../../../../src/versions/record.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_KEYSPACE, StrongState, valuesOf } from "../../../harness/strong_state.ts";
@@ -97,7 +97,7 @@ Deno.test("An expire entry removes only the values that have expired by its time
 });
 
 Deno.test("Watches get each put, delete and expiry, but no command that changes nothing", () => {
-  const history = new History(new HistoryMemory());
+  const history = new WatchHistory(new HistoryMemory());
   const state = new StateMachine(STRONG_KEYSPACE, new StageDisk().reader, history);
   const expire: Command = { op: "expire", keys: ["k"], until: 100 };
   const steps: [name: string, command: Command, changes: string[]][] = [

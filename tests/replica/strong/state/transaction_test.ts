@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { Random } from "../../../../src/base/random.ts";
 import type { Condition, Operation, Transaction } from "../../../../src/protocol/request.ts";
-import type { Outcome, TransactionCommand } from "../../../../src/messages/command.ts";
+import type { CommandResult, TransactionCommand } from "../../../../src/messages/command.ts";
 import type { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
 import { resultBytesMax } from "../../../../src/replica/strong/state/transaction.ts";
 import { StrongState, valuesOf } from "../../../harness/strong_state.ts";
@@ -196,7 +196,7 @@ Deno.test("Transactions equal those on a map, and their results are never larger
     const transaction = drawTransaction(random, state);
     const once = { client: "c", sequence: stamp, acked_below: stamp };
     const bytesMax = resultBytesMax({ ...command(stamp, transaction), once }, (key) => state.get(key));
-    const outcome: Outcome = state.apply(command(stamp, transaction));
+    const outcome: CommandResult = state.apply(command(stamp, transaction));
     assert(outcome.kind === "transacted");
     assertEquals(outcome.results.map(({ value = "" }) => value), applyToMap(values, transaction));
     assertEquals(

@@ -6,7 +6,8 @@ import type { ConfigurationReport } from "../../messages/heartbeat.ts";
 import type { Reports } from "./reports.ts";
 import { type ConfigurationStart, openEdits } from "./stored.ts";
 
-export interface Wish {
+/** The edits of a cluster file that are not agreed yet. */
+export interface PendingEdit {
   /** The agreed content with all edits of the file. */
   readonly whole: ClusterTable;
   /** The same with only the edits that place keys; undefined if there are none. */
@@ -18,7 +19,7 @@ export interface Wish {
 }
 
 /** Undefined if the file has no open edits. */
-export function wishOf(content: ClusterTable, start: ConfigurationStart): Wish | undefined {
+export function pendingEditOf(content: ClusterTable, start: ConfigurationStart): PendingEdit | undefined {
   const edits = openEdits(start);
   if (edits.length === 0) return undefined;
   const placed = placingEdits(edits);
@@ -29,8 +30,8 @@ export function wishOf(content: ClusterTable, start: ConfigurationStart): Wish |
 }
 
 /** The content that the files of all remaining members ask for, if any. */
-export function wishedContent(
-  { whole, placing, report }: Wish,
+export function contentAskedByAll(
+  { whole, placing, report }: PendingEdit,
   peers: readonly ReplicaId[],
   reports: Reports,
 ): ClusterTable | undefined {
