@@ -100,8 +100,8 @@ export const EVENTUAL_BUGS = {
     changes: [
       {
         file: WRITES,
-        find: "const live = this.#core.counted(preferenceList);",
-        put: "const live = preferenceList;",
+        find: "const live = this.#core.counted(keyReplicas);",
+        put: "const live = keyReplicas;",
       },
       {
         file: WRITE_BATCHES,

@@ -92,7 +92,7 @@ export const FEED_BUGS = {
   refused_write_blocks: {
     changes: [{
       file: "replica/feed/hinted_handoff.ts",
-      find: "of sent) this.#feedLog.drop(id, storeKey, record);",
+      find: "of sent) this.#feedLog.drop(id, storeKey, logRecord);",
       put: "of sent);",
     }],
     ...foundBy("sim/tombstones/floors", "can never store"),

@@ -165,18 +165,18 @@ export class Writes {
       return clockProblem;
     }
     const required = requiredCount(level, keyspace.copies);
-    const preferenceList = keyspace.replicasOf(request.key);
-    const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: preferenceList, required });
-    const replicas = quorums === undefined ? preferenceList : keyspace.holdersOf(request.key);
+    const keyReplicas = keyspace.replicasOf(request.key);
+    const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: keyReplicas, required });
+    const replicas = quorums === undefined ? keyReplicas : keyspace.holdersOf(request.key);
     if (!replicas.includes(selfId)) return failures.noHolder(selfId, keyspace);
     if (!mayWrite(this.#core, keyspace, replicas)) {
       mark("writes: refused because siblings may be missing");
       return failures.lacksSiblings(selfId);
     }
-    const live = this.#core.counted(preferenceList);
+    const live = this.#core.counted(keyReplicas);
     if (live.length < required) {
       mark("writes: refused because too few replicas are live");
-      const standing = { live, uncounted: this.#core.uncounted(preferenceList) };
+      const standing = { live, uncounted: this.#core.uncounted(keyReplicas) };
       return failures.unlessStarting(this.#core, failures.unavailable(keyspace, level, required, standing));
     }
     const short = quorums?.find((quorum) => this.#core.counted(quorum.replicas).length < quorum.required);
@@ -239,13 +239,13 @@ export class Writes {
    */
   #quorumsOf(
     { keyspace, key, level, isForwarded }: WriteRequest,
-    preferenceList: Quorum,
+    current: Quorum,
   ): readonly Quorum[] | undefined {
     const next = keyspace.nextQuorumOf(key, level);
-    if (next !== undefined) return [preferenceList, next];
+    if (next !== undefined) return [current, next];
     const isFormer = keyspace.config.isHandedOver && isForwarded &&
-      !preferenceList.replicas.includes(this.#core.selfId);
-    return isFormer ? [preferenceList] : undefined;
+      !current.replicas.includes(this.#core.selfId);
+    return isFormer ? [current] : undefined;
   }
 
   /** The reason why this replica's clock must not stamp writes, if there is one. */

@@ -42,7 +42,7 @@ const COMPARED_FIRST = 1000;
 const COMPARISON_MS_MAX = 30_000;
 
 /** An entry of a backlog. */
-type Hint = readonly [name: ByteString, record: LogRecord];
+type Hint = readonly [storeKey: ByteString, logRecord: LogRecord];
 
 /** The state of the delivery to one reader. */
 interface Delivery {
@@ -108,10 +108,10 @@ export class HintedHandoff {
     const delivery = this.#deliveryTo(id);
     delivery.comparedByMs = -Infinity;
     delivery.hasOldWrites = false;
-    for (const [storeKey, record] of this.#feedLog.backlogOf(id)) {
-      if (record.stamp > until || record.hasVersions) continue;
+    for (const [storeKey, logRecord] of this.#feedLog.backlogOf(id)) {
+      if (logRecord.stamp > until || logRecord.hasVersions) continue;
       if (this.#keyspaces.get(keyspaceOfDataKey(storeKey))?.isCompared) {
-        this.#removeNeedless(id, [storeKey, record]);
+        this.#removeNeedless(id, [storeKey, logRecord]);
       }
     }
   }
@@ -176,16 +176,16 @@ export class HintedHandoff {
     let lookups = 0;
     const inFlight = new Set(delivery.transfer.pages.flatMap((batch) => batch.map(([storeKey]) => storeKey)));
     for (const hint of this.#feedLog.backlogOf(id)) {
-      const [storeKey, record] = hint;
+      const [storeKey, logRecord] = hint;
       if (inFlight.has(storeKey)) continue;
       if (entries.length + 1 > delivery.allowance || ++lookups > LOOKUPS_MAX) break;
       // The age starts no earlier than the stamp. Why: the local clock may have been wrong when the write was
       // missed.
-      const isOld = wallMs - Math.max(record.sinceMs, wallMsOf(record.stamp)) > settings.hintAgeMaxMs;
+      const isOld = wallMs - Math.max(logRecord.sinceMs, wallMsOf(logRecord.stamp)) > settings.hintAgeMaxMs;
       if (isOld) mark("catch up: key dropped because of its age");
       const found = isOld ? "dropped" : this.#lookUp(id, hint);
       if (found === "later") continue;
-      if (found === "dropped") this.#feedLog.drop(id, storeKey, record);
+      if (found === "dropped") this.#feedLog.drop(id, storeKey, logRecord);
       else if (found === "known") this.#removeNeedless(id, hint);
       else if (entries.length > 0 && bytes + found.bytes > bytesMax) break;
       else {
@@ -200,9 +200,11 @@ export class HintedHandoff {
   /** The versions to send for an entry of a backlog, or the reason why there are none. */
   #lookUp(
     id: ReplicaId,
-    [storeKey, record]: Hint,
+    [storeKey, logRecord]: Hint,
   ): { readonly entry: NamedEntry; readonly bytes: number } | "dropped" | "known" | "later" {
-    const { writes: [logged] = [], record: hinted } = record.hasVersions ? this.#feedLog.read(record) : {};
+    const { writes: [logged] = [], record: hinted } = logRecord.hasVersions
+      ? this.#feedLog.read(logRecord)
+      : {};
     const keyspace = this.#keyspaces.get(logged?.keyspace ?? keyspaceOfDataKey(storeKey));
     const key = logged?.key ?? keyOfDataKey(storeKey);
     if (keyspace === undefined) return "dropped";
@@ -223,10 +225,10 @@ export class HintedHandoff {
     };
   }
 
-  #removeNeedless(id: ReplicaId, [storeKey, record]: Hint): void {
+  #removeNeedless(id: ReplicaId, [storeKey, logRecord]: Hint): void {
     mark("catch up: key needs no delivery");
     this.#core.counters.add("hints_known", 1);
-    this.#feedLog.remove(id, storeKey, record);
+    this.#feedLog.remove(id, storeKey, logRecord);
   }
 
   #onDelivered(
@@ -249,7 +251,7 @@ export class HintedHandoff {
       delivery.roomWait.reset();
     }
     this.#core.counters.add("hints_delivered", delivered.length);
-    for (const [storeKey, record] of delivered) this.#feedLog.remove(id, storeKey, record);
+    for (const [storeKey, logRecord] of delivered) this.#feedLog.remove(id, storeKey, logRecord);
   }
 
   #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Hint[], why: QuestionFailure): void {
@@ -273,7 +275,7 @@ export class HintedHandoff {
       return this.#pause(delivery);
     }
     this.#core.counters.add("hints_refused", sent.length);
-    for (const [storeKey, record] of sent) this.#feedLog.drop(id, storeKey, record);
+    for (const [storeKey, logRecord] of sent) this.#feedLog.drop(id, storeKey, logRecord);
   }
 
   #pause(delivery: Delivery): void {
