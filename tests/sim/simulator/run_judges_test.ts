@@ -1,17 +1,17 @@
 /** Tests of the choice of judges in `src/sim/run_judges.ts`. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertFalse } from "@std/assert";
 import { parseScenario } from "../../../src/sim/scenario/document.ts";
 import { runScenario } from "../../../src/sim/simulation.ts";
 
 Deno.test("Causality is judged unless a key with siblings has had more writers than its clock holds", async () => {
-  const isJudged = async (entriesMax: number, siblings: boolean): Promise<boolean> => {
+  const isJudged = async (entriesMax: number, keyspace: { siblings: boolean }): Promise<boolean> => {
     const put = { client: 1, key: 7, op: "put", level: "ALL", coordinator: "r1" };
     const parsed = parseScenario({
       name: "four directories of one replica",
       phases: { faults_ms: 20_000, calm_ms: 10_000, reads_ms: 0 },
       cluster: {
         replicas: 2,
-        keyspace: { main: { siblings } },
+        keyspace: { main: keyspace },
         settings: { clock_entries_max: entriesMax },
       },
       clients: { sessions: true },
@@ -21,7 +21,7 @@ Deno.test("Causality is judged unless a key with siblings has had more writers t
     assert(parsed.ok, parsed.ok ? "" : parsed.failure);
     return (await runScenario(parsed.value)).judgedCounts.has("causality");
   };
-  assertEquals(await isJudged(3, true), false);
-  assertEquals(await isJudged(4, true), true);
-  assertEquals(await isJudged(3, false), true);
+  assertFalse(await isJudged(3, { siblings: true }));
+  assert(await isJudged(4, { siblings: true }));
+  assert(await isJudged(3, { siblings: false }));
 });
