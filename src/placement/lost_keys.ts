@@ -77,6 +77,7 @@ function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
 /**
  * Resets the tombstone collection floors of outdated keyspaces in the record at `FLOORS_KEY`. Why: a replica
  * rejects versions at or below its floor as already known, and so could not fetch the lost versions again.
+ * The names are those on disk (`replica/feed/floor_record.ts`).
  */
 function withoutFloors(record: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
   const { keyspaces, ...kept } = JSON.parse(decodeText(record));

@@ -134,7 +134,7 @@ export class Floors {
     this.#tables = keptFloors.cached(() => {
       const all = spaces.map(({ name }) => [name, keptFloors.of(name)] as const);
       return {
-        floors: stampsOf(all, ({ highestKeptFloor: limit }) => limit),
+        floors: stampsOf(all, ({ highestKeptFloor }) => highestKeptFloor),
         own: stampsOf(all, ({ localFloor }) => localFloor),
       };
     });

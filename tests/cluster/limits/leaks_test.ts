@@ -19,7 +19,7 @@ const SMALL_LIMITS: readonly SourceChange[] = [
   scaled("protocol/limits.ts", "FORWARDS_REMEMBERED", 4),
   scaled("protocol/limits.ts", "ONCE_CLIENTS_MAX", 16),
   scaled("protocol/limits.ts", "ENTRIES_KEPT_MAX", 32),
-  scaled("replica/core/forward_window.ts", "LIVES_MAX", 2),
+  scaled("replica/core/forward_window.ts", "INCARNATIONS_MAX", 2),
   scaled("replica/strong/state/key_slots.ts", "SLOTS_MAX", 4),
   scaled("replica/strong/state/applied_state.ts", "HASHES_MAX", 2),
   scaled("replica/eventual/read_repair.ts", "KEYS_MAX", 4),
