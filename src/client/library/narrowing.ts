@@ -90,8 +90,11 @@ export function narrows(name: string, given: unknown, scope: Scope): boolean {
       return typeof value !== "string" || !commonStartOf(scope).startsWith(value);
     case "key":
       return value !== scope.key;
-    case "lower":
-      return !(number <= 0) && !isBelowAll(name, value, scope) && !(method === "watch" && meansNow(value));
+    case "lower": {
+      const isKey = typeof value === "string" && !!scope.prefix && value.startsWith(scope.prefix);
+      const isTime = method === "watch" && !isKey && meansNow(value);
+      return !(number <= 0) && !isBelowAll(name, value, scope) && !isTime;
+    }
     case "upper":
       return !isAboveAll(name, value, scope);
     case "since":

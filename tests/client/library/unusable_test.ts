@@ -306,3 +306,10 @@ Deno.test("A watch refuses NaN in its first argument, instead of watching more k
     assertEquals(await code, "malformed_request");
   }
 });
+
+Deno.test("A watch refuses a bound within its prefix, even if that looks like a time", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const ended = { start: "a/5 10:00:00", signal: AbortSignal.abort() };
+  await assertRejects(async () => await kv.watch("a/", ended).next(), QuartetError, "cannot use start");
+});
