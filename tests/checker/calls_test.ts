@@ -149,6 +149,12 @@ Deno.test("If no side of a partition can serve all calls, any answer restarts th
   };
   assertEquals(judge("r1", "r2"), "");
   assertEquals(judge("r2", "r3"), "late");
+  const answered = [9000, 19_000].flatMap((invokedMs) =>
+    ["r1", "r2"].map((id) => ({ holders: [id], requiredCount: 1, invokedMs, endedMs: invokedMs + 10 }))
+  );
+  const calls = [{ ...refused, endedMs: Infinity }, ...answered];
+  const stalled = judgeStreams([{ keyspace: "main", name: "puts", limitMs: 5000, calls }], outage);
+  assertEquals(kinds(stalled), "late", "an answer does not revive a limit that has run out");
 });
 
 const REFUSED = "not sent (fail_fast): no leader";

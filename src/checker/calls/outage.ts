@@ -60,7 +60,7 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   const retriedUntilMs = isOneSideEnough ? noticedMsOf(outage) : outage.endMs;
   return streams.flatMap((stream) => [
     ...isOneSideEnough ? judgeServable(stream, outage) : [],
-    ...judgeUnservable(stream, outage, lastAnswerMs(stream, streams, retriedUntilMs)),
+    ...judgeUnservable(stream, outage, answersInQueueOf(stream, streams, retriedUntilMs)),
     ...judgeCauses(stream, outage),
   ]);
 }
@@ -70,14 +70,18 @@ function noticedMsOf({ beginMs, requestTimeoutMs }: Outage): number {
 }
 
 /**
- * The last answer in the queue of a stream before `untilMs`. The answer to a call that was refused at first restarts the
+ * The times of the answers in the queue of a stream before `untilMs`, in order. The answer to a call that was refused at first restarts the
  * limits of the other refused calls, also of earlier ones.
  */
-function lastAnswerMs(stream: StreamOutcome, streams: readonly StreamOutcome[], untilMs: number): number {
+function answersInQueueOf(
+  stream: StreamOutcome,
+  streams: readonly StreamOutcome[],
+  untilMs: number,
+): number[] {
   return streams.filter(({ keyspace, name }) => keyspace === stream.keyspace && name === stream.name)
     .flatMap(({ calls }) => calls)
     .filter(({ error, endedMs }) => error === undefined && endedMs < untilMs)
-    .reduce((lastMs, { endedMs }) => Math.max(lastMs, endedMs), -Infinity);
+    .map(({ endedMs }) => endedMs).sort((a, b) => a - b);
 }
 
 function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
@@ -103,18 +107,21 @@ function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
 function judgeUnservable(
   stream: StreamOutcome,
   { beginMs, endMs, sides }: Outage,
-  restartedMs: number,
+  restartsMs: readonly number[],
 ): BrokenPromise[] {
   const late: StreamCall[] = [];
+  const allowedMs = stream.limitMs + TICK_COUNT * TICK_MS;
   // A call may queue behind the earlier ones of its stream, and then their answers restart its limit.
-  let answeredMs = restartedMs;
+  let answeredMs = -Infinity;
   for (const call of stream.calls) {
     const { invokedMs, endedMs, error } = call;
     if (error === undefined && endedMs < endMs) answeredMs = Math.max(answeredMs, endedMs);
-    const deadlineMs = Math.max(invokedMs, answeredMs) + stream.limitMs + TICK_COUNT * TICK_MS;
-    if (invokedMs >= beginMs && !isServable(call, sides) && Math.min(endedMs, endMs) > deadlineMs) {
-      late.push(call);
+    if (invokedMs < beginMs || isServable(call, sides)) continue;
+    let deadlineMs = Math.max(invokedMs, answeredMs) + allowedMs;
+    for (const atMs of restartsMs) {
+      if (atMs <= deadlineMs) deadlineMs = Math.max(deadlineMs, atMs + allowedMs);
     }
+    if (Math.min(endedMs, endMs) > deadlineMs) late.push(call);
   }
   return report("late", stream, late, `exceeded their limit of ${stream.limitMs} ms`);
 }
