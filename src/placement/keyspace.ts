@@ -199,9 +199,18 @@ export class Keyspace {
    * cells, these positions are the same for every partitioner.
    */
   replicasOfPlace(place: number): readonly ReplicaId[] {
+    return this.#listAt(this.#placement, place);
+  }
+
+  /** Like `replicasOfPlace`, but with all replicas that store the position during a move. */
+  holdersOfPlace(place: number): readonly ReplicaId[] {
+    return this.#listAt(this.#stored, place);
+  }
+
+  #listAt(placement: Placement, place: number): readonly ReplicaId[] {
     return this.cellCount === this.placeCount
-      ? this.replicasOfCell(place)
-      : this.replicasOf(String.fromCharCode(place) as ByteString);
+      ? placement.replicas[placement.indexOf(place)]!
+      : this.#listIn(placement, String.fromCharCode(place) as ByteString);
   }
 
   /** The preference list of a key: its replicas, the primary first. */

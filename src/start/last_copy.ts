@@ -66,7 +66,7 @@ export async function lastCopyProblem(
   const needed = peers.map((peer) => peer.id).filter((peer) =>
     unlisted.length > 0 ||
     bare.some((keyspace) =>
-      keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
+      shareKeys(keyspace, id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
     )
   );
   const remedy = giveUpLastCopy(id, names, acceptLoss);
@@ -99,10 +99,18 @@ function refusal(
 function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]): boolean {
   const whole = statuses.filter((status) => hasCopy(keyspace, status)).map((status) => status.id);
   for (let place = 0; place < keyspace.placeCount; place++) {
-    const replicas = keyspace.replicasOfPlace(place);
+    const counting = keyspace.replicasOfPlace(place);
+    // A former replica may have the only copy until it has handed its keys over.
+    const mayBeFormer = keyspace.config.isHandedOver && !counting.includes(id);
+    const replicas = mayBeFormer ? [...keyspace.holdersOfPlace(place), ...keyspace.formerReplicas] : counting;
     if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;
   }
   return true;
+}
+
+/** The former replicas of a strong keyspace share its keys with the present ones. */
+function shareKeys(keyspace: Keyspace, id: string, peer: string): boolean {
+  return keyspace.isSharedBy(id, peer) || (keyspace.formerReplicas.includes(id) && keyspace.isHeldBy(peer));
 }
 
 function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolean {

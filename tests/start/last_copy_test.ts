@@ -36,3 +36,29 @@ Deno.test("--rebuild protects the only copy of a member, but not that of a repli
     await Deno.remove(dataDirectory, { recursive: true });
   }
 });
+
+for (const mode of ["strong", "eventual"]) {
+  Deno.test(`--rebuild protects a copy that a leaving replica has not handed over yet: ${mode}`, async () => {
+    const dataDirectory = await Deno.makeTempDir();
+    const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    const absent = { id: "r2", address: `127.0.0.1:${listener.addr.port}` };
+    listener.close();
+    const former = { ...contentOf("r1"), keyspace: { main: { mode, replication: 1 } } };
+    const config = parseClusterConfig(former);
+    assert(config.ok);
+    const value = { content: { ...former, replica: [absent] }, former, step: "hand over" } as const;
+    try {
+      await Deno.writeTextFile(join(dataDirectory, MANIFEST), "damaged");
+      await Deno.writeFile(
+        join(dataDirectory, CONFIGURATION_FILE),
+        encodeStored({ vote: { chosen: { number: 4, value } }, file: former }),
+      );
+      const start = { config: config.value, id: "r1", site: siteAt(dataDirectory) };
+      const { message = "" } = await lastCopyProblem(start, []) ?? {};
+      assertStringIncludes(message, "last copy of keys of main, and has changed nothing: r2 did not answer");
+      assertEquals(await lastCopyProblem(start, ["main"]), undefined);
+    } finally {
+      await Deno.remove(dataDirectory, { recursive: true });
+    }
+  });
+}
