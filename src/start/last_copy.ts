@@ -75,7 +75,11 @@ export async function lastCopyProblem(
   const keeping = peers.length > 0 && await isIntact(site)
     ? `If ${id} has missed deletes, and you want to keep these keys, ${keepingAdvice(absent)}. `
     : "";
-  return { message: refusal(names, { needed, dropped }, keeping), remedy };
+  // The new replicas may be up, and still need this one to get their copies.
+  const moving = bare.some(({ name, config }) => names.includes(name) && config.isHandedOver)
+    ? `These keys are moving; if ${id} can still start, start it without --rebuild, and let the move end. `
+    : "";
+  return { message: refusal(names, { needed, dropped }, moving + keeping), remedy };
 }
 
 /** `needed` are the peers that share these keyspaces, and have shown no copy. `keeping` offers another way. */

@@ -56,6 +56,7 @@ for (const mode of ["strong", "eventual"]) {
       const start = { config: config.value, id: "r1", site: siteAt(dataDirectory) };
       const { message = "" } = await lastCopyProblem(start, []) ?? {};
       assertStringIncludes(message, "last copy of keys of main, and has changed nothing: r2 did not answer");
+      assertStringIncludes(message, "start it without --rebuild, and let the move end");
       assertEquals(await lastCopyProblem(start, ["main"]), undefined);
     } finally {
       await Deno.remove(dataDirectory, { recursive: true });
