@@ -16,8 +16,8 @@ export const OPERATOR_BUGS = {
   purge_forgotten: without(
     {
       file: "placement/key_kinds.ts",
-      find: "if (Object.keys(purged).length === 0) return {};",
-      put: "if (Object.keys(purged).length >= 0) return {};",
+      find: "agreement.number === 0) return {};",
+      put: "agreement.number >= 0) return {};",
     },
     "purged keys",
   ),

@@ -70,18 +70,20 @@ export function kindRemoval(stored: Uint8Array | undefined, name: string): Store
  * before the directory serves, because the name may belong to a new keyspace.
  */
 export function purgedIn(store: Pick<StoreReader, "get">, { agreement, keyspaces }: ClusterConfig): Kinds {
-  const purged = agreement?.purged ?? {};
-  if (Object.keys(purged).length === 0) return {};
+  // The first configuration is the file itself.
+  if (agreement === undefined || agreement.number === 0) return {};
+  const { purged = {} } = agreement;
   const layout = store.get(FILLED_KEY);
-  const kinds = Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(([name]) =>
-    Object.hasOwn(purged, name)
-  );
   // A directory that has never been complete has got its keys from the members, but its kinds perhaps from an old file.
-  const isOld = ([name, kind]: [string, string]): boolean =>
-    layout === undefined
-      ? keyspaces.has(name) && kind !== kindOf(keyspaces.get(name)!)
-      : highestRun(decodeLayout(layout)) < purged[name]!;
-  return Object.fromEntries(kinds.filter(isOld));
+  // That file may also have a keyspace that was never agreed, and so never purged.
+  const isOld = ([name, kind]: [string, string]): boolean => {
+    if (layout !== undefined) {
+      return Object.hasOwn(purged, name) && highestRun(decodeLayout(layout)) < purged[name]!;
+    }
+    const keyspace = keyspaces.get(name);
+    return keyspace !== undefined && kind !== kindOf(keyspace) && !hasOldKind(kind, keyspace);
+  };
+  return Object.fromEntries(Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(isOld));
 }
 
 /** The names that were purged lately, and have not been used again. */

@@ -129,6 +129,27 @@ story("a purged name may return with another mode while a directory is away", {
   r3.start();
 });
 
+story(
+  "a wiped replica that starts first follows the cluster, although its file gives a keyspace another mode",
+  {
+    founderCount: 3,
+    keyspaces: { items: 3, ledger: 3 },
+  },
+  async (lab, [r1, r2, r3]) => {
+    await must(lab, "keyspace create shelf mode=strong");
+    r3.file = fileOf(
+      withEdits(lab.file.content, [{ path: ["keyspace", "shelf"], value: { keys: "text" } }]),
+    )!;
+    for (const machine of [r1, r2]) machine.stop();
+    replaceDirectory(lab, r3, "is wiped");
+    r3.start();
+    await lab.pause(4000);
+    for (const machine of [r1, r2]) machine.start();
+    await lab.pause(6000);
+    assertEquals(r3.replica.config.agreement?.number, r1.replica.config.agreement?.number);
+  },
+);
+
 story("a holder that is down while a server joins keeps its keys", {
   ids: [2, 3, 4, 1],
   founderCount: 3,
