@@ -11,7 +11,8 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { StoreReader, StoreWrite } from "../ports.ts";
 import { decodeLayout, highestRun } from "./layout.ts";
-import { FILLED_KEY, KEYS_KEY } from "./store_keys.ts";
+import { dataRange, FILLED_KEY, groupRange, KEYS_KEY } from "./store_keys.ts";
+import { entriesOf } from "./store_pages.ts";
 
 /**
  * The kind of each keyspace, by name. A strong keyspace is `strong byte` or `strong text`. An eventual
@@ -69,21 +70,30 @@ export function kindRemoval(stored: Uint8Array | undefined, name: string): Store
  * The keyspaces, with their kinds, that were purged after this directory had last run. Their data must be deleted
  * before the directory serves, because the name may belong to a new keyspace.
  */
-export function purgedIn(store: Pick<StoreReader, "get">, { agreement, keyspaces }: ClusterConfig): Kinds {
+export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterConfig): Kinds {
   // The first configuration is the file itself.
   if (agreement === undefined || agreement.number === 0) return {};
   const { purged = {} } = agreement;
   const layout = store.get(FILLED_KEY);
   // A directory that has never been complete has got its keys from the members, but its kinds perhaps from an old file.
-  // That file may also have a keyspace that was never agreed, and so never purged.
   const isOld = ([name, kind]: [string, string]): boolean => {
     if (layout !== undefined) {
       return Object.hasOwn(purged, name) && highestRun(decodeLayout(layout)) < purged[name]!;
     }
     const keyspace = keyspaces.get(name);
-    return keyspace !== undefined && kind !== kindOf(keyspace) && !hasOldKind(kind, keyspace);
+    if (keyspace === undefined || kind === kindOf(keyspace)) return false;
+    // That file may have a keyspace that was never agreed, and so never purged. Nobody has consented to losing its keys.
+    return Object.hasOwn(purged, name) || !hasData(store, name);
   };
   return Object.fromEntries(Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(isOld));
+}
+
+/** Whether a keyspace has values or a Raft log in the store. */
+function hasData(store: StoreReader, name: string): boolean {
+  return [dataRange(name), groupRange(name, "l")].some((range) => {
+    const [first] = entriesOf(store, range);
+    return first !== undefined;
+  });
 }
 
 /** The names that were purged lately, and have not been used again. */

@@ -1,7 +1,10 @@
 /** Tests of `src/placement/key_kinds.ts`: configurations that do not match a data directory. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { type ClusterConfig, parseClusterConfig } from "../../src/config/cluster.ts";
-import { keysProblem, keysWrite } from "../../src/placement/key_kinds.ts";
+import type { ByteString } from "../../src/base/bytes.ts";
+import { keysProblem, keysWrite, purgedIn } from "../../src/placement/key_kinds.ts";
+import { dataKey, groupRange, KEYS_KEY } from "../../src/placement/store_keys.ts";
+import { StageDisk } from "../harness/stage_disk.ts";
 
 function configOf(
   ...keyspaces: readonly [name: string, keys: "byte" | "text", options?: { siblings: boolean }][]
@@ -67,4 +70,28 @@ Deno.test("an old directory that does not record siblings accepts both settings,
   assertEquals(keysProblem(stored, one), undefined);
   assertEquals(keysProblem(stored, many), undefined);
   assertStringIncludes(keysProblem(keysWrite(stored, many)!.value, one)?.message ?? "", "siblings = true");
+});
+
+Deno.test("an incomplete directory gives up a keyspace of another kind only if it was purged, or is empty", () => {
+  const givenUp = (stored: readonly ByteString[], purged?: Record<string, number>): string[] => {
+    const disk = new StageDisk();
+    disk.entries.set(KEYS_KEY, keysWrite(undefined, configOf(["main", "text"]))!.value);
+    for (const key of stored) disk.entries.set(key, Uint8Array.of(1));
+    const agreement = {
+      number: 1,
+      identity: "a",
+      settled: 1,
+      revived: [],
+      forced: undefined,
+      absentMs: 0,
+      purged,
+    };
+    const config = { ...configOf(["main", "text", { siblings: true }]), agreement };
+    return Object.keys(purgedIn(disk.reader, config));
+  };
+  const key = dataKey("main", "k" as ByteString);
+  assertEquals(givenUp([]), ["main"]);
+  assertEquals(givenUp([key]), []);
+  assertEquals(givenUp([groupRange("main", "l").begin]), []);
+  assertEquals(givenUp([key], { main: 1 }), ["main"]);
 });

@@ -284,7 +284,7 @@ export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
 
 /** Why the stored kinds of keyspaces do not fit the configuration, or the edits of the cluster file. */
 export function startKeysProblem(
-  store: Pick<StoreReader, "get">,
+  store: StoreReader,
   config: ClusterConfig,
   start: ConfigurationStart | undefined,
 ): Problem | undefined {
