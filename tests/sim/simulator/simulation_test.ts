@@ -19,10 +19,12 @@ Deno.test("Equal seeds give equal traces and operations", async () => {
 
 Deno.test("Clusters under faults have no violation, and most of their requests succeed (H24)", async () => {
   for (let seed = 1000; seed < sized(1002, 1020); seed++) {
-    const { findings, operationCount, okCount, simulatedMs, scenario: { phases } } = await simulate(seed);
+    const { findings, operationCount, okCount, simulatedMs, scenario } = await simulate(seed);
+    const { phases, steps } = scenario;
     assertEquals(findings, [], `Rerun: deno task sim ${seed}`);
     // In a lasting outage most calls belong to streams, which are not counted here.
-    const countMin = phases.okPerMilleMin === 0 ? 20 : 200;
+    // Seeds with clean stops plan fewer than 200 requests.
+    const countMin = phases.okPerMilleMin === 0 ? 20 : Math.min(200, 0.9 * steps.length);
     assert(
       okCount * 2 >= operationCount && operationCount >= countMin,
       `seed ${seed}: ${okCount} of ${operationCount}`,
