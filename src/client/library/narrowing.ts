@@ -91,7 +91,8 @@ export function narrows(name: string, given: unknown, scope: Scope): boolean {
     case "key":
       return value !== scope.key;
     case "lower": {
-      const isKey = typeof value === "string" && !!scope.prefix && value.startsWith(scope.prefix);
+      const isKey = typeof value === "string" && !NOW.test(value) && !!scope.prefix &&
+        value.startsWith(scope.prefix);
       const isTime = method === "watch" && !isKey && meansNow(value);
       return !(number <= 0) && !isBelowAll(name, value, scope) && !isTime;
     }

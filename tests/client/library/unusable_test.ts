@@ -307,9 +307,11 @@ Deno.test("A watch refuses NaN in its first argument, instead of watching more k
   }
 });
 
-Deno.test("A watch refuses a bound within its prefix, even if that looks like a time", async () => {
+Deno.test("A watch refuses a bound within its prefix, even if that looks like a time, but not the word now", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();
   const ended = { start: "a/5 10:00:00", signal: AbortSignal.abort() };
   await assertRejects(async () => await kv.watch("a/", ended).next(), QuartetError, "cannot use start");
+  const fromNow = { from: "now", signal: AbortSignal.abort() };
+  await allWarningsOf(async () => assertEquals((await kv.watch("n", fromNow).next()).done, true));
 });
