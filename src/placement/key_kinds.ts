@@ -12,7 +12,6 @@ import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { StoreReader, StoreWrite } from "../ports.ts";
 import { decodeLayout, highestRun } from "./layout.ts";
 import { dataRange, FILLED_KEY, groupRange, KEYS_KEY } from "./store_keys.ts";
-import { entriesOf } from "./store_pages.ts";
 
 /**
  * The kind of each keyspace, by name. A strong keyspace is `strong byte` or `strong text`. An eventual
@@ -68,7 +67,8 @@ export function kindRemoval(stored: Uint8Array | undefined, name: string): Store
 
 /**
  * The keyspaces, with their kinds, that were purged after this directory had last run. Their data must be deleted
- * before the directory serves, because the name may belong to a new keyspace.
+ * before the directory serves, because the name may belong to a new keyspace. In a directory that has never been
+ * complete, an empty keyspace also counts as purged if the configuration gives it another kind.
  */
 export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterConfig): Kinds {
   // The first configuration is the file itself.
@@ -88,11 +88,11 @@ export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterCo
   return Object.fromEntries(Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(isOld));
 }
 
-/** Whether a keyspace has values or a Raft log in the store. */
-function hasData(store: StoreReader, name: string): boolean {
+/** Whether a keyspace may have values or a Raft log in the store. */
+export function hasData(store: StoreReader, name: string): boolean {
   return [dataRange(name), groupRange(name, "l")].some((range) => {
-    const [first] = entriesOf(store, range);
-    return first !== undefined;
+    const page = store.scan({ ...range, countMax: 1, bytesMax: 1 });
+    return page.entries.length > 0 || page.next !== undefined;
   });
 }
 

@@ -2,8 +2,8 @@
 import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
-import { keyspacesIn } from "../placement/key_kinds.ts";
-import { dataRange, groupRange, KEYS_KEY } from "../placement/store_keys.ts";
+import { hasData, keyspacesIn } from "../placement/key_kinds.ts";
+import { KEYS_KEY } from "../placement/store_keys.ts";
 import type { Disk } from "../ports.ts";
 import { keepingAdvice } from "../protocol/only_copies.ts";
 import { giveUpLastCopy } from "../protocol/remedy.ts";
@@ -129,16 +129,7 @@ function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolea
 export async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<readonly string[]> {
   try {
     if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
-    return await inStore(
-      disk,
-      (store) =>
-        keyspaces.filter((name) =>
-          [dataRange(name), groupRange(name, "l")].some((range) => {
-            const page = store.scan({ ...range, countMax: 1, bytesMax: 1 });
-            return page.entries.length > 0 || page.next !== undefined;
-          })
-        ),
-    );
+    return await inStore(disk, (store) => keyspaces.filter((name) => hasData(store, name)));
   } catch {
     // Damaged files may still be the best copy that there is.
     return keyspaces;
