@@ -70,8 +70,8 @@ function noticedMsOf({ beginMs, requestTimeoutMs }: Outage): number {
 }
 
 /**
- * The times of the answers in the queue of a stream before `untilMs`, in order. The answer to a call that was refused at first restarts the
- * limits of the other refused calls, also of earlier ones.
+ * The times of the answers in the queue of a stream before `untilMs`, in order. The answer to a call that was
+ * refused at first restarts the limits of the other refused calls, also of earlier ones.
  */
 function answersInQueueOf(
   stream: StreamOutcome,
