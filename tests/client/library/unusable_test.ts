@@ -313,5 +313,5 @@ Deno.test("A watch refuses a bound within its prefix, even if that looks like a 
   const ended = { start: "a/5 10:00:00", signal: AbortSignal.abort() };
   await assertRejects(async () => await kv.watch("a/", ended).next(), QuartetError, "cannot use start");
   const fromNow = { from: "now", signal: AbortSignal.abort() };
-  await allWarningsOf(async () => assertEquals((await kv.watch("n", fromNow).next()).done, true));
+  await allWarningsOf(async () => assertEquals(await Array.fromAsync(kv.watch("n", fromNow)), []));
 });
