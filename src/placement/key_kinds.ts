@@ -82,8 +82,9 @@ export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterCo
     }
     const keyspace = keyspaces.get(name);
     if (keyspace === undefined || kind === kindOf(keyspace)) return false;
+    if (Object.hasOwn(purged, name)) return true;
     // That file may have a keyspace that was never agreed, and so never purged. Nobody has consented to losing its keys.
-    return Object.hasOwn(purged, name) || !hasData(store, name);
+    return !hasOldKind(kind, keyspace) && !hasData(store, name);
   };
   return Object.fromEntries(Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(isOld));
 }

@@ -73,9 +73,12 @@ Deno.test("an old directory that does not record siblings accepts both settings,
 });
 
 Deno.test("an incomplete directory gives up a keyspace of another kind only if it was purged, or is empty", () => {
-  const givenUp = (stored: readonly ByteString[], purged?: Record<string, number>): string[] => {
+  const givenUp = (
+    stored: readonly ByteString[],
+    { purged, kind = "text single" }: { purged?: Record<string, number>; kind?: string } = {},
+  ): string[] => {
     const disk = new StageDisk();
-    disk.entries.set(KEYS_KEY, keysWrite(undefined, configOf(["main", "text"]))!.value);
+    disk.entries.set(KEYS_KEY, new TextEncoder().encode(JSON.stringify({ main: kind })));
     for (const key of stored) disk.entries.set(key, Uint8Array.of(1));
     const agreement = {
       number: 1,
@@ -93,5 +96,7 @@ Deno.test("an incomplete directory gives up a keyspace of another kind only if i
   assertEquals(givenUp([]), ["main"]);
   assertEquals(givenUp([key]), []);
   assertEquals(givenUp([groupRange("main", "l").begin]), []);
-  assertEquals(givenUp([key], { main: 1 }), ["main"]);
+  assertEquals(givenUp([key], { purged: { main: 1 } }), ["main"]);
+  // An old directory does not record siblings, so its kind fits.
+  assertEquals(givenUp([], { kind: "text" }), []);
 });

@@ -1,4 +1,5 @@
 /** Decides when the `Surplus` of each configuration may be deleted, and carries the evidence from one to the next. @module */
+import type { ClusterConfig } from "../../config/cluster.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import { purgedIn } from "../../placement/key_kinds.ts";
 import type { Log } from "../../ports.ts";
@@ -40,7 +41,7 @@ export class Disposal {
     const dropped = purgedIn(core.store, core.config);
     const purging = Object.keys(dropped);
     if (purging.length === 0) return;
-    log.write("warn", "deletes keyspaces that were purged meanwhile", { keyspaces: purging.join(" ") });
+    logGivenUp(log, purging, core.config);
     const config = { ...core.config, moved: [], dropped, purging };
     this.#missedPurge = new Surplus({ core, config, leaves, isLate: true });
   }
@@ -104,5 +105,19 @@ export class Disposal {
       this.#ended.set(keyspace, groupOf(keyspace));
       onKeptChanged();
     }
+  }
+}
+
+/** Tells the keyspaces that were purged from those that only had other settings, and so lose nothing. */
+function logGivenUp(log: Log, names: readonly string[], { agreement }: ClusterConfig): void {
+  const purged = names.filter((name) => Object.hasOwn(agreement?.purged ?? {}, name));
+  const empty = names.filter((name) => !purged.includes(name));
+  if (purged.length > 0) {
+    log.write("warn", "deletes keyspaces that were purged meanwhile", { keyspaces: purged.join(" ") });
+  }
+  if (empty.length > 0) {
+    log.write("warn", "takes the cluster's settings for keyspaces that are empty here", {
+      keyspaces: empty.join(" "),
+    });
   }
 }

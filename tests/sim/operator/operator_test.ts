@@ -22,12 +22,16 @@ type Machines = readonly [Machine, Machine, Machine, Machine];
 function story(
   name: string,
   plan: Omit<Plan, "ids"> & Partial<Plan>,
-  steps: (lab: Lab, machines: Machines) => Promise<void>,
+  steps: (lab: Lab, machines: Machines, logged: readonly string[]) => Promise<void>,
 ): void {
   Deno.test(`operator: ${name}`, async () => {
+    const logged: string[] = [];
     const { violation, acknowledged } = await runOperator(1, {
       plan: { ids: [1, 2, 3, 4], ...plan },
-      story: (lab) => steps(lab, lab.machines as unknown as Machines),
+      story: (lab) => steps(lab, lab.machines as unknown as Machines, logged),
+      onTrace: (_atMs, line) => {
+        if (line.includes(" logs: ")) logged.push(line);
+      },
     });
     assert(violation === undefined, violation?.sentence);
     assert(acknowledged > 10, `${acknowledged} writes`);
@@ -121,12 +125,14 @@ for (const [keyspace, options] of [["shelf", ""], ["ledger", " mode=strong"]] as
 story("a purged name may return with another mode while a directory is away", {
   founderCount: 3,
   keyspaces: { items: 3, shelf: 3 },
-}, async (lab, [, , r3]) => {
+}, async (lab, [, , r3], logged) => {
   const copy = r3.snapshot();
   await must(lab, "keyspace drop shelf --purge --yes");
   await must(lab, "keyspace create shelf mode=strong");
   replaceDirectory(lab, r3, "gets an old copy", copy);
   r3.start();
+  await lab.pause(6000);
+  assert(logged.includes("r3 logs: deletes keyspaces that were purged meanwhile"));
 });
 
 story(
@@ -135,7 +141,7 @@ story(
     founderCount: 3,
     keyspaces: { items: 3, ledger: 3 },
   },
-  async (lab, [r1, r2, r3]) => {
+  async (lab, [r1, r2, r3], logged) => {
     await must(lab, "keyspace create shelf mode=strong");
     r3.file = fileOf(
       withEdits(lab.file.content, [{ path: ["keyspace", "shelf"], value: { keys: "text" } }]),
@@ -147,6 +153,9 @@ story(
     for (const machine of [r1, r2]) machine.start();
     await lab.pause(6000);
     assertEquals(r3.replica.config.agreement?.number, r1.replica.config.agreement?.number);
+    assertEquals(logged.filter((line) => /purged|empty here/.test(line)), [
+      "r3 logs: takes the cluster's settings for keyspaces that are empty here",
+    ]);
   },
 );
 
