@@ -259,3 +259,17 @@ Deno.test("A program's write need not have a greater stamp than an earlier one w
   assert(first!.version!.stamp > second!.version!.stamp, JSON.stringify([first, second]));
   assertEquals(result.findings, []);
 });
+
+Deno.test("A strong write that was answered counts as available, although a restore has undone it", async () => {
+  const replicas = ["r1", "r2", "r3"];
+  const { result, operations: [put] } = await story([
+    { kind: "copy", at_ms: 4000, replicas },
+    { kind: "restore", at_ms: 12_000, for_ms: 300, replicas },
+  ], {
+    phases: { faults_ms: 13_000, rest_ms: 1000 },
+    cluster: { replicas: 3, keyspace: { main: { mode: "strong", keys: "text" } } },
+    step: [{ client: 1, op: "put", key: "k", value: "undone", at_ms: 8000 }],
+  });
+  assertEquals(put!.outcome, "info");
+  assertEquals(result.findings, []);
+});
