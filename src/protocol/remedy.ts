@@ -134,6 +134,10 @@ export function fewerCopies(leaving: readonly string[], command: string): Remedy
   return { text: `goes on without ${leaving.join(" ")}, and with fewer copies of each key`, command };
 }
 
+export function keepFormer(former: readonly string[], command: string): Remedy {
+  return { text: `cancels the move, and keeps ${former.join(" ")}`, command };
+}
+
 /** For a dropped keyspace, of whose replicas some have `left`. */
 export function createFromRest(keyspace: string, left: readonly string[], command: string): Remedy {
   return {

@@ -2,9 +2,9 @@
 import { typedId } from "../text/typed_id.ts";
 import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { type ClusterTable, isWithout, memberTables, votersOf } from "../../config/agreed.ts";
+import { type ClusterTable, isWithout, membersOf, memberTables, votersOf } from "../../config/agreed.ts";
 import type { Objection } from "../../placement/guards.ts";
-import { fewerCopies, FORCE } from "../../protocol/remedy.ts";
+import { fewerCopies, FORCE, keepFormer, startWith } from "../../protocol/remedy.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import {
   CHANGE_FLAGS,
@@ -119,13 +119,38 @@ function afterRemoval(current: Agreed, removal: Removal): ReturnType<ContentEdit
     if (!rest.ok) return rest;
     content = rest.value;
   }
-  if (memberTables(content).length === 0) {
-    return fail("nothing has changed: at least one replica must remain");
-  }
+  if (memberTables(content).length === 0) return fail(noMemberLeft(current, removal));
   if (removal.typed.flags.has("fewer-copies")) return ok(withFewerCopies(content));
   return keyspacesShortOfMembers(content).length === 0
     ? ok(content)
     : fail(tooFewMembers(current, content, removal));
+}
+
+/** The refusal. If a move is replacing all replicas, the way out depends on how far it has come. */
+function noMemberLeft(current: Agreed, { leaving, down, typed }: Removal): string | Objection {
+  const problem = "nothing has changed: at least one replica must remain";
+  const former = membersOf(current).filter((id) => !leaving.includes(id));
+  if (former.length === 0) return problem;
+  if (current.step === "copy") {
+    const flags = new Map(typed.flags).set("cancel", "");
+    for (const name of ["gone", "fewer-copies", "force", "http"]) flags.delete(name);
+    const command = commandLine("apply", { words: [], flags });
+    return {
+      ...advised(problem, `to keep ${former.join(" ")}, cancel the move: ${command}`),
+      remedy: keepFormer(former, command),
+    };
+  }
+  if (!leaving.every((id) => down.includes(id))) return problem;
+  const ids = leaving.join(" ");
+  const loses = `writes that only ${ids} had`;
+  return {
+    ...advised(
+      problem,
+      `the move can no longer be cancelled, so start ${ids}; if the data is lost, start with an empty directory, ` +
+        `which loses ${loses}, and follow the advice of quartet client status`,
+    ),
+    remedy: { ...startWith(leaving, "", `starts ${ids}, if need be empty`), loses },
+  };
 }
 
 /**

@@ -32,6 +32,7 @@ const KINDS: Readonly<Record<Kind, string>> = {
   removeMachine: "the cluster goes on without",
   forgetMachine: "stops waiting",
   fewerCopies: "with fewer copies",
+  keepFormer: "cancels the move",
   createFromRest: "its remaining replicas",
   freeName: "frees the name",
   useAgreedFile: "cluster file of the replica",
@@ -234,6 +235,11 @@ async function loseMachines(site: Site): Promise<void> {
   const [{ command }] = await site.advised("fewerCopies", removal.command);
   await site.follow("acceptLoss", command);
   await eventually(() => site.shell(command), { ...WAITING, what: command });
+  await site.expectWell();
+
+  // Only r2 is left, and its successor never starts.
+  await site.shell(`! ${CLIENT} member replace r2 r4 10.0.0.4:7411 --yes --timeout 1s`);
+  await site.follow("keepFormer", (await site.advised("removeMachine"))[0].command);
   await site.expectWell();
 }
 

@@ -13,6 +13,7 @@ import { runClient } from "../../../src/testing/operator/terminal.ts";
 import { withMember } from "../../../src/cli/cluster/edits.ts";
 import { memberTables } from "../../../src/config/agreed.ts";
 import { withEdits } from "../../../src/config/edits.ts";
+import type { Remedy } from "../../../src/protocol/remedy.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import type { Health } from "../../../src/view/health.ts";
 import { CONFIGURATION_FILE } from "../../../src/replica/configuration/stored.ts";
@@ -613,6 +614,54 @@ story("a member that is lost while it leaves is forgotten", {
   await runClient(lab, "member remove r3 --yes");
   const { remedies } = (await runClient(lab, "status")).health as Health;
   await must(lab, remedies!.find(({ if_lost }) => if_lost === "r3")!.command.replace("quartet client ", ""));
+});
+
+story("the only replica can stay if the one that was to replace it never comes", {
+  founderCount: 1,
+  keyspaces: { items: 1, ledger: 1 },
+  hasNoSpare: true,
+}, async (lab, [, r2]) => {
+  r2.isLost = true;
+  await runClient(lab, `member replace r1 r2 ${r2.host}:7411 --yes`);
+});
+
+story("all replicas can stay if those that were to replace them never come", {
+  founderCount: 2,
+  keyspaces: { items: 2, ledger: 2 },
+}, async (lab, [, , r3, r4]) => {
+  const before = lab.file.content;
+  const replica = [r3, r4].map(({ id, host }) => ({ id, address: `${host}:7411` }));
+  await runClient(lab, `member replace r1 r3 ${replica[0]!.address} --yes`);
+  await runClient(lab, `member replace r2 r4 ${replica[1]!.address} --yes`);
+  const { command } = (await runClient(lab, "member remove r3 r4 --gone --yes")).remedy as Remedy;
+  await must(lab, command.replace("quartet client ", ""));
+  assertEquals(lab.newest.value.content, before);
+});
+
+story("the move goes on if the only new replica is lost in the step hand over", {
+  founderCount: 1,
+  keyspaces: { items: 1, ledger: 1 },
+  hasNoSpare: true,
+}, async (lab, [, r2]) => {
+  const change = runClient(lab, `member replace r1 r2 ${r2.host}:7411 --yes`);
+  startListed(lab, r2);
+  while (lab.newest.value.step !== "hand over") await lab.pause(1);
+  replaceDirectory(lab, r2, "is lost for good");
+  r2.isLost = true;
+  await change;
+});
+
+story("nobody is told to start the last replica empty while it runs", {
+  founderCount: 2,
+  keyspaces: { items: 2 },
+}, async (lab, [, r2]) => {
+  const change = runClient(lab, "member remove r2 --fewer-copies --yes");
+  while (lab.newest.value.step !== "hand over") await lab.pause(1);
+  r2.stop();
+  await change;
+  assertEquals(lab.newest.value.step, "hand over");
+  const { message, remedy } = await runClient(lab, "member remove r1 --yes");
+  assertEquals([message, remedy], ["nothing has changed: at least one replica must remain", undefined]);
 });
 
 story("two configurations with one number are reported, and get no vote from each other", {
