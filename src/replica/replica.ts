@@ -302,7 +302,7 @@ export class Replica {
       case "vote":
       case "voted":
         configuration?.onMessage(from, message, {
-          isChecked: !isPeer || this.#parts.lineage.accepts(from, "group"),
+          isChecked: !isPeer || this.#parts.lineage.accepts(from, message.type),
         });
         return false;
       default:

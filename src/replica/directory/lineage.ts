@@ -54,6 +54,9 @@ const GREETING_INTERVAL_MS = 150;
 /** How far the clock skips ahead at most when the directory has gone back. */
 const SKIPPED_MS_MAX = 100;
 
+/** The messages of Raft, and of the vote on the configuration. */
+const CONSENSUS_TYPES: ReadonlySet<Message["type"]> = new Set(["group", "beat", "beat_ack", "vote", "voted"]);
+
 /** The content of `LINEAGE_KEY`. Disk format: only append. */
 export interface LineageRecord {
   /** The last starts, oldest first, each with the ceiling that it found. Earlier numbers are not checked. */
@@ -219,10 +222,10 @@ export class Lineage {
   /** Whether a message other than a heartbeat may be handled now. If not, it counts as lost. */
   accepts(from: ReplicaId, type: Message["type"]): boolean {
     const met = this.#met.get(from);
-    const isRaft = type === "group" || type === "beat" || type === "beat_ack";
-    if (met === undefined ? this.#isFirst : met.hasChecked || !isRaft) return true;
+    if (met === undefined ? this.#isFirst : met.hasChecked || !CONSENSUS_TYPES.has(type)) return true;
     mark("lineage: message before the check ignored");
-    this.#due.add(from);
+    // A replica that does not list this one answers each heartbeat with `voted`, so the two would never pause.
+    if (type !== "voted") this.#due.add(from);
     return false;
   }
 

@@ -45,9 +45,10 @@ function hear(lineage: Lineage, fields: Partial<Heartbeat>): void {
 Deno.test("H32: a peer that has started again is ignored in Raft until it has checked its past", () => {
   const { lineage } = knowingR2();
   hear(lineage, { start: SECOND });
-  assertEquals([lineage.accepts("r2", "group"), lineage.accepts("r2", "written")], [false, true]);
+  const types = ["group", "vote", "voted", "written"] as const;
+  assertEquals(types.filter((type) => lineage.accepts("r2", type)), ["written"]);
   hear(lineage, { start: SECOND, checked: FIRST.token });
-  assertEquals([lineage.accepts("r2", "group"), lineage.accepts("r2", "written")], [true, true]);
+  assertEquals(types.filter((type) => lineage.accepts("r2", type)), [...types]);
 });
 
 Deno.test("H32: the new start of a peer is stored at once", () => {

@@ -76,6 +76,25 @@ story("a newcomer that starts before it is added founds no group", {
   await must(lab, "member add r1 10.0.0.1:7411 --yes");
 });
 
+story("a newcomer that is restarted before it is added sends no more heartbeats than before", {
+  founderCount: 1,
+  keyspaces: { items: 1 },
+}, async (lab, [r1, r2]) => {
+  const received = async (): Promise<number> =>
+    JSON.parse(await ask(lab, r1, { op: "status" })).value.status.counters.received_heartbeat;
+  const countAfterStart = async (): Promise<number> => {
+    startListed(lab, r2);
+    await lab.pause(3000);
+    const before = await received();
+    await lab.pause(3000);
+    r2.stop();
+    return await received() - before;
+  };
+  await must(lab, "setting items.read_repair off");
+  const [first, second] = [await countAfterStart(), await countAfterStart()];
+  assert(first > 0 && second <= first + 1, `${first}, then ${second}`);
+});
+
 story("apply does not take the file of a newcomer for the configuration", {
   ids: [9, 1],
   founderCount: 1,
