@@ -1,7 +1,7 @@
 /** The entry `quartet-kv/express-rate-limit` of the package: a store for express-rate-limit. @module */
 import { expiringIncrement } from "../client/counter.ts";
 import type { KvClient, OperationResult } from "../client/library/exports.ts";
-import { warn } from "../client/warning.ts";
+import { warn, warnOnceOf } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { asOneCall } from "./writes.ts";
@@ -19,6 +19,9 @@ export interface Hits {
   totalHits: number;
   resetTime: Date | undefined;
 }
+
+/** For each client and prefix, the window of the first limiter that has used them. */
+const firstWindowsMs = new WeakMap<KvClient, Map<string, number>>();
 
 /** A store for the option `store` of express-rate-limit 7 and 8. Each hit takes one round trip, and is counted once. */
 export class RateLimitStore {
@@ -40,6 +43,7 @@ export class RateLimitStore {
 
   init(options: { readonly windowMs: number }): void {
     this.#windowMs = clampTtl(options.windowMs);
+    this.#warnIfShared();
   }
 
   async get(key: string): Promise<Hits | undefined> {
@@ -76,6 +80,21 @@ export class RateLimitStore {
 
   resetAll(): Promise<void> {
     return reset(this.#client.deletePrefix(this.prefix));
+  }
+
+  /** A counter expires with the window of the limiter that has created it, so a short window resets a long one. */
+  #warnIfShared(): void {
+    const byPrefix = firstWindowsMs.get(this.#client) ?? new Map<string, number>();
+    const firstMs = byPrefix.get(this.prefix) ?? this.#windowMs;
+    firstWindowsMs.set(this.#client, byPrefix.set(this.prefix, firstMs));
+    if (firstMs === this.#windowMs) return;
+    warnOnceOf(
+      `shared counters in ${this.prefix}`,
+      `RateLimitStore: limiters with windows of ${firstMs} and ${this.#windowMs} ms share the prefix ` +
+        `${
+          JSON.stringify(this.prefix)
+        }, and reset each other's counters; give each a store with its own prefix`,
+    );
   }
 
   /** A plain increment would create a counter that never expires. */

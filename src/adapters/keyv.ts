@@ -5,8 +5,8 @@
  * under Keyv 6, where a key without a namespace is stored as `keyv//1`. All releases share this layout.
  * @module
  */
-import type { KvClient } from "../client/library/exports.ts";
-import { warn } from "../client/warning.ts";
+import type { KvClient, QuartetError } from "../client/library/exports.ts";
+import { warn, warnOnceOf } from "../client/warning.ts";
 import { keyspaceCheck } from "./keyspace_check.ts";
 import { KeyvOwnership, withoutMark } from "./keyv_ownership.ts";
 import { clampTtl, requireOptions } from "./options.ts";
@@ -16,6 +16,7 @@ const SHARED = "two instances of Keyv with different namespaces share a store; g
 const KEYS_LEFT =
   'KeyvStore: clear() has left keys that contain "::", because they may belong to a namespace. ' +
   "To clear them too, set noNamespaceAffectsAll: true and give this store a prefix of its own; to keep them, set it to false";
+const TOO_LARGE = "KeyvStore: an entry is too large to be stored, so its key keeps any old value";
 
 /** Where Keyv's values are kept. */
 export interface KeyvStoreOptions {
@@ -117,7 +118,14 @@ export class KeyvStore {
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
     this.#checkKeyspace();
     const stored = this.#keyv6.onSet(key, value);
-    await overwrite(this.#client, this.#folder + key, stored, ttlMs ? clampTtl(ttlMs) : undefined);
+    try {
+      await overwrite(this.#client, this.#folder + key, stored, ttlMs ? clampTtl(ttlMs) : undefined);
+    } catch (error) {
+      // Warn too, because Keyv and cache-manager hide the error, and each later attempt fails in the same way.
+      const { code, message } = error as QuartetError;
+      if (code === "too_large") warnOnceOf(TOO_LARGE, `${TOO_LARGE}: ${message}; cache smaller entries`);
+      throw error;
+    }
   }
 
   /** Resolves to whether the key existed. */

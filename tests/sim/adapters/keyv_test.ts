@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { KeyvStore } from "../../../src/adapters/keyv.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import { forgetWarnings } from "../../../src/client/warning.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../../harness/warnings.ts";
 import { testWithClients } from "./clients.ts";
@@ -201,3 +202,29 @@ testWithClients(
     assertEquals(await client.count("keyv/five/"), 0);
   },
 );
+
+Deno.test("A value above the size limit is refused and warns once, however Keyv writes it", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const value = "x".repeat(1_100_000);
+  for (const keyspace of Object.keys(KEYSPACE)) {
+    const client = await cluster.connect({ keyspace });
+    const keyv5 = new KeyvStore({ client });
+    const keyv6 = open(client);
+    const writes = [
+      () => keyv5.set("k", value),
+      () => keyv6.set("k", value, 5000),
+      () => keyv6.setMany([{ key: "small", value: "new" }, { key: "k", value }]),
+    ];
+    await keyv5.set("k", "old");
+    for (const write of writes) {
+      forgetWarnings();
+      const warnings = await warningsOf(async () => {
+        await assertRejects(write, Error, "value_bytes_max");
+        await assertRejects(write, Error, "value_bytes_max");
+      });
+      assertEquals(warnings.length, 1, `${keyspace}: ${write}`);
+      assertMatch(warnings[0]!, /keeps any old value: .*value_bytes_max/);
+    }
+    assertEquals(await keyv6.getMany(["k", "small"]), ["old", "new"]);
+  }
+});

@@ -5,6 +5,7 @@ import { RateLimitStore } from "../../../src/adapters/express_rate_limit.ts";
 import { createSessionStore } from "../../../src/adapters/express_session.ts";
 import { KeyvStore } from "../../../src/adapters/keyv.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import { forgetWarnings } from "../../../src/client/warning.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { warningsOf } from "../../harness/warnings.ts";
 import { testWithClients } from "./clients.ts";
@@ -182,4 +183,23 @@ Deno.test("A drain lets the calls of the stores end with all their steps", async
   assertEquals(results.map(({ status }) => status), results.map(() => "fulfilled"));
   assertEquals(await (await cluster.connect({ keyspace: "ledger" })).get("rate/ann"), "0");
   await assertRejects(() => cache.set("a", "3"), Error, "closed");
+});
+
+Deno.test("Rate limiters warn once if they have the same client and prefix, but different windows", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  const other = await cluster.connect({ keyspace: "ledger" });
+  forgetWarnings();
+  const harmless = await warningsOf(() => {
+    new RateLimitStore({ client }).init({ windowMs: 1000 });
+    new RateLimitStore({ client }).init({ windowMs: 1000 });
+    new RateLimitStore({ client, prefix: "login/" }).init({ windowMs: 900_000 });
+    new RateLimitStore({ client: other }).init({ windowMs: 900_000 });
+  });
+  assertEquals(harmless, []);
+  const warnings = await warningsOf(() => {
+    for (const windowMs of [900_000, 5000]) new RateLimitStore({ client }).init({ windowMs });
+  });
+  assertEquals(warnings.length, 1);
+  assertMatch(warnings[0]!, /windows of 1000 and 900000 ms .* "rate\/".* its own prefix$/);
 });
