@@ -77,6 +77,13 @@ const ONCE_ALLOWED =
 const NOT_FOR_GETS = '"expect" and "once" apply only to writes; remove them from the get';
 const ONLY_FOR_PUTS = '"ttl_ms" applies only to put; remove it';
 const NOT_FOR_INCREMENTS = '"expect" applies only to put and delete; a "txn" has its conditions in "if"';
+/** What each write other than a txn can do instead of an "if". */
+const INSTEAD_OF_IF: ReadonlyMap<Request["op"], string> = new Map([
+  ["put", 'a put has its condition in "expect"'],
+  ["delete", 'a delete has its condition in "expect"'],
+  ["increment", 'send a "txn" with the increment in "then"'],
+  ["put_many", 'send a "txn" with the puts in "then"'],
+]);
 const BY_ALLOWED = `an integer from -${Number.MAX_SAFE_INTEGER} to ${Number.MAX_SAFE_INTEGER}`;
 const KEY_ALLOWED = "a safe integer or a well-formed string";
 const KEYSPACE_ALLOWED = "a string of 1 to 64 characters";
@@ -142,6 +149,10 @@ function parseRequest(input: Fields): ParsedRequest {
 
 function parseOperation(input: Fields): Result<Request, Failure> {
   const op = input.op as Request["op"];
+  // Refuse the field instead of ignoring it. Otherwise the write would happen although its condition is false.
+  if (!isEmpty(input.if) && INSTEAD_OF_IF.has(op)) {
+    return fail({ code: "malformed_request", message: `"if" applies only to txn; ${INSTEAD_OF_IF.get(op)}` });
+  }
   switch (op) {
     case "get":
       return parseKeyOperation(op, input);
@@ -420,6 +431,12 @@ function parseFaultRequest({ action, fault, for_ms }: Fields): Result<Request, F
   const parsed = parseFault(fault);
   if (!parsed.ok) return parsed;
   return ok(present({ op: "fault", action, fault: parsed.value, for_ms }));
+}
+
+/** Whether a field is absent, null or empty. A client with one type for all requests may send unused fields so. */
+function isEmpty(value: unknown): boolean {
+  if (value === undefined || value === null || value === "") return true;
+  return Array.isArray(value) ? value.length === 0 : isFields(value) && Object.keys(value).length === 0;
 }
 
 function isInteger(value: unknown): value is number {

@@ -316,3 +316,39 @@ Deno.test("A condition or operation that would not be checked as meant is refuse
     '"by" is 9007',
   );
 });
+
+const WRITES = [
+  { write: { op: "put", key: "a", value: "x" }, wayOut: 'in "expect"' },
+  { write: { op: "delete", key: "a" }, wayOut: 'in "expect"' },
+  { write: { op: "increment", key: "a" }, wayOut: 'send a "txn"' },
+  { write: { op: "put_many", entries: [["a", "x"]] }, wayOut: 'send a "txn"' },
+];
+const CONDITION = { key: "a", absent: true };
+
+Deno.test('a write with "if" is refused, because it would be unconditional', () => {
+  for (const { write, wayOut } of WRITES) {
+    for (const condition of [[CONDITION], CONDITION, "absent", false, 0]) {
+      const line = JSON.stringify({ id: 1, ...write, if: condition });
+      assertStringIncludes(one(line).message ?? `accepted: ${line}`, wayOut);
+    }
+  }
+});
+
+Deno.test('a null or empty "if" of a write is ignored', () => {
+  for (const { write } of WRITES) {
+    for (const condition of [null, [], {}, ""]) {
+      const line = JSON.stringify({ id: 1, ...write, if: condition });
+      assertEquals<unknown>(one(line), { id: 1, request: write });
+    }
+  }
+});
+
+Deno.test('an operation of a txn and an entry of put_many cannot have an "if" either', () => {
+  const put = { op: "put", key: "a", value: "x", if: [CONDITION] };
+  const messageOf = (fields: object): string => one(JSON.stringify({ id: 1, ...fields })).message ?? "";
+  assertStringIncludes(messageOf({ op: "txn", then: [put] }), '"then[0]" has the unknown field "if"');
+  assertStringIncludes(messageOf({ op: "txn", else: [put] }), '"else[0]" has the unknown field "if"');
+  for (const entry of [put, ["a", "x", { if: [CONDITION] }]]) {
+    assertStringIncludes(messageOf({ op: "put_many", entries: [entry] }), "entries[0]");
+  }
+});
