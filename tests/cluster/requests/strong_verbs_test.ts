@@ -212,6 +212,12 @@ clusterTest(
     assertEquals([key, revision], ["b", undefined]);
     assertStringIncludes((await ledger(`watch --after ${next} --limit 1`)).stderr, `--after ${next} repeats`);
     assertEquals(JSON.parse((await ledger(`watch --after ${next} --limit 1 --json`)).stdout).next, undefined);
+    const cut = await ledger(`watch --after ${cursorIn(first)} --limit 2 --json`);
+    assertEquals(
+      cut.stdout.trimEnd().split("\n").map((line) => JSON.parse(line)).map(({ key, next }) => [key, next]),
+      [["b", next], ["c", undefined]],
+      "the last whole revision before the limit has its cursor",
+    );
     const whole = await ledger(`watch --after ${next} --limit 2`);
     assertMatch((await ledger(`watch --after ${cursorIn(whole)} --limit 1`)).stdout, /^.*\tput\te\t1\n$/);
   },

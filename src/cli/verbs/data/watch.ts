@@ -96,7 +96,7 @@ async function watch(
         const isWithinGroup = batch.next === undefined ||
           (batch.next === FIRST_CURSOR && batch.changes.length === left);
         if (isWithinGroup) {
-          const earlier = batch.next ?? cursorsOf(value)[left - 1] ?? last?.next ?? given.after ??
+          const earlier = batch.next ?? batch.whole?.next ?? last?.next ?? given.after ??
             FIRST_CURSOR;
           output.note(
             `more changes follow, and no cursor points between them; --after ${earlier} repeats some of those ` +
@@ -125,6 +125,8 @@ async function watch(
 /** The changes to print. They have no cursor if they end within a transaction, an eventual batch or the current values. */
 interface Printed extends Omit<WatchBatch, "next"> {
   readonly next: string | undefined;
+  /** If the changes end within a revision: how many belong to the whole revisions before it, and their cursor. */
+  readonly whole?: { readonly count: number; readonly next: string };
 }
 
 /** The first `count` changes of a batch, without their revisions. */
@@ -133,7 +135,10 @@ function firstOf(batch: WatchBatch, count: number): Printed {
   const changes = numbered.slice(0, count).map(({ revision: _, ...change }) => change);
   if (changes.length === numbered.length) return { ...batch, changes };
   const endsRevision = numbered[count - 1]!.revision !== numbered[count]!.revision;
-  return { ...batch, changes, next: endsRevision ? cursorsOf(batch)[count - 1] : undefined };
+  const cursors = cursorsOf(batch);
+  const next = cursors[count - 1];
+  if (endsRevision || next === undefined) return { ...batch, changes, next };
+  return { ...batch, changes, next: undefined, whole: { count: cursors.indexOf(next) + 1, next } };
 }
 
 /** `hasCursor` is true if the user gave a cursor and so expects only changes. */
@@ -161,16 +166,18 @@ function show(
  * The objects that `watch --json` prints for a batch: one per change, or one with only the cursor if the
  * batch is empty. After a reset, an object with `reset` precedes the current values.
  */
-export function watchObjects({ changes, next, isReset, isStale }: Printed): Record<string, unknown>[] {
+export function watchObjects(batch: Printed): Record<string, unknown>[] {
+  const { changes, isReset, isStale } = batch;
+  const { count, next } = batch.whole ?? { count: changes.length, next: batch.next };
   const state = next === undefined ? {} : { next, ...(isStale ? { maybe_stale: true } : {}) };
   const reset = isReset ? [{ ok: true, reset: true }] : [];
   if (changes.length === 0) return [...reset, { ok: true, ...state }];
-  // Only the last object has the cursor. Why: a watch that resumed from an earlier object would skip the rest
-  // of the batch.
+  // Print the cursor only with the last change that it covers. Otherwise a watch that resumed from an earlier
+  // object would skip changes.
   const objects = changes.map((change, index) => ({
     ok: true,
     ...change,
-    ...(index === changes.length - 1 ? state : {}),
+    ...(index === count - 1 ? state : {}),
   }));
   return [...reset, ...objects];
 }
