@@ -1,5 +1,5 @@
 /** Runs the commands on stdin in order. Without `--keep-going`, stops at the first failure. @module */
-import { UsageError } from "../text/arguments.ts";
+import { startOfText, UsageError } from "../text/arguments.ts";
 import { Output } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { cut } from "../text/table.ts";
@@ -39,9 +39,8 @@ export async function runScript(
       // the rest of the value, not commands.
       const continues = keepsGoing && !endsTooEarly(text);
       const end = continues ? "" : keepsGoing ? "; stopped" : "; stopped (--keep-going continues)";
-      const [first = ""] = text.trim().split("\n", 1);
       output.note(
-        `line ${line} failed with exit code ${code}: ${printable(cut(first, SHOWN_LENGTH_MAX))}${end}`,
+        `line ${line} failed with exit code ${code}: ${shownCommand(text)}${end}`,
       );
       if (exitCode === 0) exitCode = code;
       if (!continues) break;
@@ -53,6 +52,12 @@ export async function runScript(
     if (session.isOver) break;
   }
   return exitCode;
+}
+
+/** The start of a failed command. It ends within the header of a PEM text, so that no key reaches a log. */
+function shownCommand(command: string): string {
+  const [first = ""] = command.trim().split("\n", 1);
+  return printable(cut(first.replace(/-{4,} ?BEGIN.*/, startOfText), SHOWN_LENGTH_MAX));
 }
 
 /**

@@ -47,6 +47,12 @@ export interface Arguments {
   readonly flags: ReadonlyMap<string, string>;
 }
 
+interface ParseOptions {
+  readonly overridable?: Flags;
+  /** Finds the verb that the first word names, so that an error can suggest a flag of that verb. */
+  readonly findVerb?: (name: string) => { readonly flags: Flags } | undefined;
+}
+
 /**
  * Parses a command line. Throws `UsageError`, for example for an unknown flag or a missing value. Of the
  * `overridable` flags the last value counts, so that an alias can set a default. For any other flag two
@@ -58,7 +64,7 @@ export interface Arguments {
 export function parseArguments(
   args: readonly string[],
   known: Flags,
-  { overridable = known }: { readonly overridable?: Flags } = {},
+  { overridable = known, findVerb }: ParseOptions = {},
 ): Arguments {
   const { tokens } = parseArgs({
     args: [...args],
@@ -85,10 +91,14 @@ export function parseArguments(
       continue;
     }
     const flag = Object.hasOwn(known, token.name) ? known[token.name]! : undefined;
-    if (flag === undefined) throw unknownFlag(token.rawName, Object.keys(known));
+    if (flag === undefined) {
+      if (!isText(token.rawName)) throw unknownFlag(token.rawName, Object.keys(known));
+      const [name = ""] = tokens.flatMap((each) => each.kind === "positional" ? [each.value] : []);
+      throw textAsFlag(token.rawName, findVerb?.(name)?.flags);
+    }
     if (flag.value === undefined) {
       if (token.value !== undefined) {
-        throw new UsageError(`${token.rawName} takes no value, but "${token.value}" was given`);
+        throw new UsageError(`${token.rawName} takes no value, but "${shownWord(token.value)}" was given`);
       }
     } else if (token.value === undefined || token.value === "" && flag.value !== "VALUE") {
       // An empty prefix may come from an unset variable, so the message has no command that deletes.
@@ -99,8 +109,8 @@ export function parseArguments(
     } else if (!token.inlineValue && token.value.startsWith("--")) {
       // Why: in `--timeout --json` the value of --timeout is missing.
       throw new UsageError(
-        `${token.rawName} needs a value, but "${token.value}" follows: write ` +
-          `${token.rawName}=${token.value} if that is the value`,
+        `${token.rawName} needs a value, but "${shownWord(token.value)}" follows: write ` +
+          `${token.rawName}=${isText(token.value) ? flag.value : token.value} if that is the value`,
       );
     }
     const value = normalizeValue(flag.value, token.value ?? "", token.rawName);
@@ -154,12 +164,43 @@ export function parseCommand<Name extends string>(
   throw new UsageError(`${verb} takes ${names.join(", ")}, but ${given}${hint}`);
 }
 
+const AFTER_DASHES = "a value that starts with - goes after --";
+
 function unknownFlag(rawName: string, known: readonly string[]): UsageError {
   const nearest = nearestOf(rawName.replace(/^-+/, ""), known);
   const hint = nearest === undefined
     ? `known: ${known.map((name) => `--${name}`).join(" ")}`
     : `did you mean --${nearest}?`;
-  return new UsageError(`unknown flag ${rawName}; ${hint} (a value that starts with - goes after --)`);
+  return new UsageError(`unknown flag ${rawName}; ${hint} (${AFTER_DASHES})`);
+}
+
+/** The error for a text that starts with dashes, such as a PEM key. */
+function textAsFlag(text: string, verbFlags: Flags = {}): UsageError {
+  const inFile = Object.hasOwn(verbFlags, "file") ? ", or in a file: --file FILE" : "";
+  return new UsageError(`unknown flag ${startOfText(text)}; ${AFTER_DASHES}${inFile}`);
+}
+
+/** A longer word is no mistyped flag. */
+const FLAG_LENGTH_MAX = 40;
+
+/** The start of a text ends within the header of any PEM key, even if the key has lost its line breaks. */
+const START_LENGTH_MAX = 19;
+
+/** Whether a word is a text, which may be secret, rather than a mistyped flag. */
+function isText(word: string): boolean {
+  const lengthMax = word.includes(" ") ? START_LENGTH_MAX : FLAG_LENGTH_MAX;
+  return word.startsWith("----") || /[\r\n]/.test(word) || word.length > lengthMax;
+}
+
+/** The start of the first line. Errors show no more of a text, because they may reach a log. */
+export function startOfText(text: string): string {
+  const start = [...text.split(/[\r\n]/, 1)[0]!].slice(0, START_LENGTH_MAX).join("");
+  return start === text ? text : `${start}…`;
+}
+
+/** A word of the command line as an error shows it: a text is cut to its start, and any other word is whole. */
+export function shownWord(word: string): string {
+  return isText(word) ? startOfText(word) : word;
 }
 
 const DURATION_MAX_MS = 86_400_000;

@@ -108,6 +108,16 @@ clusterTest(
     assertEquals([failed.code, failed.stdout], [2, ""]);
     assertMatch(failed.stderr, /\nline 3 failed with exit code 2: put 300 'a; stopped/);
 
+    const pem = "-----BEGIN PRIVATE KEY-----\nSECRET==\n-----END PRIVATE KEY-----";
+    const script = `set 7 '${pem}'\ncas 7 '${pem.replaceAll("\n", "")}' --absent\n`;
+    const wayOut = "error: unknown flag -----BEGIN PRIVATE …; a value that starts with - goes after --";
+    assertEquals((await cluster.clientWithInput(script, "--keep-going")).stderr.trimEnd().split("\n"), [
+      `${wayOut}, or in a file: --file FILE`,
+      "line 1 failed with exit code 2: set 7 '-----BEGIN PRIVATE …",
+      wayOut,
+      "line 4 failed with exit code 2: cas 7 '-----BEGIN PRIVATE …",
+    ]);
+
     const open = await cluster.clientWithInput("get 7\nput 7 'a\ndelete 7\n");
     assertEquals([open.code, open.stdout], [2, "kept\n"]);
     assertMatch(

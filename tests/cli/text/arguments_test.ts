@@ -1,5 +1,5 @@
 /** Tests of `src/cli/text/arguments.ts`. @module */
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import {
   parseAddress,
   parseArguments,
@@ -58,6 +58,33 @@ Deno.test("an unknown flag is an error that names the nearest known one", () => 
   );
   assertEquals(problem("-x"), `unknown flag -x; known: --timeout --replica --limit --json --help ${way}`);
   assertThrows(() => parseArguments(["--constructor"], FLAGS), UsageError);
+});
+
+Deno.test("an error shows only the start of a text that was taken for a flag", () => {
+  const pem = "-----BEGIN PRIVATE KEY-----\nSECRET\nSECRET==\n-----END PRIVATE KEY-----\n";
+  const texts = [
+    [pem, "-----BEGIN PRIVATE …"],
+    [pem.replaceAll("=", ""), "-----BEGIN PRIVATE …"],
+    [pem.replaceAll("\n", ""), "-----BEGIN PRIVATE …"],
+    [pem.replaceAll("\n", "\\n"), "-----BEGIN PRIVATE …"],
+    ["---\r\nkey: SECRET", "---…"],
+    ["-- the password is: SECRET", "-- the password is:…"],
+    [`--${"a".repeat(40)}SECRET`, `--${"a".repeat(17)}…`],
+  ] as const;
+  for (const [text, start] of texts) {
+    assertEquals(
+      problem("put", "k", text),
+      `unknown flag ${start}; a value that starts with - goes after --`,
+    );
+    assertEquals(
+      problem("--timeout", text),
+      `--timeout needs a value, but "${start}" follows: write --timeout=TIME if that is the value`,
+    );
+    assertEquals(problem(`--json=${text}`), `--json takes no value, but "${start}" was given`);
+  }
+  for (const flag of ["--insecure-skip-tls-verify", "---json", "--limit 5"]) {
+    assertStringIncludes(problem(flag), `unknown flag ${flag}; `);
+  }
 });
 
 Deno.test("a missing and an unexpected value of a flag are errors", () => {
