@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { nearestOf } from "../../base/nearest.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import { plainWord, ungrouped } from "../../base/typed_text.ts";
-import { problemWithoutSecrets } from "../../protocol/secret_text.ts";
+import { problemWithoutSecrets, withoutSecrets } from "../../protocol/secret_text.ts";
 
 /** An error that the user can correct, for example in the command line or in an input file. */
 export class UsageError extends TypeError {
@@ -193,7 +193,9 @@ function isText(word: string): boolean {
 }
 
 /** The start of the first line. Errors show no more of a text, because they may reach a log. */
-export function startOfText(text: string): string {
+export function startOfText(given: string): string {
+  // Hide secrets first, because the start of a secret is too short to be recognized later.
+  const text = withoutSecrets(given);
   const start = [...text.split(/[\r\n]/, 1)[0]!].slice(0, START_LENGTH_MAX).join("");
   return start === text ? text : `${start}…`;
 }

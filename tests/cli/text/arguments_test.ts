@@ -82,6 +82,7 @@ Deno.test("an error shows only the start of a text that was taken for a flag", (
     );
     assertEquals(problem(`--json=${text}`), `--json takes no value, but "${start}" was given`);
   }
+  assertStringIncludes(problem(`--json=quartet-secret.${"a".repeat(64)}`), '"quartet-secret.…"');
   for (const flag of ["--insecure-skip-tls-verify", "---json", "--limit 5"]) {
     assertStringIncludes(problem(flag), `unknown flag ${flag}; `);
   }
