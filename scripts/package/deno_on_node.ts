@@ -10,7 +10,6 @@ import { type AddressInfo, connect as dial, createServer, type Socket } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { Command, execPath } from "./processes_on_node.ts";
 
 class NotFound extends Error {
   override readonly name: string = "NotFound";
@@ -154,10 +153,8 @@ function listen(): { addr: AddressInfo; close(): void } {
   return { addr: server.address() as AddressInfo, close: () => void server.close() };
 }
 
-/** What `RealCluster` needs in addition to the client library. */
+/** What `RealCluster` needs in addition to the client library, except for what `processes_on_node.ts` adds. */
 const forClusters = {
-  Command,
-  execPath,
   listen,
   makeTempDirSync: ({ prefix }: { prefix: string }): string => mkdtempSync(join(tmpdir(), prefix)),
   mkdirSync,

@@ -18,6 +18,11 @@ export const ENTRIES: Readonly<Record<string, string>> = Object.fromEntries(
 
 /** Makes the code use the imported `Deno` instead of the global one, which Node does not have. */
 const IMPORT_DENO = 'import { Deno } from "./deno_on_node.js";\n';
+/** Replaces `IMPORT_DENO` in the entry `testing`, which is the only module that starts processes. */
+const IMPORT_DENO_WITH_PROCESSES = `import { Deno as DenoOfClient } from "./deno_on_node.js";
+import { withProcesses } from "./processes_on_node.js";
+const Deno = withProcesses(DenoOfClient);
+`;
 
 /** In CommonJS, the bundler replaces `import.meta` with an empty object. */
 const EMPTY_META = /\bimport_meta = \{\}/;
@@ -53,6 +58,7 @@ export async function writeModules(directory: string): Promise<PackageFile[]> {
   const [esm, lib] = [join(directory, "esm"), join(directory, "lib")];
   const bundled = [
     ...await bundleFile("scripts/package/deno_on_node.ts", join(esm, "deno_on_node.js")),
+    ...await bundleFile("scripts/package/processes_on_node.ts", join(esm, "processes_on_node.js")),
     ...await writeEntries(esm),
   ];
   const names = filesIn(esm);
@@ -89,7 +95,8 @@ async function writeEntries(esm: string): Promise<PackageFile[]> {
       const code = await Deno.readTextFile(join(split, source.replace(/\.ts$/, ".js")));
       // The entries move out of the folders of their sources.
       const moved = code.replaceAll(/"(\.\.\/)+(?=chunk-)/g, '"./');
-      await Deno.writeTextFile(join(esm, `${name}.js`), IMPORT_DENO + moved);
+      const head = name === "testing" ? IMPORT_DENO_WITH_PROCESSES : IMPORT_DENO;
+      await Deno.writeTextFile(join(esm, `${name}.js`), head + moved);
     }
     return bundled;
   } finally {

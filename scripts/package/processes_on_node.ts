@@ -1,4 +1,10 @@
-/** The part of `deno_on_node.ts` that starts the processes of a `RealCluster`. @module */
+/**
+ * On Node, provides the part of the `Deno` namespace that starts the processes of a `RealCluster`.
+ *
+ * Only `quartet-kv/testing` may load this file. Bundlers such as that of Next.js follow the `require` in
+ * `find_deno.ts`, and would copy the Deno executable into every deployment of the client.
+ * @module
+ */
 import { spawn, spawnSync } from "node:child_process";
 import type { Socket } from "node:net";
 import process from "node:process";
@@ -9,7 +15,7 @@ import { findDeno, missingDeno } from "./find_deno.ts";
 let deno: string | undefined;
 
 /** The Deno that runs the replicas. Throws if there is none. */
-export function execPath(): string {
+function execPath(): string {
   if (deno !== undefined) return deno;
   const found = findDeno();
   const { error } = spawnSync(found, ["--version"]);
@@ -71,7 +77,7 @@ class ChildProcess {
 }
 
 /** The part of `Deno.Command` that the package uses. A stream is either piped or ignored. */
-export class Command {
+class Command {
   constructor(readonly command: string, readonly options: Deno.CommandOptions) {}
 
   spawn(): ChildProcess {
@@ -88,4 +94,9 @@ export class Command {
     const { args = [], env } = this.options;
     return spawnSync(this.command, args, { env: { ...process.env, ...env } });
   }
+}
+
+/** Returns the `Deno` of `deno_on_node.ts` with the members that start processes. The real one has them already. */
+export function withProcesses(namespace: object): object {
+  return "Command" in namespace ? namespace : { ...namespace, Command, execPath };
 }
