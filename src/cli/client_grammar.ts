@@ -29,7 +29,7 @@ export async function runAnyCommand(
     ...CLIENT_FLAGS,
     ...SESSION_FLAGS,
     ...flagsOf([...VERBS, ...LOCAL_VERBS]),
-  }, { overridable: CLIENT_FLAGS });
+  }, { overridable: CLIENT_FLAGS, findVerb });
   const [name, ...words] = given.words;
   if (name === "help" || given.flags.has("help")) {
     if (name !== undefined) refuseHelpAsValue(name, words);

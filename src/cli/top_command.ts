@@ -15,6 +15,7 @@ import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
 import { nearestOf } from "../base/nearest.ts";
 import { withoutSecrets } from "../protocol/secret_text.ts";
+import { shownWord } from "./text/arguments.ts";
 import { EXIT_MISUSE } from "./text/exit_codes.ts";
 import { rowLines, showHelp } from "./text/help_text.ts";
 import { Output, writeAll } from "./text/output.ts";
@@ -112,7 +113,8 @@ export function topCommand(args: readonly string[]): number {
   }
   const wrong = unknownFlags[0] ?? args[0];
   if (wrong !== undefined) {
-    output.note(`error: unknown subcommand "${printable(withoutSecrets(wrong))}"; ${hintFor(wrong)}\n`);
+    const shown = printable(shownWord(withoutSecrets(wrong)));
+    output.note(`error: unknown subcommand "${shown}"; ${hintFor(wrong)}\n`);
   }
   showHelp(topPage(topicsBySection()), output, { isAsked: false });
   return EXIT_MISUSE;
@@ -126,7 +128,7 @@ function help(about: string | undefined, output: Output): number {
   const reference = about === undefined ? topPage : REFERENCES.get(about);
   const page = about === undefined ? undefined : FILES.get(about) ?? manualText(about);
   if (reference === undefined && page === undefined) {
-    output.note(`error: no help page for "${printable(about!)}"; ${pageHintFor(about!)}`);
+    output.note(`error: no help page for "${printable(shownWord(about!))}"; ${pageHintFor(about!)}`);
     return EXIT_MISUSE;
   }
   if (reference !== undefined) showHelp(reference(), output, { isAsked: true });

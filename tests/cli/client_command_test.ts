@@ -21,6 +21,10 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
       "as in put 7 'a one two'",
     ],
     [["get", "7", "five"], 'unknown level "five"; allowed: ONE, TWO, THREE, QUORUM, ALL, LINEARIZABLE'],
+    [
+      ["put", "7", "-----BEGIN PRIVATE KEY-----\nSECRET=="],
+      "unknown flag -----BEGIN PRIVATE …; a value that starts with - goes after --, or in a file: --file FILE",
+    ],
     [["gte", "7"], 'unknown verb "gte"; did you mean get?'],
     [["GET"], "get takes KEY [LEVEL], but 0 arguments were given"],
     [["set", "7"], "put takes KEY VALUE [LEVEL], but 1 argument was given"],

@@ -114,6 +114,7 @@ Deno.test("quartet takes each spelling of help and version, and refuses other fl
     [["--verison"], 'unknown subcommand "--verison"; did you mean --version?'],
     [["--json", "--version"], 'unknown subcommand "--json"'],
     [["--help", "--all"], 'unknown subcommand "--all"'],
+    [["-----BEGIN PRIVATE KEY-----\nSECRET"], 'unknown subcommand "-----BEGIN PRIVATE …"'],
     [["--", "client"], 'unknown subcommand "--"'],
   ] as const;
   for (const [args, text] of refusals) {
