@@ -196,6 +196,7 @@ const EDGES = [
   "playground/browser",
   "config/file",
   "backup/files",
+  "base/permission.ts",
   "base/real_time.ts",
   "client/warning.ts",
   "client/connection.ts",

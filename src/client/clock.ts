@@ -1,7 +1,13 @@
 /** The time of a client: real, or that of a simulated cluster. @module */
 import { onAbort } from "../base/abort.ts";
 
-/** A monotonic clock with timers. */
+/** Identifies a process for an operator. */
+export interface ProcessName {
+  readonly host: string;
+  readonly pid: number;
+}
+
+/** A monotonic clock with timers, and the names that a simulation must choose itself to stay repeatable. */
 export interface Clock {
   nowMs(): number;
   /** The time of day, which goes on while the machine sleeps. */
@@ -10,6 +16,8 @@ export interface Clock {
   after(ms: number, run: () => void, options?: { readonly isIdle?: boolean }): () => void;
   /** A name that no other client will get. */
   uniqueName(): string;
+  /** The process in which the client runs. */
+  processName(): ProcessName;
 }
 
 /** Resolves after `ms`, or as soon as the signal is aborted. */

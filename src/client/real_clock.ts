@@ -1,5 +1,8 @@
 /** The `Clock` of a client on a real machine. @module */
 import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+import process from "node:process";
+import { ifPermitted } from "../base/permission.ts";
 import { clearTimeout, Date, performance, setTimeout } from "../base/real_time.ts";
 import type { Clock } from "./clock.ts";
 
@@ -12,4 +15,8 @@ export const REAL_CLOCK: Clock = {
     return () => clearTimeout(timer);
   },
   uniqueName: () => randomUUID(),
+  processName: () => ({
+    host: ifPermitted({ name: "sys", kind: "hostname" }, hostname) || "unknown",
+    pid: process.pid,
+  }),
 };

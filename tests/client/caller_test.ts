@@ -19,6 +19,7 @@ class Stage {
       nowMs: () => queue.nowMs,
       wallMs: () => queue.nowMs,
       uniqueName: () => "caller",
+      processName: () => ({ host: "caller", pid: 1 }),
       after(ms, run): () => void {
         let isCancelled = false;
         queue.after(ms, () => isCancelled || run());

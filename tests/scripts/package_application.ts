@@ -4,7 +4,7 @@
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
-import { join } from "@std/path";
+import { dirname, join } from "@std/path";
 import { cpSync } from "node:fs";
 import { connect } from "../../src/client/library/exports.ts";
 import { manualPage } from "../../src/manual/manual.ts";
@@ -189,6 +189,16 @@ it("a session lives on when it is touched, unless it was destroyed", async () =>
 });
 `;
 
+/** Prints the status with which the development server answers each path. Vite comes with vitest. */
+const VITE = `
+import { createServer } from "vite";
+const vite = await createServer({ logLevel: "silent", server: { host: "127.0.0.1", watch: null }, optimizeDeps: { noDiscovery: true } });
+await vite.listen();
+const status = async (path) => (await fetch(vite.resolvedUrls.local[0] + path)).status;
+console.log(...await Promise.all(process.argv.slice(1).map(status)));
+await vite.close();
+`;
+
 /** `folder` has the package as its only dependency. */
 export async function useInApplication(t: Deno.TestContext, folder: string): Promise<void> {
   const save = (name: string, text: string): void => Deno.writeTextFileSync(join(folder, name), text);
@@ -218,10 +228,23 @@ export async function useInApplication(t: Deno.TestContext, folder: string): Pro
     save("shop.mjs", /^\/\/ shop\.mjs[^]*?(?=^```$)/m.exec(manualPage("frameworks")!)![0]);
     await visitDuringRestarts(folder, cluster);
   });
+  for (const signal of ["SIGTERM", "SIGINT"] as const) {
+    await t.step(
+      `the manual's service stops on ${signal} with busy connections, and answers what it began`,
+      () => stopUnderLoad(folder, cluster, signal),
+    );
+  }
   await t.step(
-    "the manual's service stops on SIGTERM with busy connections, and answers what it began",
-    () => {
-      return stopUnderLoad(folder, cluster);
+    "with the manual's setting, Vite serves neither a cluster's secret nor what it denies by default",
+    async () => {
+      save("vite.config.mjs", /^\/\/ vite\.config\.mjs[^]*?(?=^```$)/m.exec(manualPage("frameworks")!)![0]);
+      const paths = ["package.json", "quartet-local/.quartet/cluster.toml/secret", ".env", "tls.pem"];
+      Deno.mkdirSync(join(folder, dirname(paths[1]!)), { recursive: true });
+      for (const path of paths.slice(1)) save(path, "secret");
+      assertEquals(
+        await run(folder, "node", "--input-type=module", "--eval", VITE, ...paths),
+        "200 403 403 403\n",
+      );
     },
   );
 }
@@ -235,7 +258,7 @@ function startService(folder: string, cluster: RealCluster): { url: string; proc
 }
 
 /** Like a proxy, eight connections send one request after the other, and a spare one sends nothing. */
-async function stopUnderLoad(folder: string, cluster: RealCluster): Promise<void> {
+async function stopUnderLoad(folder: string, cluster: RealCluster, signal: Deno.Signal): Promise<void> {
   const { url, process } = startService(folder, cluster);
   await using service = process;
   const first = await eventually(() => fetch(url), { withinMs: 60_000, what: "the service answers" });
@@ -247,11 +270,11 @@ async function stopUnderLoad(folder: string, cluster: RealCluster): Promise<void
       const response = await fetch(url).catch(() => undefined);
       if (response === undefined) return;
       assertEquals(response.status, 200, await response.text());
-      if (++answered === 100) service.kill("SIGTERM");
+      if (++answered === 100) service.kill(signal);
     }
   };
   await Promise.all(Array.from({ length: 8 }, keepBusy));
-  assert(answered < 1000, "the service goes on after SIGTERM");
+  assert(answered < 1000, `the service goes on after ${signal}`);
   const timer = setTimeout(() => service.kill("SIGKILL"), 60_000);
   assertEquals((await service.status.finally(() => clearTimeout(timer))).code, 0, "the service exits");
   // The rate limiter has counted every request that the service began.

@@ -13,7 +13,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
 import type { Page } from "../../protocol/reply.ts";
 import { onAbort, unlessAborted } from "../../base/abort.ts";
-import { pause } from "../clock.ts";
+import { pause, type ProcessName } from "../clock.ts";
 import { answerTo } from "../ask.ts";
 import { watchKeys } from "../watch.ts";
 import { aborted, type CallOptions, CLOSED } from "./call.ts";
@@ -46,16 +46,21 @@ export interface LockOptions {
   /** The same time as a duration, such as "30s". */
   readonly ttl?: string;
   /**
-   * The longest wait for the lock, in milliseconds. By default `lock` has no limit, and `tryLock` uses the
-   * client's timeout.
+   * The longest wait for the lock, in milliseconds. By default `lock` and `withLock` have no limit, and
+   * `tryLock` uses the client's timeout.
    */
   readonly timeout_ms?: number;
   /** Ends the wait. It has no effect on a lock that is held. */
   readonly signal?: AbortSignal;
 }
 
-/** With `isTry`, the caller waits for the cluster, but not for other contenders. */
-type AcquireOptions = CallOptions & { readonly ttlMs: number; readonly isTry: boolean };
+interface AcquireOptions extends CallOptions {
+  readonly ttlMs: number;
+  /** If true, the caller waits for the cluster, but not for other contenders. */
+  readonly isTry: boolean;
+  /** The process that the contender's key names. */
+  readonly owner?: ProcessName;
+}
 
 /** The lease of the contender with this ticket. */
 export function termsOf(line: LockLine, ticket: number, ttlMs: number): LeaseTerms {
@@ -82,7 +87,7 @@ export async function acquire(
       try {
         // A write that has failed may have left its key in the line, where it would stay for a whole time to live.
         if (contender !== undefined) orThrow(await contender.withdraw(wait.signal));
-        contender = new Contender(place, new LockLine(name), options);
+        contender = new Contender(place, new LockLine(name, options.owner), options);
         const lock = await contender.contend(wait.signal);
         if (lock !== undefined) return lock;
       } catch (error) {

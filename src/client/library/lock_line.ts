@@ -6,11 +6,16 @@
  * latest ticket first, so a scan of one key finds the contender ahead. Clients of 0.2.0 stay under their random names,
  * and read the whole line.
  *
+ * The sorted key may end with `@HOST:PID`, so that an operator sees who holds the lock and who waits. That suffix must not
+ * go into the value: clients before 0.13.0 read the value as a number, and would overlook the holder.
+ *
  * A key moves only forward in the order of keys, so a scan of several pages cannot miss a contender.
  * @module
  */
+import { encodeText } from "../../base/bytes.ts";
 import type { Page, PageEntry } from "../../protocol/reply.ts";
-import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
+import { PAGE_COUNT_MAX, TEXT_KEY_BYTES_MAX } from "../../protocol/limits.ts";
+import type { ProcessName } from "../clock.ts";
 
 /** Reads a linearizable page of the line. */
 export type ReadPage = (after: string | undefined, limit: number) => Promise<Page>;
@@ -19,13 +24,18 @@ const SORTED = "~";
 
 export class LockLine {
   readonly prefix: string;
+  readonly #suffix: string;
 
-  constructor(name: string) {
+  /** Without an `owner`, a key follows from the name and the ticket alone. */
+  constructor(name: string, owner?: ProcessName) {
     this.prefix = `lock/${name}/`;
+    this.#suffix = owner === undefined ? "" : suffixOf(owner);
   }
 
   keyOf(ticket: number): string {
-    return this.prefix + SORTED + String(Number.MAX_SAFE_INTEGER - ticket).padStart(16, "0");
+    const plain = this.prefix + SORTED + String(Number.MAX_SAFE_INTEGER - ticket).padStart(16, "0");
+    const full = plain + this.#suffix;
+    return encodeText(full).length <= TEXT_KEY_BYTES_MAX ? full : plain;
   }
 
   /** The key of a contender with an earlier ticket, usually the nearest; undefined if there is none. */
@@ -49,6 +59,14 @@ export class LockLine {
     const isOwn = ({ key }: PageEntry): boolean => !String(key).includes("/", this.prefix.length);
     return entries.find((entry) => isOwn(entry) && ticketOf(entry) < ticket)?.key.toString();
   }
+}
+
+/**
+ * Replaces the characters that host names do not usually have. A slash would make the key belong to a lock with a longer
+ * name, and a quote or a space could break a script that uses the key.
+ */
+function suffixOf({ host, pid }: ProcessName): string {
+  return `@${host.replaceAll(/[^\p{L}\p{N}.-]/gu, "_")}:${pid}`;
 }
 
 function ticketOf({ value, version }: PageEntry): number {

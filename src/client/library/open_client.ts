@@ -31,9 +31,10 @@ export interface ClientDefaults {
  */
 export async function openClient(
   caller: Caller,
-  { keyspace, level, discover = true, lazy = false, fail_fast, timeout_ms }: ClientDefaults,
+  defaults: ClientDefaults,
   observer?: CallObserver,
 ): Promise<KvClient> {
+  const { keyspace, level, discover = true, lazy = false, fail_fast, timeout_ms } = defaults;
   const calls = new Calls(caller, {
     attemptMs: caller.timeoutMs,
     timeoutMs: Number(timeout_ms ?? 2 * caller.timeoutMs),
@@ -60,7 +61,8 @@ export async function openClient(
   };
   if (first !== undefined) onAnswer(first);
   startHeartbeats(calls, caller.timeoutMs, lazy ? 0 : HEARTBEAT_MS, onAnswer);
-  return new KvClient(calls, { keyspace, level });
+  const isUnnamed = keyspace === undefined && "keyspace" in defaults;
+  return new KvClient(calls, { keyspace, level, unnamedBy: isUnnamed ? "connect" : undefined });
 }
 
 /**

@@ -9,6 +9,7 @@ import { contentHash, memberTables } from "../agreed.ts";
 import { type ClusterConfig, isLoopback, parseClusterConfig, placeText } from "../cluster.ts";
 import { isSameMark, type LocalMark, type Sender } from "../local.ts";
 import { attempt } from "../../base/attempt.ts";
+import { ifPermitted } from "../../base/permission.ts";
 
 /** Disk format: fields may only be added. */
 export interface LocalRecord extends Omit<LocalMark, "file"> {
@@ -114,11 +115,6 @@ function hasDirectoryIn(data: string, { id, epoch }: Sender): boolean {
 export function realFile(path: string): string {
   const directory = resolve(dirname(path));
   return join(ifReadable(directory, () => Deno.realPathSync(directory)) ?? directory, basename(path));
-}
-
-/** A program on Deno may be permitted to read only the cluster file, and must not stop at a prompt for more. */
-function ifPermitted<T>(permission: Deno.PermissionDescriptor, action: () => T): T | undefined {
-  return attempt(() => Deno.permissions.querySync(permission).state === "granted" ? action() : undefined);
 }
 
 export function ifReadable<T>(path: string, action: () => T): T | undefined {

@@ -145,7 +145,10 @@ const release: Action = async (place, name, { holder }) => {
   return { released: true };
 };
 
-/** A holder is named by its ticket and its time to live. */
+/**
+ * A holder is named by its ticket and its time to live. The key has no suffix with a host and a process, because every
+ * replica must be able to compute the key from the ticket.
+ */
 function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
   const [, ticket, ttlMs] = /^(\d{1,16})-(\d{1,8})$/.exec(String(holder))?.map(Number) ?? [];
   if (ticket === undefined) {

@@ -13,8 +13,9 @@ export const Buffer = {
   },
 };
 
-/** The client library imports this for its real clock, which a simulated application does not use. */
+/** The client library imports these for its real clock, which a simulated application does not use. */
 export const randomUUID = (): string => crypto.randomUUID();
+export const hostname = (): string => "";
 
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, rest) => {
   for (let bit = 0; bit < 8; bit++) rest = rest >>> 1 ^ (rest & 1) * 0xedb88320;

@@ -1,7 +1,7 @@
 /** Runs the client library in a simulated cluster, with virtual time. @module */
 import { Caller, type CallerLink, type CallerOptions } from "../../client/caller.ts";
 import type { Attempt, AttemptEnd, Dialer, Link } from "../../client/client.ts";
-import type { Clock } from "../../client/clock.ts";
+import type { Clock, ProcessName } from "../../client/clock.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import type { CallObserver } from "../../client/library/observer.ts";
 import { ATTEMPT_MS, type ClientDefaults, openClient } from "../../client/library/open_client.ts";
@@ -117,6 +117,10 @@ export class Application implements Clock, CallerLink {
 
   uniqueName(): string {
     return `${this.#name}-${++this.#nameCount}`;
+  }
+
+  processName(): ProcessName {
+    return { host: this.#name, pid: 1 };
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {

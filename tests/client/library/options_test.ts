@@ -12,11 +12,11 @@ import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
 
-/** A call of each method that leaves the client open, with these options. `deleteRange` refuses instead of warning. */
+/** A call of each method that leaves the client open, with these options. `deleteRange` and `withLock` refuse instead of warning. */
 function callsWith(
   kv: KvClient,
   options: object,
-): Record<Exclude<Method, "connect" | "drain" | "deleteRange">, () => unknown> {
+): Record<Exclude<Method, "connect" | "drain" | "deleteRange" | "withLock">, () => unknown> {
   return {
     keyspace: () => kv.keyspace("ledger", options),
     session: () => Reflect.apply(kv.session, kv, ["", options]),
@@ -156,4 +156,21 @@ Deno.test("A call of a lazy client names a missing secret", async () => {
   replica.needsSecret = true;
   await using kv = await connect({ addresses: [replica.address, replica.address].join(), lazy: true });
   assertEquals((await assertRejects(() => kv.get("k"), QuartetError)).code, "unauthorized");
+});
+
+Deno.test("Emptying the default keyspace causes a warning if an unset name has chosen it", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const warningsIn = (kv: KvClient) =>
+    warningsOf(async () => {
+      await kv.put("k", "v");
+      assertEquals(await kv.deleteRange({ all: true }), 1);
+    });
+  assertEquals(await warningsIn(await cluster.connect()), []);
+  assertEquals(await warningsIn(await cluster.connect({ level: undefined })), []);
+  const unnamed = await cluster.connect({ keyspace: undefined });
+  assertEquals(await warningsIn(unnamed.keyspace("ledger")), []);
+  assertEquals(await warningsIn(unnamed), [
+    "deleteRange empties the default keyspace, because connect() got undefined instead of the name of a keyspace",
+  ]);
+  assertEquals(await warningsIn(unnamed), []);
 });

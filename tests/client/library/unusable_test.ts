@@ -118,6 +118,7 @@ type ForOneKey =
   | "increment"
   | "lock"
   | "tryLock"
+  | "withLock"
   | "keepAlive"
   | "register";
 type WithoutKeys = "session" | "sessionToken" | "drain" | "close" | typeof Symbol.asyncDispose;

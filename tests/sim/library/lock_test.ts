@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import { LockLine } from "../../../src/client/library/lock_line.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { Application } from "../../../src/sim/clients/application.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
@@ -49,6 +50,10 @@ async function disturb(cluster: SimCluster, random: Random): Promise<void> {
     const victim = random.chance(700) && cluster.leader || random.pick(["r1", "r2", "r3"]);
     cluster.fault({ kind, replicas: [victim], forMs: random.between(200, 3000) });
   }
+}
+
+function mustNotRun(): never {
+  throw new Error("the work ran");
 }
 
 function isRising(numbers: readonly number[]): boolean {
@@ -263,4 +268,81 @@ Deno.test("A registration returns after it has lapsed, yields to a successor, an
   assert(service.problem !== undefined && !await service.release());
   other.close();
   assertEquals(await seen, ["old", undefined, "old", "new"]);
+});
+
+Deno.test("The keys of a lock name the host and process of each contender, and last the holder", async () => {
+  await using cluster = await start();
+  const [first, second] = [await cluster.connect(), await cluster.connect()];
+  const lock = await first.lock("a");
+  const waiting = second.lock("a");
+  await cluster.advance(500);
+  const entries = await Array.fromAsync(first.scan("lock/a/"));
+  assertEquals(entries.map(({ key }) => key.split("@")[1]), ["application2:1", "application1:1"]);
+  // Clients before 0.13.0 read the value as a number, and would overlook a holder with any other value.
+  for (const { value } of entries) assertMatch(value, /^\d+$/);
+  await lock.release();
+  assertEquals((await waiting).key, entries[0]!.key);
+});
+
+Deno.test("The key of a lock has no slash after its name, and omits an owner that does not fit", () => {
+  const keyOf = (name: string, host: string) => new LockLine(name, { host, pid: 7 }).keyOf(1);
+  assertEquals(keyOf("a", 'über/x "y".lab'), "lock/a/~9007199254740990@über_x__y_.lab:7");
+  // The key has 23 bytes besides the name and the owner, and "é" has two.
+  const name = "é".repeat(498);
+  assertEquals(keyOf(name, "é"), `${new LockLine(name).keyOf(1)}@é:7`);
+  assertEquals(keyOf(`${name}x`, "é"), new LockLine(`${name}x`).keyOf(1));
+});
+
+Deno.test("withLock holds the lock during the work, and releases it however the work ends", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const seen = await kv.withLock("a", { ttl_ms: TTL_MS }, async (lock) => {
+    await cluster.advance(3 * TTL_MS);
+    return { isLost: lock.signal.aborted, rival: await kv.tryLock("a") };
+  });
+  assertEquals(seen, { isLost: false, rival: undefined });
+  assertEquals(await kv.count("lock/"), 0);
+  assertEquals(await kv.withLock("a", () => 7), 7);
+  assertEquals(await kv.withLock("a", undefined, () => 8), 8);
+  for (const work of [() => JSON.parse("{"), () => Promise.reject(new SyntaxError())]) {
+    await assertRejects(() => kv.withLock("a", work), SyntaxError);
+    assertEquals(await kv.count("lock/"), 0);
+  }
+  await kv.lock("a");
+  const late = () => kv.withLock("a", { timeout_ms: 500 }, mustNotRun);
+  assert((await assertRejects(late, QuartetError)).held);
+});
+
+Deno.test("drain waits for the work of withLock, and for its release", async () => {
+  await using cluster = await start();
+  const [kv, other] = [await cluster.connect(), await cluster.connect()];
+  const working = kv.withLock("a", () => cluster.advance(2000));
+  await cluster.advance(1000);
+  assertEquals(await other.count("lock/"), 1);
+  assert(await kv.drain());
+  assertEquals(await other.count("lock/"), 0);
+  await working;
+});
+
+Deno.test("A call that would not run its work, or would ignore an argument, takes no lock", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const work = mustNotRun;
+  const refusalOf = async (method: "lock" | "tryLock" | "withLock", args: unknown[]): Promise<string> => {
+    const error = await assertRejects(() => Reflect.apply(kv[method], kv, ["a", ...args]), QuartetError);
+    assertEquals(error.code, "malformed_request");
+    return error.message;
+  };
+  for (const args of [[work], [{}, work], [undefined, work], [5000, {}, work]]) {
+    assertMatch(await refusalOf("lock", args), /withLock/);
+    assertMatch(await refusalOf("tryLock", args), /withLock/);
+  }
+  const signal = new AbortController().signal;
+  const wrong = [[], [{}], [work, {}], [work, work], [{}, work, 1], [{}, Promise.resolve()], [5000, work]];
+  for (const args of [...wrong, [signal, work], [{ level: "ONE" }, work], [{ wait: 1 }, work]]) {
+    await refusalOf("withLock", args);
+  }
+  assertEquals(await kv.count("lock/"), 0);
+  // `map` passes the index and the array too.
+  await Promise.all(["b", "c"].map((name, ...rest) => Reflect.apply(kv.lock, kv, [name, {}, ...rest])));
 });

@@ -1,0 +1,10 @@
+/** Uses what a program on Deno may not be permitted to use. @module */
+import { attempt } from "./attempt.ts";
+
+/**
+ * The result of an action; undefined if it throws or lacks the permission. Checks the permission first, because Deno
+ * would otherwise stop the application at a prompt.
+ */
+export function ifPermitted<T>(permission: Deno.PermissionDescriptor, action: () => T): T | undefined {
+  return attempt(() => Deno.permissions.querySync(permission).state === "granted" ? action() : undefined);
+}
