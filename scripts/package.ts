@@ -6,6 +6,7 @@
 import { dirname, join } from "@std/path";
 import deno from "../deno.json" with { type: "json" };
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
+import { shellWord } from "../src/cli/text/shell.ts";
 import { bundleProgram } from "./compile/binary.ts";
 import { bundleFile } from "./compile/bundler.ts";
 import { CompileError } from "./compile/deno.ts";
@@ -19,12 +20,25 @@ import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { answerWords } from "./task.ts";
 
+/**
+ * The commands that install a tarball in an application. They copy it first, because npm records its path, which other
+ * machines lack. The name of the copy has the version, because Yarn 1 caches a tarball by its name.
+ */
+export function installCommands(tarball: string): string[] {
+  const copy = `vendor/quartet-${deno.version}.tgz`;
+  return ["mkdir -p vendor", `cp ${shellWord(tarball)} ${copy}`, `npm install ./${copy}`];
+}
+
 const HELP = `Makes the npm package: the client library with its types, and the command quartet.
 
-  deno task package                      make dist/npm, and two tarballs with the same files
-  npm install PATH/dist/npm.tgz          install it in the folder of an application
-  npm install PATH/dist/npm-client.tgz   the same without Deno (100 MB), which only replicas need
-  npm install -g ./dist/npm.tgz          install only the command`;
+  deno task package               make dist/npm, and two tarballs with the same files
+  npm install -g ./dist/npm.tgz   install only the command
+
+To install it in the folder of an application:
+
+  ${installCommands("PATH/dist/npm.tgz").join("\n  ")}
+
+dist/npm-client.tgz is the same without Deno (100 MB), which only replicas need.`;
 
 /** The programs beside `main.js`: the path in the package, the source, and the text before the code. */
 const PROGRAMS = [
@@ -94,9 +108,8 @@ if (import.meta.main) {
   if (answered !== undefined) Deno.exit(answered);
   try {
     await makePackage(join(ROOT, "dist/npm"));
-    const tarball = join(ROOT, "dist/npm.tgz");
     print(`made ${deno.name} ${deno.version}; install it in the folder of an application:`);
-    print(`npm install ${tarball}`);
+    for (const command of installCommands(join(ROOT, "dist/npm.tgz"))) print(command);
   } catch (error) {
     if (!(error instanceof CompileError)) throw error;
     printError(`not made: ${error.message.trimEnd()}`);

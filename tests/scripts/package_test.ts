@@ -4,7 +4,8 @@ import { basename, join, toFileUrl } from "@std/path";
 import { existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
 import { filesIn } from "../../scripts/compile/bundler.ts";
-import { makePackage } from "../../scripts/package.ts";
+import { installCommands, makePackage } from "../../scripts/package.ts";
+import { ENTRIES } from "../../scripts/package/modules.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { buildText } from "../../src/base/quartet_version.ts";
 import { findProcess } from "../../src/cli/local/os_process.ts";
@@ -173,6 +174,43 @@ const TOO_NEW = [
   /\.(keys|values|entries)\(\)\.(?!next\b)\w+\(/,
 ];
 
+/** The entries in a folder of the package that refer to the npm package `deno`, directly or through their imports. */
+function entriesThatLoadDeno(folder: string): string[] {
+  return Object.keys(ENTRIES).filter((entry) => {
+    const names = new Set([`${entry}.js`]);
+    for (const name of names) {
+      const code = Deno.readTextFileSync(join(folder, name));
+      if (code.includes('"deno/install_api.cjs"')) return true;
+      for (const [, imported] of code.matchAll(/(?:from |import |require\()"\.\/([\w-]+\.js)"/g)) {
+        names.add(imported!);
+      }
+    }
+    return false;
+  });
+}
+
+/** Types the first commands of `applications.md`, and then runs `npm ci` as on a machine without the sources. */
+async function installAndMove(tarball: string): Promise<void> {
+  const folder = await makeFolder();
+  const page = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
+  const commands = /^```sh\n([^]*?)\n```$/m.exec(page)![1]!;
+  assertEquals(
+    commands.split("\n"),
+    installCommands("PATH/dist/npm.tgz"),
+    "deno task package prints the same",
+  );
+  await Deno.mkdir(join(folder, "sources/dist"), { recursive: true });
+  await Deno.copyFile(tarball, join(folder, "sources/dist/npm.tgz"));
+  const application = join(folder, "application");
+  await Deno.mkdir(application);
+  await Deno.writeTextFile(join(application, "package.json"), "{}");
+  await run(application, "sh", "-ec", commands.replace("PATH", "../sources"));
+  await Deno.remove(join(folder, "sources"), { recursive: true });
+  await run(application, "npm", "ci", "--no-audit", "--cache", join(folder, "empty-cache"));
+  await run(application, "node", "--eval", 'require("quartet-kv")');
+  await Deno.remove(folder, { recursive: true });
+}
+
 /** Saves the tests for Deno of `proving.md` in an empty folder, and types the commands of that page. */
 async function runDenoExamples(tarball: string): Promise<void> {
   const folder = await makeFolder();
@@ -220,6 +258,11 @@ Deno.test(
       const paths = filesIn(join(folder, "made")).map((path) => `made/${path}`);
       assertEquals(paths.filter((path) => traces.some((trace) => read(path).includes(trace))), []);
     });
+    await t.step("only quartet-kv/testing leads a bundler to the Deno executable", () => {
+      for (const format of ["esm", "lib"]) {
+        assertEquals(entriesThatLoadDeno(join(folder, "made", format)), ["testing"], format);
+      }
+    });
     await t.step("node --test runs real and simulated clusters", async () => {
       await Deno.writeTextFile(join(folder, "queue.test.mjs"), NODE_TESTS);
       const page = await Deno.readTextFile(join(ROOT, "src/manual/proving.md"));
@@ -230,6 +273,10 @@ Deno.test(
       const files = ["queue.test.mjs", "jobs.test.mjs"];
       assertMatch(await run(folder, "node", "--test", "--test-reporter=tap", ...files), /^# pass 6$/m);
     });
+    await t.step(
+      "after the manual's installation, npm ci works without the sources",
+      () => installAndMove(join(folder, "made-client.tgz")),
+    );
     await t.step(
       "the manual's tests for Deno pass in an empty folder",
       () => runDenoExamples(join(folder, "made-client.tgz")),

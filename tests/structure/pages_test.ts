@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { dirname, join, relative } from "@std/path";
 import { parseHazards } from "../../scripts/report/hazard.ts";
 import { ROOT } from "../../scripts/repository.ts";
+import { QUARTET_VERSION } from "../../src/base/quartet_version.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { manualTopics } from "../../src/manual/manual.ts";
 
@@ -134,6 +135,19 @@ Deno.test("The pages install Deno before deno install, whose command needs it, a
   assertMatch(await pageOf("src/manual/install.md"), /npm install -g deno@[^#]*deno install -g/);
   for (const path of ["README.md", "scripts/package/readme.md", ...manualPaths()]) {
     assert(!/npm install (-g )?quartet-kv/.test(await pageOf(path)), `${path}: the package is unpublished`);
+  }
+});
+
+Deno.test("The pages install the package from a copy in the application, whose name has this version", async () => {
+  const paths = ["README.md", "scripts/package/readme.md", ...manualPaths()];
+  for (const path of paths.filter((path) => !path.endsWith("changelog.md"))) {
+    const page = await pageOf(path);
+    for (const [command, tarball] of page.matchAll(/(?:npm install|pnpm add) (?!-g )[^`\n]*?(\S+\.tgz)/g)) {
+      assert(tarball!.startsWith("./vendor/"), `${path}: ${command} records a path outside the application`);
+    }
+    for (const [name] of page.matchAll(/vendor\/\S*\.tgz/g)) {
+      assertEquals(name, `vendor/quartet-${QUARTET_VERSION}.tgz`, path);
+    }
   }
 });
 

@@ -81,7 +81,7 @@ async function shortPrograms(terminal: Terminal): Promise<void> {
   await terminal.runProgram(blocksIn("ts", README)[0]!);
   await terminal.runProgram(programWith('"user:1"'));
   // `package_test.ts` runs the programs that need the installed package.
-  const examples = blocksIn("js").filter((code) => !code.startsWith("// shop.mjs"));
+  const examples = blocksIn("js").filter((code) => !/^\/\/ (shop|vite\.config)\.mjs/.test(code));
   await terminal.runProgram(withClient(`${examples.join("")}shared.close();`));
 }
 
@@ -93,7 +93,9 @@ async function concepts(terminal: Terminal): Promise<void> {
 
 async function http(terminal: Terminal): Promise<void> {
   terminal.save("logo.png", "a picture");
-  const requests = blocksIn("sh").join("").replaceAll(/^curl/gm, "curl -fsS");
+  // `package_test.ts` installs the package.
+  const blocks = blocksIn("sh").filter((code) => !code.includes("npm install"));
+  const requests = blocks.join("").replaceAll(/^curl/gm, "curl -fsS");
   assertMatch(await terminal.run(requests), /"value": ?"hello"/);
   assertEquals(await terminal.run("quartet client get tickets --keyspace ledger"), "1\n");
   await terminal.run(programWith("if 'counted/"), 3);
