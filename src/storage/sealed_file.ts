@@ -94,7 +94,10 @@ export async function writeSealed(
   await replaceFile(disk, file, encodeText(seal(kind, content, format)));
 }
 
-/** Replaces a small file atomically and durably. Throws `DiskFullError`. */
+/**
+ * Replaces a small file atomically and durably. Throws `DiskFullError`.
+ * Requires: `unfinished.ts` lists the file's temporary name, or else a start does not remove it after a crash.
+ */
 export async function replaceFile(disk: Disk, file: string, bytes: Uint8Array): Promise<void> {
   const temporary = `${file}.tmp`;
   // Removes the temporary file first. Why: a crash may have left a longer file with that name.

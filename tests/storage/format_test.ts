@@ -1,6 +1,7 @@
 /** Checks the examples in `src/storage/FORMAT.md`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { openIdentity } from "../../src/storage/identity.ts";
+import { isUnfinishedFile } from "../../src/storage/unfinished.ts";
 import { StoreUnderTest, write } from "./tested_store.ts";
 
 /** The worked examples of the page, by kind and file. */
@@ -52,8 +53,15 @@ Deno.test("every file of a directory is named by FORMAT.md", async () => {
     store.submit(write(`k${i % 4}`, "x".repeat(100)));
     await store.time.run(1);
     for (const name of store.disk.names()) {
-      const pattern = name.replace(/\d+$/, "N").replace(/^.*\.tmp$/, "*.tmp");
+      const pattern = name.replace(/\d+$/, "N");
       assert(page.includes(`| \`${pattern}\``) || page.includes(`, \`${pattern}\``), name);
     }
   }
+});
+
+Deno.test("A start removes the temporary files that FORMAT.md lists, except changes.tmp", async () => {
+  const page = await Deno.readTextFile(new URL("../../src/storage/FORMAT.md", import.meta.url));
+  const table = page.slice(0, page.indexOf("\nN counts"));
+  const names = [...table.matchAll(/`(\S+\.tmp)`/g)].map(([, name]) => name!.replace("PID", "4711"));
+  assertEquals(names.filter((name) => !isUnfinishedFile(name)), ["changes.tmp"]);
 });

@@ -109,3 +109,31 @@ Deno.test("H5: a copied directory survives a power cut once it has been opened",
     assertEquals(copy.all(), [["a", "1"], ["b", "2"]], `seed ${seed}`);
   }
 });
+
+Deno.test("A start removes the temporary files of every release, and keeps a user's", async () => {
+  const ours = [
+    "identity",
+    "identity.copy",
+    "manifest",
+    "configuration.json",
+    "segment",
+    "trial",
+    "quartet-check-4711",
+  ];
+  const kept = [
+    "changes",
+    "thesis",
+    "my-manifest",
+    "manifest.tmp",
+    "table-7",
+    "quartet-check-",
+    "identity-copy",
+  ];
+  const store = await StoreUnderTest.opened();
+  for (const name of [...ours, ...kept]) (await store.disk.open(`${name}.tmp`)).close();
+  assertEquals(await failureOf(store), "opened");
+  assertEquals(
+    store.disk.names().filter((name) => name.endsWith(".tmp")).sort(),
+    kept.map((name) => `${name}.tmp`).sort(),
+  );
+});

@@ -3,7 +3,6 @@
  * before any data is served. Why: recovery may have read data that was only in the page cache (HAZARD H5).
  * @module
  */
-import { HISTORY_FILE } from "../identity.ts";
 import { advised } from "../../base/problem.ts";
 import { mark } from "../../base/mark.ts";
 import {
@@ -27,7 +26,8 @@ import { recover, type Recovered } from "./recovery.ts";
 import { Table } from "../table/table.ts";
 import { tableName, tableNumbers } from "../table/table_writer.ts";
 import { removeIfThere } from "../transfer.ts";
-import { logName, logNumbers, segmentBytesMin, SPARE, UNFINISHED_SEGMENT, Wal } from "../log/wal.ts";
+import { logName, logNumbers, segmentBytesMin, SPARE, Wal } from "../log/wal.ts";
+import { isUnfinishedFile } from "../unfinished.ts";
 
 /** Options of `openDirectory`. */
 export interface OpeningOptions {
@@ -297,9 +297,7 @@ async function removeFreeSegment(disk: Disk): Promise<boolean> {
  */
 async function removeLeftovers(disk: Disk, { segments, manifest }: Recovered): Promise<readonly number[]> {
   const names = await disk.list();
-  const leftovers = names.filter((name) =>
-    name === UNFINISHED_SEGMENT || name === SPARE || (name.endsWith(".tmp") && name !== HISTORY_FILE)
-  );
+  const leftovers = names.filter((name) => name === SPARE || isUnfinishedFile(name));
   for (const other of checkpointNumbers(names)) {
     if (other !== manifest?.checkpoint) leftovers.push(checkpointName(other));
   }

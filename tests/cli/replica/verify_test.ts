@@ -255,3 +255,13 @@ Deno.test("The process with a lock is found by device and inode", () => {
   assertEquals(lockHolder(locks, { dev: 0x0811, ino: 2147903 }), 13);
   assertEquals(lockHolder(locks, { dev: 0xfe00, ino: 1 }), undefined);
 });
+
+Deno.test("verify and dump tell a leftover of a crash from a user's temporary file", async () => {
+  await using directory = await StoredDirectory.write([entries("a")]);
+  for (const name of ["manifest.tmp", "thesis.tmp"]) await Deno.writeTextFile(directory.file(name), "");
+  const [verified, dumped] = await Promise.all([directory.run("verify"), directory.run("dump")]);
+  assertStringIncludes(verified.stdout, "manifest.tmp is left over from a crash");
+  assertStringIncludes(verified.stdout, "thesis.tmp was not checked");
+  assertMatch(dumped.stdout, /\nmanifest.tmp +0 B +left over from a crash/);
+  assertMatch(dumped.stdout, /\nthesis.tmp +0 B +not used by the replica\n/);
+});

@@ -15,6 +15,7 @@ import {
 import { MANIFEST, type Manifest, readManifest } from "../../../storage/manifest.ts";
 import { tableNumbers } from "../../../storage/table/table_writer.ts";
 import { logNumbers, SPARE } from "../../../storage/log/wal.ts";
+import { isUnfinishedFile } from "../../../storage/unfinished.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
 import { formatTable, wrapLine } from "../../text/table.ts";
@@ -172,6 +173,6 @@ function contentOf(name: string, manifest: Manifest | undefined): string {
   const [checkpoint] = checkpointNumbers([name]);
   if (checkpoint !== undefined && checkpoint === manifest?.checkpoint) return "all entries (format 1)";
   const isOwn = checkpoint !== undefined || tableNumbers([name]).length > 0 ||
-    name.endsWith(".tmp");
+    isUnfinishedFile(name);
   return isOwn ? "left over from a crash, or damaged" : "not used by the replica";
 }

@@ -17,6 +17,7 @@ import { MANIFEST, type Manifest, readManifest } from "../../../storage/manifest
 import { refuseOrphanFrames } from "../../../storage/recovery/recovery.ts";
 import { tableName, tableNumbers } from "../../../storage/table/table_writer.ts";
 import { logNumbers, SPARE } from "../../../storage/log/wal.ts";
+import { isUnfinishedFile } from "../../../storage/unfinished.ts";
 import { bytesText } from "../../../view/machines.ts";
 import { FAIL_EXIT, failing, type Finding, fine, type Topic, warning } from "../finding.ts";
 import type { StoppedDirectory } from "./stopped_directory.ts";
@@ -154,7 +155,7 @@ export class Verification {
     );
     const numbered = [tableNumbers, checkpointNumbers];
     const isLeftover = (name: string): boolean =>
-      name.endsWith(".tmp") || numbered.some((numbers) => numbers([name]).length > 0);
+      isUnfinishedFile(name) || numbered.some((numbers) => numbers([name]).length > 0);
     for (const name of others.toSorted()) {
       yield fine(
         "files",

@@ -1,0 +1,19 @@
+/** Recognises the temporary files that a crash may leave in a data directory. @module */
+
+/** Disk format: names may only be added, because the crash may have happened under an earlier release. */
+const NAMES: ReadonlySet<string> = new Set([
+  "identity.tmp",
+  "identity.copy.tmp",
+  "configuration.json.tmp",
+  "manifest.tmp",
+  "segment.tmp",
+  "trial.tmp",
+]);
+
+/** The file with which `--check` tests the directory. The number is a process id. */
+const CHECK_NAME = /^quartet-check-\d+\.tmp$/;
+
+/** Whether a start removes this file. Any other `*.tmp` may be a user's, and `changes.tmp` is a finished file. */
+export function isUnfinishedFile(name: string): boolean {
+  return NAMES.has(name) || CHECK_NAME.test(name);
+}
