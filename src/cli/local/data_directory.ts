@@ -23,7 +23,7 @@ import { findReplicas, type Launch, STOP_WITHIN_MS } from "./replica_process.ts"
 /** The supervisor locks this file while it runs. */
 export const SUPERVISOR_LOCK = "supervisor.lock";
 
-/** The supervisor touches `cluster.json` in this interval. */
+/** The supervisor touches its lock file in this interval, as a sign of life for other machines. */
 export const TOUCH_MS = 3000;
 
 /** A cluster that can be started on this machine. */
@@ -187,23 +187,25 @@ export async function elsewhereText(
     isInUse(dataDirectory, SUPERVISOR_LOCK),
     ...file.replicas.map(({ id }) => isInUse(join(dataDirectory, id))),
   ]);
-  if (!locks.some(Boolean) && !await isTouched(clusterFilePath(dataDirectory))) return undefined;
+  if (!locks.some(Boolean) && !await isTouched(dataDirectory)) return undefined;
   return `the cluster in ${shortPath(dataDirectory)} runs on the machine ${printable(file.machine)}; ` +
     `use it there, or stop it there: ${clusterCommand} stop`;
 }
 
 /** Waits for a sign of life of the supervisor, because locks on a shared disk may not reach other machines. */
-async function isTouched(path: string): Promise<boolean> {
-  const touchedMs = (): number | undefined =>
+async function isTouched(dataDirectory: string): Promise<boolean> {
+  // A supervisor of release 0.12.0 or earlier touches `cluster.json`.
+  const paths = [join(dataDirectory, SUPERVISOR_LOCK), clusterFilePath(dataDirectory)];
+  const touchedMs = (path: string): number | undefined =>
     attempt(() => {
       // NFS asks the server again only when a file is opened.
       using file = Deno.openSync(path);
       return file.statSync().mtime?.getTime();
     });
-  const firstMs = touchedMs();
+  const firstMs = paths.map(touchedMs);
   return await until(
     { clock: REAL_CLOCK, everyMs: 200, withinMs: 2 * TOUCH_MS },
-    () => touchedMs() !== firstMs,
+    () => paths.some((path, index) => touchedMs(path) !== firstMs[index]),
   );
 }
 

@@ -31,6 +31,7 @@ import {
   clusterFilePath,
   type ClusterSetup,
   readSupervisorState,
+  SUPERVISOR_LOCK,
   type SupervisorState,
   TOUCH_MS,
   unknownUserText,
@@ -189,7 +190,9 @@ class Supervisor {
     };
     this.#replicas = config.members.map(({ id }) => new ReplicaProcess(id, setup, onEnd, onLost));
     this.#save();
-    const touch = (): void => Deno.utimeSync(clusterFilePath(setup.dataDirectory), new Date(), new Date());
+    // Touch the lock, and not `cluster.json`: nodemon restarts an application whenever a JSON file gets a new time.
+    const lock = join(setup.dataDirectory, SUPERVISOR_LOCK);
+    const touch = (): void => Deno.utimeSync(lock, new Date(), new Date());
     Deno.unrefTimer(setInterval(() => attempt(touch), TOUCH_MS));
   }
 

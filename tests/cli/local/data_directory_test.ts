@@ -1,8 +1,14 @@
-/** Tests of the `.gitignore` in the data directory of a local cluster. @module */
+/** Tests of the data directory of a local cluster, mostly of its `.gitignore`. @module */
 import { existsSync } from "node:fs";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { dirname, join } from "@std/path";
-import { clean, type ClusterSetup, createDataDirectory } from "../../../src/cli/local/data_directory.ts";
+import {
+  clean,
+  type ClusterSetup,
+  createDataDirectory,
+  elsewhereText,
+  type SupervisorState,
+} from "../../../src/cli/local/data_directory.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { configOf } from "../../harness/replica_stage.ts";
 
@@ -84,6 +90,23 @@ directoryTest(
     Deno.writeTextFileSync(join(data, ".gitignore"), OF_0_9_0);
     await createDataDirectory(data, ["r1"]);
     assertEquals(seenByGit(data), ["seed.csv"]);
+  },
+);
+
+directoryTest(
+  "A supervisor of 0.12.0 on another machine is noticed by the time of cluster.json",
+  async (data) => {
+    createFiles(data, ["cluster.json", "supervisor.lock"]);
+    let seconds = 0;
+    const timer = setInterval(() => Deno.utimeSync(join(data, "cluster.json"), ++seconds, seconds), 10);
+    const cluster = {
+      file: { machine: "elsewhere", replicas: [] } as unknown as SupervisorState,
+      replicas: [],
+    };
+    const text = await elsewhereText(cluster, { dataDirectory: data } as ClusterSetup).finally(() =>
+      clearInterval(timer)
+    );
+    assertMatch(text ?? "", /runs on the machine elsewhere;/);
   },
 );
 
