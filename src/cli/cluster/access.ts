@@ -127,7 +127,12 @@ async function searchedAccess(search: Search): Promise<Access> {
 }
 
 /** Acts as if `--config` named the file, so that remedies name it too. Not even `--json` hides a choice of other ports. */
-async function ownAccess({ file, choiceCount, hasDefaultPort }: OwnCluster, search: Search): Promise<Access> {
+async function ownAccess(own: OwnCluster, search: Search): Promise<Access> {
+  const { file, choiceCount, hasDefaultPort } = own;
+  if (!await exists(file)) {
+    const { missingFileText } = await import("../local/missing_file.ts");
+    throw new UsageError(await missingFileText(own, `${typedProgram()} replica --local`));
+  }
   const { cluster, members, local } = await configOf(file);
   const at = placeText(members[0]!);
   const flags = new Map(search.flags).set("config", file);

@@ -5,6 +5,7 @@
  * if they lead to it, because a file in a parent directory may name production, or be written by another account.
  * @module
  */
+import { existsSync } from "node:fs";
 import { basename, dirname, join, resolve } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
@@ -15,6 +16,7 @@ import { clusterFilePath, findCluster, SUPERVISOR_LOCK } from "../local/data_dir
 import { isOwnAndNear, openPaths } from "../local/open_files.ts";
 import { isListingCostly, listProcesses } from "../local/os_process.ts";
 import { placesOf } from "../local/ports.ts";
+import { typedPath } from "../local/program.ts";
 import { launchedReplica } from "../local/replica_process.ts";
 import { DEFAULT_FILE, LOCAL_FILE } from "./default_file.ts";
 import { WIRE_PORT } from "./new_file.ts";
@@ -87,6 +89,17 @@ export async function findOwnClusterAt(
   return undefined;
 }
 
+/** The running clusters whose cluster file is missing. Their data directory and their record may be missing too. */
+export function findClustersWithoutFile(): OwnPaths[] {
+  const launched = (attempt(listProcesses) ?? []).flatMap(({ pid, command }) => {
+    const replica = launchedReplica(command);
+    return replica && isOwnAndNear(pid)
+      ? [{ file: realFile(replica.file), data: dirname(replica.data) }]
+      : [];
+  });
+  return [...launched, ...runningFiles(dataOfProcesses())].filter(({ file }) => !existsSync(file));
+}
+
 function portRank({ members }: ClusterConfig): number {
   const ports = members.map(({ port }) => port);
   return ports.includes(WIRE_PORT) ? 0 : Math.min(...ports);
@@ -95,6 +108,12 @@ function portRank({ members }: ClusterConfig): number {
 export function startDirectoryOf(file: string): string {
   const directory = dirname(file);
   return basename(directory) === LOCAL_DIRECTORY ? dirname(directory) : directory;
+}
+
+/** The flags that select a cluster from any directory. */
+export function flagsOf({ file, data }: OwnPaths): string {
+  const config = `--config ${typedPath(file)}`;
+  return data === join(dirname(file), "data") ? config : `${config} --data ${typedPath(data)}`;
 }
 
 /** The real paths of the working directory and its parents; then those that the shell shows, if it came through a link. */

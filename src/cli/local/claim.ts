@@ -8,8 +8,6 @@ import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/fil
 import { openAddressProblem } from "../../config/file/secret.ts";
 import { retryIfBusySync } from "../../host/busy_file.ts";
 import { reasonOf } from "../../host/disk_error.ts";
-import { readStored } from "../../start/find_cluster.ts";
-import { siteAt } from "../../start/site.ts";
 import { replicasOfFile } from "./by_hand.ts";
 import {
   clusterFilePath,
@@ -23,6 +21,7 @@ import {
   replicaDirectories,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
+import { newestStored } from "./newest_stored.ts";
 import { ignoreMissing, isListingCostly } from "./os_process.ts";
 import { whyTaken } from "./port_owner.ts";
 import { placesOf, type Reservation, reservePorts } from "./ports.ts";
@@ -171,13 +170,7 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
 
 /** A replica that the newest configuration lacks was removed, unless an edit of the file is just adding it. */
 async function removedMembers(setup: ClusterSetup): Promise<string[]> {
-  // A replica reports a damaged file itself.
-  const all = await Promise.all(
-    replicaDirectories(setup).map((directory) => readStored(siteAt(directory)).catch(() => undefined)),
-  );
-  const [newest] = all.flatMap((each) => each ?? []).sort((a, b) =>
-    b.vote.chosen.number - a.vote.chosen.number
-  );
+  const newest = await newestStored(replicaDirectories(setup));
   if (newest === undefined) return [];
   return setup.config.members.map(({ id }) => id).filter((id) =>
     isWithout(newest.vote.chosen.value, id) && !isWithout({ content: newest.file }, id)

@@ -46,6 +46,7 @@ Without a verb, starts the replicas of the cluster file and shows their logs. Ct
 file, it makes one in quartet-local, with N replicas (default: ${REPLICAS_DEFAULT}). A client in this directory or below it finds the cluster.
 If its ports are taken, the cluster gets others. -d keeps it running after you log out. The verbs also control replicas
 that you have started by hand from the same cluster file.
+If only the file in quartet-local is missing, a start writes it again from the data.
 A cluster that was started with --config or --data needs the same flags in later commands. See also: quartet help lab
 
 VERBS

@@ -8,10 +8,12 @@ import { counted } from "../../base/counted.ts";
 import { nearestOf } from "../../base/nearest.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
+import { realFile } from "../../config/file/local_record.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
 import { backupFrom, fileFromBackup } from "../cluster/file_from_backup.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
+import type { OwnPaths } from "../cluster/own_cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { showHelp } from "../text/help_text.ts";
 import { Output } from "../text/output.ts";
@@ -22,6 +24,8 @@ import { attempt } from "../../base/attempt.ts";
 import { type Program, typedDeno, typedPath } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
 import { privateSecretFile } from "./next_steps.ts";
+import { canRewrite, findSelected, missingFileText, rewriteFile, stopWithoutFile } from "./missing_file.ts";
+import { isListingCostly } from "./os_process.ts";
 import { noClusterText } from "./other_cluster.ts";
 import { smallDiskSetting } from "./room.ts";
 
@@ -67,6 +71,17 @@ export async function localCommand(
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isGenerated = path === LOCAL_FILE && given === undefined;
+  if (!await exists(path)) {
+    // Spare the first start of a cluster the wait for a list of processes.
+    const running = isStart && isListingCostly() ? undefined : findSelected(flags);
+    if (running && verb === "stop" && words.length === 0) return await stopWithoutFile(running);
+    const named = { file: realFile(path), data: dataDirectoryOf(path, flags) };
+    await recoverFile(running ?? named, {
+      isRunning: running !== undefined,
+      isStart,
+      typed: entrance.typed,
+    });
+  }
   if (isGenerated && flags.has("data")) {
     // A start may edit the file in quartet-local, which is safe only if one data directory uses it.
     throw new UsageError(
@@ -106,6 +121,23 @@ export async function localCommand(
     isDetached: flags.has("detach"),
     isFollowing: flags.has("follow"),
   });
+}
+
+/** Lets a start write the missing file of a cluster again, or throws. Does nothing if there is no such cluster. */
+async function recoverFile(
+  cluster: OwnPaths,
+  { isRunning, isStart, typed }: {
+    readonly isRunning: boolean;
+    readonly isStart: boolean;
+    readonly typed: string;
+  },
+): Promise<void> {
+  const isRewritable = await canRewrite(cluster);
+  if (isStart && isRewritable) return await rewriteFile(cluster);
+  if (!isRunning && !isRewritable) return;
+  const text = await missingFileText(cluster, typed);
+  // The exit code of a start is that of any other start that finds running replicas.
+  throw isStart ? new Error(`cannot start: ${text}`) : new UsageError(text);
 }
 
 /** The flags that `restart` passes on to its replicas, one word each. */
@@ -179,6 +211,10 @@ function wrongCount(
   );
 }
 
+function dataDirectoryOf(path: string, flags: Arguments["flags"]): string {
+  return resolve(flags.get("data") ?? join(dirname(path), "data"));
+}
+
 function setupOf(
   path: string,
   config: ClusterConfig,
@@ -192,7 +228,7 @@ function setupOf(
     config,
     isPrivate,
     configFile: resolve(path),
-    dataDirectory: resolve(flags.get("data") ?? join(dirname(path), "data")),
+    dataDirectory: dataDirectoryOf(path, flags),
     program: flags.has("binary") ? [resolve(flags.get("binary")!)] : entrance.program,
     supervisor: [
       ...entrance.self,

@@ -1,7 +1,13 @@
 /** Names the local clusters that this account runs in other directories. The user decides whether to stop one. @module */
-import { dirname, join } from "@std/path";
-import { findOwnCluster, findOwnClusterAt, type OwnPaths, startDirectoryOf } from "../cluster/own_cluster.ts";
-import { typedPath } from "./program.ts";
+import { existsSync } from "node:fs";
+import {
+  findOwnCluster,
+  findOwnClusterAt,
+  flagsOf,
+  type OwnPaths,
+  startDirectoryOf,
+} from "../cluster/own_cluster.ts";
+import { missingFileText } from "./missing_file.ts";
 
 /** The error for a verb in a directory without a cluster file. `typed` is the command without its verb. */
 export async function noClusterText(typed: string): Promise<string> {
@@ -9,6 +15,7 @@ export async function noClusterText(typed: string): Promise<string> {
   const none = `there is no cluster here; start one: ${typed} -d`;
   if (own === undefined) return none;
   if (!own.isInParent) return `${none}\n${otherClusterText(own, typed)}`;
+  if (!existsSync(own.file)) return await missingFileText(own, typed);
   return `your cluster runs in ${startDirectoryOf(own.file)}; to reach it from here, add ${flagsOf(own)}`;
 }
 
@@ -24,10 +31,4 @@ export async function portHolderText(
 function otherClusterText(cluster: OwnPaths, typed: string, state = "runs"): string {
   return `Another cluster of yours ${state} in ${startDirectoryOf(cluster.file)}. ` +
     `If you no longer need it, stop it, which keeps its data: ${typed} ${flagsOf(cluster)} stop`;
-}
-
-/** The flags that select a cluster from any directory. */
-function flagsOf({ file, data }: OwnPaths): string {
-  const config = `--config ${typedPath(file)}`;
-  return data === join(dirname(file), "data") ? config : `${config} --data ${typedPath(data)}`;
 }

@@ -203,10 +203,12 @@ export class ReplicaProcess {
   }
 }
 
-/** The id and the data directory in the command line of a replica that `ReplicaProcess` has started. */
-export function launchedReplica(command: string): { readonly id: string; readonly data: string } | undefined {
-  const [, id, data] = / replica --config .+ --id (\S+) --data (.+) --log /.exec(command) ?? [];
-  return id === undefined || data === undefined ? undefined : { id, data };
+/** The cluster file, id and data directory in the command line of a replica that `ReplicaProcess` has started. */
+export function launchedReplica(
+  command: string,
+): { readonly file: string; readonly id: string; readonly data: string } | undefined {
+  const [, file, id, data] = / replica --config (.+) --id (\S+) --data (.+) --log /.exec(command) ?? [];
+  return file === undefined || id === undefined || data === undefined ? undefined : { file, id, data };
 }
 
 /**
