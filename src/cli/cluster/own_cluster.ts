@@ -6,7 +6,7 @@
  * @module
  */
 import { existsSync } from "node:fs";
-import { basename, dirname, join, resolve } from "@std/path";
+import { basename, dirname, isAbsolute, join, resolve } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
@@ -93,9 +93,11 @@ export async function findOwnClusterAt(
 export function findClustersWithoutFile(): OwnPaths[] {
   const launched = (attempt(listProcesses) ?? []).flatMap(({ pid, command }) => {
     const replica = launchedReplica(command);
-    return replica && isOwnAndNear(pid)
-      ? [{ file: realFile(replica.file), data: dirname(replica.data) }]
-      : [];
+    if (replica === undefined) return [];
+    // A supervisor passes absolute paths. Skip any other replica: its paths may be relative to another directory.
+    const { file, id, data } = replica;
+    const isLaunched = isAbsolute(file) && isAbsolute(data) && basename(data) === id;
+    return isLaunched && isOwnAndNear(pid) ? [{ file: realFile(file), data: dirname(data) }] : [];
   });
   return [...launched, ...runningFiles(dataOfProcesses())].filter(({ file }) => !existsSync(file));
 }

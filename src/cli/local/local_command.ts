@@ -13,7 +13,6 @@ import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
 import { backupFrom, fileFromBackup } from "../cluster/file_from_backup.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
-import type { OwnPaths } from "../cluster/own_cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { showHelp } from "../text/help_text.ts";
 import { Output } from "../text/output.ts";
@@ -25,7 +24,6 @@ import { type Program, typedDeno, typedPath } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
 import { privateSecretFile } from "./next_steps.ts";
 import { canRewrite, findSelected, missingFileText, rewriteFile, stopWithoutFile } from "./missing_file.ts";
-import { isListingCostly } from "./os_process.ts";
 import { noClusterText } from "./other_cluster.ts";
 import { smallDiskSetting } from "./room.ts";
 
@@ -72,15 +70,13 @@ export async function localCommand(
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isGenerated = path === LOCAL_FILE && given === undefined;
   if (!await exists(path)) {
-    // Spare the first start of a cluster the wait for a list of processes.
-    const running = isStart && isListingCostly() ? undefined : findSelected(flags);
-    if (running && verb === "stop" && words.length === 0) return await stopWithoutFile(running);
     const named = { file: realFile(path), data: dataDirectoryOf(path, flags) };
-    await recoverFile(running ?? named, {
-      isRunning: running !== undefined,
-      isStart,
-      typed: entrance.typed,
-    });
+    const running = isStart ? undefined : findSelected(flags);
+    if (running && verb === "stop" && words.length === 0) return await stopWithoutFile(running);
+    if (!isStart && (running || await canRewrite(named))) {
+      throw new UsageError(await missingFileText(running ?? named, entrance.typed));
+    }
+    if (isStart && !flags.has("from")) await rewriteFile(named, count);
   }
   if (isGenerated && flags.has("data")) {
     // A start may edit the file in quartet-local, which is safe only if one data directory uses it.
@@ -121,23 +117,6 @@ export async function localCommand(
     isDetached: flags.has("detach"),
     isFollowing: flags.has("follow"),
   });
-}
-
-/** Lets a start write the missing file of a cluster again, or throws. Does nothing if there is no such cluster. */
-async function recoverFile(
-  cluster: OwnPaths,
-  { isRunning, isStart, typed }: {
-    readonly isRunning: boolean;
-    readonly isStart: boolean;
-    readonly typed: string;
-  },
-): Promise<void> {
-  const isRewritable = await canRewrite(cluster);
-  if (isStart && isRewritable) return await rewriteFile(cluster);
-  if (!isRunning && !isRewritable) return;
-  const text = await missingFileText(cluster, typed);
-  // The exit code of a start is that of any other start that finds running replicas.
-  throw isStart ? new Error(`cannot start: ${text}`) : new UsageError(text);
 }
 
 /** The flags that `restart` passes on to its replicas, one word each. */

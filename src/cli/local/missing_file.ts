@@ -7,6 +7,7 @@
 import { dirname, join, resolve } from "@std/path";
 import { stringify } from "smol-toml";
 import { attempt } from "../../base/attempt.ts";
+import { memberTables } from "../../config/agreed.ts";
 import { realFile } from "../../config/file/local_record.ts";
 import type { StoredConfiguration } from "../../replica/configuration/stored.ts";
 import { DEFAULT_FILE, LOCAL_FILE } from "../cluster/default_file.ts";
@@ -54,10 +55,13 @@ export async function canRewrite(cluster: OwnPaths): Promise<boolean> {
 
 /**
  * Writes the file with the configuration on which the replicas have agreed. The replicas would take a default file for
- * an edit, which changes the members and removes keyspaces. Requires: `canRewrite`.
+ * an edit, which changes the members and removes keyspaces. Does nothing without such a configuration, or if the user
+ * asks for another number of replicas.
  */
-export async function rewriteFile(cluster: OwnPaths): Promise<void> {
-  const { content } = (await storedFor(cluster))!.vote.chosen.value;
+export async function rewriteFile(cluster: OwnPaths, replicaCount: number | undefined): Promise<void> {
+  const content = (await storedFor(cluster))?.vote.chosen.value.content;
+  if (content === undefined) return;
+  if (replicaCount !== undefined && replicaCount !== memberTables(content).length) return;
   const header =
     '# Written again from the data of this cluster. "quartet help configuration" explains every key.';
   await Deno.writeTextFile(cluster.file, `${header}\n${stringify(content)}\n`, { createNew: true });

@@ -101,14 +101,14 @@ Deno.test({
     await succeed(machine, app, "replica --local 1 -d");
     const { replicas } = readSupervisorState(join(app, "quartet-local/data"))!;
     Deno.removeSync(join(app, "quartet-local"), { recursive: true });
-    await follow(machine, app, await wayOut(machine, app, "replica --local -d", FILE));
+    await follow(machine, app, await wayOut(machine, app, "replica --local status", FILE));
     assertEquals(replicas.map(isRunning), [false]);
     assert(!existsSync(join(app, FILE)), "a new file would make git stash pop fail");
   },
 });
 
 Deno.test({
-  ...unless(WHY_NOT, "A user's missing cluster file leads to a stop, and not to a second cluster"),
+  ...unless(WHY_NOT, "A user's missing cluster file is named, with a command that stops its cluster"),
   async fn(): Promise<void> {
     await using machine = await LoneMachine.make();
     const app = machine.folder("app");
@@ -118,8 +118,22 @@ Deno.test({
     Deno.removeSync(join(app, "cluster.toml"));
     const mistyped = await machine.quartet(app, "replica", "--local", "stop", "--config", "other.toml");
     assertStringIncludes(mistyped.stderr, "other.toml: no such file");
-    await follow(machine, app, await wayOut(machine, app, "replica --local -d", "cluster.toml"));
+    await follow(machine, app, await wayOut(machine, app, "replica --local status", "cluster.toml"));
     assertEquals(replicas.map(isRunning), [false]);
     assert(!existsSync(join(app, "quartet-local")));
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT, "stop leaves alone a replica whose relative paths belong to another directory"),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const [app, empty] = [machine.folder("app"), machine.folder("empty")];
+    await succeed(machine, app, "client init --replicas 1");
+    const start = "replica --config cluster.toml --id r1 --data data/r1 --log r1.log";
+    await machine.start(app, start.split(" "), "ready");
+    const { stderr } = await machine.quartet(empty, "replica", "--local", "stop");
+    assertStringIncludes(stderr, "there is no cluster here");
+    await succeed(machine, app, "client wait up");
   },
 });
