@@ -217,15 +217,23 @@ const EDGES = [
   "testing",
 ];
 
+/** The shrinker must be as deterministic as the simulator, so that a seed always shrinks to the same scenario. */
+const SHRINKER = "scripts/sim/shrinker.ts";
+
+/** The folders that must have no circular imports. */
+const WITHOUT_CIRCLES = ["src/", "scripts/", "tests/harness/operator/"];
+
 /** All violations in these files. Paths are relative to the root of the repository, with `/`. */
 export function checkTree(files: readonly { readonly path: string; readonly text: string }[]): Problem[] {
   const problems: Problem[] = [];
   const sources = files.map(({ path, text }) => new SourceText(path, text));
   const product = sources.filter(({ path }) => path.startsWith("src/"));
-  problems.push(...checkMarks(product), ...checkCircles(product));
+  const layered = sources.filter(({ path }) => WITHOUT_CIRCLES.some((folder) => path.startsWith(folder)));
+  problems.push(...checkMarks(product), ...checkCircles(layered));
   for (const file of sources) {
     const { path } = file;
     problems.push(...checkFile(file));
+    if (path === SHRINKER) problems.push(...checkPurity(file));
     if (path !== "main.ts" && !path.startsWith("src/")) continue;
     problems.push(...checkImports(file, IMPORTS, EDGES));
     const inside = path.slice("src/".length);
