@@ -28,6 +28,14 @@ Deno.test("Changes that a chat or a word processor made are named", () => {
   for (const [text, problem] of cases) assertEquals(problems(text), [problem]);
 });
 
+Deno.test("A letter or a bracket between digits is not called a thousands separator", () => {
+  for (const between of "abcdfghijklmnopqrstuvwxyz()") {
+    const found = problems(`a = 1${between}000`);
+    assertEquals(found.filter((problem) => problem.includes("thousands")), [], between);
+    assertEquals(found.length, 1, between);
+  }
+});
+
 Deno.test("A number with thousands separators is an error", () => {
   assertEquals(problems("a = 100.000\n# 5.000\n[b]\nc = { d = -1.000, e = [10.500] } # 7.000"), [
     "1:5 100.000 is a fraction; write 100000",
