@@ -109,23 +109,13 @@ class PartReader {
     let first: Page | undefined;
     sink.begin();
     for await (const page of pagesAhead((after) => this.#page({ keyspace: name, prefix, after, snapshot }))) {
-      if (first !== undefined && snapshot !== undefined) this.#checkSame(first, page);
+      if (first !== undefined && snapshot !== undefined && first.index !== page.index) {
+        throw new QuartetError({ code: "compacted", message: "the pages are from two snapshots" });
+      }
       first ??= page;
       sink.add(page.entries.map(entryOf), page.total);
     }
     return { index: first!.index, doubt: this.#doubt };
-  }
-
-  #checkSame(first: Page, page: Page): void {
-    if (first.index !== undefined && page.index !== undefined) {
-      if (first.index === page.index) return;
-      throw new QuartetError({ code: "compacted", message: "the pages are from two snapshots" });
-    }
-    const cause = `a replica of ${first.keyspace} runs an earlier release, which takes no snapshots`;
-    if (!this.#part.acceptsDoubt) {
-      throw new QuartetError({ code: "unavailable", message: `${cause}; upgrade it` });
-    }
-    this.#doubt ??= `may contain parts of transactions: ${cause}`;
   }
 
   async #page(scan: Scan): Promise<Result<Reply, never>> {

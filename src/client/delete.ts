@@ -57,7 +57,7 @@ async function deleteSiblings(
 
 /**
  * Whether only a keyspace with siblings gives this answer to a request without a context. A context alone is no
- * proof: without siblings, a get in a session has one too, and so has a delete on replicas up to 0.4.0.
+ * proof: without siblings, a get in a session has one too.
  */
 function provesSiblings(answer: ReplyResult): boolean {
   const { context, session, beside = 0 } = receiptOf(answer);

@@ -36,7 +36,7 @@ export interface ExpiryChange {
 /**
  * Resolves to the answer to the put, or to the failure of the get. In a strong keyspace the put is a
  * compare-and-set, so no concurrent change is undone. In an eventual keyspace the coordinator refuses the put
- * if it knows a later write (`replica/eventual/renewal.ts`). Replicas of version 0.2.0 store it unchecked.
+ * if it knows a later write (`replica/eventual/renewal.ts`).
  */
 export async function changeExpiry(
   ask: (request: KeyRequest) => Promise<Result<Reply, Failure>>,

@@ -47,7 +47,6 @@ export class KnownCluster {
       );
     }
     if (this.#isWiped(local)) return undefined;
-    // A replica of 0.2.0 does not tell its identity.
     if (this.#identity === "" || identity === undefined || identity === this.#identity) return undefined;
     if (identity !== "") {
       return otherCluster(`${at} belongs to another cluster that is also named "${cluster}"`);

@@ -10,6 +10,7 @@ import { fail } from "../base/failure.ts";
 import { asChosen, type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
+import { REPLICA_PROTOCOL_VERSION_MIN } from "../protocol/limits.ts";
 import { connectTcp, unrefSoon } from "../transport/connection/tcp_connect.ts";
 import { unlessAborted } from "../base/abort.ts";
 import type { Attempt, AttemptEnd, Dialer, Link, Opening } from "./client.ts";
@@ -241,7 +242,7 @@ export class TcpLink implements Link {
     return connection;
   }
 
-  /** The failure if the wrong cluster or replica answers at this address. */
+  /** The failure if the wrong cluster or replica answers at this address, or a replica that is too old. */
   #mismatch(address: ReplicaAddress, hello: Connection["hello"]): Failure | undefined {
     const { cluster } = this.#options;
     const at = placeText(address);
@@ -258,8 +259,23 @@ export class TcpLink implements Link {
         : `${at} belongs to cluster "${hello.cluster}", but the configuration says "${cluster}"`;
       return { code: "wrong_cluster", message };
     }
-    return this.#known?.problem(at, hello);
+    return this.#known?.problem(at, hello) ?? tooOld(hello);
   }
+}
+
+const TWO_WAYS =
+  "upgrade the cluster to 0.12.0 first, or stop all replicas once and start them with this release";
+
+/**
+ * Refuses a replica of a release before 0.8.0. Why: such a replica silently ignores the fields that it does not know,
+ * such as a deadline, and its status may advise giving up the only copy of a key.
+ */
+function tooOld({ id, replicas = 1 }: Connection["hello"]): Failure | undefined {
+  if (replicas >= REPLICA_PROTOCOL_VERSION_MIN) return undefined;
+  return {
+    code: "unsupported_version",
+    ...advised(`${id} runs a release of quartet before 0.8.0, which this client cannot work with`, TWO_WAYS),
+  };
 }
 
 /** Waits for the connection. Throws `ConnectError` if the address sends no hello and speaks HTTP. */

@@ -227,8 +227,8 @@ class StateReader {
   }
 
   /**
-   * Reads a page with an `index`, after which the page reflects no change. Eventual keyspaces and replicas up to 0.4.0
-   * send none, so the revision of a new cursor stands in for it.
+   * Reads a page with an `index`, after which the page reflects no change. Eventual keyspaces send none, so the
+   * revision of a new cursor stands in for it.
    */
   async #indexedPage(after: WireKey | undefined): Promise<Result<Reply, Failure> | undefined> {
     for (let attempt = 1;; attempt++) {

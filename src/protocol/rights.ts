@@ -210,7 +210,7 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
   };
 }
 
-/** Whether `visibleStatus` has left out parts. A whole status always has counters, in replicas of 0.2.0 too. */
+/** Whether `visibleStatus` has left out parts. A whole status always has counters. */
 export function isLimited({ counters, wall_ms }: Status): boolean {
   return wall_ms !== undefined && Object.keys(counters).length === 0;
 }

@@ -15,6 +15,7 @@
 import { Random } from "../../base/random.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
+import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import { onAbort } from "../../base/abort.ts";
@@ -22,7 +23,6 @@ import { pause } from "../clock.ts";
 import { Freezes } from "../freezes.ts";
 import { aborted, type Answer, CLOSED, type Limits } from "./call.ts";
 import type { Calls } from "./calls.ts";
-import { KeptExpiry } from "./kept_expiry.ts";
 import { QuartetError } from "./quartet_error.ts";
 import { BACKOFF_MS_MAX, isTemporary } from "./retry_policy.ts";
 import { TimeLimit } from "./time_limit.ts";
@@ -75,13 +75,11 @@ const UPDATES_OF_CLIENTS = new WeakMap<Calls, Updates>();
 /** The updates of one client. */
 export class Updates {
   readonly #calls: Calls;
-  readonly #expiry: KeptExpiry;
   /** By keyspace and key. */
   readonly #lines = new Map<string, Line>();
 
   private constructor(calls: Calls) {
     this.#calls = calls;
-    this.#expiry = new KeptExpiry(calls);
   }
 
   static of(calls: Calls): Updates {
@@ -92,7 +90,7 @@ export class Updates {
   /** Waits for the earlier updates of the key, and resolves to its value after this one. */
   run(request: UpdateRequest): Promise<string | undefined> {
     const name = `${request.target.keyspace} ${request.target.key}`;
-    const update = new Update(request, this.#calls, this.#expiry);
+    const update = new Update(request, this.#calls);
     const earlier = this.#lines.get(name);
     const result = earlier === undefined ? update.run() : update.runAfter(earlier);
     const line = earlier ?? { ended: Promise.resolve(), first: update };
@@ -109,17 +107,15 @@ export class Updates {
 class Update {
   readonly #request: UpdateRequest;
   readonly #calls: Calls;
-  readonly #expiry: KeptExpiry;
   readonly #limit: TimeLimit;
   /** The longest time that one of its calls has taken, without the wait in a queue. */
   #slowestMs = 0;
   /** How long its calls have waited in queues. */
   #queuedMs = 0;
 
-  constructor(request: UpdateRequest, calls: Calls, expiry: KeptExpiry) {
+  constructor(request: UpdateRequest, calls: Calls) {
     this.#request = request;
     this.#calls = calls;
-    this.#expiry = expiry;
     this.#limit = new TimeLimit(request.limits);
   }
 
@@ -153,7 +149,7 @@ class Update {
       const current = await this.#read();
       const value = await this.#waitFor(this.#request.change(current.value));
       if (value === undefined) return current.value;
-      const write = await this.#writeOf(value, current);
+      const write = this.#writeOf(value, current);
       const beganMs = this.#calls.clock.nowMs();
       if (await this.#write(write)) return value ?? undefined;
       if (this.#leftMsOf(allTries) + this.#queuedMs <= 0) throw new QuartetError(LATE);
@@ -182,7 +178,7 @@ class Update {
   }
 
   /** The put or delete that takes effect only if the key is still as it was read. */
-  async #writeOf(value: string | null, { version }: Current): Promise<KeyRequest> {
+  #writeOf(value: string | null, { version }: Current): KeyRequest {
     const { target, ttlMs } = this.#request;
     const expect = version === undefined ? { absent: true } as const : { version: version.stamp };
     const conditional = { ...target, expect };
@@ -190,8 +186,8 @@ class Update {
     if (ttlMs !== undefined || version?.expires_ms === undefined) {
       return { op: "put", ...conditional, value, ttl_ms: ttlMs };
     }
-    const expiry = await this.#waitFor(this.#expiry.of(version.expires_ms, version.wall_ms));
-    return { op: "put", ...conditional, value, ...expiry };
+    // A replica takes `expires_ms` only beside a `ttl_ms`, which it then overrides.
+    return { op: "put", ...conditional, value, ttl_ms: TTL_MS_MAX, expires_ms: version.expires_ms };
   }
 
   /** False if the key has changed. Any other failure ends the update, so that no write can happen twice. */

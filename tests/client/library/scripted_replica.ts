@@ -1,4 +1,5 @@
 /** A replica whose answers a test chooses. It speaks the wire protocol, but stores nothing. @module */
+import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/limits.ts";
 import { type ErrorCode, ERRORS } from "../../../src/protocol/error_codes.ts";
 
 /** A request as it was received. */
@@ -49,12 +50,12 @@ export class ScriptedReplica implements AsyncDisposable {
   statusCount = 0;
   /** The connections that were accepted so far. */
   connectionCount = 0;
-  /** The identity in the hello and the status. Replicas of 0.2.0 send none. */
+  /** The identity in the hello and the status. */
   identity: string | undefined;
   /** Whether new connections are told that they need a secret. */
   needsSecret = false;
   /** The version of the peer protocol in the hello, by which a client knows the release. */
-  version: number | undefined;
+  version: number | undefined = REPLICA_PROTOCOL_VERSION;
   /** Whether the next request ends its connection unread, as after a load balancer has forgotten it. */
   dropsNext = false;
   /** Whether new connections end before the hello, as at a load balancer without a healthy replica. */

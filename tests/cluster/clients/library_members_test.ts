@@ -29,7 +29,7 @@ Deno.test("An idle client and its watch follow to a member that has joined later
   assertEquals(stranger.received, []);
 });
 
-Deno.test("A client learns an identity that its cluster gets later, and still uses replicas of 0.2.0", async () => {
+Deno.test("A client learns an identity that its cluster gets later, and still uses a replica that tells none", async () => {
   const first = replica("r1");
   await using stranger = replica("r2");
   await using older = replica("r3");

@@ -139,11 +139,6 @@ Deno.test("Pages of two snapshots, or of none, are never taken for one state", a
     keyspace: LEDGER!,
   });
   assertEquals([attempts, index], [2, 6]);
-  await assertRejects(
-    () => copyOf(withIndexes(() => undefined), { keyspace: LEDGER! }),
-    QuartetError,
-    "earlier release",
-  );
 });
 
 for (const keyspace of [MAIN!, CARTS!, LEDGER!]) {
