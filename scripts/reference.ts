@@ -168,10 +168,10 @@ function membersOf({ def }: Declaration): Declaration[] {
   return [...properties, ...documented];
 }
 
-/** The text of a doc comment, and then its examples. */
+/** The paragraphs of a doc comment, and then its examples. */
 function commentOf({ jsDoc }: Declaration): string[] {
   const examples = jsDoc?.tags?.filter(({ kind }) => kind === "example") ?? [];
-  return [wrap(jsDoc?.doc ?? ""), ...examples.map(({ doc }) => doc!.trim())];
+  return [...(jsDoc?.doc ?? "").split("\n\n").map(wrap), ...examples.map(({ doc }) => doc!.trim())];
 }
 
 /** False for properties, and for methods such as `[Symbol.asyncDispose]`, which programs do not call by name. */

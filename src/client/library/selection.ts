@@ -1,8 +1,12 @@
 /**
  * Reads which keys a listing, a watch or `deleteRange` selects, from both of its arguments.
  *
- * Programs may pass anything as the second argument, as `Array.map` does. What the call can use there is added to the
- * first. The rest is dropped with a warning, unless it was to exclude keys: then the call is refused.
+ * Programs may pass anything as the second argument, as `Array.map` does. The options that the call can use there are
+ * added to those of the first argument. It drops the others with a warning, and is refused only in these cases:
+ *
+ * - One of the method's own bounds or limits cannot be used, and would have excluded a key.
+ * - A listing or a watch gets another keyspace, a separator, or one of the eight names in `isForeignSelector`.
+ * - A delete gets a name that no method of quartet has.
  * @module
  */
 import { attempt } from "../../base/attempt.ts";
@@ -15,11 +19,11 @@ import { boundOutsidePrefix } from "../delete_range.ts";
 import type { SendScan } from "../ranges.ts";
 import { warnOnceOf } from "../warning.ts";
 import { TIMEOUT_MS_MAX } from "./call.ts";
-import { isBlank, meansNow, narrows, narrowsAlone, type Scope } from "./narrowing.ts";
 import {
   adviceFor,
   describe,
   isBareValue,
+  isKnown,
   isLostInJson,
   type Method,
   PLAIN_OBJECT,
@@ -28,9 +32,29 @@ import {
   warnOnce,
 } from "./options.ts";
 import { refuse } from "./quartet_error.ts";
+import {
+  commonStartOf,
+  endsPrefix,
+  excludesKeys,
+  isAboveAll,
+  isBelowAll,
+  isBlank,
+  isEndless,
+  matchesAll,
+  numberOf,
+  type Scope,
+} from "./scope.ts";
 
 const BOUNDS = ["prefix", "after", "before"];
 const SELECTING = [...BOUNDS, "key", "separator", "limit", "reverse"];
+
+/** A greater number is a time, and no index of an array or position of a watch. */
+const INDEX_MAX = 1e9;
+
+const NOW = /^(now|latest|\$)$/i;
+
+/** A date, a time of day or a duration, as text. */
+const TIME = /^\d{4}-\d\d-\d\d|\d:\d\d:\d\d|^-?\d+(ms|[smhd])$/;
 
 /** An option that the call does without. */
 interface Dropped {
@@ -47,6 +71,8 @@ export class Selection<Options extends object> {
   /** The names of the options that were added to those of the first argument. */
   readonly #added: string[] = [];
   readonly #dropped: Dropped[] = [];
+  /** How many of the dropped options come from the first argument. */
+  readonly #droppedOfFirstCount: number;
 
   /** `first` has passed `checkOptions`, and `others` are the later arguments. Throws `QuartetError`. */
   constructor(method: Method, keyspace: string | undefined, first: Options, others: readonly unknown[]) {
@@ -55,6 +81,7 @@ export class Selection<Options extends object> {
     this.#options = { ...first } as Fields;
     if (method === "deleteRange") this.#readDeleted(first as Fields);
     else this.#readFirst(first as Fields);
+    this.#droppedOfFirstCount = this.#dropped.length;
     const [second, collection] = others;
     if (!isIndexOf(collection, second) && second !== first) this.#readSecond(second);
     refuse(this.#problemIn(this.#scope));
@@ -91,7 +118,7 @@ export class Selection<Options extends object> {
     for (const name of ["level", "after", "before", "separator"]) {
       // Only byte keys refuse a separator.
       const scope = { ...this.#scope, [name]: undefined, hasTextKeys: name !== "separator" };
-      if (!this.#added.includes(name) || narrows(name, this.#options[name], scope)) continue;
+      if (!this.#added.includes(name) || excludesKeys(name, this.#options[name], scope)) continue;
       without[name] = undefined;
       const used = { ...this.options, ...without };
       const again = await list(used);
@@ -103,16 +130,55 @@ export class Selection<Options extends object> {
   }
 
   get #scope(): Scope {
-    const { key, prefix, after, before, limit, reverse } = this.#options as Partial<Scope>;
-    const method = this.#method;
-    const bounds = method === "watch" ? { key } : { after, before, limit, reverse };
-    return { method, keyspace: this.#keyspace, prefix, ...bounds };
+    const { key, prefix, after, before, limit = Infinity, reverse } = this.#options as Partial<Scope>;
+    const common = { keyspace: this.#keyspace, prefix };
+    if (this.#method === "watch") return { ...common, key };
+    return { ...common, after, before, ...(this.#method !== "count" && { limit, reverse }) };
   }
 
   #problemIn(scope: Scope): string | undefined {
-    const found = this.#dropped.find(({ name, value }) => narrows(name, value, scope));
+    const found = this.#dropped.find(({ name, value }, index) =>
+      this.#isRefused(name, value, scope, { isFirst: index < this.#droppedOfFirstCount })
+    );
     if (found === undefined) return undefined;
-    return `${this.#method} cannot use ${found.name}, and would select other keys without it; ${found.advice}`;
+    return `${this.#method} cannot use ${found.name}, and might select other keys without it; ${found.advice}`;
+  }
+
+  /** Whether the call is refused because of an option that it cannot use. */
+  #isRefused(name: string, given: unknown, scope: Scope, { isFirst = false } = {}): boolean {
+    const method = this.#method;
+    const value = typeNameOf(given) === "Uint8Array" ? new TextDecoder().decode(given as Uint8Array) : given;
+    const isDelete = method === "deleteRange" || method === "deletePrefix";
+    if (!isKnown(name)) {
+      return !isBlank(value) && (isDelete || isForeignSelector(method, name.toLowerCase(), value, scope));
+    }
+    // The `after` of a watch is a cursor, and no bound.
+    if (method === "watch" && name === "after") return false;
+    const isJudged = isDelete || isFirst || takes(method, name) || name === "keyspace" ||
+      name === "separator";
+    return isJudged && excludesKeys(name, value, scope);
+  }
+
+  /** Like `#isRefused`, for a value in the place of the options, such as a RegExp or a function. */
+  #isRefusedAlone(value: unknown, scope: Scope): boolean {
+    if (isBlank(value) || value === true || matchesAll(value, scope)) return false;
+    if (typeof value === "number") {
+      // Accept an index, which `Array.from` passes. But a number after a lower bound is the upper bound.
+      const { after, before } = scope;
+      const isBound = typeof after === "number" && before === undefined && value > after;
+      return !isEndless(value) && (isBound || value > INDEX_MAX);
+    }
+    if (typeof value === "string") {
+      return parseLevel(value) === undefined && value !== "utf8" && !endsPrefix(value, scope);
+    }
+    const type = typeNameOf(value);
+    if (type === "URL") return !scope.prefix || this.#isRefusedAlone((value as URL).searchParams, scope);
+    if (type === "Map" || type === "URLSearchParams") {
+      return [...value as Map<unknown, unknown>].some(([name, each]) =>
+        this.#isRefused(String(name), each, scope) || String(name).startsWith(commonStartOf(scope))
+      );
+    }
+    return !type.startsWith("Abort");
   }
 
   #readFirst(first: Fields): void {
@@ -172,7 +238,7 @@ export class Selection<Options extends object> {
   #readBare(place: string, value: unknown): void {
     const method = this.#method;
     if (method === "watch" && isCursor(value)) return this.#beginWithState(place, value);
-    if (narrowsAlone(value, this.#scope)) {
+    if (this.#isRefusedAlone(value, this.#scope)) {
       const advice = method === "deleteRange" ? ONE_ARGUMENT : BARE_ADVICE;
       refuse(`${method} cannot select keys by ${describe(value)} as ${place}; ${advice}`);
     }
@@ -221,6 +287,30 @@ const ONE_ARGUMENT = "deleteRange takes all its options in its first argument";
 const BARE_ADVICE = "pass a prefix as text, or a plain object such as { prefix }; await a promise first; " +
   'for a pattern see "Keys by pattern" in `quartet help recipes`';
 
+/**
+ * Whether an option selects keys in other stores, and has a value that would exclude some. Add no name here: each would
+ * refuse a program that has a field of that name for a purpose of its own.
+ */
+function isForeignSelector(method: Method, name: string, value: unknown, scope: Scope): boolean {
+  if (name === "match" || name === "pattern") {
+    const patterns = [value].flat();
+    const isNegated = patterns.some((pattern) => typeof pattern === "string" && pattern.startsWith("!"));
+    return value !== true && (isNegated || !patterns.some((pattern) => matchesAll(pattern, scope)));
+  }
+  if (method === "watch" || !continuesPrefix(value, commonStartOf(scope))) return false;
+  if (name === "gt" || name === "gte" || name === "start") return !isBelowAll(value, scope);
+  if (name === "lt" || name === "lte" || name === "end") {
+    return !isAboveAll(value, scope, { isExclusive: name === "lt" });
+  }
+  return false;
+}
+
+/** Whether a value is a text that continues the prefix with a letter or a digit. */
+function continuesPrefix(value: unknown, prefix: string): boolean {
+  return typeof value === "string" && value.startsWith(prefix) &&
+    /^[\p{L}\p{N}]/u.test(value.slice(prefix.length));
+}
+
 /** The selecting options that an instance has as getters or by inheritance, which a copy of its fields would lack. */
 function inheritedIn(method: Method, options: Fields): [string, unknown][] {
   const own = Object.keys(options);
@@ -246,6 +336,13 @@ function meansCursor(name: string, value: unknown): boolean {
   // A cursor with a line end may also read as a huge number.
   if (name === "after") return (typeof value === "string" && isCursor(value.trim())) || !meansNow(value);
   return isCursor(value) && (name === "cursor" || value !== FIRST_CURSOR);
+}
+
+/** Whether a watch that gets this instead of a cursor was to begin with the next change, as in other stores. */
+function meansNow(position: unknown): boolean {
+  const number = numberOf(position);
+  const isText = typeof position === "string" && (NOW.test(position) || TIME.test(position));
+  return isBlank(position) || isText || number < 0 || number > INDEX_MAX;
 }
 
 function isValid(method: Method, name: string, value: unknown, { prefix }: Fields): boolean {

@@ -64,7 +64,7 @@ Deno.test("A listing with an option of another store points to a recipe", async 
   ];
   for (const [options, advice] of cases) {
     const { message } = await assertRejects(
-      () => kv.scan("a", { ...options, limit: 1 }).next(),
+      () => kv.scan({ prefix: "a", ...options, limit: 1 }).next(),
       QuartetError,
     );
     assertStringIncludes(message, advice);

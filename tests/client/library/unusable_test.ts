@@ -33,36 +33,64 @@ const UNUSABLE_FIRST: Row[] = [
   refused({ prefix: "a/", match: "*1" }),
 ];
 
-/** Second arguments that were to exclude some keys of the prefix `a/`. */
-const NARROWING = [
-  ...[{ range: ["a/", "a/1"] }, { match: ["a/*", "!a/2"] }],
-  ...[{ exclude: "a/*" }, { suffix: "a" }, new Map([["a/1", 1]])],
-  ...[...BARE, no, "a/2", "*1", ["a/1"], Date.UTC(2026, 0)],
-  ...[7, 0, new Date(1), Buffer.from("a/2"), no, "\ud800"].map((before) => ({ before })),
-  ...[{ gt: "a/1" }, { lte: "a/1" }, { start_after: "a/1" }, { end: "a/2" }],
-  ...[{ befor: "a/2" }, { match: "*1" }, { regex: /1$/ }, { filter: no }, { delimiter: "/" }],
-  ...[{ prefix: "a/1" }, { key: "a/1" }, { keyspace: "bytes" }, inherited({ before: 7 })],
+/** Second arguments that every method refuses for the prefix `a/`. */
+const EXCLUDING = [
+  ...[...BARE, no, "a/2", "*1", ["a/1"], Date.UTC(2026, 0), new Map([["a/1", 1]])],
+  ...[{ match: "*1" }, { MATCH: "*1" }, { pattern: /1$/ }, { match: ["a/*", "!a/2"] }],
+  ...[{ prefix: "a/1" }, { keyspace: "bytes" }],
 ];
 
-/** Second arguments that exclude no key of the prefix `a/`. */
+/** Bounds within the prefix `a/` that a listing cannot use. A watch has no bounds, and only warns. */
+const BOUNDS = [
+  ...[7, 0, new Date(1), Buffer.from("a/2"), no, "\ud800"].map((before) => ({ before })),
+  inherited({ before: 7 }),
+  ...["gt", "gte", "lt", "lte", "start", "end"].map((name) => ({ [name]: "a/1" })),
+  { gt: Buffer.from("a/1") },
+];
+
+/** Names that no method has. A listing or a watch warns of them, and a delete refuses them. */
+const FOREIGN = [
+  ...[{ range: ["a/", "a/1"] }, { exclude: "a/*" }, { suffix: "a" }, { start_after: "a/1" }, {
+    befor: "a/2",
+  }],
+  ...[{ regex: /1$/ }, { filter: no }, { delimiter: "/" }, { from: "web" }, { since: "2026" }, {
+    maxAge: 60,
+  }],
+  ...[{ keepLast: 1 }, { dry: true }, { min: 2, max: 10 }, { offset: 1 }, { page: 2 }, { requestId: 7 }],
+  ...[new URL("file:///list?page=1"), new URLSearchParams("from=web")],
+  // The eight names pass unless they select keys within the prefix.
+  ...[{ start: 0 }, { start: Date.UTC(2026, 0) }, { start: "today" }, { gte: "a/" }, { lt: "a/\xff" }, {
+    end: "b",
+  }],
+  ...[{ gte: Buffer.from("a/"), lt: Buffer.from("a0") }, { match: "*" }, { match: ["a/*", "b/*"] }],
+];
+
+/** Second arguments of which every method only warns, because they exclude no key of the prefix `a/`. */
 const HARMLESS = [
-  ...[{ range: ["a/", "a0"] }, { match: ["a/*", "b/*"] }],
-  ...["a/", "utf8", new URL("file:///list?page=1"), { keys: true, prefix: true }, { min: "-inf", max: "+" }],
-  ...[{ like: "a/%", prefixes: ["a/"] }, { gte: Buffer.from("a/"), lt: Buffer.from("a0") }],
-  ...[0, 3, "ONE", "*", [], true, /^a\//, new AbortController().signal, new Map()],
+  ...[
+    "a/",
+    "utf8",
+    new URL("file:///list"),
+    0,
+    3,
+    "ONE",
+    "*",
+    [],
+    true,
+    /^a\//,
+    new AbortController().signal,
+  ],
   ...[null, "", false, NaN].map((blank) => ({ before: blank, start: blank, match: blank })),
-  ...[{ start: 0 }, { gte: "a/" }, { lt: "a/\xff" }, { end: "b" }, { before: Infinity }, { to: "\uffff" }],
-  ...[{ match: "*" }, { match: "a/*" }, { where: {} }, { prefix: "a" }, { keyspace: "ledger" }],
-  ...[{ offset: 0, limit: -1 }, { count: 1 }, { page: 1 }, { desc: true }, { requestId: 7, list: 1 }],
+  ...[new Map(), { where: {} }, { prefix: true }, { prefix: "a" }, { keyspace: "ledger" }],
+  ...[{ before: Infinity }, { limit: -1 }],
 ];
 
 const SELECTING: Row[] = [
   ...UNUSABLE_FIRST,
-  ...NARROWING.map((second) => refused("a/", second)),
-  ...HARMLESS.map((second): Row => ["warned", ["a/", second], BOTH]),
+  ...EXCLUDING.map((second) => refused("a/", second)),
+  ...[...FOREIGN, ...HARMLESS].map((second): Row => ["warned", ["a/", second], BOTH]),
   ["accepted", ["a/", "key of a map", new Map([["key of a map", "a/"]])], BOTH],
   ["accepted", ["a/", "p", new URLSearchParams("p=a/")], BOTH],
-  ["warned", ["a/", { maxAge: 60, include: ["value"] }], BOTH],
   refused("a/", "a/2", { timeout_ms: 5000 }),
   ["accepted", ["a/", new Request("http://localhost/")], BOTH],
   ["accepted", [inherited({ prefix: "a/", after: null })], BOTH],
@@ -72,13 +100,16 @@ const SELECTING: Row[] = [
 
 const LISTING: Row[] = [
   ...SELECTING,
+  ...BOUNDS.map((second) => refused("a/", second)),
   refused({ key: "a/1" }),
+  ["warned", ["a/", { key: "a/1" }], BOTH],
+  refused("", { start: "b" }),
+  ["warned", ["", { start: "0" }], ALL],
+  ["warned", [{ before: "a/2" }, { end: "b" }], "a/1"],
   refused({ after: no }),
   ["warned", [{ prefix: "a/", after: NaN }], BOTH],
   refused({ prefix: "a/", after: new Date(1) }),
   refused("a/", { after: 7 }),
-  refused("a/", { since: "2026" }),
-  refused("a/", { until: new Date(1) }),
   refused({ after: "a/" }, { after: "a/1" }),
   ["warned", [{ after: "a/1" }, { after: "a/" }], "a/2 b/1"],
   ["accepted", ["a/", inherited({ before: "a/2" })], "a/1"],
@@ -86,9 +117,9 @@ const LISTING: Row[] = [
   ["warned", ["a/", { level: "QUORUM", after: "a/1" }], "a/2"],
   // Only the keyspace knows whether these exclude a key.
   refused("", { after: 7 }),
-  refused("", { end: 1000 }),
+  refused("", { end: "1000" }),
   ["warned", ["", { after: 0, before: "a/2" }], "a/1"],
-  ["warned", ["", { end: 1000 }], "0 7 255", "bytes"],
+  ["warned", ["", { end: "1000" }], "0 7 255", "bytes"],
   ["warned", ["", { before: "\uffff" }], "0 7 255", "bytes"],
   ["accepted", ["", { after: 0 }], "7 255", "bytes"],
   ["refused", ["", { before: "seven" }], NONE, "bytes"],
@@ -96,12 +127,9 @@ const LISTING: Row[] = [
 ];
 
 const PAGING: Row[] = [
-  ...[{ limit: 1.5 }, { limit: "1 " }, { limt: 1 }, { take: 1 }, { offset: 1 }, { page: 2 }, {
-    cursor: "a/1",
-  }]
-    .map((second) => refused("a/", second)),
-  refused("a/", { limit: 1, order: "desc" }),
-  ["warned", ["a/", { limit: 1, order: "asc" }], "a/1"],
+  ...[{ limit: 1.5 }, { limit: "1 " }, { limit: 1, reverse: 1 }].map((second) => refused("a/", second)),
+  ...[{ limt: 1 }, { take: 1 }, { cursor: "a/1" }].map((second): Row => ["warned", ["a/", second], BOTH]),
+  ["warned", ["a/", { limit: 1, order: "desc" }], "a/1"],
   ["accepted", ["a/", { limit: "1" }], "a/1"],
   ["warned", [{ prefix: "a/", key: null }], BOTH],
 ];
@@ -127,27 +155,30 @@ const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Ro
   keys: [...LISTING, ...PAGING, ["warned", ["", { separator: "/" }], "0 7 255", "bytes"]],
   scan: [...LISTING, ...PAGING, refused("a/", { separator: "/" })],
   count: [...LISTING, ["warned", ["a/", { limit: 1, offset: 1 }], BOTH]],
-  watch: [...SELECTING, refused({ key: no }), [
-    "warned",
-    ["a/", { since: "now", from: "now", limit: 1 }],
-    BOTH,
-  ]],
+  watch: [
+    ...SELECTING,
+    ...[{ key: no }, inherited({ before: "a/2" })].map((first) => refused(first)),
+    ...[{ key: "a/1" }, { separator: "/" }].map((second) => refused("a/", second)),
+    ...[...BOUNDS, { since: "now", from: "now", limit: 1 }].map((
+      second,
+    ): Row => ["warned", ["a/", second], BOTH]),
+  ],
   deletePrefix: [
     ...[...BARE, no, undefined, ""].map((prefix) => refused(prefix)),
-    ...NARROWING.map((second) => refused("a/", second)),
+    ...[...EXCLUDING, ...BOUNDS, ...FOREIGN].map((second) => refused("a/", second)),
     ["warned", ["a/", new AbortController().signal], BOTH],
     ["accepted", ["a/", { timeout_ms: 5000 }], BOTH],
   ],
   deleteRange: [
     ...UNUSABLE_FIRST,
-    ...[...NARROWING, { before: "a/2" }, { after: "a/1" }, { limit: 1 }, { dryRun: true }]
+    ...[...EXCLUDING, ...BOUNDS, ...FOREIGN, { key: "a/1" }, { before: "a/2" }, { after: "a/1" }, {
+      limit: 1,
+    }, { dryRun: true }]
       .map((second) => refused({ prefix: "a/" }, second)),
     ...[...HARMLESS, { timeout_ms: 5000 }].map((second): Row => ["warned", [{ prefix: "a/" }, second], BOTH]),
     ["accepted", [{ prefix: "a/" }, 0, [{ prefix: "a/" }]], BOTH],
     ["refused", [{ after: 0 }, 10], NONE, "bytes"],
     refused({ prefix: "a/1" }, { after: "a/1" }),
-    refused({ prefix: "a/" }, { include: ["a/1"] }),
-    refused({ prefix: "a/" }, { maxAge: 60 }),
     ["accepted", [{ prefix: "a/", before: "a/2" }], "a/1"],
     ["warned", [{ prefix: "a/", after: "1" }], BOTH],
     ["warned", [{ prefix: "a/", before: "2" }], NONE],
@@ -308,11 +339,12 @@ Deno.test("A watch refuses NaN in its first argument, instead of watching more k
   }
 });
 
-Deno.test("A watch refuses a bound within its prefix, even if that looks like a time, but not the word now", async () => {
+Deno.test("The advice for an unknown option names only options of that method", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();
-  const ended = { start: "a/5 10:00:00", signal: AbortSignal.abort() };
-  await assertRejects(async () => await kv.watch("a/", ended).next(), QuartetError, "cannot use start");
-  const fromNow = { from: "now", signal: AbortSignal.abort() };
-  await allWarningsOf(async () => assertEquals(await Array.fromAsync(kv.watch("n", fromNow)), []));
+  const warnings = await allWarningsOf(async () => {
+    await kv.count("a/", { from: "web", limt: 1, ex: 1 } as object);
+  });
+  const advice = "has no effect; count takes timeout_ms, signal, level, prefix, after, before, separator";
+  assertEquals(warnings, ["from", "limt", "ex"].map((name) => `count: ${name} ${advice}`));
 });

@@ -86,10 +86,8 @@ Deno.test("An option that no call knows is refused, and the right one is named",
   await using cluster = await start();
   const kv = await cluster.connect();
   const wrong: [unknown, string][] = [
-    [{ ttlMs: 5 }, "did you mean ttl_ms?"],
-    [{ EX: 5 }, "did you mean ttl?"],
-    [{ timeout: 5 }, "did you mean timeout_ms?"],
-    [{ ifAbsent: true }, "known: timeout_ms"],
+    [{ abortSignal: 5 }, "did you mean signal?"],
+    [{ ifAbsent: true }, 'there is no option "ifAbsent"'],
     [{ keyspace: "items" }, 'use kv.keyspace("items")'],
     [60_000, "must be an object"],
   ];
@@ -110,6 +108,15 @@ Deno.test("An option that no call knows is refused, and the right one is named",
     ];
     for (const call of calls) await assertRejects(call, QuartetError, advice);
     assertThrows(() => kv.watch(options), QuartetError, advice);
+  }
+  const forPuts = {
+    ttlMs: "did you mean ttl_ms?",
+    EX: "did you mean ttl?",
+    timeout: "did you mean timeout_ms?",
+    ifAbsent: "put takes timeout_ms, signal, level, ttl, ttl_ms, context",
+  };
+  for (const [name, advice] of Object.entries(forPuts)) {
+    await assertRejects(() => kv.put("k", "1", { [name]: 5 }), QuartetError, advice);
   }
   const [put] = await kv.batch([{ op: "put", key: "k", value: "1", ttlMs: 5 } as Operation]);
   assertMatch(put!.error!.message, /unknown field "ttlMs"/);
