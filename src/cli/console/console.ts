@@ -11,9 +11,8 @@ import type { HistoryFile } from "./history_file.ts";
 import { LineKeys } from "./line_keys.ts";
 import { LINE_FLAGS, type Session } from "./session.ts";
 import { SESSION_ALIASES, SESSION_VERBS } from "./session_verbs.ts";
-import { CommandReader, endsTooEarly, quoteWord, readTypedLine } from "./words.ts";
+import { CommandReader, quoteWord, readTypedLine } from "./words.ts";
 import { Interrupt } from "../text/interrupt.ts";
-import { lostContext } from "./lost_context.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 
 /** Maximum number of history lines that the arrow keys can recall. */
@@ -124,11 +123,8 @@ class Console {
       this.#terminal.setPrompt("");
       const { isJson, invocation } = this.#output;
       const output = new Output({ isJson, invocation, aside: (write) => this.#aside(write) });
-      const code = await this.#session.run(command, output, this.#running);
-      const context = lostContext(command, code, this.#session.state);
-      if (context !== undefined || (code !== 0 && endsTooEarly(command))) {
-        await this.#dropPasted(context, this.#running.stop);
-      }
+      const { endangersLaterLines } = await this.#session.run(command, output, this.#running);
+      if (endangersLaterLines) await this.#dropPasted(this.#running.stop);
       this.#running = undefined;
       if (this.#session.isOver) return this.#terminal.close();
     }
@@ -180,7 +176,7 @@ class Console {
    * Discards the rest of a paste, including a last line that still waits for Enter. The lines may be part of a value
    * or of a transaction, or meant for another keyspace, so running them could delete a key.
    */
-  async #dropPasted(context: string | undefined, stop: AbortSignal): Promise<void> {
+  async #dropPasted(stop: AbortSignal): Promise<void> {
     let count = 0;
     while (this.#lines.length > 0) {
       count += this.#lines.splice(0).length;
@@ -191,10 +187,7 @@ class Console {
       this.#clearLine();
     }
     if (count === 0) return;
-    const reason = context === undefined ? "" : `: ${printable(withReadableIds(context))}`;
-    this.#aside(() =>
-      this.#say(`(the next ${count === 1 ? "line was" : `${count} lines were`} not run${reason})`)
-    );
+    this.#aside(() => this.#say(`(the next ${count === 1 ? "line was" : `${count} lines were`} not run)`));
   }
 
   #interrupt(): void {

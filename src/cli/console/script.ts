@@ -7,7 +7,6 @@ import { commandsOf, LINE_LENGTH_MAX, splitLines } from "./commands.ts";
 import type { Session } from "./session.ts";
 import { endsTooEarly, isBlankLine } from "./words.ts";
 import { ProcessInterrupt } from "../text/interrupt.ts";
-import { lostContext } from "./lost_context.ts";
 
 /** Maximum length of a failed line in the error message. A longer line is truncated. */
 const SHOWN_LENGTH_MAX = 60;
@@ -28,7 +27,7 @@ export async function runScript(
     exitCode ??= 0;
     if (isBlankLine(text)) continue;
     await using interrupt = new ProcessInterrupt();
-    const code = await session.run(
+    const { code, endangersLaterLines } = await session.run(
       text,
       output.isJson ? new Output({ isJson: true, line, invocation: output.invocation }) : output,
       interrupt,
@@ -44,9 +43,9 @@ export async function runScript(
       );
       if (exitCode === 0) exitCode = code;
       if (!continues) break;
-      const context = lostContext(text, code, session.state);
-      if (context !== undefined) {
-        output.note(`${output.paintErr.yellow("warning")}: later lines still run; ${printable(context)}`);
+      if (endangersLaterLines) {
+        const settings = printable(session.state.description);
+        output.note(`${output.paintErr.yellow("warning")}: later lines still run; ${settings}`);
       }
     }
     if (session.isOver) break;

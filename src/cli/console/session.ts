@@ -72,6 +72,17 @@ export interface SessionOptions {
   history(): readonly string[];
 }
 
+/** How one command has ended. */
+export interface CommandResult {
+  /** The exit code. */
+  readonly code: number;
+  /**
+   * Whether the command was not understood, or was a session verb that failed. The lines after such a command
+   * may be meant for another keyspace, or be the rest of a value or of a transaction.
+   */
+  readonly endangersLaterLines: boolean;
+}
+
 /** A session with a cluster. */
 export class Session {
   readonly caller: Caller;
@@ -95,12 +106,12 @@ export class Session {
     caller.turnTo(state.coordinator, { stays: !failsOver });
   }
 
-  /** Runs one command and returns its exit code. Session verbs such as `use` ignore the interrupt. */
-  async run(command: string, output: Output, interrupt: Interrupt): Promise<number> {
+  /** Runs one command. Session verbs such as `use` ignore the interrupt. */
+  async run(command: string, output: Output, interrupt: Interrupt): Promise<CommandResult> {
     const reader = new WordReader();
     let isRead = false;
     try {
-      if (isBlankLine(command)) return 0;
+      if (isBlankLine(command)) return { code: 0, endangersLaterLines: false };
       reader.add(command);
       const words = reader.end();
       isRead = true;
@@ -115,10 +126,13 @@ export class Session {
         output.note(`${output.paintErr.yellow("warning")}: ${printable(reader.warning)}`);
       }
       const lineOutput = given.flags.has("json") ? output.asJson() : output;
-      return await this.#perform(given, lineOutput, interrupt);
+      const code = await this.#perform(given, lineOutput, interrupt);
+      const isSessionVerb = findSessionVerb(given.words[0] ?? "") !== undefined;
+      return { code, endangersLaterLines: isSessionVerb && code !== 0 };
     } catch (cause) {
       if (!(cause instanceof UsageError)) throw cause;
-      return reportUsage(isRead && reader.hasComment ? new UsageError(COMMENT_ADVICE) : cause, output);
+      const error = isRead && reader.hasComment ? new UsageError(COMMENT_ADVICE) : cause;
+      return { code: reportUsage(error, output), endangersLaterLines: true };
     }
   }
 

@@ -1,11 +1,9 @@
-/** What Ctrl-C stops, and which failed lines end a paste. @module */
+/** What Ctrl-C stops. @module */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Cluster, sendPatiently } from "../../../src/backup/cluster.ts";
 import type { Entry } from "../../../src/backup/entry.ts";
 import { writePart } from "../../../src/backup/write.ts";
 import { ok } from "../../../src/base/failure.ts";
-import { lostContext } from "../../../src/cli/console/lost_context.ts";
-import { SessionState } from "../../../src/cli/console/session_state.ts";
 import { Interrupt } from "../../../src/cli/text/interrupt.ts";
 import { deletePrefix } from "../../../src/client/delete_range.ts";
 import type { KeyspaceConfig } from "../../../src/config/keyspace.ts";
@@ -75,62 +73,4 @@ Deno.test("only a second Ctrl-C abandons a verb that handles the first", () => {
   assert(!interrupt.leave.aborted);
   interrupt.press();
   assert(interrupt.leave.aborted);
-});
-
-Deno.test("a failed line ends a paste only if it was to change the meaning of later lines", () => {
-  const state = new SessionState({ replicas: ["r1"], keyspaces: new Map() }, "r1");
-  const settings = ["use x", "SELECT 1", "usee x", "--json use x", "level al", "coordinator r9"];
-  const transactions = ["txn -i", "MULTI", "BEGIN;", "if a absent", "quartet client txn <<END"];
-  for (const line of [...settings, ...transactions]) assert(lostContext(line, 2, state), line);
-  for (const line of ["get use", "put a", "gte a", "trace of"]) {
-    assertEquals(lostContext(line, 2, state), undefined, line);
-  }
-  assertEquals(lostContext("txn transfer.txt", 3, state), undefined);
-});
-
-Deno.test("a word ends a paste if it is a misspelt txn or use, and not if it only has their length", () => {
-  const state = new SessionState({ replicas: ["r1"], keyspaces: new Map() }, "r1");
-  for (const line of ["ttl x", "TTL x", "run x", "len x", "ssh host", "mset a 1 b 2"]) {
-    assertEquals(lostContext(line, 2, state), undefined, line);
-  }
-  for (const line of ["tx", "tnx", "trx", "transacton", "ues x", "selct x", "consistancy all"]) {
-    assert(lostContext(line, 2, state), line);
-  }
-});
-
-Deno.test("a paste ends at any failed attempt to choose a keyspace or a cluster", () => {
-  const state = new SessionState({ replicas: ["r1"], keyspaces: new Map() }, "r1");
-  state.keyspace = "main";
-  const attempts = [
-    "keyspace items",
-    "KEYSPACE use items;",
-    "keyspce items",
-    "--use items",
-    "quartet client --verbose --keyspace items",
-    "keyspace drop-box",
-    "--keyspace items",
-    "quartet client --keyspace items",
-    "$ ./quartet client --keep-going --keyspace=items <<'END'",
-    "npx quartet-kv client --config 'my lab.toml' --keyspace items # the console",
-    "deno task client --keyspace items",
-    "quartet client --connect localhost:7411",
-    "quartet client --coordinator r2",
-  ];
-  for (const line of attempts) {
-    assert(lostContext(line, 2, state)?.endsWith("the keyspace in use is main"), line);
-  }
-  assert(lostContext("quartet client --level ALL --keyspace items", 2, state) !== undefined);
-  const others = [
-    "keyspace create items",
-    "keyspace --purge drop items",
-    "keyspaces",
-    "keyspace list",
-    "keyspace --mode strong create items",
-    "--keyspace items get a",
-    "get client --keyspace items",
-    "get quartet client --keyspace items",
-    "quartet client --keyspace items get a",
-    "quartet client",
-  ];
-  for (const line of others) assertEquals(lostContext(line, 2, state), undefined, line);
 });

@@ -226,15 +226,17 @@ consoleTest(
 );
 
 consoleTest(
-  "a paste ends at a failed use or txn, and Ctrl-C ends a long verb with a report",
+  "a paste ends at a failed use or a line that is not understood, and Ctrl-C ends a long verb with a report",
   1,
   async (cluster) => {
     await using terminal = openConsole(cluster);
     await terminal.shows("r1> ");
     await terminal.type(KEYS.pasteBegin, "get 7\rput 7 kept\ruse mian\rdelete 7\rdelete 7", KEYS.pasteEnd);
-    await terminal.shows("(the next 2 lines were not run: the keyspace in use is main)");
+    await terminal.shows("(the next 2 lines were not run)");
     await terminal.type("\rtxn\rif 7 absent\rthen\rput 7 mine\r");
-    await terminal.shows("(the next 3 lines were not run: no transaction has begun");
+    await terminal.shows("(the next 3 lines were not run)");
+    await terminal.type("get 9\rget 7\rpt 8 copy\rdelete 7\r");
+    await terminal.shows(/\nkept\nok.*\(the next line was not run\)/s);
     await terminal.enter("get 7");
     await terminal.shows(/\nkept\nok/);
     const script = await cluster.clientWithInput("use mian\nget 7\n", "--keep-going");
