@@ -238,9 +238,10 @@ export class Requests {
     const isEventualWrite = (request.op === "put" || request.op === "delete") &&
       this.#keyspaceOf(request)?.config.mode === "eventual";
     if (isEventualWrite) this.#forwardedWriteCount = (this.#forwardedWriteCount ?? 0) + 1;
+    const isGet = request.op === "get";
     const id = queue.internalId((result) => {
       if (isEventualWrite) this.#forwardedWriteCount!--;
-      queue.send([from], { type: "forwarded", round, reply: result as ForwardedMessage["reply"] });
+      queue.send([from], { type: "forwarded", round, reply: result as ForwardedMessage["reply"], isGet });
     });
     if (isEventualWrite && this.#leftMs !== undefined) {
       return queue.refuse(id, failures.stopping(this.#core.selfId));

@@ -25,7 +25,11 @@ import { Claims } from "./connection/claims.ts";
 import { ConnectionRoom } from "./connection/connection_room.ts";
 import { isShortage } from "./connection/descriptors.ts";
 import { Dials } from "./connection/dials.ts";
-import { InboundConnection, type InboundContext } from "./connection/inbound_connection.ts";
+import {
+  type AnsweredRequest,
+  InboundConnection,
+  type InboundContext,
+} from "./connection/inbound_connection.ts";
 import { weightOf } from "./connection/request_queue.ts";
 import { type LinkContext, PeerLink } from "./peer_link.ts";
 import { bearerOf, drawNonce, hmacOf } from "./secret_proof.ts";
@@ -36,12 +40,10 @@ import { repeatByTimer } from "./repeat.ts";
 import { WarningLog } from "./warning_log.ts";
 
 /** A request that has no reply yet. */
-interface PendingRequest {
+interface PendingRequest extends AnsweredRequest {
   readonly connection: InboundConnection;
   readonly id: WireId;
   readonly expected: Expected;
-  readonly isWatch: boolean;
-  readonly weight: number;
 }
 
 const SWEEP_INTERVAL_MS = 200;
@@ -486,7 +488,9 @@ export class TcpTransport {
       onRequest: (connection, id, request, expected) => {
         const requestId = this.#nextRequestId++;
         const weight = weightOf(request);
-        this.#requests.set(requestId, { connection, id, expected, isWatch: request.op === "watch", weight });
+        const isWatch = request.op === "watch";
+        const isGet = request.op === "get";
+        this.#requests.set(requestId, { connection, id, expected, isWatch, isGet, weight });
         this.#options.onRequest(requestId, request, connection.bearer);
       },
       onRefused: (failure) => {

@@ -52,25 +52,28 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
   }
 }
 
-/** The length of the smallest counter, -(2^63 - 1). A longer value cannot be the result of an increment. */
-const NUMBER_CHARS_MAX = 20;
+/** A value up to this length is never replaced by a failure, which would be no shorter. */
+const SHORT_VALUE_CHARS_MAX = 20;
 
 /**
- * Whether a reply can only be the answer to a get. A short value may instead be the result of an increment
- * that was applied, so such a reply must not be replaced by a definite failure.
+ * Whether a reply has a long value or siblings. Under load, a definite failure replaces such a reply to a get.
+ * The reply to a write must stay, because a client would repeat the write that was applied (HAZARD H15).
  */
-export function isRead(reply: Reply): boolean {
-  return reply.kind === "value" && (reply.value.length > NUMBER_CHARS_MAX || reply.siblings !== undefined);
+export function hasLongValue(reply: Reply): boolean {
+  return reply.kind === "value" &&
+    (reply.value.length > SHORT_VALUE_CHARS_MAX || reply.siblings !== undefined);
 }
 
 /**
- * Returns an `overloaded` failure to send in place of the reply to a get or a watch, or undefined if the
- * reply may belong to another operation. The failure is definite, because a get or a watch changes nothing.
+ * Returns an `overloaded` failure to send in place of the reply to a watch, or of a long reply to a get; undefined
+ * for any other reply. The failure is definite, because a get or a watch changes nothing.
  */
 export function shortForwarded(
-  { round, reply }: ForwardedMessage,
+  { round, reply, isGet }: ForwardedMessage,
   why: string,
 ): ForwardedMessage | undefined {
-  if (!reply.ok || !isRead(reply.value) && reply.value.kind !== "changes") return undefined;
+  if (!reply.ok) return undefined;
+  const isReplaceable = (isGet && hasLongValue(reply.value)) || reply.value.kind === "changes";
+  if (!isReplaceable) return undefined;
   return { type: "forwarded", round, reply: fail({ code: "overloaded", message: why }) };
 }

@@ -37,6 +37,13 @@ import { closeCancelsWrite } from "./pending_write.ts";
 import { CHANGED, isTooMuch, NOW_ENCRYPTED, OVERLOADED, PLAIN, STOPPING } from "./refusals.ts";
 import { RequestQueue, type Share } from "./request_queue.ts";
 
+/** What a connection must know about a request when it queues the answer. */
+export interface AnsweredRequest extends Share {
+  readonly isGet: boolean;
+}
+
+const PLAIN_REQUEST: AnsweredRequest = { isWatch: false, isGet: false, weight: 1 };
+
 /** The part of the transport that accepted connections use. */
 export interface InboundContext {
   readonly self: Self;
@@ -256,10 +263,12 @@ export class InboundConnection {
   }
 
   /** Queues the answer to a request. Returns the answer's length, or 0 if the connection is closed. */
-  reply(id: WireId, result: Result<Reply, Failure>, share: Share = { isWatch: false, weight: 1 }): number {
+  reply(id: WireId, result: Result<Reply, Failure>, request = PLAIN_REQUEST): number {
     const { outbox, isClosed } = this.#channel;
-    const line = isClosed ? "" : encodeReply(id, isTooMuch(result, outbox.chars) ? OVERLOADED : result);
-    this.#requests.onAnswer(line.length, result.ok ? undefined : result.failure.code, share);
+    const line = isClosed
+      ? ""
+      : encodeReply(id, isTooMuch(result, outbox.chars, request) ? OVERLOADED : result);
+    this.#requests.onAnswer(line.length, result.ok ? undefined : result.failure.code, request);
     if (!isClosed) {
       outbox.pushLine(line);
       this.#account();

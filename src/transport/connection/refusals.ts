@@ -3,7 +3,7 @@ import { fail, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { CLIENT_ANSWER_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import { isRead } from "../codec/forward.ts";
+import { hasLongValue } from "../codec/forward.ts";
 
 /**
  * The answer to a client that does not read its answers. The failure is definite, because only the answers to
@@ -29,9 +29,13 @@ export const CHANGED: Failure = {
 };
 
 /** Whether an answer with values must be replaced by `OVERLOADED`, because the client reads too slowly. */
-export function isTooMuch(result: Result<Reply, Failure>, waitingChars: number): boolean {
+export function isTooMuch(
+  result: Result<Reply, Failure>,
+  waitingChars: number,
+  { isGet }: { readonly isGet: boolean },
+): boolean {
   if (waitingChars <= CLIENT_ANSWER_BYTES_MAX || !result.ok) return false;
-  return isRead(result.value) || ["held", "page", "changes"].includes(result.value.kind);
+  return (isGet && hasLongValue(result.value)) || ["held", "page", "changes"].includes(result.value.kind);
 }
 
 /** The answer to a hello without TLS. */

@@ -168,7 +168,7 @@ function forwardedValue(round: number, value: string): ForwardedMessage {
     owed: [],
     repaired: [],
   } as const;
-  return { type: "forwarded", round, reply: ok({ kind: "value", value, receipt }) };
+  return { type: "forwarded", round, reply: ok({ kind: "value", value, receipt }), isGet: true };
 }
 
 /** The forwarded replies that a replica received: error codes, or lengths of values. */

@@ -117,6 +117,15 @@ Deno.test("H15: a replica refuses a forwarded write of a key that it has no copy
   assertStringIncludes(reply.failure.message, "r4 has no copy of this key");
 });
 
+Deno.test("H15: a coordinator tells the transport which replies answer a forwarded get", () => {
+  const stage = ReplicaStage.whole({ id: "r1", main: { replication: 3 } });
+  const target = { keyspace: "main", key: 7, level: "ONE" } as const;
+  stage.deliver("r4", { type: "forward", round: 1, life: 1, request: { op: "put", ...target, value: "x" } });
+  stage.deliver("r4", { type: "forward", round: 2, life: 1, request: { op: "get", ...target } });
+  const replies = stage.takeSent("forwarded").map(({ message: { round, isGet } }) => ({ round, isGet }));
+  assertEquals(replies, [{ round: 1, isGet: false }, { round: 2, isGet: true }]);
+});
+
 Deno.test("A recovering replica is not picked, and without any other the asked replica coordinates", () => {
   const stage = proxy();
   stage.lose("r1");
