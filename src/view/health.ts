@@ -4,12 +4,11 @@ import { spanText } from "../base/span_text.ts";
 import type { Remedy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { type Cause, causesOf } from "./causes.ts";
-import type { FaultView } from "./faults.ts";
 import { injectedIn } from "./injected.ts";
 import { problemText } from "./problem_text.ts";
-import { problemsIn } from "./problems.ts";
+import { problemsIn, type Silent } from "./problems.ts";
 import { remediesOf } from "./remedies.ts";
-import { stateOf, statusesIn, type StatusView } from "./statuses.ts";
+import { isUnsupported, stateOf, statusesIn, type StatusView } from "./statuses.ts";
 
 /** `failing`: some requests that name no level fail. `degraded`: anything else is wrong. In the order of the metric. */
 export const HEALTH_STATES = ["healthy", "degraded", "failing"] as const;
@@ -33,7 +32,7 @@ export interface Health {
 
 export function healthIn(views: readonly StatusView[]): Health {
   const silent = views.flatMap(({ replica: { id }, result, faults = [] }) =>
-    result.ok ? [] : [{ id, faults }]
+    result.ok ? [] : [{ id, faults, refusal: isUnsupported(result) ? result.failure : undefined }]
   );
   const health = healthOf(views.map(({ replica }) => replica.id), statusesIn(views), silent);
   if (!views.some(({ isLimited }) => isLimited)) return health;
@@ -49,14 +48,14 @@ export function healthIn(views: readonly StatusView[]): Health {
   };
 }
 
-/** `asked` has the ids of all replicas that were asked, `statuses` the answers, and `silent` the faults of the others. */
+/** `asked` has the ids of all replicas that were asked, `statuses` the answers, and `silent` what is known of the others. */
 export function healthOf(
   asked: readonly string[],
   statuses: readonly Status[],
-  silent: readonly FaultView[] = [],
+  silent: readonly Silent[] = [],
 ): Health & { readonly state: typeof HEALTH_STATES[number] } {
   const injected = injectedIn([...statuses, ...silent]);
-  const problems = problemsIn(asked, statuses, injected);
+  const problems = problemsIn(asked, statuses, injected, silent);
   const { causes, impact } = causesOf(problems, injected);
   const ready = statuses.filter((status) => status.ready && !status.recovering);
   const failing = statuses.filter(({ unserved = [], symptoms = [], disk_full }) =>
@@ -72,7 +71,8 @@ export function healthOf(
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
-  const remedies = remediesOf(asked, statuses);
+  // A replica of an unsupported version runs, and may have data that a remedy would give up.
+  const remedies = silent.some(({ refusal }) => refusal) ? [] : remediesOf(asked, statuses);
   const aheadMs = Math.max(0, ...statuses.map(({ stamps_ahead_ms = 0 }) => stamps_ahead_ms));
   const noun = state === "healthy" ? "injected fault" : "problem";
   const more = causes.length === 0 ? "" : `; ${counted(causes.length, noun)}`;

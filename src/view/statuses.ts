@@ -21,6 +21,11 @@ export function statusesIn(views: readonly StatusView[]): Status[] {
   return views.flatMap(({ result }) => result.ok ? [result.value] : []);
 }
 
+/** Whether a server has answered, but with a version that this client cannot work with. */
+export function isUnsupported(result: StatusView["result"]): boolean {
+  return !result.ok && result.failure.code === "unsupported_version";
+}
+
 /** The state of a replica, such as `ready`, `starting` or `recovering, disk full`. */
 export function stateOf(status: Status): string {
   const states = [

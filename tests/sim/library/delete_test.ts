@@ -1,11 +1,10 @@
-/** Tests of `src/client/delete.ts` on simulated clusters, with the receipts of this release and of 0.4.0. @module */
+/** Tests of `src/client/delete.ts` on simulated clusters. @module */
 import { assert, assertEquals } from "@std/assert";
 import { fail, ok, type Result } from "../../../src/base/failure.ts";
 import { deleteShown } from "../../../src/client/delete.ts";
 import { type Failure, isDefinite } from "../../../src/protocol/failure.ts";
 import type { Reply } from "../../../src/protocol/reply.ts";
 import type { KeyRequest } from "../../../src/protocol/request.ts";
-import { encodeContext } from "../../../src/protocol/tokens.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 type Answer = Result<Reply, Failure>;
@@ -17,14 +16,9 @@ function start(settings: object = {}): Promise<SimCluster> {
   return SimCluster.start({ seed: 1, replicas: 3, keyspace: { main: { keys: "text", ...settings } } });
 }
 
-/** A transport that adds a session to each request. Replicas of 0.4.0 then put a context into every receipt. */
-function inSessionOnOldCluster(cluster: SimCluster, through = "r1"): Ask {
-  return async (request) => {
-    const answer = await cluster.request({ ...request, session: request.session ?? "" }, { through });
-    if (!answer.ok || answer.value.kind !== "written") return answer;
-    const receipt = { context: encodeContext("main", request.key, {}), ...answer.value.receipt };
-    return ok({ kind: "written", receipt });
-  };
+/** A transport that adds a session to each request. */
+function inSession(cluster: SimCluster): Ask {
+  return (request) => cluster.request({ ...request, session: request.session ?? "" }, { through: "r1" });
 }
 
 Deno.test("Without siblings, the receipt of a delete has a context only if the request had one", async () => {
@@ -39,19 +33,14 @@ Deno.test("Without siblings, the receipt of a delete has a context only if the r
 
 Deno.test("Without siblings, a delete in a session is sent once, and keeps a later put", async () => {
   await using cluster = await start();
-  const present: Ask = (request) => cluster.request({ ...request, session: request.session ?? "" });
-  for (
-    const [ask, expected] of [[present, "delete"], [inSessionOnOldCluster(cluster), "delete get"]] as const
-  ) {
-    await cluster.put("k", "stale");
-    const sent: string[] = [];
-    const answer = await deleteShown(async (request) => {
-      const answer = await ask(request);
-      if (sent.push(request.op) === 1) await cluster.put("k", "fresh", { level: "ALL" });
-      return answer;
-    }, DELETE);
-    assertEquals([answer.ok, sent.join(" "), await cluster.get("k")], [true, expected, "fresh"]);
-  }
+  await cluster.put("k", "stale");
+  const sent: string[] = [];
+  const answer = await deleteShown(async (request) => {
+    const answer = await inSession(cluster)(request);
+    if (sent.push(request.op) === 1) await cluster.put("k", "fresh", { level: "ALL" });
+    return answer;
+  }, DELETE);
+  assertEquals([answer.ok, sent, await cluster.get("k")], [true, ["delete"], "fresh"]);
 });
 
 Deno.test("With siblings, a delete removes what a get shows, also if the key has no room", async () => {
@@ -74,17 +63,17 @@ Deno.test("With siblings, a delete in a session removes a value that its coordin
   cluster.heal();
   await cluster.advance(3000);
   assertEquals(cluster.held("r1").size, 0);
-  assert((await deleteShown(inSessionOnOldCluster(cluster), DELETE)).ok);
+  assert((await deleteShown(inSession(cluster), DELETE)).ok);
   assertEquals(await cluster.get("k", { level: "ALL" }), undefined);
 });
 
 Deno.test("If the get after a stored delete fails or may be stale, the outcome is unknown", async () => {
-  await using cluster = await start();
-  await cluster.put("k", "v");
-  const before = await cluster.request({ op: "get", key: "k", session: "" });
+  await using cluster = await start({ siblings: true });
+  await cluster.put("other", "v");
+  const before = await cluster.request({ op: "get", key: "other", session: "" });
   assert(before.ok && before.value.kind === "value");
   const stale: Answer = ok({ ...before.value, receipt: { ...before.value.receipt, maybe_stale: true } });
-  const ask = inSessionOnOldCluster(cluster);
+  const ask = inSession(cluster);
   for (const shown of [fail<Failure>({ code: "unavailable", message: "too few replicas" }), stale]) {
     const answer = await deleteShown(
       async (request) => request.op === "get" ? shown : await ask(request),
