@@ -11,7 +11,7 @@ import { PlantedCopy } from "./planted/planted_copy.ts";
 import { print } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { runTask } from "./task.ts";
-import { readTestFiles, runOf, SIMULATED_FOLDER } from "./test/selection.ts";
+import { COSTLY_FILES, readTestFiles, runOf, SIMULATED_FOLDER } from "./test/selection.ts";
 
 const FLAGS: Flags = {
   sample: { value: "N", help: "try only N of the mutants" },
@@ -63,7 +63,8 @@ function select(all: readonly Mutant[], targets: readonly string[]): Mutant[] {
 }
 
 function testPaths(parts?: readonly string[]): string[] {
-  const isDefault = (path: string): boolean => runOf(path) === "quick" || path.startsWith(SIMULATED_FOLDER);
+  const isDefault = (path: string): boolean =>
+    runOf(path) === "quick" || COSTLY_FILES.includes(path) || path.startsWith(SIMULATED_FOLDER);
   const paths = [...readTestFiles().keys()]
     .filter((path) => parts?.some((part) => path.includes(part)) ?? isDefault(path));
   if (paths.length === 0) throw new UsageError(`--tests ${parts}: matches no test file`);

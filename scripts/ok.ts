@@ -31,7 +31,7 @@ const STEPS = [
     advice: "each line above names a problem and its fix",
   },
   QUICK_TESTS,
-  { name: "simulated and smoke tests", args: ["task", "--quiet", "test", ...GATE_FOLDERS], advice: REPEAT },
+  { name: "slower tests", args: ["task", "--quiet", "test", "--costly", ...GATE_FOLDERS], advice: REPEAT },
   {
     name: "20 simulated clusters",
     args: ["task", "--quiet", "soak", "--seeds", "20"],

@@ -10,7 +10,14 @@ import { UsageError } from "../src/cli/text/arguments.ts";
 import { print, printError } from "./print.ts";
 import { summaryLines, timeLines } from "./test/output.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
-import { pickTests, readTestFiles, runOf, SHIPPED_LIST } from "./test/selection.ts";
+import {
+  COSTLY_FILES,
+  COSTLY_LIST,
+  pickTests,
+  readTestFiles,
+  runOf,
+  SHIPPED_LIST,
+} from "./test/selection.ts";
 
 const HELP =
   `deno task test [FILTER…] [flags] [-- DENO_TEST_FLAG…]: runs the quick tests, or the tests that match
@@ -18,6 +25,7 @@ const HELP =
 A filter is a part of a test file's path, or a part of a test's name.
 
   --all            the long run: all folders, and random tests with all their cases
+  --costly         select the files of ${COSTLY_LIST}, as if each were a filter
   --shipped FILE   child processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
   --times          print the seconds of each file
   --slowest N      print the seconds of the N slowest files
@@ -35,7 +43,7 @@ Some tests use random cases. A failure is printed with the command that repeats 
 async function run(args: readonly string[]): Promise<number> {
   const flags: string[] = [];
   const given = parseArgs(args, {
-    boolean: ["all", "times", "verbose", "help"],
+    boolean: ["all", "costly", "times", "verbose", "help"],
     string: ["_", "shipped", "slowest"],
     alias: { h: "help" },
     "--": true,
@@ -46,7 +54,7 @@ async function run(args: readonly string[]): Promise<number> {
   if (given.shipped === "") throw new UsageError("--shipped needs a value: --shipped FILE");
   const timesMax = given.times ? Infinity : Number(given.slowest ?? 0);
   if (Number.isNaN(timesMax)) throw new UsageError(`--slowest ${given.slowest}: must be a number of files`);
-  const filters = given._.map(String);
+  const filters = [...given._.map(String), ...given.costly ? COSTLY_FILES : []];
   const texts = readTestFiles();
   const isQuick = filters.length === 0 && !given.all;
   const selection = isQuick

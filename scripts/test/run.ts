@@ -10,7 +10,6 @@ import {
   GATE_FOLDERS,
   LONG_FOLDERS,
   readShippedList,
-  runOf,
   type Selection,
   SIMULATED_FOLDER,
 } from "./selection.ts";
@@ -76,18 +75,20 @@ function copyOf(shipped: string): string {
 }
 
 /**
- * Divides files among processes, the long ones first. Quick and simulated tests share theirs, because loading the
- * sources and warming them up takes longer than most of these files do.
+ * Divides files among processes, the long ones first. Quick, costly and simulated tests share theirs, because
+ * loading the sources and warming them up takes longer than most of these files do.
  */
 export function processesOf(paths: readonly string[], jobCount = JOB_COUNT): string[][] {
   const dealt = (some: readonly string[], count: number): string[][] => [
     ...Map.groupBy(some, (_, index) => index % count).values(),
   ];
-  const others = [...LONG_FOLDERS, ...GATE_FOLDERS].flatMap((folder) => {
+  const folders = [...LONG_FOLDERS, ...GATE_FOLDERS];
+  const others = folders.flatMap((folder) => {
     const own = paths.filter((path) => path.startsWith(folder));
     return dealt(own, folder === SIMULATED_FOLDER ? SIMULATED_PER_JOB * jobCount : Infinity);
   });
-  return [...others, ...dealt(paths.filter((path) => runOf(path) === "quick"), jobCount)];
+  const quickOrCostly = paths.filter((path) => !folders.some((folder) => path.startsWith(folder)));
+  return [...others, ...dealt(quickOrCostly, jobCount)];
 }
 
 function batchesOf(

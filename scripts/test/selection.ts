@@ -6,6 +6,11 @@ import { ROOT } from "../repository.ts";
 /** The files that test the program of `--shipped`. */
 export const SHIPPED_LIST = "tests/shipped.txt";
 
+/** The files that run in the gate, although their folders have quick tests. */
+export const COSTLY_LIST = "tests/costly.txt";
+
+export const COSTLY_FILES: readonly string[] = readList(COSTLY_LIST);
+
 /** Tests of whole clusters in simulated time. */
 export const SIMULATED_FOLDER = "tests/sim/";
 
@@ -24,7 +29,8 @@ export interface Selection {
 /** The shortest run that has this file. */
 export function runOf(path: string): "quick" | "gate" | "long" {
   const isIn = (folders: readonly string[]): boolean => folders.some((folder) => path.startsWith(folder));
-  return isIn(LONG_FOLDERS) ? "long" : isIn(GATE_FOLDERS) ? "gate" : "quick";
+  if (isIn(LONG_FOLDERS)) return "long";
+  return isIn(GATE_FOLDERS) || COSTLY_FILES.includes(path) ? "gate" : "quick";
 }
 
 /** The text of each test file, by its `/`-separated path in the repository, in the order of the paths. */
@@ -42,7 +48,11 @@ function* testFilesIn(directory: string): Generator<string> {
 }
 
 export function readShippedList(): string[] {
-  const lines = Deno.readTextFileSync(join(ROOT, SHIPPED_LIST)).split("\n").map((line) => line.trim());
+  return readList(SHIPPED_LIST);
+}
+
+function readList(path: string): string[] {
+  const lines = Deno.readTextFileSync(join(ROOT, path)).split("\n").map((line) => line.trim());
   return lines.filter((line) => line !== "" && !line.startsWith("#"));
 }
 

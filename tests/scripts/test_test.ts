@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows }
 import { incompleteFile, runBatch } from "../../scripts/test/batch.ts";
 import { describeFailures, summaryLines, timeLines } from "../../scripts/test/output.ts";
 import { processesOf } from "../../scripts/test/run.ts";
-import { pickTests, runOf } from "../../scripts/test/selection.ts";
+import { COSTLY_FILES, pickTests, runOf } from "../../scripts/test/selection.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 
 const FILES = ["tests/base/bytes_test.ts", "tests/storage/engine_test.ts", "tests/storage/memtable_test.ts"];
@@ -22,6 +22,12 @@ Deno.test("The folder of a file says when it runs, and whether it has a process 
     "ac",
     "b",
   ]);
+});
+
+Deno.test("Costly files run in the gate, and share their processes", () => {
+  assertEquals(new Set(COSTLY_FILES.map(runOf)), new Set(["gate"]));
+  const processes = processesOf(COSTLY_FILES, 2);
+  assertEquals([processes.length, processes.flat().sort()], [2, COSTLY_FILES.toSorted()]);
 });
 
 Deno.test("The test task takes folders and parts of file names as filters", () => {

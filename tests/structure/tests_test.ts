@@ -1,10 +1,10 @@
 /** Rules for the tests themselves. @module */
 import { assert, assertEquals } from "@std/assert";
-import { join } from "@std/path";
+import { dirname, join } from "@std/path";
 import { parseHazards } from "../../scripts/report/hazard.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { plainName, whyIgnored } from "../../scripts/test/results.ts";
-import { readShippedList, readTestFiles, runOf } from "../../scripts/test/selection.ts";
+import { COSTLY_FILES, readShippedList, readTestFiles, runOf } from "../../scripts/test/selection.ts";
 import { unless } from "../harness/abilities.ts";
 
 Deno.test("Every hazard of src/README.md has tests in this repository", async () => {
@@ -13,7 +13,8 @@ Deno.test("Every hazard of src/README.md has tests in this repository", async ()
   assert(hazards.length > 10);
   const lines = [...texts.values()].join("\n").split("\n");
   for (const number of hazards) {
-    const isNamed = lines.some((line) => new RegExp(`["\x60].*\\b${number}\\b.*["\x60]`).test(line));
+    const inName = new RegExp(`["\x60].*\\b${number}\\b.*["\x60]`);
+    const isNamed = lines.some((line) => line.includes(number) && inName.test(line));
     assert(isNamed, `no test names ${number}`);
   }
 });
@@ -37,7 +38,8 @@ Deno.test("No test that starts a cluster of processes is in a folder of quick or
   const starts =
     /^ *(await using \w+ = )?(await )?(clusterTest|LocalCluster\.start|RealCluster\.start|new Members)\(/m;
   const misplaced = [...readTestFiles()].filter(([path, text]) =>
-    (runOf(path) === "quick" || path.startsWith("tests/sim/")) && starts.test(text) &&
+    (runOf(path) === "quick" || COSTLY_FILES.includes(path) || path.startsWith("tests/sim/")) &&
+    starts.test(text) &&
     !text.includes("inProcess: true")
   );
   assertEquals(misplaced.map(([path]) => path), [], "move these files to tests/cluster/");
@@ -47,4 +49,12 @@ Deno.test("Each file in the list of shipped tests exists, and is listed once", (
   const [all, paths] = [readTestFiles(), readShippedList()];
   assertEquals(paths.filter((path) => !all.has(path)), []);
   assertEquals(paths, [...new Set(paths)]);
+});
+
+Deno.test("Each file in the list of costly tests exists, is listed once, and leaves quick tests in its folder", () => {
+  const all = [...readTestFiles().keys()];
+  assertEquals(COSTLY_FILES.filter((path) => !all.includes(path)), [], "correct tests/costly.txt");
+  assertEquals(COSTLY_FILES, [...new Set(COSTLY_FILES)]);
+  const quickFolders = new Set(all.filter((path) => runOf(path) === "quick").map((path) => dirname(path)));
+  assertEquals(COSTLY_FILES.filter((path) => !quickFolders.has(dirname(path))), []);
 });
