@@ -40,18 +40,14 @@ export function withEdits(content: ClusterTable, edits: readonly Edit[]): Cluste
   return unflatten(values);
 }
 
-/** Removes `leader_lease = false`, because releases before 0.6.0 cannot start with that key. */
+/**
+ * Removes `leader_lease = false`. Replicas of 0.8.0 and later all do so, and must get the same content from the same
+ * edit.
+ */
 export function withoutUnusedKeys(content: ClusterTable): ClusterTable {
-  return withoutLeases(content, (table) => table.mode === "strong" && table.leader_lease === false);
-}
-
-/** Removes `leader_lease` from all keyspaces, or from those that match. */
-export function withoutLeases(
-  content: ClusterTable,
-  matches = (table: ClusterTable): boolean => "leader_lease" in table,
-): ClusterTable {
   const tables = Object.entries((content.keyspace ?? {}) as Record<string, unknown>);
-  const isMatch = (table: unknown): table is ClusterTable => isFields(table) && matches(table);
+  const isMatch = (table: unknown): table is ClusterTable =>
+    isFields(table) && table.mode === "strong" && table.leader_lease === false;
   if (!tables.some(([, table]) => isMatch(table))) return content;
   const without = ({ leader_lease: _, ...rest }: ClusterTable): ClusterTable => rest;
   const keyspace = tables.map(([name, table]) => [name, isMatch(table) ? without(table) : table]);

@@ -5,7 +5,7 @@
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type ClusterTable, configOf, isWithout, membersOf, memberTables } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
-import { withoutLeases, withoutUnusedKeys } from "../config/edits.ts";
+import { withoutUnusedKeys } from "../config/edits.ts";
 import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Agreed, Grant } from "../protocol/agreed.ts";
@@ -80,8 +80,7 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
     ...lasting,
   };
   const isHandingOver = step === "hand over" && movesKeys(withDropped(first, counting, agreed), old);
-  // Only the placement of `former` counts. With a lease in it, 0.5.0 could not return until the move has ended.
-  const movingFrom = (table: ClusterTable): Agreed => ({ content, former: withoutLeases(table), ...rest });
+  const movingFrom = (table: ClusterTable): Agreed => ({ content, former: table, ...rest });
   if (isHandingOver && !moves) return ok({ ...movingFrom(former), step, ...leavingOf(agreed) });
   if (isHandingOver && !change.gone?.some((id) => counting.members.some((member) => member.id === id))) {
     return fail(

@@ -56,7 +56,7 @@ export interface StoredConfiguration {
   readonly voter?: string;
   /** Set while a new directory does not know whether it is among the founders of a cluster. */
   readonly mayFound?: true;
-  /** Written as an empty list. Without it, version 0.2.0 refuses changes until it has heard all members. */
+  /** Written as an empty list. A directory may go back to 0.2.0, which otherwise refuses changes until it has heard all members. */
   readonly older?: readonly ReplicaId[];
   /**
    * Without a cluster file: the configuration before this replica was removed. A start goes back to it, because the
@@ -233,7 +233,7 @@ function withEdited(before: StoredConfiguration, content: ClusterTable): StoredC
   const { vote, vote: { chosen } } = stored;
   if (chosen.value.identity !== undefined) return withoutAgreed(stored, content);
   // Until the first change, replicas may differ under one number.
-  // A lease stays an open edit, so that it is agreed only when `guards.ts` allows it.
+  // A lease stays an open edit, as in replicas of 0.8.0 to 0.12.0, so that all members treat the same file alike.
   const local = localEdits(chosen.value, edits).filter(({ path, value }) =>
     path[2] !== "leader_lease" || !value
   );

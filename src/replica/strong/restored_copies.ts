@@ -114,12 +114,11 @@ type Report = readonly [ReplicaId, Reported];
 
 /**
  * A keyspace that began again, empty, has a new group. The terms and indexes of two groups say nothing about each
- * other, so the time of their last writes decides. All members must choose alike, also those that report no stamp.
+ * other, so the time of their last writes decides.
  */
 function ofLastWrittenGroup(reports: readonly Report[]): readonly Report[] {
   const copies = reports.map(([, copy]) => copy);
-  if (copies.some(({ stamp }) => stamp === undefined)) return reports;
-  const latest = Math.max(...copies.map(({ stamp }) => stamp!));
+  const latest = Math.max(...copies.map(({ stamp }) => stamp));
   const groups = copies.filter(({ stamp }) => stamp === latest).map(({ group }) => group);
   return reports.filter(([, { group }]) => groups.includes(group));
 }

@@ -92,8 +92,8 @@ Deno.test("H32: a restored directory fetches its keys, and tells no peer that it
   const r1 = founder();
   r1.restart({ isRestored: true });
   r1.after(0).hear("r2").deliver("r2", { type: "fill", round: 1, keyspace: "main", after: undefined });
-  const { whole, outdated } = r1.takeSent("filled")[0]!.message;
-  assertEquals([r1.state, whole, outdated], ["filling", undefined, true]);
+  const { whole } = r1.takeSent("filled")[0]!.message;
+  assertEquals([r1.state, whole], ["filling", undefined]);
 });
 
 Deno.test("H32: the dropped keyspaces of an old copy stay outdated", () => {

@@ -11,7 +11,7 @@ function choose(
 ): string {
   const restoring = new RestoredCopies(() => Object.keys(copies), 0);
   for (const [id, terms] of Object.entries(copies)) {
-    const end = { group: "g", generation: 0, term: terms.at(-1) ?? 0, index: terms.length };
+    const end = { group: "g", generation: 0, term: terms.at(-1) ?? 0, index: terms.length, stamp: 0 };
     restoring.onCopy(id, damaged.includes(id) ? { ...end, damaged: true } : end);
   }
   const best = restoring.best!;
@@ -36,7 +36,7 @@ Deno.test("H32: a damaged copy never continues by itself", () => {
 Deno.test("restoring: a late copy is compared with the base of its own generation", () => {
   const bases = [{ generation: 10, term: 2, index: 5 }, { generation: 20, term: 3, index: 9 }];
   const exceeds = (generation: number, term: number, index: number): boolean =>
-    exceedsBases({ generation, term, index }, bases);
+    exceedsBases({ generation, term, index, stamp: 0 }, bases);
   assertEquals([exceeds(10, 2, 5), exceeds(10, 2, 6), exceeds(10, 3, 4)], [false, true, true]);
   assertEquals([exceeds(20, 3, 9), exceeds(20, 3, 10)], [false, true]);
   assert(!exceeds(0, 9, 99), "a person has accepted its loss");
