@@ -11,6 +11,7 @@ import { asChosen, type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../protocol/limits.ts";
+import { upgradeAdvice } from "../protocol/older_release.ts";
 import { connectTcp, unrefSoon } from "../transport/connection/tcp_connect.ts";
 import { unlessAborted } from "../base/abort.ts";
 import type { Attempt, AttemptEnd, Dialer, Link, Opening } from "./client.ts";
@@ -263,9 +264,6 @@ export class TcpLink implements Link {
   }
 }
 
-const TWO_WAYS =
-  "upgrade the cluster to 0.12.0 first, or stop all replicas once and start them with this release";
-
 /**
  * Refuses a replica of a release before 0.8.0. Why: such a replica silently ignores the fields that it does not know,
  * such as a deadline, and its status may advise giving up the only copy of a key.
@@ -274,7 +272,10 @@ function tooOld({ id, replicas = 1 }: Connection["hello"]): Failure | undefined 
   if (replicas >= REPLICA_PROTOCOL_VERSION_MIN) return undefined;
   return {
     code: "unsupported_version",
-    ...advised(`${id} runs a release of quartet before 0.8.0, which this client cannot work with`, TWO_WAYS),
+    ...advised(
+      `${id} runs a release of quartet before 0.8.0, which this client cannot work with`,
+      upgradeAdvice(replicas),
+    ),
   };
 }
 

@@ -8,7 +8,9 @@ import { isWithout, memberTables } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { configIn, knownIn } from "../host/member_client.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import type { Failure } from "../protocol/failure.ts";
 import { rebuild, type Remedy } from "../protocol/remedy.ts";
+import type { Reply } from "../protocol/reply.ts";
 import {
   CONFIGURATION_FILE,
   type ConfigurationStart,
@@ -124,14 +126,20 @@ async function findCluster(
   const endMs = members.clock.nowMs() + ADDED_WITHIN_MS;
   try {
     for (let isFirst = true;; isFirst = false) {
-      const newest = await askNewest(members, others, JOIN_MS) ??
-        (isListed ? undefined : await askNewest(members, others, SLOW_JOIN_MS));
+      let replies = await askMembers(members, others, JOIN_MS);
+      if (!isListed && newestIn(replies) === undefined) {
+        replies = await askMembers(members, others, SLOW_JOIN_MS);
+      }
+      const newest = newestIn(replies);
       if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) {
         return ok({ joined: newest, isReaddressed: await isReaddressed(id, file, newest, members) });
       }
       // The files of the others may be edited next; the replica is then told when that is agreed.
       if (isListed) return ok(undefined);
       if (newest === undefined) {
+        for (const reply of replies) {
+          if (!reply.ok && reply.failure.code === "unsupported_version") return reply;
+        }
         const problem = advised(
           `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers`,
           `if ${id} is being added, start it again when the cluster runs; ` +
@@ -154,16 +162,20 @@ async function findCluster(
   }
 }
 
-/** The newest configuration that these members report; undefined if none answers in time. */
-async function askNewest(
+/** Asks these members for their configurations. */
+function askMembers(
   members: Caller,
   ids: readonly ReplicaId[],
   timeoutMs: number,
-): Promise<Known | undefined> {
-  const replies = await Promise.all(
-    ids.map((id) => members.ask(id, { op: "config", whole: true }, timeoutMs)),
+): Promise<Result<Reply, Failure>[]> {
+  return Promise.all(
+    ids.map(async (id) => (await members.ask(id, { op: "config", whole: true }, timeoutMs)).result),
   );
-  return replies.flatMap(({ result }) => configIn(result) ?? []).map(knownIn).sort((a, b) =>
+}
+
+/** The newest configuration in the replies; undefined if all are failures. */
+function newestIn(replies: readonly Result<Reply, Failure>[]): Known | undefined {
+  return replies.flatMap((reply) => configIn(reply) ?? []).map(knownIn).sort((a, b) =>
     b.number - a.number
   )[0];
 }

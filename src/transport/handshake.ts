@@ -19,6 +19,7 @@ import {
   REPLICA_PROTOCOL_VERSION,
   REPLICA_PROTOCOL_VERSION_MIN,
 } from "../protocol/limits.ts";
+import { upgradeAdvice } from "../protocol/older_release.ts";
 import { present, show } from "../protocol/fields.ts";
 import { type Digest, isReconcilable, type Standing } from "../config/digest.ts";
 import type { ClientHello, KnownVersions, PeerHello, ProcessClaim, ServerHello, Welcome } from "./hello.ts";
@@ -230,16 +231,16 @@ export function versionProblem(
   selfId: ReplicaId,
   { id, replicas = 1, replicas_min = replicas }: KnownVersions & { readonly id: ReplicaId },
 ): Failure | undefined {
-  const isOlder = replicas < REPLICA_PROTOCOL_VERSION_MIN;
-  if (!isOlder && replicas_min <= REPLICA_PROTOCOL_VERSION) return undefined;
-  const older = isOlder ? id : selfId;
+  const cause = `${selfId} and ${id} run incompatible versions of quartet ` +
+    `(replica protocol ${REPLICA_PROTOCOL_VERSION} and ${replicas})`;
+  if (replicas < REPLICA_PROTOCOL_VERSION_MIN) {
+    const problem = advised(`${cause}: ${id} runs a release before 0.8.0`, upgradeAdvice(replicas));
+    return { code: "unsupported_version", ...problem };
+  }
+  if (replicas_min <= REPLICA_PROTOCOL_VERSION) return undefined;
   return {
     code: "unsupported_version",
-    ...advised(
-      `${selfId} and ${id} run incompatible versions of quartet ` +
-        `(replica protocol ${REPLICA_PROTOCOL_VERSION} and ${replicas})`,
-      `stop ${older} and start it with the newer version`,
-    ),
+    ...advised(cause, `stop ${selfId} and start it with the newer version`),
   };
 }
 

@@ -64,18 +64,27 @@ Deno.test("Two replicas with the same secret and configuration accept each other
   assertEquals(peerWelcomeProblem(self("r2"), server, NONCE_B, welcome.value), undefined);
 });
 
-Deno.test("A replica whose version exchanges other messages is refused by the newer one, whoever dials", () => {
-  // The versions in the hellos of quartet 0.1.0.
-  const versions = { replicas: 4, replicas_min: 3 };
-  const old = { ...serverHello("r1", NONCE_A), ...versions };
-  const expected = "r2 and r1 run incompatible versions of quartet " +
-    `(replica protocol ${REPLICA_PROTOCOL_VERSION} and 4); stop r1 and start it with the newer version`;
-  const advice = "stop r1 and start it with the newer version";
-  const failure = { code: "unsupported_version" as const, message: expected, advice };
-  assertEquals(serverProblem(self("r2"), old, "r1"), failure);
-  const server = serverHello("r2", NONCE_A);
-  const hello = { ...peerHello(self("r1"), server, NONCE_B), ...versions };
-  assertEquals(refusal(self("r2"), server, hello), failure);
+for (
+  const [release, versions, ways] of [
+    ["0.1.0", { replicas: 4, replicas_min: 3 }, /^all replicas must stop once/],
+    ["0.2.0", { replicas: 5, replicas_min: 5 }, /0\.12\.0 first.* or .*stop all replicas/],
+    ["0.7.0", { replicas: 11, replicas_min: 5 }, /0\.12\.0 first.* or .*stop all replicas/],
+  ] as const
+) {
+  Deno.test(`A replica of ${release} is refused with the ways to upgrade it, whoever dials`, () => {
+    const failure = serverProblem(self("r2"), { ...serverHello("r1", NONCE_A), ...versions }, "r1")!;
+    assertEquals(failure.code, "unsupported_version");
+    assertMatch(failure.message, /r1 runs a release before 0\.8\.0/);
+    assertMatch(failure.advice!, ways);
+    const server = serverHello("r2", NONCE_A);
+    const hello = { ...peerHello(self("r1"), server, NONCE_B), ...versions };
+    assertEquals(refusal(self("r2"), server, hello), failure);
+  });
+}
+
+Deno.test("A replica of 0.8.0 is accepted", () => {
+  const server = { ...serverHello("r1", NONCE_A), replicas: 12, replicas_min: 5 };
+  assertEquals(serverProblem(self("r2"), server, "r1"), undefined);
 });
 
 Deno.test("A newer replica that also knows the messages of this one is accepted, others are refused", () => {

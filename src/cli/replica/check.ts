@@ -25,7 +25,8 @@ import { findStart } from "../../start/find_cluster.ts";
 import { requirePrivateSecret } from "../../start/private_secret.ts";
 import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, type Topic, warning } from "./finding.ts";
 import { checkListen, type ListenAddress, listenAddresses, missingFinding } from "./listen_check.ts";
-import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
+import { STOP_ONCE } from "../../protocol/older_release.ts";
+import { checkPeer, type PeerCheck } from "./peer_check.ts";
 import { siteAt } from "../../start/site.ts";
 
 /** The startup options to check. */

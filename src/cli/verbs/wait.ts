@@ -41,6 +41,7 @@ export const WAIT: Verb = defineVerb({
 
 Exits with 0 as soon as the condition holds. After --timeout (default 10s) it prints why the condition does not hold, and exits
 with 6. With a token that lacks the right monitor, up checks only the keyspaces of the token, and safe-to-stop exits with 8.
+safe-to-stop also exits with 8 if another replica runs a release before 0.8.0; see quartet help upgrade.
 
 EXAMPLES
   quartet client wait up --timeout 30s
@@ -164,6 +165,12 @@ async function missingForStop(
   stopping: readonly string[],
 ): Promise<Result<string[], Failure>> {
   const [newest, views] = await Promise.all([newestConfiguration(call), askStatuses(call.caller, members)]);
+  // Refuse if a replica that stays is too old: the stopped one could not rejoin it with this release.
+  for (const { replica, result } of views) {
+    if (!result.ok && result.failure.code === "unsupported_version" && !stopping.includes(replica.id)) {
+      return result;
+    }
+  }
   if (!newest.ok) return newest;
   if (views.some(({ isLimited }) => isLimited)) return fail(lacksMonitor("wait safe-to-stop"));
   const config = configOf(newest.value);
