@@ -3,8 +3,7 @@ import { advised } from "../../base/problem.ts";
 import { silenceMs } from "../../client/ask.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
-import { type OperatorStep, operatorStep } from "../../view/remedies.ts";
-import { statusesIn } from "../../view/statuses.ts";
+import { type OperatorStep, operatorStepIn } from "../../view/remedies.ts";
 import type { Call } from "../text/verb.ts";
 import { presentCluster } from "./present.ts";
 
@@ -29,7 +28,7 @@ export class OperatorStepWatch {
     const cluster = await presentCluster(this.#call);
     const members = cluster.ok ? cluster.value.members : [];
     const views = await askStatuses(caller, members, silenceMs(this.#call, ANSWER_MS));
-    const step = operatorStep(members.map(({ id }) => id), statusesIn(views));
+    const step = operatorStepIn(views);
     // Only advice that two checks agree on is shown, because a single one may fall into an election or a restart.
     if (step !== undefined && step.advice === this.#step?.advice && step.advice !== this.#shown) {
       this.#shown = step.advice;

@@ -6,7 +6,7 @@ import { printable } from "../../base/printable.ts";
 import { durationText, momentText } from "../../view/time.ts";
 import { defineVerb, strayWordError } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
-import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
+import { hintsText, isUnsupported, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
 import { bytesText } from "../../view/machines.ts";
 import { clusterTables, headedTable, healthLines, joinTables, typedHealth } from "../view/page.ts";
 import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
@@ -99,7 +99,8 @@ function replicaRows(
     ["replica", "state", "up for", "requests/s", "memory", "data", "hints waiting"],
     ...views.map(({ replica, result, isLimited }) => {
       if (!result.ok) {
-        return [replica.id, `down: ${printable(result.failure.message)} (${placeText(replica)})`];
+        const state = isUnsupported(result) ? "unsupported" : "down";
+        return [replica.id, `${state}: ${printable(result.failure.message)} (${placeText(replica)})`];
       }
       const status = result.value;
       const perSecond = requestsPerSecond(before.get(status.id), now.get(status.id)!);
