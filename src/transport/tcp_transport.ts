@@ -26,7 +26,7 @@ import { ConnectionRoom } from "./connection/connection_room.ts";
 import { isShortage } from "./connection/descriptors.ts";
 import { Dials } from "./connection/dials.ts";
 import {
-  type AnsweredRequest,
+  type RequestTraits,
   InboundConnection,
   type InboundContext,
 } from "./connection/inbound_connection.ts";
@@ -40,7 +40,7 @@ import { repeatByTimer } from "./repeat.ts";
 import { WarningLog } from "./warning_log.ts";
 
 /** A request that has no reply yet. */
-interface PendingRequest extends AnsweredRequest {
+interface PendingRequest extends RequestTraits {
   readonly connection: InboundConnection;
   readonly id: WireId;
   readonly expected: Expected;

@@ -38,11 +38,11 @@ import { CHANGED, isTooMuch, NOW_ENCRYPTED, OVERLOADED, PLAIN, STOPPING } from "
 import { RequestQueue, type Share } from "./request_queue.ts";
 
 /** What a connection must know about a request when it queues the answer. */
-export interface AnsweredRequest extends Share {
+export interface RequestTraits extends Share {
   readonly isGet: boolean;
 }
 
-const PLAIN_REQUEST: AnsweredRequest = { isWatch: false, isGet: false, weight: 1 };
+const PLAIN_REQUEST: RequestTraits = { isWatch: false, isGet: false, weight: 1 };
 
 /** The part of the transport that accepted connections use. */
 export interface InboundContext {
