@@ -16,7 +16,7 @@ import { isMajority } from "../../consensus/quorum.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { Command } from "../../messages/command.ts";
 import type { CopyMark, GroupMessage } from "../../messages/group.ts";
-import { memberName, replacementCountOf, replicaOf } from "./members.ts";
+import { memberName, replacementCountOf, replicaOf } from "./member_names.ts";
 import type { MemberIdentity } from "./identity.ts";
 import type { GroupLogger } from "./logger.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";

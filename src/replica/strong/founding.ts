@@ -14,7 +14,7 @@ import type { MemberName, Membership } from "../../consensus/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { FoundAnswer } from "../../messages/group.ts";
-import { replicaOf } from "./members.ts";
+import { replicaOf } from "./member_names.ts";
 
 /** The interval between requests to the other replicas. */
 const ASK_MS = 200;

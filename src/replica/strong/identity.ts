@@ -10,7 +10,7 @@ import type { HardState } from "../../consensus/saves.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { WatchHistory } from "../watch/history.ts";
 import type { Bases, CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
-import { memberName, replacementCountOf } from "./members.ts";
+import { memberName, replacementCountOf } from "./member_names.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
 import type { CopyState } from "./states.ts";
 

@@ -9,7 +9,7 @@ import type { Doubt } from "../directory/lineage.ts";
 import type { Command } from "../../messages/command.ts";
 import type { FoundAnswer, GroupMessage } from "../../messages/group.ts";
 import { firstMembership, Founding } from "./founding.ts";
-import { replicaOf } from "./members.ts";
+import { replicaOf } from "./member_names.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId } from "./options.ts";
 import type { FoundGroup } from "./state/raft_store.ts";
 import type { Member } from "./member.ts";

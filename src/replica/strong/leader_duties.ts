@@ -5,7 +5,9 @@ import type { Raft } from "../../consensus/raft.ts";
 import type { Command } from "../../messages/command.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isMuchSlower, medianOf } from "../core/slowness.ts";
-import { CatchUpCheck, nextMembership, replicaOf, wantedReplicas } from "./members.ts";
+import { CatchUpCheck } from "./catch_up_check.ts";
+import { nextMembership, wantedReplicas } from "./membership_changes.ts";
+import { replicaOf } from "./member_names.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
 import type { Member } from "./member.ts";
 

@@ -3,7 +3,7 @@ import type { MemberName, Membership } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { Log, LogLevel } from "../../ports.ts";
 import type { Command } from "../../messages/command.ts";
-import { replicaOf } from "./members.ts";
+import { replicaOf } from "./member_names.ts";
 import type { MemberIdentity } from "./identity.ts";
 import type { SeenElection } from "./status.ts";
 

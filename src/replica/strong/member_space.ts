@@ -14,7 +14,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupBody, GroupMessage } from "../../messages/group.ts";
-import { replicaOf } from "./members.ts";
+import { replicaOf } from "./member_names.ts";
 import { addedBytesOf, COPIES_ON_DISK, ReservedSpace } from "./reserved_space.ts";
 
 /** A member reports its room only below this size, which is far more than the writes in flight. */

@@ -5,7 +5,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Command } from "../../messages/command.ts";
 import type { CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
 import type { MemberSpace } from "./member_space.ts";
-import { replicaOf } from "./members.ts";
+import { replicaOf } from "./member_names.ts";
 import type { AppliedState } from "./state/applied_state.ts";
 import type { MemberState } from "./states.ts";
 

@@ -6,7 +6,7 @@ import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { GroupStatus, MemberNeed } from "../../protocol/status.ts";
 import type { Command } from "../../messages/command.ts";
-import { replicaOf } from "./members.ts";
+import { replicaOf } from "./member_names.ts";
 
 /** An election that this replica has seen. */
 export interface SeenElection {

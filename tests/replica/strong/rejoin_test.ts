@@ -5,7 +5,7 @@ import type { Append } from "../../../src/consensus/messages.ts";
 import { groupKey } from "../../../src/placement/store_keys.ts";
 import type { Command } from "../../../src/messages/command.ts";
 import type { GroupMessage } from "../../../src/messages/group.ts";
-import { memberName } from "../../../src/replica/strong/members.ts";
+import { memberName } from "../../../src/replica/strong/member_names.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 

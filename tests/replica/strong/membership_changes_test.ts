@@ -1,16 +1,14 @@
-/** Tests of `src/replica/strong/members.ts`. @module */
+/** Tests of `src/replica/strong/membership_changes.ts` and `member_names.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import type { Membership } from "../../../src/consensus/messages.ts";
 import { isOneStep } from "../../../src/consensus/quorum.ts";
+import { memberName, replacementCountOf, replicaOf } from "../../../src/replica/strong/member_names.ts";
 import {
-  memberName,
   nextMembership,
-  replacementCountOf,
-  replicaOf,
   type WantedReplica,
   wantedReplicas,
-} from "../../../src/replica/strong/members.ts";
+} from "../../../src/replica/strong/membership_changes.ts";
 
 function wantedOf(...names: readonly string[]): WantedReplica[] {
   return names.map((name) =>
