@@ -83,7 +83,7 @@ export const MOVE_BUGS = {
   joint_ignored: {
     changes: [{
       file: "placement/keyspace.ts",
-      find: "also !== undefined && config.isJoint ?",
+      find: "config.next !== undefined && config.isJoint ?",
       put: "false ?",
     }],
     test: "tests/sim/changes/former_replicas_test.ts",
@@ -101,7 +101,7 @@ export const MOVE_BUGS = {
       file: "replica/configuration/surplus.ts",
       find: "[...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));",
       put:
-        "[...keyspacesOf({ ...config, keyspaces: new Map([...config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, also: undefined }])) }).values()];",
+        "[...keyspacesOf({ ...config, keyspaces: new Map([...config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, next: undefined, former: undefined }])) }).values()];",
     }],
     draw: MOVES,
     test: "tests/sim/changes/audit_test.ts",

@@ -82,8 +82,8 @@ export function configOf(agreed: Agreed): Result<ClusterConfig, readonly ConfigP
       ...counting,
       on: counting.on.join() === all.join() ? undefined : counting.on,
       // A strong keyspace copies nothing beforehand: the new replicas join its Raft group in the step `hand over`.
-      also: isMoving && (keyspace.mode === "eventual" || step === "hand over") ? other : undefined,
-      isHandedOver: isMoving && step === "hand over",
+      next: isMoving && keyspace.mode === "eventual" && step !== "hand over" ? other : undefined,
+      former: isMoving && step === "hand over" ? other : undefined,
       isJoint: isMoving && joint === true && keyspace.mode === "eventual",
       defaultLevel: isPossible ? keyspace.defaultLevel : "QUORUM",
     };

@@ -1,7 +1,7 @@
 /** What two replicas compare of their configurations when they connect. Wire format: only append. @module */
 import { TraceHash } from "../base/hash.ts";
 import type { ClusterConfig } from "./cluster.ts";
-import type { Placed } from "./keyspace.ts";
+import { type Placed, secondPlacementOf } from "./keyspace.ts";
 
 /** The settings that all members must share: `members`, and one entry for each keyspace. */
 export type Digest = Readonly<Record<string, string>>;
@@ -12,18 +12,18 @@ export interface Standing {
   readonly upgraded: boolean;
 }
 
-/** The settings of this configuration that every member must share. */
+/** The settings of this configuration that every member must share. Wire format: the text of an entry never changes. */
 export function digestOf(config: ClusterConfig): Digest {
   const entries: [string, string][] = [["members", config.members.map((member) => member.id).join(",")]];
-  for (
-    const { name, mode, keys, partitioner, replication, siblings, on, also } of config.keyspaces.values()
-  ) {
+  for (const keyspace of config.keyspaces.values()) {
+    const { name, mode, keys, partitioner, replication, siblings, on } = keyspace;
+    const second = secondPlacementOf(keyspace);
     const placed = `keys=${keys} partitioner=${partitioner} replication=${replication}`;
     // Only strong keyspaces name their mode. Why: earlier versions know only eventual keyspaces, and their
     // entries have no mode.
     const strong = mode === "strong" ? `${placed} mode=strong` : placed;
     const moving = (on === undefined ? "" : ` on=${on.join()}`) +
-      (also === undefined ? "" : ` also=${hashOf(also)}`);
+      (second === undefined ? "" : ` also=${hashOf(second)}`);
     entries.push([`keyspace.${name}`, (siblings ? `${placed} siblings=true` : strong) + moving]);
   }
   return Object.fromEntries(entries);

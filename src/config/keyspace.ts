@@ -72,13 +72,16 @@ export interface KeyspaceConfig extends Placed {
   /** The type of the keys. `byte`: integers 0–255. `text`: UTF-8, 1 to 1024 bytes. */
   readonly keys: "byte" | "text";
   /**
-   * The second placement during a move. In eventual keyspaces, replicas that are only in this placement store
-   * the keys too, but do not count towards levels. In strong keyspaces this field is the former placement.
+   * The placement to which the keys of an eventual keyspace are copied, in the step `copy` of a move. Replicas that
+   * are only in this placement store the keys too, but do not count towards levels.
    */
-  readonly also?: Placed | undefined;
-  /** Whether `also` names the former replicas, which may still have writes that the current replicas lack. */
-  readonly isHandedOver?: boolean;
-  /** Whether `also` names the next replicas, among which requests need their level too. */
+  readonly next?: Placed | undefined;
+  /**
+   * The placement that the keys are leaving, in the step `hand over` of a move. Its replicas may still have writes
+   * that the current replicas lack. Invariant: `next` and `former` are never both set.
+   */
+  readonly former?: Placed | undefined;
+  /** Whether requests need their level among the replicas of `next` too. */
   readonly isJoint?: boolean;
   readonly defaultLevel: Level;
   readonly readRepair: "background" | "blocking" | "off";
@@ -96,6 +99,16 @@ export interface KeyspaceConfig extends Placed {
   readonly coordination: Coordination;
   /** Whether the leader of a strong keyspace answers reads alone while it holds a lease (`consensus/lease.ts`). */
   readonly leaderLease: boolean;
+}
+
+/** The second placement of a keyspace during a move: the next one, or the former one. */
+export function secondPlacementOf({ next, former }: KeyspaceConfig): Placed | undefined {
+  return next ?? former;
+}
+
+/** Whether the keys are moving to other replicas. Those of a strong keyspace move only in the step `hand over`. */
+export function isMoving(keyspace: KeyspaceConfig): boolean {
+  return secondPlacementOf(keyspace) !== undefined;
 }
 
 /** Reads a keyspace from its TOML table, and reports problems through `table.problem`. */

@@ -157,7 +157,7 @@ function holdersOf({ partitioner, replication, on, kind }: Dropped, options: Key
 /** A Raft group that keeps its members hands nothing over, even if the cluster gets other members. */
 function isHandedOver(keyspace: Keyspace): boolean {
   const { config, formerReplicas } = keyspace;
-  return config.isHandedOver === true &&
+  return config.former !== undefined &&
     (config.mode === "eventual" || formerReplicas.join() !== keyspace.replicasOfPlace(0).join());
 }
 

@@ -4,7 +4,7 @@ import { type ByteString, textOfByteString, utf8ByteString } from "../base/bytes
 import { fail, ok, type Result } from "../base/failure.ts";
 import { TraceHash } from "../base/hash.ts";
 import type { ClusterConfig, Member } from "../config/cluster.ts";
-import type { KeyspaceConfig, Placed } from "../config/keyspace.ts";
+import { isMoving, type KeyspaceConfig, type Placed, secondPlacementOf } from "../config/keyspace.ts";
 import { BYTE_CELLS, HASH_CELLS, hashCellOf, Placement } from "../membership/partitioner.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -89,11 +89,11 @@ export class Keyspace {
   ) {
     this.config = config;
     const isStrong = config.mode === "strong";
-    const also = isStrong ? undefined : config.also;
+    const second = isStrong ? undefined : secondPlacementOf(config);
     const ids = members.map(({ id }) => id);
     // A placement may name replicas that are gone.
-    const named = [...new Set([...ids, ...config.on ?? [], ...also?.on ?? []])].sort();
-    const isMixed = also !== undefined && cellCountOf({ ...config, ...also }) !== cellCountOf(config);
+    const named = [...new Set([...ids, ...config.on ?? [], ...second?.on ?? []])].sort();
+    const isMixed = second !== undefined && cellCountOf({ ...config, ...second }) !== cellCountOf(config);
     this.cellCount = isMixed ? BYTE_CELLS : cellCountOf(config);
     this.placeCount = config.keys === "byte" ? BYTE_CELLS : HASH_CELLS;
     const placementOf = (placed: Placed): Placement => {
@@ -103,23 +103,23 @@ export class Keyspace {
     };
     this.#placement = placementOf(config);
     const { partitioner, replication, on } = config;
-    this.#stored = also === undefined ? this.#placement : cachedIn(
+    this.#stored = second === undefined ? this.#placement : cachedIn(
       placements,
-      JSON.stringify([partitioner, replication, on, also, this.cellCount, ids]),
-      () => this.#placement.with(placementOf(also), named),
+      JSON.stringify([partitioner, replication, on, second, this.cellCount, ids]),
+      () => this.#placement.with(placementOf(second), named),
     );
-    this.#next = also !== undefined && config.isJoint ? placementOf(also) : undefined;
-    this.#former = also !== undefined && config.isHandedOver ? placementOf(also) : undefined;
-    this.nextLists = also === undefined || config.isHandedOver ? [] : placementOf(also).replicas;
+    this.#next = config.next !== undefined && config.isJoint ? placementOf(config.next) : undefined;
+    this.#former = !isStrong && config.former !== undefined ? placementOf(config.former) : undefined;
+    this.nextLists = config.next === undefined ? [] : placementOf(config.next).replicas;
     this.countingName = JSON.stringify([partitioner, replication, on ?? ids]);
     const hash = new TraceHash();
     hash.add(
       this.countingName +
-        JSON.stringify(also && [also.partitioner, also.replication, also.on, config.isJoint]),
+        JSON.stringify(second && [second.partitioner, second.replication, second.on, config.isJoint]),
     );
     this.placementHash = hash.hex();
-    this.formerReplicas = isStrong && config.also !== undefined
-      ? placementOf(config.also).replicas[0]!.filter((id) => ids.includes(id))
+    this.formerReplicas = isStrong && config.former !== undefined
+      ? placementOf(config.former).replicas[0]!.filter((id) => ids.includes(id))
       : [];
     this.#byteStoreKeys = config.keys === "byte"
       ? Array.from(
@@ -166,7 +166,7 @@ export class Keyspace {
    * keys move. Why: the former replicas hand over their writes through these passes.
    */
   get isCompared(): boolean {
-    return this.config.mode === "eventual" && (this.config.antiEntropy || this.config.also !== undefined);
+    return this.config.mode === "eventual" && (this.config.antiEntropy || isMoving(this.config));
   }
 
   /** The cell of a key. Disk format: Merkle leaves are stored by cell. */

@@ -2,6 +2,7 @@
 import { type ByteString, utf8Length } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
+import { isMoving } from "../config/keyspace.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { ForwardedMessage, ForwardMessage } from "../messages/copies.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
@@ -219,9 +220,10 @@ export class Requests {
   #unitOf({ keyspace: name, level: given }: PutManyRequest | GetManyRequest): Unit | undefined {
     const keyspace = this.#parts.keyspaces.get(name ?? this.#core.config.defaultKeyspace);
     if (keyspace === undefined || this.refusal !== undefined || this.#overload(0)) return undefined;
-    const { mode, siblings, coordination, also, defaultLevel } = keyspace.config;
+    const { mode, siblings, coordination, defaultLevel } = keyspace.config;
     const level = given ?? defaultLevel;
-    const isPlain = mode === "eventual" && !siblings && coordination !== "spread" && also === undefined;
+    const isPlain = mode === "eventual" && !siblings && coordination !== "spread" &&
+      !isMoving(keyspace.config);
     const isValid = EVENTUAL_LEVELS.includes(level) &&
       requiredCount(level, keyspace.copies) <= keyspace.copies;
     return isPlain && isValid ? { keyspace, level } : undefined;

@@ -76,7 +76,7 @@ export async function lastCopyProblem(
     ? `If ${id} has missed deletes, and you want to keep these keys, ${keepingAdvice(absent)}. `
     : "";
   // The new replicas may be up, and still need this one to get their copies.
-  const moving = bare.some(({ name, config }) => names.includes(name) && config.isHandedOver)
+  const moving = bare.some(({ name, config }) => names.includes(name) && config.former !== undefined)
     ? `These keys are moving; if ${id} can still start, start it without --rebuild, and let the move end. `
     : "";
   return { message: refusal(names, { needed, dropped }, moving + keeping), remedy };
@@ -105,7 +105,7 @@ function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]):
   for (let place = 0; place < keyspace.placeCount; place++) {
     const counting = keyspace.replicasOfPlace(place);
     // A former replica may have the only copy until it has handed its keys over.
-    const mayBeFormer = keyspace.config.isHandedOver && !counting.includes(id);
+    const mayBeFormer = keyspace.config.former !== undefined && !counting.includes(id);
     const replicas = mayBeFormer ? [...keyspace.holdersOfPlace(place), ...keyspace.formerReplicas] : counting;
     if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;
   }

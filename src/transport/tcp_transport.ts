@@ -26,9 +26,9 @@ import { ConnectionRoom } from "./connection/connection_room.ts";
 import { isShortage } from "./connection/descriptors.ts";
 import { Dials } from "./connection/dials.ts";
 import {
-  type RequestTraits,
   InboundConnection,
   type InboundContext,
+  type RequestTraits,
 } from "./connection/inbound_connection.ts";
 import { weightOf } from "./connection/request_queue.ts";
 import { type LinkContext, PeerLink } from "./peer_link.ts";

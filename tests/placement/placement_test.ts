@@ -56,7 +56,7 @@ Deno.test("Keyspaces with equal placement share its caches, and an empty keyspac
 
 Deno.test("Moves that differ only in their members share no cached placement", () => {
   const main = configOf({ main: { replication: 2 } }).keyspaces.get("main")!;
-  const moving = { ...main, also: { partitioner: "all", replication: 1, on: ["r1", "r2"] } } as const;
+  const moving = { ...main, next: { partitioner: "all", replication: 1, on: ["r1", "r2"] } } as const;
   const cache = new Map();
   const holdersAmong = (...ids: string[]): readonly string[] =>
     new Keyspace(moving, ids.map((id) => ({ id })), cache).holdersOf("k" as ByteString);

@@ -8,6 +8,7 @@ import { causeOf } from "../../base/problem.ts";
 import { fail, ok } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
+import { isMoving } from "../../config/keyspace.ts";
 import { type CopyProgress, copyProgress } from "../../placement/copies.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
@@ -251,6 +252,6 @@ function cardOf(
 }
 
 function moveText({ keyspaces }: ClusterConfig): string | undefined {
-  const moving = [...keyspaces.values()].filter(({ also }) => also !== undefined).map(({ name }) => name);
+  const moving = [...keyspaces.values()].filter(isMoving).map(({ name }) => name);
   return moving.length === 0 ? undefined : `keys of ${listed(moving)} are moving to other replicas`;
 }

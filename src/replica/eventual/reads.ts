@@ -240,7 +240,7 @@ export class Reads {
       entryCount: vector === undefined ? undefined : Object.keys(vector).length,
       self: holdsCopy ? selfId : undefined,
       resolution: keyspace.config,
-      isHandedOver: keyspace.config.isHandedOver,
+      isHandedOver: keyspace.config.former !== undefined,
       next,
     });
     const others = round.all.filter((id) => id !== selfId);

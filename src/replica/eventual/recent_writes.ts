@@ -11,6 +11,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
+import { isMoving } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -36,7 +37,7 @@ interface RecentWrite {
 
 /** Whether a get through this replica may do without its copy, although it has just coordinated a write of the key. */
 export function mayBeReadElsewhere({ config }: Keyspace): boolean {
-  return config.coordination === "spread" || config.also !== undefined;
+  return config.coordination === "spread" || isMoving(config);
 }
 
 export class RecentWrites {
@@ -108,7 +109,8 @@ export class RecentWrites {
 
   /** Whether keys were moving when a write began with `keyspace`, or are moving now. */
   #hasMetMove({ name, config }: Keyspace): boolean {
-    return config.also !== undefined || this.#core.config.keyspaces.get(name)?.also !== undefined;
+    const present = this.#core.config.keyspaces.get(name);
+    return isMoving(config) || (present !== undefined && isMoving(present));
   }
 
   get #isEmpty(): boolean {

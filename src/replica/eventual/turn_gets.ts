@@ -4,6 +4,7 @@
  * @module
  */
 import { mark } from "../../base/mark.ts";
+import { isMoving } from "../../config/keyspace.ts";
 import { requiredCount } from "../../protocol/level.ts";
 import { PUT_MANY_MAX } from "../../protocol/limits.ts";
 import type { Core } from "../core/core.ts";
@@ -57,9 +58,10 @@ export class TurnGets {
   #mayJoin({ keyspace, key, level, trace, causal, after }: ReadRequest): boolean {
     const isPlain = trace === undefined && causal === WITHOUT_TOKENS && after === undefined;
     if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
-    const { siblings, also } = keyspace.config;
+    const { config } = keyspace;
     // Without a local copy the size of the value is unknown, and a large one would take a second round trip.
-    return !siblings && also === undefined && keyspace.replicasOf(key).includes(this.#options.core.selfId);
+    return !config.siblings && !isMoving(config) &&
+      keyspace.replicasOf(key).includes(this.#options.core.selfId);
   }
 
   #join(group: readonly ReadRequest[]): void {

@@ -4,7 +4,7 @@
  * @module
  */
 import { mark } from "../../base/mark.ts";
-import { collectsTombstones } from "../../config/keyspace.ts";
+import { collectsTombstones, isMoving } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CEILING_KEY, encodeStamp } from "../../placement/store_keys.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -166,7 +166,9 @@ export class Writes {
     }
     const required = requiredCount(level, keyspace.copies);
     const keyReplicas = keyspace.replicasOf(request.key);
-    const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: keyReplicas, required });
+    const quorums = isMoving(keyspace.config)
+      ? this.#quorumsOf(request, { replicas: keyReplicas, required })
+      : undefined;
     const replicas = quorums === undefined ? keyReplicas : keyspace.holdersOf(request.key);
     if (!replicas.includes(selfId)) return failures.noHolder(selfId, keyspace);
     if (!mayWrite(this.#core, keyspace, replicas)) {
@@ -243,7 +245,7 @@ export class Writes {
   ): readonly Quorum[] | undefined {
     const next = keyspace.nextQuorumOf(key, level);
     if (next !== undefined) return [current, next];
-    const isFormer = keyspace.config.isHandedOver && isForwarded &&
+    const isFormer = keyspace.config.former !== undefined && isForwarded &&
       !current.replicas.includes(this.#core.selfId);
     return isFormer ? [current] : undefined;
   }

@@ -34,6 +34,7 @@
 import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { isMoving } from "../../config/keyspace.ts";
 import type { ClosableGaps } from "../../messages/anti_entropy.ts";
 import type { FloorReport, Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -263,8 +264,8 @@ export class Floors {
     this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
       // While keys move, their new replicas get no write batches, and may need versions of any age.
-      const isMoving = space.keyspace.config.also !== undefined;
-      if (!isMoving && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
+      const { config } = space.keyspace;
+      if (!isMoving(config) && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }
   }
 

@@ -18,7 +18,7 @@ const SAVE_INTERVAL_MS = 1000;
 
 /** The counts for one step of a move. Disk format: only append. */
 interface Counts {
-  /** Identifies the step by the field `also` of its keyspaces. */
+  /** Identifies the step by the next placements of its keyspaces. */
   readonly move: string;
   readonly keys: number;
   readonly bytes: number;
@@ -56,10 +56,10 @@ export class Copied {
   /** Follows another configuration. */
   configure(keyspaces: readonly Keyspace[]): void {
     const gaining = keyspaces.filter((keyspace) =>
-      !keyspace.config.isHandedOver && keyspace.gainsKeys(this.#selfId)
+      keyspace.config.former === undefined && keyspace.gainsKeys(this.#selfId)
     );
     const move = this.#move = gaining.length === 0 ? undefined : contentHash(
-      Object.fromEntries(gaining.map(({ name, config: { also } }) => [name, also])),
+      Object.fromEntries(gaining.map(({ name, config: { next } }) => [name, next])),
     );
     if (move === undefined || move === this.#counts.move) return;
     this.#counts = { move, keys: 0, bytes: 0, ms: 0 };

@@ -2,7 +2,7 @@
 import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { collectsTombstones } from "../../config/keyspace.ts";
+import { collectsTombstones, secondPlacementOf } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreChange, StoreWrite } from "../../ports.ts";
@@ -156,7 +156,10 @@ export function collectedSpacesOf(
 export function layoutNameOf({ members, keyspaces }: ClusterConfig): string {
   const hash = new TraceHash();
   hash.add(members.map(({ id }) => id).join());
-  for (const { name, keys, partitioner, replication, antiEntropy, on, also } of keyspaces.values()) {
+  for (const keyspace of keyspaces.values()) {
+    const { name, keys, partitioner, replication, antiEntropy, on } = keyspace;
+    // Keep the names `on` and `also`. They are part of the hash, which is on disk and in heartbeats.
+    const also = secondPlacementOf(keyspace);
     const moving = on === undefined && also === undefined ? "" : JSON.stringify({ on, also });
     hash.add(`\n${name} ${keys} ${partitioner} ${replication} ${antiEntropy}${moving}`);
   }

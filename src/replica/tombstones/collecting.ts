@@ -16,7 +16,7 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { collectsTombstones } from "../../config/keyspace.ts";
+import { collectsTombstones, isMoving } from "../../config/keyspace.ts";
 import type { Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { purgedNames } from "../../placement/key_kinds.ts";
@@ -262,7 +262,7 @@ export class Collecting {
     if (oldest === undefined) return { kind: "time", replicas: [] };
     if (queue.isDiskFull) return { kind: "room", replicas: [selfId] };
     if (oldest <= keptFloors.removableUntil(space.name)) return { kind: "removal", replicas: [] };
-    if (space.keyspace.config.also !== undefined) return { kind: "move", replicas: [] };
+    if (isMoving(space.keyspace.config)) return { kind: "move", replicas: [] };
     if (floors.awaitsAbsent()) return { kind: "removed_member", replicas: [] };
     const members = floors.progressIn(space);
     if (overdueMs(oldest, members, config.settings) < 0) return { kind: "time", replicas: [] };
