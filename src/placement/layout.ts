@@ -113,7 +113,7 @@ export function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
 
 /** Whether a directory with the layout `before` is complete for `now`, which has the same members. */
 export function isLaidOutSo(before: Layout, now: Layout): boolean {
-  return !before.partial && before.members.join() === now.members.join() &&
+  return !before.partial && isSameList(before.members, now.members) &&
     Object.keys(now.keyspaces).every((name) => hasKeysOf(name, before, now));
 }
 
@@ -132,7 +132,11 @@ function placedIn({ members }: Pick<Layout, "members">, placed: Placed): FullyPl
 
 function isPlacedSo(one: FullyPlaced, other: FullyPlaced): boolean {
   return one.partitioner === other.partitioner && one.replication === other.replication &&
-    one.on.join() === other.on.join();
+    isSameList(one.on, other.on);
+}
+
+function isSameList(one: readonly string[], other: readonly string[]): boolean {
+  return one.length === other.length && one.every((id, index) => id === other[index]);
 }
 
 /** Encodes a layout for the disk. */
