@@ -7,7 +7,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { Random } from "../../src/base/random.ts";
 import { ConnectError, Connection } from "../../src/client/connection.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
-import { PROTOCOL_VERSION, REPLICA_PROTOCOL_VERSION } from "../../src/protocol/limits.ts";
+import { PROTOCOL_VERSION, REPLICA_PROTOCOL_VERSION } from "../../src/protocol/protocol_version.ts";
 import { encodeToken, TOKEN_PREFIX } from "../../src/protocol/rights.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { fingerprintOfSecret } from "../../src/transport/tls/authority.ts";

@@ -10,7 +10,7 @@ import { fail } from "../base/failure.ts";
 import { asChosen, type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { REPLICA_PROTOCOL_VERSION_MIN } from "../protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION_MIN } from "../protocol/protocol_version.ts";
 import { upgradeAdvice } from "../protocol/older_release.ts";
 import { connectTcp, unrefSoon } from "../transport/connection/tcp_connect.ts";
 import { unlessAborted } from "../base/abort.ts";

@@ -18,7 +18,7 @@ import {
   PROTOCOL_VERSION,
   REPLICA_PROTOCOL_VERSION,
   REPLICA_PROTOCOL_VERSION_MIN,
-} from "../protocol/limits.ts";
+} from "../protocol/protocol_version.ts";
 import { upgradeAdvice } from "../protocol/older_release.ts";
 import { present, show } from "../protocol/fields.ts";
 import { type Digest, isReconcilable, type Standing } from "../config/digest.ts";

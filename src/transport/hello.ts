@@ -11,7 +11,8 @@ import type { Digest, Standing } from "../config/digest.ts";
 import { isLocalMark, type LocalMark } from "../config/local.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { KEYSPACES_MAX, PROTOCOL_VERSION } from "../protocol/limits.ts";
+import { KEYSPACES_MAX } from "../protocol/limits.ts";
+import { PROTOCOL_VERSION } from "../protocol/protocol_version.ts";
 import {
   type Fields,
   isCount,

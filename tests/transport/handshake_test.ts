@@ -1,7 +1,7 @@
 /** Tests of `src/transport/hello.ts` and `src/transport/handshake.ts`. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import * as fc from "fast-check";
-import { REPLICA_PROTOCOL_VERSION } from "../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../src/protocol/protocol_version.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import {
   clientHello,

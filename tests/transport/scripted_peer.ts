@@ -1,6 +1,6 @@
 /** Runs a real link in simulated time, against a peer whose answers are late or lost. @module */
 import { ok } from "../../src/base/failure.ts";
-import { REPLICA_PROTOCOL_VERSION } from "../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../src/protocol/protocol_version.ts";
 import { settle } from "../../src/sim/world/settle.ts";
 import type { Socket } from "../../src/transport/connection/line_channel.ts";
 import { type LinkContext, PeerLink } from "../../src/transport/peer_link.ts";

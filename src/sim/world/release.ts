@@ -3,7 +3,7 @@ import { QUARTET_VERSION } from "../../base/quartet_version.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isAnswer } from "../../messages/envelope.ts";
 import { writesForLost } from "../../placement/lost_keys.ts";
-import { REPLICA_PROTOCOL_VERSION } from "../../protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../protocol/protocol_version.ts";
 import { runningConfig, startOf } from "../../replica/configuration/stored.ts";
 import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
 import { mergeOf } from "../../replica/merge.ts";

@@ -1,5 +1,5 @@
 /** A replica whose answers a test chooses. It speaks the wire protocol, but stores nothing. @module */
-import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version.ts";
 import { type ErrorCode, ERRORS } from "../../../src/protocol/error_codes.ts";
 
 /** A request as it was received. */

@@ -21,7 +21,7 @@ import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { derOf, Impostor } from "../../harness/impostor.ts";
 import { LocalCluster, runCommand, runQuartet, withLogs } from "../../harness/processes.ts";
-import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version.ts";
 
 const NO_OPENSSL = await whyNoProgram("openssl");
 const SECRET = "sixteen characters or more";

@@ -1,7 +1,8 @@
 /** Tests of links between replicas, over real loopback sockets. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { ok } from "../../../src/base/failure.ts";
-import { REPLICA_PROTOCOL_VERSION, VALUE_BYTES_CEILING } from "../../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version.ts";
+import { VALUE_BYTES_CEILING } from "../../../src/protocol/limits.ts";
 import { encodeMessage } from "../../../src/transport/codec/message.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import type { ForwardedMessage } from "../../../src/messages/copies.ts";

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import type { VoterAnswer } from "../../../src/consensus/register.ts";
 import type { Agreed } from "../../../src/protocol/agreed.ts";
-import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/protocol_version.ts";
 import { KNOWN, type VoteMessage } from "../../../src/messages/configuration.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { configOf, type ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";

@@ -4,11 +4,8 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import type { Failure } from "../../../src/protocol/failure.ts";
-import {
-  CONNECTION_REQUESTS_MAX,
-  HELLO_BYTES_MAX,
-  REPLICA_PROTOCOL_VERSION,
-} from "../../../src/protocol/limits.ts";
+import { CONNECTION_REQUESTS_MAX, HELLO_BYTES_MAX } from "../../../src/protocol/limits.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import type { WireId } from "../../../src/transport/codec/request.ts";
 import { AnswerTurns } from "../../../src/transport/connection/answer_turns.ts";
