@@ -2,7 +2,7 @@
 import type { Bug } from "./bug.ts";
 
 const COLLECTING = "replica/tombstones/collecting.ts";
-const COPIES = "replica/eventual/copies.ts";
+const COPIES = "replica/eventual/local_copies.ts";
 const COVERAGE = "replica/sessions/coverage.ts";
 const FEED_LOG = "replica/feed/feed_log.ts";
 const FLOORS = "replica/feed/floors.ts";

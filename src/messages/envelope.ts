@@ -19,7 +19,7 @@ import {
   SCANNED,
   type WriteMessage,
   type WrittenMessage,
-} from "./copies.ts";
+} from "./reads_and_writes.ts";
 import { type GroupMessage, isGroupAnswer } from "./group.ts";
 
 /** The messages whose type and parser follow from a shape. */

@@ -27,7 +27,7 @@ import type { CollectingCore } from "./tombstones/collecting.ts";
 import { Counters } from "./core/counters.ts";
 import { EffectQueue } from "./core/effect_queue.ts";
 import { Peers } from "./core/peers.ts";
-import { LocalCopies } from "./eventual/copies.ts";
+import { LocalCopies } from "./eventual/local_copies.ts";
 import { Forwards } from "./eventual/forwards.ts";
 import { Reads } from "./eventual/reads.ts";
 import { RecentWrites } from "./eventual/recent_writes.ts";

@@ -25,7 +25,7 @@ import type { Arrival, Message } from "../messages/envelope.ts";
 import type { Effect, Event } from "./core/event.ts";
 import type { ReplicaMetrics } from "./core/request_meter.ts";
 import { healthOf } from "./health.ts";
-import type { ReadManyMessage, ReadMessage, WriteMessage } from "../messages/copies.ts";
+import type { ReadManyMessage, ReadMessage, WriteMessage } from "../messages/reads_and_writes.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { REST_MS_MAX } from "./ticker.ts";
 import type { SavedHistory } from "./watch/history.ts";

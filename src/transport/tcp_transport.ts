@@ -15,7 +15,7 @@ import type { Reply } from "../protocol/reply.ts";
 import type { RequestId } from "../protocol/request.ts";
 import { grantOf, revoked } from "../protocol/rights.ts";
 import { type Envelope, isAnswer } from "../messages/envelope.ts";
-import type { ForwardedMessage } from "../messages/copies.ts";
+import type { ForwardedMessage } from "../messages/reads_and_writes.ts";
 import { shortForwarded } from "./codec/forward.ts";
 import { encodeCarrying, encodeMessage, fitsLine } from "./codec/message.ts";
 import { encodeReply } from "./codec/reply.ts";

@@ -2,7 +2,12 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fail, ok, type Result } from "../../src/base/failure.ts";
 import { ClusterView } from "../../src/http/dashboard/cluster_view.ts";
-import { type CopiesPage, copiesPage, type CopiesRange, livePage } from "../../src/http/dashboard/copies.ts";
+import {
+  type CopiesPage,
+  copiesPage,
+  type CopiesRange,
+  livePage,
+} from "../../src/http/dashboard/compare_copies.ts";
 import type { Backend } from "../../src/http/routes/route.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import { compareKeys } from "../../src/protocol/key_order.ts";

@@ -2,7 +2,7 @@
 import { silenceMs } from "../../client/ask.ts";
 import { scanPages } from "../../client/pages.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { copiedShare, type Volume } from "../../placement/copies.ts";
+import { copiedShare, type Volume } from "../../placement/move_estimates.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Call } from "../text/verb.ts";

@@ -1,7 +1,7 @@
 /** Describes a change of the agreed configuration, before the change is made and while keys move. @module */
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
-import { copiedShare, type CopyProgress, type PlannedCopy } from "../../placement/copies.ts";
+import { copiedShare, type CopyProgress, type PlannedCopy } from "../../placement/move_estimates.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import { digestOf } from "../../config/digest.ts";
 import type { ConfigStatus } from "../../protocol/agreed.ts";

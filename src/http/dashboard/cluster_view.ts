@@ -9,7 +9,7 @@ import { fail, ok } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { isMoving } from "../../config/keyspace.ts";
-import { type CopyProgress, copyProgress } from "../../placement/copies.ts";
+import { type CopyProgress, copyProgress } from "../../placement/move_estimates.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
 import { type Right, rightProblem } from "../../protocol/rights.ts";

@@ -1,7 +1,7 @@
 /** The pictures of the dashboard, from the statuses of the members. @module */
 import { listed } from "../../base/counted.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import type { CopyProgress } from "../../placement/copies.ts";
+import type { CopyProgress } from "../../placement/move_estimates.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
 import type { Status } from "../../protocol/status.ts";

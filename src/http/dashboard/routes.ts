@@ -29,7 +29,7 @@ import {
 } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
 import { ClusterView } from "./cluster_view.ts";
-import { copiesOfKey, copiesPage, livePage, MEMBER_MS, VALUE_CHARS_LISTED } from "./copies.ts";
+import { copiesOfKey, copiesPage, livePage, MEMBER_MS, VALUE_CHARS_LISTED } from "./compare_copies.ts";
 import { DASHBOARD_PAGE } from "./page.ts";
 
 const COMPARISON_MS = 10_000;

@@ -1,5 +1,5 @@
 /** The counters and gauges that `status` reports. Counters begin at zero at startup. @module */
-import type { WriteMessage } from "../../messages/copies.ts";
+import type { WriteMessage } from "../../messages/reads_and_writes.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import type { Message } from "../../messages/envelope.ts";
 

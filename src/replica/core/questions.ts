@@ -27,7 +27,7 @@ import type {
   ScannedMessage,
   WriteMessage,
   WrittenMessage,
-} from "../../messages/copies.ts";
+} from "../../messages/reads_and_writes.ts";
 import type { EffectQueue } from "./effect_queue.ts";
 
 /** The answer type of each kind of request. */

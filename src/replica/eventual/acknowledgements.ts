@@ -17,7 +17,7 @@ import type { Stamp } from "../../versions/stamp.ts";
 import type { Version } from "../../versions/version.ts";
 import type { Trace } from "../core/trace.ts";
 import { encodeLogged } from "../feed/log_record.ts";
-import type { RefusedEntry } from "../../messages/copies.ts";
+import type { RefusedEntry } from "../../messages/reads_and_writes.ts";
 import type { CausalTokens } from "../sessions/tokens.ts";
 import type { BatchEntry } from "./put_batch.ts";
 

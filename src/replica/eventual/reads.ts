@@ -16,7 +16,7 @@ import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
 import type { QuestionCallbacks, QuestionFailure } from "../core/questions.ts";
-import type { Copy } from "../../messages/copies.ts";
+import type { Copy } from "../../messages/reads_and_writes.ts";
 import type { Coverage } from "../sessions/coverage.ts";
 import { type CausalTokens, WITHOUT_TOKENS } from "../sessions/tokens.ts";
 import {

@@ -25,7 +25,7 @@ import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
 import type { FeedLog } from "../feed/feed_log.ts";
 import type { Positions } from "../feed/positions.ts";
-import type { NamedEntry, RefusedMessage, WrittenMessage } from "../../messages/copies.ts";
+import type { NamedEntry, RefusedMessage, WrittenMessage } from "../../messages/reads_and_writes.ts";
 import type { AddSeen } from "../sessions/tokens.ts";
 import { bytesOf, hasRoom, type PendingWrite, withWritesOf, WriteBatch } from "./acknowledgements.ts";
 import type { NewVersions } from "./new_versions.ts";

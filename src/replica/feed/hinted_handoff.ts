@@ -20,7 +20,7 @@ import { noteDroppedHints } from "../core/piles.ts";
 import type { QuestionFailure } from "../core/questions.ts";
 import { RoomWait } from "../core/room_wait.ts";
 import { Transfer } from "../core/send_window.ts";
-import type { NamedEntry, WrittenMessage } from "../../messages/copies.ts";
+import type { NamedEntry, WrittenMessage } from "../../messages/reads_and_writes.ts";
 import type { FeedLog, LogRecord } from "./feed_log.ts";
 
 /** The maximum number of keys in a batch. Why: a returning replica must not slow down client requests. */

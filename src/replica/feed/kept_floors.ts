@@ -20,7 +20,7 @@ import type { Version } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import * as failures from "../core/failures.ts";
-import type { WriteMessage } from "../../messages/copies.ts";
+import type { WriteMessage } from "../../messages/reads_and_writes.ts";
 import { decodeFloors, encodeFloors, type KeyspaceFloors, type StoredFloors } from "./floor_record.ts";
 
 /** The decision about received versions: store all or some, acknowledge them as known, or refuse them. */

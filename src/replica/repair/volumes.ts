@@ -8,7 +8,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { heldCounters } from "../../placement/copies.ts";
+import { heldCounters } from "../../placement/move_estimates.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreReader } from "../../ports.ts";
 import type { KeyspaceLeaves, Leaves } from "../merkle/leaves.ts";

@@ -12,7 +12,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Core } from "../core/core.ts";
-import type { ForwardedMessage } from "../../messages/copies.ts";
+import type { ForwardedMessage } from "../../messages/reads_and_writes.ts";
 import type { ChangedState } from "./history.ts";
 
 /** The longest time for which a followed replica waits for changes before answering. */

@@ -7,7 +7,7 @@ import { digestOf } from "../../config/digest.ts";
 import { withEdits } from "../../config/edits.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import { type AccidentOptions, Accidents, LOOK_MS, type Strike, TOO_LATE } from "./accidents.ts";
-import { Operator } from "./operator.ts";
+import { Operator } from "./restoring_operator.ts";
 
 /** Delay before a replica restarts after its damaged data directory was wiped. */
 const REBUILD_MS = 500;

@@ -7,7 +7,7 @@
  */
 import { fail, ok } from "../../base/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
+import type { ForwardedMessage, ForwardMessage } from "../../messages/reads_and_writes.ts";
 import { type Fields, isCount, isFields } from "../../protocol/fields.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 import { parseForwardable } from "./request.ts";

@@ -1,5 +1,5 @@
 /** Parses the messages of gets that travel together. Each parser returns undefined for malformed input. @module */
-import type { AnswerManyMessage, Copy, ReadManyMessage } from "../../messages/copies.ts";
+import type { AnswerManyMessage, Copy, ReadManyMessage } from "../../messages/reads_and_writes.ts";
 import { parseVersions } from "../../messages/entry.ts";
 import { type Fields, flag, isCount, isFields, isName, isWireKey } from "../../protocol/fields.ts";
 import { PUT_MANY_MAX } from "../../protocol/limits.ts";

@@ -16,7 +16,7 @@ import type {
   Superseded,
   WriteMessage,
   WrittenMessage,
-} from "../../messages/copies.ts";
+} from "../../messages/reads_and_writes.ts";
 import { isStamp } from "../../versions/stamp.ts";
 import { isOrigin, type Origin } from "../../versions/version.ts";
 import { parseVersions } from "../../messages/entry.ts";

@@ -1,7 +1,7 @@
 /** The pictures of a ring, with one track for each replica, and of a move. @module */
 import { counted } from "../../base/counted.ts";
 import { readableId } from "../../base/readable_ids.ts";
-import type { CopyProgress } from "../../placement/copies.ts";
+import type { CopyProgress } from "../../placement/move_estimates.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
 

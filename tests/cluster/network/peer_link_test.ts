@@ -5,7 +5,7 @@ import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version
 import { VALUE_BYTES_CEILING } from "../../../src/protocol/limits.ts";
 import { encodeMessage } from "../../../src/transport/codec/message.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
-import type { ForwardedMessage } from "../../../src/messages/copies.ts";
+import type { ForwardedMessage } from "../../../src/messages/reads_and_writes.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { SlowLine } from "../../transport/connection/slow_line.ts";
 import { configOf, FakeReplica, freePorts, RawClient } from "../../transport/fake_replica.ts";

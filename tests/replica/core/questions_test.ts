@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
 import { type QuestionCallbacks, Questions } from "../../../src/replica/core/questions.ts";
-import type { AnswerMessage } from "../../../src/messages/copies.ts";
+import type { AnswerMessage } from "../../../src/messages/reads_and_writes.ts";
 
 /** Questions at 0 ms, and a log of the calls of their asker. */
 function staged(): {

@@ -25,7 +25,7 @@ import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
 import { Peers } from "../../../src/replica/core/peers.ts";
 import { Forwards } from "../../../src/replica/eventual/forwards.ts";
 import { RecentWrites } from "../../../src/replica/eventual/recent_writes.ts";
-import type { ForwardedMessage } from "../../../src/messages/copies.ts";
+import type { ForwardedMessage } from "../../../src/messages/reads_and_writes.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
 import { configOf, ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";

@@ -8,7 +8,7 @@ import { ok } from "../../../src/base/failure.ts";
 import { FORWARD_ROOM_MS } from "../../../src/protocol/limits.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
 import type { KeyRequest } from "../../../src/protocol/request.ts";
-import type { ForwardedMessage } from "../../../src/messages/copies.ts";
+import type { ForwardedMessage } from "../../../src/messages/reads_and_writes.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 

@@ -1,7 +1,7 @@
 /** A client that keeps to one replica reads its own writes, whichever replicas coordinate its requests. @module */
 import { assert, assertEquals } from "@std/assert";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
-import type { ForwardedMessage, ForwardMessage } from "../../../src/messages/copies.ts";
+import type { ForwardedMessage, ForwardMessage } from "../../../src/messages/reads_and_writes.ts";
 import type { Agreed } from "../../../src/protocol/agreed.ts";
 import type { Level } from "../../../src/protocol/level.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";

@@ -10,7 +10,7 @@ import {
   TOKEN_CHARS_MAX,
 } from "../../../src/protocol/limits.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
-import type { ForwardedMessage } from "../../../src/messages/copies.ts";
+import type { ForwardedMessage } from "../../../src/messages/reads_and_writes.ts";
 import {
   encodeMessage,
   parseMessage,

@@ -1,5 +1,5 @@
 /** The copies of a key on the members. */
-/** @import { Copy, KeyCopies, ListedVersion } from "../copies.ts" */
+/** @import { Copy, KeyCopies, ListedVersion } from "../compare_copies.ts" */
 /** @import { Child, Markup } from "../../../view/pictures/markup.ts" */
 import { h } from "../../../view/pictures/markup.ts";
 import { readable } from "./controls.js";

@@ -1,5 +1,5 @@
 /** The content of the form: the stored value that it shows, and what the user has changed. */
-/** @import { KeyCopies, ListedVersion } from "../copies.ts" */
+/** @import { KeyCopies, ListedVersion } from "../compare_copies.ts" */
 import { visible } from "./copies.js";
 import { clusterNowMs } from "./state.js";
 

@@ -1,5 +1,5 @@
 /** The chosen key: its copies, and the requests for it. */
-/** @import { KeyCopies } from "../copies.ts" */
+/** @import { KeyCopies } from "../compare_copies.ts" */
 /** @import { Base, Draft } from "./draft.js" */
 /** @import { KeyAnswer } from "./receipt.js" */
 import { readable } from "./controls.js";

@@ -1,6 +1,6 @@
 /** The table of keys: one page of a keyspace, with the copy of each member. */
 /** @import { ClusterState } from "../cluster_view.ts" */
-/** @import { CopiesPage, KeyCopies } from "../copies.ts" */
+/** @import { CopiesPage, KeyCopies } from "../compare_copies.ts" */
 import { h } from "../../../view/pictures/markup.ts";
 import { button, readable, select, VERBATIM } from "./controls.js";
 import { copiesIntervalMs, copyCell, expiryText, timeText, valuesOf, visible } from "./copies.js";

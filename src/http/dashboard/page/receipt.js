@@ -1,5 +1,5 @@
 /** The answer to a request as one line, with its steps. */
-/** @import { KeyCopies } from "../copies.ts" */
+/** @import { KeyCopies } from "../compare_copies.ts" */
 /** @import { Receipt, Sibling } from "../../../protocol/reply.ts" */
 /** @import { Step } from "./state.js" */
 import { readable } from "./controls.js";

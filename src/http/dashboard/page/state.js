@@ -1,6 +1,6 @@
 /** All that the page knows. The page is a function of this state, and `update` draws it again. */
 /** @import { ClusterState } from "../cluster_view.ts" */
-/** @import { CopiesPage, KeyCopies } from "../copies.ts" */
+/** @import { CopiesPage, KeyCopies } from "../compare_copies.ts" */
 /** @import { Table } from "../../../view/table.ts" */
 /** @import { TraceStep } from "../../../protocol/trace.ts" */
 /** @import { Draft } from "./draft.js" */

@@ -6,7 +6,7 @@
 import { fail } from "../../../base/failure.ts";
 import { mark } from "../../../base/mark.ts";
 import type { ReplicaId } from "../../../membership/replica_id.ts";
-import type { ForwardedMessage } from "../../../messages/copies.ts";
+import type { ForwardedMessage } from "../../../messages/reads_and_writes.ts";
 import type { Keyspace } from "../../../placement/keyspace.ts";
 import { type Failure, isDefinite } from "../../../protocol/failure.ts";
 import { largeWriteMs } from "../../../protocol/limits.ts";

@@ -1,7 +1,7 @@
 /** Chooses the replica to which a request is forwarded while Raft names no leader. @module */
 import { retainKeys } from "../../../base/retain_keys.ts";
 import type { ReplicaId } from "../../../membership/replica_id.ts";
-import type { ForwardedMessage } from "../../../messages/copies.ts";
+import type { ForwardedMessage } from "../../../messages/reads_and_writes.ts";
 import { type Keyspace, keyspacesOf } from "../../../placement/keyspace.ts";
 import type { Core } from "../../core/core.ts";
 import { isDecision } from "../answers.ts";

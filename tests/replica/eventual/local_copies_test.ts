@@ -1,11 +1,11 @@
 /**
- * Tests of how a real `Replica` handles a line of messages from a peer: `src/replica/eventual/copies.ts`.
+ * Tests of how a real `Replica` handles a line of messages from a peer: `src/replica/eventual/local_copies.ts`.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../../src/protocol/limits.ts";
 import type { WireKey } from "../../../src/protocol/request.ts";
-import type { ReadMessage, WriteMessage } from "../../../src/messages/copies.ts";
+import type { ReadMessage, WriteMessage } from "../../../src/messages/reads_and_writes.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 

@@ -36,7 +36,7 @@ import type {
   RefusedEntry,
   Superseded,
   WriteMessage,
-} from "../../messages/copies.ts";
+} from "../../messages/reads_and_writes.ts";
 import type { Positions } from "../feed/positions.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { Leaves } from "../merkle/leaves.ts";

@@ -1,11 +1,11 @@
 /**
- * Tests of `src/placement/copies.ts` and of the numbers that replicas report for it
+ * Tests of `src/placement/move_estimates.ts` and of the numbers that replicas report for it
  * (`src/replica/repair/volumes.ts`, `copied.ts`): a plan says what a move then copies.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
 import { utf8ByteString } from "../../../src/base/bytes.ts";
-import { copyProgress, heldCounters, plannedCopies } from "../../../src/placement/copies.ts";
+import { copyProgress, heldCounters, plannedCopies } from "../../../src/placement/move_estimates.ts";
 import { keyspacesOf } from "../../../src/placement/keyspace.ts";
 import type { Status } from "../../../src/protocol/status.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
