@@ -69,7 +69,7 @@ export const FEED_BUGS = {
   /** An acknowledgement does not name the writes that had already lost. */
   superseded_not_reported: {
     changes: [{ file: COPIES, find: "superseded.push({ index, ...firstDot(newRecord) });", put: "" }],
-    ...foundBy("replica/eventual/copies", "stored in order"),
+    ...foundBy("replica/eventual/local_copies", "stored in order"),
   },
   /** The acknowledgement of a lost directory still counts. */
   lost_directory_acknowledged: {
