@@ -15,10 +15,7 @@ const SETUP_FIELDS = ["commit", "deno", "cpu", "cpuCount", "kernel"] as const;
 /** The texts that are derived from saved results. `setup` is the commit and the machine of `ycsb`. */
 const DERIVED = new Map([
   ["summary", () => summaryLines().join("\n")],
-  [
-    "failover",
-    () => [putText, failoverText].map((text) => text(loadResults<SavedTable>("latency"))).join("\n"),
-  ],
+  ["failover", () => failoverText(loadResults<SavedTable>("latency"))],
   ["setup", () => setupLines().map((line) => `- ${line}`).join("\n")],
 ]);
 
@@ -57,14 +54,6 @@ export function publish(name: string, results: Results | SavedTable): void {
   for (const page of PAGES) Deno.writeTextFileSync(page, Deno.readTextFileSync(page).replace(BLOCK, renew));
 }
 
-function putText({ titles, rows }: Table): string {
-  const row = rows.find(([name]) => name!.startsWith("put,"))!;
-  const median = (store: string): string => `${parseFloat(row[titles.indexOf(store)]!)} ms`;
-  return `Others answer sooner: the median strong put takes ${median("strong")} (etcd: ${
-    median("etcd")
-  }, NATS: ${median("NATS")}).`;
-}
-
 /** The median gaps of `--latency`, as sentences. */
 export function failoverText({ titles, rows }: Table): string {
   const gaps = (fate: string): string => {
@@ -95,14 +84,8 @@ function summaryLines(): string[] {
     return cells(row.ours.perSecond.median, row.ratio!.median, peer);
   };
   return table(["load", "values", "calls a second", "compared with"], [
-    ["by default: only gets (YCSB C)", "1 kB", ...workload("C")],
-    ["by default: 5 % puts (YCSB B)", "1 kB", ...workload("B")],
-    ["by default: half puts (YCSB A)", "1 kB", ...workload("A")],
-    ["gets of one copy, one call at a time", "128 B", ...small("library-redis", "get-ONE", 1, "Redis")],
     ["linearizable gets", "128 B", ...small("etcd", "get", 64, "etcd")],
-    ["linearizable gets, one call at a time", "128 B", ...small("etcd", "get", 1, "etcd")],
-    ["linearizable gets, with `leader_lease`", "128 B", ...small("etcd-lease", "get", 64, "etcd")],
     ["linearizable puts", "128 B", ...small("etcd", "put", 64, "etcd")],
-    ["linearizable gets, with TLS", "128 B", ...small("library-plain", "get", 64, "without TLS")],
+    ["quorums, half gets and half puts (YCSB A)", "1 kB", ...workload("A")],
   ]);
 }
