@@ -26,7 +26,10 @@ const STORE_MS = 1000;
 const HASH_EVERY = 64;
 const HASHES_MAX = 64;
 
-/** The log that a start reads back is divided into so many parts, so that it can lose its oldest entries alone. */
+/**
+ * The log that is read at startup is divided into this many spans. `KeptLog` drops whole spans, so with a
+ * single span it could not drop just the oldest entries.
+ */
 const RECOVERED_SPANS = 32;
 
 /** A write that a full disk refused is tried again after this time. */
@@ -73,7 +76,7 @@ export class AppliedState {
   #again: { readonly atMs: number; readonly run: () => void } | undefined;
   /** An upper bound for the bytes that changed since the last flush of the state began. */
   #changedBytes = 0;
-  /** The size of the log entries that were applied since then. */
+  /** The size of the log entries that were applied since the last flush of the state began. */
   #entryBytes = 0;
 
   constructor(options: {
@@ -87,9 +90,9 @@ export class AppliedState {
     readonly batchBytesMax: () => number;
     /** Whether changes should be stored at the next tick, because memory or disk space is short. */
     readonly isUrgent: () => boolean;
-    /** Called when the store gets the changes of the entries up to `index`. */
+    /** Called when the changes of the entries up to `index` are handed to the store. */
     readonly onStoring: (index: number) => void;
-    /** Gets the entries whose changes are on disk. */
+    /** Is told which entries have their changes on disk, and decides how long the log keeps them. */
     readonly kept: KeptLog;
     readonly onStamp: (stamp: Stamp) => void;
     /** Called when the stored values do not match their stored hash. */
@@ -312,7 +315,8 @@ export class AppliedState {
     for (const value of part.values) state.load(value[0], fromSnapshot(value));
     for (const record of part.clients) state.loadClient(record);
     const save = (then: (isStored: boolean) => void): void => {
-      // Even a first part waits for room. It may have freed nothing, and every keyspace may be getting one.
+      // Check for room even before the first part. Deleting the old state may have freed nothing, and the
+      // first parts of many keyspaces together could use up the disk reserve.
       const hasRoom = part.values.length === 0 || !this.#queue.disk.refusesCopy(0);
       if (hasRoom) this.#store.savePart(part, then);
       else then(hasRoom);
@@ -327,11 +331,13 @@ export class AppliedState {
     const applied = { ...this.#record, values: this.#state.valuesRecord };
     this.#untilTaken((then) => this.#store.saveApplied(applied, then), () => {
       this.#isIncomplete = false;
-      // The parts went straight to the store, so a read in the meantime has cached an old value, or none.
+      // Empty the key cache. The parts went straight to the store, so a read in the meantime may have cached
+      // an old value, or the absence of a key.
       this.#state.dropSlots();
       this.#storedIndex = applied.index;
       this.#kept.recover(applied.index);
-      // Entries of the old log may have been saved after the first part.
+      // Drop the log again, because entries of the old log may have been saved after the first part dropped
+      // it.
       this.#store.dropLog();
       this.#onStamp(applied.stamp);
       done();

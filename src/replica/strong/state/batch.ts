@@ -1,4 +1,4 @@
-/** Collects writes that the store takes all together or not at all. @module */
+/** Collects writes into one atomic batch of limited size. @module */
 import type { StoreWrite } from "../../../ports.ts";
 
 /** An upper bound for the overhead of a write. */
@@ -12,7 +12,10 @@ export class Batch {
     this.#roomBytes = bytesMax;
   }
 
-  /** Adds all of these writes, or returns false if they do not fit. An empty batch takes any. */
+  /**
+   * Adds all of these writes, or adds none and returns false if they do not fit. An empty batch accepts any
+   * size.
+   */
   add(writes: readonly StoreWrite[]): boolean {
     const bytes = bytesOf(writes);
     if (this.writes.length > 0 && bytes > this.#roomBytes) return false;

@@ -55,7 +55,10 @@ export class FrozenValues {
     return this.#next === this.#range.end && this.#waiting.length === 0 && this.#unstored.size === 0;
   }
 
-  /** Reads the next page. No key is returned twice. A page may be empty, so that no call takes long. */
+  /**
+   * Reads the next page. No key is returned twice. The work per call is limited, so a page may be empty even
+   * if more values follow.
+   */
   read({ countMax, bytesMax }: PageLimits): SnapshotValue[] {
     const { end } = this.#range;
     if (this.#waiting.length === 0) {

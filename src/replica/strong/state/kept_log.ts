@@ -1,22 +1,26 @@
 /**
  * The log entries that groups keep after their changes are stored, so that a member that lags needs no snapshot.
  *
- * Each group has a limit of its own (`KeptLog`). The entries take memory and disk space, so all groups of a replica also
- * share one budget (`LogBudget`). Logs shrink for it only when it is used up, because a restore can compare two copies
- * only as far back as their logs go (`restored_copies.ts`).
+ * Each group has a limit of its own (`KeptLog`). The entries take memory and disk space, so all groups of a
+ * replica also share one budget (`LogBudget`). The budget takes entries away only when it is used up, because
+ * long logs help a restore: it can compare two copies only as far back as their logs go
+ * (`restored_copies.ts`).
  *
- * Sizes are those of `entryBytes`, which counts three bytes for each character.
+ * Sizes are those of `entryBytes`, an upper bound that counts at least three bytes for each character.
  * @module
  */
 import { assert } from "../../../base/assert.ts";
 import { mark } from "../../../base/mark.ts";
 import { ENTRIES_KEPT_MAX, KEPT_FOR_LEARNERS_TIMES } from "../../../protocol/limits.ts";
 
-/** Who may still need an entry, in the order in which a budget that is used up drops entries. */
+/** Who may still need an entry. When the budget is used up, entries are dropped in the order of this list. */
 const NEEDS = ["nobody", "absent member", "lagging member"] as const;
 export type LogNeed = typeof NEEDS[number];
 
-/** A budget that is used up shrinks to this fraction, so that it seldom has to visit the groups. */
+/**
+ * When the budget is used up, the logs shrink to this fraction of it, so that they need not shrink at every
+ * tick.
+ */
 const SHRUNK_SHARE = 7 / 8;
 
 /** The budget for the kept entries of all groups of a replica. */
@@ -24,7 +28,10 @@ export class LogBudget {
   readonly segmentBytes: number;
   /** The memory or the disk space that is left until puts are refused, whichever is less. */
   readonly freeBytes: () => number;
-  /** The logs that have entries. The one that has grown last comes last. */
+  /**
+   * The logs that have entries, ordered by when they last grew. The log that has been idle longest comes
+   * first.
+   */
   readonly #logs = new Set<KeptLog>();
   #bytes = 0;
 
@@ -33,7 +40,10 @@ export class LogBudget {
     this.freeBytes = freeBytes;
   }
 
-  /** The logs take no more than is still free for puts, so they shrink before a put is refused. One segment may stay. */
+  /**
+   * The limit on the total size of the logs. It is no more than what is still free for puts, so that the logs
+   * shrink before a put is refused. But it is always at least one segment.
+   */
   get bytesMax(): number {
     const { segmentBytes } = this;
     return Math.max(segmentBytes, Math.min(KEPT_FOR_LEARNERS_TIMES * segmentBytes, this.freeBytes()));
@@ -76,7 +86,11 @@ export class LogBudget {
 export interface LogOwner {
   /** Whether a member that is receiving or has received a snapshot may need the entries after the snapshot. */
   isCatchingUp(): boolean;
-  /** The last entry that may be dropped if only `need` is given up, and the needs before it. */
+  /**
+   * The index of the last entry that may be dropped without harm to any member whose need comes after `need`
+   * in `NEEDS`. For example, "absent member" ignores what absent members lack, but keeps what lagging members
+   * lack.
+   */
   lastDroppable(need: LogNeed): number;
   /** Drops the entries up to `index`, in memory and on disk. */
   compact(index: number): void;
@@ -94,7 +108,7 @@ export class KeptLog {
   readonly #owner: LogOwner;
   /** The span that was dropped last; undefined until the member has stored changes, or the budget has taken entries. */
   #dropped: StoredRun | undefined;
-  /** The entry after which the log began, at the start or after a snapshot. */
+  /** The index of the entry just before the log, at startup or after the last snapshot. */
   #begin = 0;
   #spans: StoredRun[] = [];
   #bytes = 0;
@@ -109,8 +123,8 @@ export class KeptLog {
   }
 
   /**
-   * Begins with the entries after `begin` that a start has read back, or with none after a snapshot. All of them stay
-   * until the member stores changes, or the budget needs them.
+   * Starts over with the entries after `begin`: the `spans` that were read at startup, or none after a
+   * snapshot. All of them are kept until the member next stores changes, or the budget needs their space.
    */
   recover(begin: number, spans: readonly StoredRun[] = []): void {
     this.clear();
@@ -122,8 +136,8 @@ export class KeptLog {
   add(span: StoredRun, appliedIndex: number): void {
     if (this.#begin > 0) this.#dropped ??= { last: this.#begin, bytes: 0 };
     if (this.#dropped === undefined) {
-      // The first entries of a group never stay, so a member without a log gets a snapshot. Only that deletes the values
-      // which it may have left from an earlier membership.
+      // Always drop the first span of a group's log, so that a member with an empty log must get a snapshot.
+      // Only a snapshot deletes the values that such a member may have left from an earlier membership.
       this.clear();
       this.#dropped = span;
     } else this.#push(span);
@@ -131,7 +145,10 @@ export class KeptLog {
     this.#owner.compact(this.#dropped.last);
   }
 
-  /** Drops the entries that were kept for a member that catches up, also if the keyspace gets no further write. */
+  /**
+   * Drops the extra entries that were kept for a member that was catching up. `add` does that too, but runs
+   * only if the keyspace gets another write.
+   */
   tick(appliedIndex: number): void {
     const dropped = this.#dropped;
     if (dropped === undefined) return;
@@ -139,7 +156,7 @@ export class KeptLog {
     if (this.#dropped !== dropped) this.#owner.compact(this.#dropped!.last);
   }
 
-  /** Drops the oldest entries until `bytes` are free, as far as `need` allows. */
+  /** Drops the oldest entries until `bytes` are freed, but none beyond `lastDroppable(need)`. */
   shrink(bytes: number, need: LogNeed): void {
     const lastMax = this.#owner.lastDroppable(need);
     const targetBytes = Math.max(0, this.#bytes - bytes);
@@ -167,7 +184,10 @@ export class KeptLog {
     assert(bytes === this.#bytes, "a group has lost count of its kept entries");
   }
 
-  /** The span that was dropped last still counts, which leaves room for the entries that are not stored yet. */
+  /**
+   * Drops the oldest spans until the log is within this group's limit. The size of the span that was dropped
+   * last still counts towards the limit, as an allowance for the entries whose changes are not stored yet.
+   */
   #dropExcess(appliedIndex: number): void {
     if (!this.#exceeds(1, appliedIndex)) return;
     const times = this.#owner.isCatchingUp() ? this.#affordableTimes() : 1;
@@ -182,7 +202,10 @@ export class KeptLog {
       appliedIndex - last > times * ENTRIES_KEPT_MAX;
   }
 
-  /** The factor by which the log may grow for a member that catches up: to half of what is still free for puts. */
+  /**
+   * The factor by which the log may exceed its usual size while a member catches up. The log may grow to half
+   * of the space that is still free for puts.
+   */
   #affordableTimes(): number {
     const times = this.#budget.freeBytes() / 2 / this.#budget.segmentBytes;
     return Math.max(1, Math.min(KEPT_FOR_LEARNERS_TIMES, times));

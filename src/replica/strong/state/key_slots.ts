@@ -8,11 +8,11 @@ const SLOTS_MAX = 32_768;
 /** The maximum length of a value that a slot keeps. */
 const KEPT_CHARS_MAX = 1024;
 
-/** About the memory of a slot and of a value, without their texts. */
+/** The approximate memory use of a slot and of a value, without their strings. */
 const SLOT_BYTES = 160;
 const VALUE_BYTES = 110;
 
-/** A text with such a character takes two bytes for each of its characters. */
+/** A string that contains a character above U+00FF takes two bytes of memory for each of its characters. */
 const WIDE_CHARACTER = /[\u0100-\uffff]/;
 
 /** A value and its hash, which is computed on first use. */
@@ -30,7 +30,7 @@ export interface KeySlot {
   /** The value; undefined if the key does not exist. Requires: `isRead` is true. */
   stored: HashedValue | undefined;
   isRead: boolean;
-  /** The generation that counts the memory of this slot. */
+  /** The cache generation whose `memoryBytes` includes this slot. */
   generation: Generation;
 }
 
@@ -39,7 +39,10 @@ class Generation {
   memoryBytes = 0;
 }
 
-/** Keeps two generations like `base/cache.ts`, which cannot count entries whose size changes. */
+/**
+ * The cache of slots. Like `base/cache.ts` it has a young and an old generation, and a full young generation
+ * replaces the old one. That class is not used here because it cannot account for entries whose size changes.
+ */
 export class KeySlots {
   #young = new Generation();
   #old = new Generation();

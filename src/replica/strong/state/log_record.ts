@@ -140,7 +140,10 @@ function headOf(entry: Entry<Command>): string {
   return `${text}}}`;
 }
 
-/** Whether a value or a transaction does not fit into a segment. The sender may have larger segments. */
+/**
+ * Whether some entry has a value or a transaction that does not fit into a segment of this replica. That can
+ * happen if the leader is configured with larger segments.
+ */
 export function isTooLarge(
   settings: Pick<Settings, "segmentBytes">,
   entries: readonly Entry<Command>[],

@@ -18,13 +18,19 @@ import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
 import { hashOfTransaction, RESULT_BYTES, resultChars } from "./transaction.ts";
 
-/** A client's name is stored in the keys of its record and of an outcome, and in the JSON of both. */
+/**
+ * The maximum stored bytes for each UTF-16 code unit of a client's name. The name is stored four times: in
+ * the key and the JSON of the client's record, and in the key and the JSON of an outcome.
+ */
 const NAME_BYTES_PER_UNIT_MAX = 2 * (BYTES_PER_UNIT_MAX + JSON_BYTES_PER_UNIT_MAX);
 
 /** An upper bound for the stored size of a client's record, with the longest name. */
 const CLIENT_BYTES_MAX = 768;
 
-/** Longer results stay only on disk. A client that has ended never acknowledges its last one. */
+/**
+ * Results longer than this are dropped from memory once they are on disk. A client that has exited never
+ * acknowledges its last result, which would otherwise keep taking memory.
+ */
 const KEPT_RESULT_CHARS_MAX = 1024;
 
 interface KnownClient {
@@ -46,7 +52,7 @@ interface KnownClient {
 }
 
 interface KeptOutcome {
-  /** Undefined if only the disk has it. */
+  /** The outcome; undefined if it was dropped from memory, and must be read from disk. */
   outcome: CommandResult | undefined;
   readonly resultChars: number;
   readonly hash: number;
@@ -77,7 +83,10 @@ export class OnceClients {
   /** The names of the clients that were changed or forgotten since the last call of `takeChanges`. */
   #changed = new Set<string>();
   #needless: OutcomeKey[] = [];
-  /** The outcomes that `takeChanges` has last returned. The disk may still refuse them. */
+  /**
+   * The outcomes that `takeChanges` has last returned. They stay in memory, because the disk may still refuse
+   * them.
+   */
   #storing: KeptOutcome[] = [];
   readonly #hash: StateHash;
   readonly #read: ReadOutcome;
@@ -131,8 +140,8 @@ export class OnceClients {
   }
 
   /**
-   * An upper bound for the stored size of a client's name and next results, and of the records of the clients that
-   * lose their results to make room.
+   * An upper bound for the bytes that the next command of `client` adds to the stored changes. It covers the
+   * client's name, its results, and the records of other clients whose results are dropped to make room.
    */
   changeBytesMax(client: string, resultBytes: number): number {
     const excess = Math.max(0, this.#resultChars + resultBytes - ONCE_RESULTS_CHARS_MAX);
@@ -141,8 +150,8 @@ export class OnceClients {
   }
 
   /**
-   * Adds a record from the disk or a snapshot. Requires: a client comes before its outcomes, and these are stored before
-   * the next command is applied.
+   * Adds a record from the disk or a snapshot. Requires: a client's record is loaded before its outcomes, and
+   * the outcomes are on disk before the next command is applied.
    */
   load(record: ClientRecord | OutcomeRecord): void {
     if ("outcome" in record) {
@@ -165,8 +174,9 @@ export class OnceClients {
    * All records: first the clients, beginning with the least recently active one, then their outcomes. Why:
    * earlier versions of quartet need this order to find the least recently active client.
    *
-   * An outcome that only the disk has is read when it is used. So `read` must show the store as it is now.
-   * Pass a record through `plainRecord` before it is copied or sent.
+   * A large outcome that is only on disk is read lazily, whenever its `outcome` is accessed. So `read` must
+   * keep showing the store as it is at this call. Pass a record through `plainRecord` before it is copied or
+   * sent.
    */
   records(read: ReadOutcome = this.#read): (ClientRecord | OutcomeRecord)[] {
     const clients = this.#byActivity();
@@ -197,7 +207,8 @@ export class OnceClients {
       }
       known.added = [];
     }
-    // A client that was forgotten and registered again may have a new outcome with the same sequence number.
+    // Do not delete an outcome whose key is in use again. A client that was forgotten and registered again
+    // may have a new outcome with the same sequence number.
     const needless = this.#needless.filter(({ client, sequence }) =>
       this.#clients.get(client)?.outcomes.has(sequence) !== true
     );
@@ -206,7 +217,7 @@ export class OnceClients {
     return { clients, outcomes, needless };
   }
 
-  /** The changes that `takeChanges` has last returned are on disk. */
+  /** Drops large outcomes from memory, now that the changes that `takeChanges` last returned are on disk. */
   onStored(): void {
     for (const kept of this.#storing) releaseIfLarge(kept);
     this.#storing = [];
@@ -306,7 +317,10 @@ export class OnceClients {
   }
 }
 
-/** Reads its outcome at each use. This is a class because an object with a getter of its own takes far more memory. */
+/**
+ * An outcome record that reads its outcome from the store at each access. This is a class because an object
+ * literal with its own getter takes far more memory.
+ */
 class OutcomeOnDisk implements OutcomeRecord {
   readonly client: string;
   readonly sequence: number;
@@ -325,7 +339,7 @@ class OutcomeOnDisk implements OutcomeRecord {
   }
 }
 
-/** One of `OnceClients.records` as plain data. Reads its outcome if only the disk has it. */
+/** Converts a record from `OnceClients.records` to plain data. Reads its outcome if that is only on disk. */
 export function plainRecord(record: ClientRecord | OutcomeRecord): ClientRecord | OutcomeRecord {
   return record instanceof OutcomeOnDisk ? { ...record, outcome: record.outcome } : record;
 }
@@ -334,7 +348,10 @@ function releaseIfLarge(kept: KeptOutcome): void {
   if (kept.resultChars > KEPT_RESULT_CHARS_MAX) kept.outcome = undefined;
 }
 
-/** Throws if the outcome cannot be read. Its write must not count as new (HAZARD H19). */
+/**
+ * Reads an outcome from the store. Throws if it is missing, because treating the write as new would apply it
+ * twice (HAZARD H19).
+ */
 function storedOutcome(place: Omit<OutcomeRecord, "outcome">, read: ReadOutcome): CommandResult {
   const record = read(place);
   assert(record?.since === place.since, "the stored outcome of a write is missing");

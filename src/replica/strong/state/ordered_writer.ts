@@ -1,15 +1,19 @@
 /**
- * Writes the member, the log and the state of a strong keyspace in order, so that the disk always holds a prefix of them.
+ * Writes the member record, the log and the state of a strong keyspace in order, so that the disk always
+ * holds a prefix of the requested saves.
  *
- * The store alone does not promise that: a full disk may refuse one batch, and take the smaller one behind it. The log
- * could then have a gap, or new entries followed by the old ones that they replace. So only one batch is under way at a
- * time, and its refusal fails every save that waits. A full disk thus leaves nothing behind that a crash could not.
+ * The store alone does not promise that: a full disk may refuse one batch, and accept a smaller batch behind
+ * it. The log could then have a gap, or new entries followed by the old entries that they replace. So only
+ * one batch is under way at a time, and if it is refused, every waiting save fails too. A full disk thus
+ * leaves only states on disk that a crash could leave as well.
  *
- * The writer does not repeat a save, because a large entry would then block a vote for as long as the disk is full. The
- * caller knows what is still needed. There are two exceptions to the order and to this rule:
+ * The writer does not retry a failed save, because a large entry would then block the save of a vote for as
+ * long as the disk is full. The caller knows what is still needed, and saves it again. The order and the rule
+ * against retries have one exception each:
  *
- * - The exclusion of a member must not fail with an entry before it, so it overtakes the saves that wait (`onOvertaken`).
- * - Refused deletions are repeated, because they free the disk (`tick`).
+ * - The exclusion of a member overtakes the waiting saves (`onOvertaken`), because it must not fail just because
+ *   the disk refuses an earlier entry.
+ * - Refused deletions are retried, because they free the disk (`tick`).
  * @module
  */
 import { assert } from "../../../base/assert.ts";
@@ -23,38 +27,47 @@ import { type EncodedRecord, logKey, type RecordRange, shortened } from "./store
 /** Refused deletions are repeated after this time. */
 const AGAIN_MS = 200;
 
-/** One commit deletes at most so many strays, and as many compacted records, so that a nearly full disk can take it. */
+/**
+ * One commit deletes at most this many stray records, and this many compacted records, so that a nearly full
+ * disk can still accept it.
+ */
 const DELETIONS_MAX = 512;
 
 const NOTHING = new Uint8Array(0);
 
 /** What a save stores. */
 export interface Change {
-  /** These are stored together, and with the first change of the log. */
+  /**
+   * Writes other than log records. They are stored atomically, in the same batch as the save's first change
+   * to the log.
+   */
   writes: readonly StoreWrite[];
-  /** These replace the log from the first of them on. */
+  /** Log records, which replace all stored entries from the first index of the first record on. */
   readonly records: EncodedRecord[];
-  /** Whether all strays must be deleted first. */
+  /** Whether all stray log records (`OrderedWriter.#strays`) must be deleted before this change is stored. */
   readonly needsCleanLog: boolean;
 }
 
-/** What is left of a save. It may take several batches. */
+/** The part of a save that is not in a batch yet. A save may take several batches. */
 interface Save extends Change {
   readonly then: (isStored: boolean) => void;
-  /** Its size at the beginning. The replica counts it as waiting until the store has got the last batch. */
+  /**
+   * The original size of the save. It counts as waiting for the disk until the last batch is handed to the
+   * store.
+   */
   readonly bytes: number;
 }
 
-/** A batch, and what holds once it is stored. */
+/** One atomic batch for the store (not a Raft commit), and the bookkeeping to do once it is stored. */
 class Commit extends Batch {
-  /** The first so many of the strays, and of the compacted records, are deleted. */
+  /** How many records the batch deletes from the front of `#strays`, and from the front of `#compacted`. */
   strayCount = 0;
   compactedCount = 0;
-  /** The last so many records are gone. */
+  /** How many records the batch cuts from the end of the log. */
   cutCount = 0;
-  /** These follow the remaining records. */
+  /** The records that the batch appends to the log after the cut. */
   readonly added: RecordRange[] = [];
-  /** These saves are complete. */
+  /** The saves that are complete once the batch is stored. */
   readonly saves: Save[] = [];
 }
 
@@ -65,13 +78,22 @@ export class OrderedWriter {
   readonly #batchBytesMax: number;
   /** The records of the log that are on disk, in ascending order. They change only between two commits. */
   #records: RecordRange[] = [];
-  /** The first indexes of the records that lie before the log. They only take space. */
+  /**
+   * The first indexes of the compacted records that are still on disk. They precede the log, and only take
+   * space.
+   */
   readonly #compacted: number[] = [];
-  /** Those of all other records on disk. A start could take them for the log, so they go before it changes. */
+  /**
+   * The first indexes of the *strays*: records on disk that are neither in the log nor in `#compacted`. A
+   * restart could mistake them for the log, so they are deleted before any new record is stored.
+   */
   #strays: number[] = [];
-  /** What waits for the next commit, oldest first. */
+  /** The saves, and the requests to drop the log, that wait for the next commit, oldest first. */
   #waiting: (Save | "drop")[] = [];
-  /** Before the next commit, the records up to this index leave the log. */
+  /**
+   * Before the next commit, the records that end at or before this index move from `#records` to
+   * `#compacted`.
+   */
   #compactedIndex = 0;
   /** `gathering`: the next commit begins at the end of this turn. */
   #state: "idle" | "gathering" | "writing" | "closed" = "idle";
@@ -84,7 +106,7 @@ export class OrderedWriter {
     this.#batchBytesMax = batchBytesMax;
   }
 
-  /** Takes the records that a start has found. */
+  /** Sets the log records and the strays that were found on disk at startup. */
   recover(records: RecordRange[], strays: number[]): void {
     assert(this.#state !== "writing", "a log was read while it was being written");
     this.#records = records;
@@ -112,7 +134,10 @@ export class OrderedWriter {
     this.#writeSoon();
   }
 
-  /** Another part stores this write at once. The saves that wait must not undo it, so they store it too. */
+  /**
+   * Call this when another part of the replica stores `write` at once, ahead of the waiting saves. A waiting
+   * save that writes the same key gets the new value too, so that it does not undo `write`.
+   */
   onOvertaken(write: StoreWrite): void {
     for (const save of this.#waiting) {
       if (save !== "drop") save.writes = save.writes.map((own) => own.key === write.key ? write : own);
@@ -133,7 +158,10 @@ export class OrderedWriter {
     return this.#strays.length > 0 || this.#compacted.length > 0;
   }
 
-  /** The store would wait for the end of the turn anyway, and until then more saves can share the sync. */
+  /**
+   * Schedules the next commit for the end of the turn. The store would not write earlier anyway, and all
+   * saves until then can share one sync.
+   */
   #writeSoon(): void {
     if (this.#state !== "idle") return;
     this.#state = "gathering";
@@ -160,14 +188,19 @@ export class OrderedWriter {
     while ((this.#records[count]?.last ?? Infinity) <= this.#compactedIndex) count++;
     for (const { first } of this.#records.splice(0, count)) this.#compacted.push(first);
     this.#compactedIndex = 0;
-    // A save that reaches back among them must not be hidden by them, nor lose its record to their late deletion.
+    // If a waiting save begins at or before a compacted record, turn the compacted records into strays, which
+    // are deleted first. Otherwise an old record could hide the new one at a restart, or its later deletion
+    // could remove a new record with the same key.
     const last = this.#compacted.at(-1) ?? 0;
     if (this.#waiting.some((save) => save !== "drop" && (save.records[0]?.first ?? Infinity) <= last)) {
       this.#strays = this.#strays.concat(this.#compacted.splice(0));
     }
   }
 
-  /** The next log may begin at any index, so even the compacted records become strays. */
+  /**
+   * Turns all records into strays. That includes the compacted records, because the next log may begin at any
+   * index, and so may overlap them.
+   */
   #dropRecords(): void {
     this.#strays = this.#strays.concat(this.#compacted.splice(0), this.#records.map(({ first }) => first));
     this.#records = [];
@@ -177,7 +210,8 @@ export class OrderedWriter {
     const commit = new Commit(this.#batchBytesMax);
     const isIdle = this.#waiting.length === 0;
     if (isIdle) this.#addStrays(commit);
-    // On a full disk these deletions could make it refuse a save that would fit.
+    // On a full disk, delete compacted records only when no save waits. The deletions enlarge the batch, so
+    // the disk could refuse a save that would fit alone.
     if (isIdle || !this.#queue.isDiskFull) {
       commit.compactedCount = this.#addDeletions(commit, this.#compacted);
     }
@@ -190,13 +224,14 @@ export class OrderedWriter {
     return commit;
   }
 
-  /** Moves as much of a save into the commit as fits. Returns whether that is all of it. */
+  /** Moves as much of a save into the commit as fits. Returns whether the whole save is now in the commit. */
   #addSave(commit: Commit, save: Save): boolean {
     const { records } = save;
     if (save.needsCleanLog && !this.#addStrays(commit)) return false;
     if (records.length === 0) return this.#add(commit, save, []);
     const { first } = records[0]!;
-    // Only records that are on disk can be cut.
+    // Leave the save for the next commit if it replaces entries that this commit adds. `#addCut` can cut only
+    // records that are already on disk.
     if ((commit.added.at(-1)?.last ?? 0) >= first) return false;
     if (!this.#addCut(commit, save, first)) return false;
     for (; records.length > 0; records.shift()) {
@@ -207,13 +242,15 @@ export class OrderedWriter {
     return true;
   }
 
-  /** Returns whether no stray will be left. */
+  /** Adds the deletions of strays to the commit. Returns whether the commit deletes all of them. */
   #addStrays(commit: Commit): boolean {
     commit.strayCount ||= this.#addDeletions(commit, this.#strays);
     return commit.strayCount === this.#strays.length;
   }
 
-  /** Deletes the first few of these records, and returns their number. */
+  /**
+   * Adds deletions for as many of these records as the commit may take, from the front. Returns their number.
+   */
   #addDeletions(commit: Commit, firsts: readonly number[]): number {
     let count = 0;
     for (; count < Math.min(firsts.length, DELETIONS_MAX); count++) {
@@ -222,7 +259,10 @@ export class OrderedWriter {
     return count;
   }
 
-  /** Removes the entries from `index` on, the last record first, so that what remains is always a log. */
+  /**
+   * Adds the writes that remove the entries from `index` on. The last record goes first, so that the log has
+   * no gap if the cut takes several commits. Returns whether the whole cut fits.
+   */
   #addCut(commit: Commit, save: Save, index: number): boolean {
     for (;; commit.cutCount++) {
       const { first, last } = this.#records.at(-1 - commit.cutCount) ?? { first: 0, last: 0 };
@@ -260,11 +300,15 @@ export class OrderedWriter {
     if (this.#waiting.includes("drop")) this.#dropRecords();
     const failed = [...saves, ...this.#takeWaiting()];
     this.#end(failed, { isStored: false });
-    // The deletions may have been refused only because of these saves.
+    // Retry the deletions at once without the failed saves, which may be the only reason why the batch was
+    // refused.
     if (failed.length > 0) this.#write();
   }
 
-  /** Tells the callers. What they save in response goes into one commit. */
+  /**
+   * Runs the callbacks of these saves. The state stays `writing` meanwhile, so the saves that the callbacks
+   * make in response are gathered for one commit.
+   */
   #end(saves: readonly Save[], { isStored }: { readonly isStored: boolean }): void {
     for (const { then } of saves) if (this.#state === "writing") then(isStored);
     if (this.#state === "writing") this.#state = "idle";

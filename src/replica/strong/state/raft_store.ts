@@ -122,7 +122,10 @@ export class GroupStore {
   /** The number of calls of `markIncomplete`. */
   #incompleteCount = 0;
 
-  /** Writes that have waited for the disk are stored together, up to `mergedBytesMax`. */
+  /**
+   * `batchBytesMax` limits an atomic write. Saves that have waited for the disk are merged into one batch of
+   * up to `mergedBytesMax`.
+   */
   constructor(
     { queue, store }: Pick<Core, "queue" | "store">,
     keyspace: Keyspace,
@@ -189,7 +192,7 @@ export class GroupStore {
     this.#writer.compact(index);
   }
 
-  /** Deletes all log records, at the latest with the next entry. */
+  /** Deletes all log records. The deletion happens in the background, but before any later entry is stored. */
   dropLog(): void {
     this.#writer.drop();
   }
@@ -219,13 +222,17 @@ export class GroupStore {
   /** Stores the state atomically. */
   saveState({ writes, needless }: StateWrites, then: (isStored: boolean) => void): void {
     this.#save(writes, (isStored) => {
-      // Until the state is stored, a restart applies entries again and needs the old outcomes.
+      // Delete the old outcomes only after the state is stored. Until then a restart would apply the entries
+      // again, and would need those outcomes.
       if (isStored) this.#applyAll(needless, () => {});
       then(isStored);
     });
   }
 
-  /** Marks the state as incomplete until a whole snapshot is stored, and drops the log. `clear` deletes the rest. */
+  /**
+   * Marks the state as incomplete until a whole snapshot is stored, and drops the log. The values, clients
+   * and outcomes stay until `clear` deletes them.
+   */
   markIncomplete({ member, applied }: IncompleteState, then: (isStored: boolean) => void): void {
     this.#incompleteCount++;
     this.#save([this.#memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })], (isStored) => {
@@ -266,20 +273,26 @@ export class GroupStore {
     }));
     for (const value of values) {
       const parsed = this.#keyspace.parseKey(value[0]);
-      // A peer that does not validate keys may have sent a key that is invalid in this keyspace.
+      // Skip a key that is invalid in this keyspace. A peer that does not validate keys may have sent one.
       if (parsed.ok) writes.push(valueWrite(this.#keyspace.storeKey(parsed.value), fromSnapshot(value)));
     }
     this.#applyAll(writes, then);
   }
 
-  /** Marks the stored state as complete, once the old log is deleted. A start could take that for the new state's. */
+  /**
+   * Marks the stored state as complete, but only after the old log is deleted. Otherwise a restart could
+   * mistake the old log for that of the new state.
+   */
   saveApplied(applied: AppliedRecord, then: (isStored: boolean) => void): void {
     this.#writer.save({ writes: [this.#appliedWrite(applied)], records: [], needsCleanLog: true }, then);
   }
 
   /**
-   * Returns a write that the caller stores at once. Waiting saves then store this record instead of their own.
-   * That may undo a rejoining, whose state is incomplete and counts in no restore. Requires: no forced recovery waits.
+   * Returns the write that stores an exclusion. The caller stores it at once, ahead of the waiting saves,
+   * which then store this member record instead of their own.
+   *
+   * That may overwrite the record of a rejoin. This does no harm, because the state of a rejoining member is
+   * incomplete, so no restore counts it as a copy. Requires: no save of a forced recovery is waiting.
    */
   exclusionWrite(member: MemberRecord): StoreWrite {
     assert(member.isDamaged === true, "a record that is no exclusion overtook the saves that wait");
@@ -304,7 +317,10 @@ export class GroupStore {
     return groupKey(this.#name, `c${utf8ByteString(client)}`);
   }
 
-  /** Stores writes whose order does not matter, in as few batches as possible. Passes true to `then` if all were stored. */
+  /**
+   * Stores writes whose order does not matter, in as few batches as possible. Passes true to `then` if all
+   * were stored.
+   */
   #applyAll(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {
     if (this.#isClosed) return;
     if (writes.length === 0) return then(STORED);

@@ -1,4 +1,7 @@
-/** Receives a snapshot of a strong keyspace. Its parts may arrive in any order, and are stored in theirs. @module */
+/**
+ * Receives a snapshot of a strong keyspace. Its parts may arrive in any order, but are stored in sequence.
+ * @module
+ */
 import { mark } from "../../../base/mark.ts";
 import type { MemberName } from "../../../consensus/messages.ts";
 import type { AppliedRecord, SnapshotPart, SnapshotTaken, SnapshotWanted } from "../../../messages/group.ts";
@@ -50,7 +53,10 @@ export class SnapshotReceiver {
   constructor(options: {
     readonly nowMs: () => number;
     readonly send: (to: MemberName, body: SnapshotTaken | SnapshotWanted) => void;
-    /** Whether so many bytes of waiting parts may be stored now. If none may, they wait until the leader repeats a part. */
+    /**
+     * Whether `bytes` of waiting parts may be stored now. If there is no room at all, the parts wait until
+     * the leader sends a part again.
+     */
     readonly hasRoom: (bytes: number) => boolean;
     /**
      * Stores a part, and calls `done` when the part is on disk. The first part of another snapshot cancels
@@ -85,7 +91,7 @@ export class SnapshotReceiver {
       this.#current = { from, id, next: 0, isStoring: false, unstored: new Map(), unstoredBytes: 0 };
     }
     const current = this.#current;
-    // After a restart this member does not have the earlier parts.
+    // Request a new snapshot if the earlier parts of this one are missing, as they are after a restart.
     if (current === undefined || !this.#isCurrent(from, id)) return this.want(from);
     this.#partMs = this.#nowMs();
     if (number < current.next) {
@@ -111,7 +117,8 @@ export class SnapshotReceiver {
     let bytes = 0;
     while (bytes < JOINED_BYTES_MAX && unstored.has(current.next + parts.length) && !parts.at(-1)?.last) {
       const part = unstored.get(current.next + parts.length)!;
-      // Joined parts could use up the disk reserve, without which the replica cannot start.
+      // Add a further part to the write only if there is room. Otherwise the joined parts could use up the
+      // disk reserve, without which the replica cannot start.
       if (parts.length > 0 && !this.#hasRoom(bytes + partBytes(part))) break;
       parts.push(part);
       bytes += partBytes(part);

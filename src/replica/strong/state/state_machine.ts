@@ -37,7 +37,10 @@ export interface FrozenState {
   readonly values: FrozenValues;
   /** See `StateMachine.bytes`. */
   readonly bytes?: number | undefined;
-  /** All records of clients and outcomes. Each use of a large `outcome` reads it, which works until `values.end()`. */
+  /**
+   * All records of clients and outcomes. A large `outcome` is read from the store at each access, which is
+   * possible only until `values.end()`.
+   */
   readonly clients: readonly (ClientRecord | OutcomeRecord)[];
 }
 
@@ -85,7 +88,7 @@ export class StateMachine {
     return this.#values.totals?.record;
   }
 
-  /** About the memory of the cached keys and their values. */
+  /** The approximate memory use of the cached keys and their values. */
   get cacheBytes(): number {
     return this.#values.cacheBytes;
   }
@@ -195,8 +198,11 @@ export class StateMachine {
   }
 
   /**
-   * An upper bound for what the next command stores about clients and their results, beyond `entryBytes`. Expired values
-   * count too, and twice, because both applying and storing their removal read them.
+   * An upper bound for the bytes that the next command stores about clients and their results, beyond
+   * `entryBytes`.
+   *
+   * For an `expire` command it is twice the size of the expired values instead. They are read once when their
+   * removal is applied, and again when it is stored.
    */
   resultBytesMax(command: Command | undefined): number {
     if (command === undefined) return 0;
@@ -215,9 +221,10 @@ export class StateMachine {
   }
 
   #transactionBytesMax(command: TransactionCommand): number {
-    // `entryBytes` covers the values that these operations store. An operation that stores the present value again
-    // must add three bytes for each of its characters, even without `once`. Otherwise a batch of small entries may
-    // fit no segment, and the replica halts.
+    // This line fails to compile when an operation is added, so that its size is considered here.
+    // `entryBytes` covers the values that the listed operations store. A new operation that stores a key's
+    // present value again must add three bytes for each character of that value, even without `once`.
+    // Otherwise a batch of small entries may fit into no segment, and the replica halts.
     command.then satisfies readonly { op: "put" | "get" | "delete" | "increment" }[];
     if (command.once === undefined) return 0;
     return this.#clients.changeBytesMax(command.once.client, resultBytesMax(command, (key) => this.get(key)));

@@ -1,4 +1,8 @@
-/** The log of a strong keyspace in the store: a record for each run of entries, under the index of its first one. @module */
+/**
+ * The log of a strong keyspace in the store. Each record holds consecutive entries, and its key has the index
+ * of the first of them.
+ * @module
+ */
 import type { ByteString } from "../../../base/bytes.ts";
 import { mark } from "../../../base/mark.ts";
 import type { AppliedRecord } from "../../../messages/group.ts";
@@ -22,7 +26,7 @@ export interface Run extends LogRecord {
   readonly first: number;
 }
 
-/** The log that a start finds. */
+/** The log that is found in the store at startup. */
 export interface FoundLog extends Run {
   readonly records: RecordRange[];
   /** The first indexes of the records that are no part of the log. */
@@ -60,9 +64,10 @@ export function shortened(value: Uint8Array, count: number): Uint8Array {
 }
 
 /**
- * Reads the log: the last gapless run of records that starts no later than the first unapplied entry. There may be other
- * records, on which no member depends: those whose deletion was interrupted, and those that versions up to 0.7.0 stored
- * after a refused write.
+ * Reads the log: the last gapless run of records that starts no later than the first unapplied entry.
+ *
+ * All other records are returned as `strays`, and no member depends on them. They are left from an
+ * interrupted deletion, or were stored after a refused write by versions up to 0.7.0.
  */
 export function readLog(store: StoreReader, keyspace: string, applied: AppliedRecord): FoundLog {
   const strays: number[] = [];
@@ -87,7 +92,8 @@ export function readLog(store: StoreReader, keyspace: string, applied: AppliedRe
     next = first + record.entries.length;
   }
   const { index, term } = applied;
-  // After a full disk refused committed entries, the log may end before the applied index, or conflict with the state.
+  // Discard the log unless it agrees with the state at the applied index. After a full disk has refused
+  // committed entries, the log may end before that index, or have an entry of another term there.
   if (run.length > 0 && termIn(run, index) !== term) forgetRun();
   const { first = index + 1, previousTerm = term } = run[0] ?? {};
   const records = run.map(({ first, entries }) => ({ first, last: first + entries.length - 1 }));

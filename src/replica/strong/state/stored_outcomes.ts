@@ -1,4 +1,8 @@
-/** Where the store has the outcomes of exactly-once writes. `raft_store.ts` describes the format. @module */
+/**
+ * The store keys of the outcomes of exactly-once writes, and a reader for them. `raft_store.ts` describes the
+ * format.
+ * @module
+ */
 import { type ByteString, decodeText, utf8ByteString } from "../../../base/bytes.ts";
 import type { OutcomeRecord } from "../../../messages/group.ts";
 import { groupKey } from "../../../placement/store_keys.ts";

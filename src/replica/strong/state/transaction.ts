@@ -95,7 +95,7 @@ function writtenChars(operation: Operation): number {
   }
 }
 
-/** The maximum length of the value in an operation's result, again without counters. */
+/** The maximum length of the value in an operation's result. The few digits of a counter are not counted. */
 function resultCharsMax(operation: Operation, writtenMax: number, get: Get): number {
   switch (operation.op) {
     case "get":
@@ -151,7 +151,7 @@ function writeOf(operation: Operation, result: OperationOutcome): Written | "not
     case "delete":
       return {};
     case "increment":
-      // The result has the expiry time that the counter had before.
+      // An increment keeps the counter's expiry time, which `resultOf` has copied into the result.
       return { value: result.value!, expires: result.expires };
   }
 }

@@ -179,7 +179,8 @@ export class StateValues {
 
   /** The changes to store, which stay in memory until `onStored`. */
   takeChanges(): ChangedValues {
-    // Both maps are merged. Why: earlier changes stay in memory until `onStored`.
+    // If earlier changes are not on disk yet, merge the new ones into them. They must stay readable until
+    // `onStored`.
     this.#storing = this.#storing.size === 0 ? this.#changed : new Map([...this.#storing, ...this.#changed]);
     this.#changed = new Map();
     return this.#storing;
