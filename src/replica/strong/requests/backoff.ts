@@ -40,7 +40,7 @@ export class Backoff {
     this.#pausedUntilMs = nowMs + PAUSE_MS_MIN;
   }
 
-  /** Makes the present pause, if there is one, a brief one. */
+  /** Makes the present pause, if there is one, end within `PAUSE_MS_MIN`. */
   shortenPause(nowMs: number): void {
     this.#pausedUntilMs = Math.min(this.#pausedUntilMs, nowMs + PAUSE_MS_MIN);
   }
@@ -53,7 +53,10 @@ export class Backoff {
     this.#pauseMs = Math.min(2 * this.#pauseMs, maxMs);
   }
 
-  /** Pauses grow only while no leader is known, so a grown one ends at once. */
+  /**
+   * Ends a pause that has grown, and resets its length. Pauses grow only while no leader is known, so there
+   * is no reason to wait any longer.
+   */
   onLeaderKnown(nowMs: number): void {
     if (this.#pauseMs <= PAUSE_MS_MIN) return;
     this.#pauseMs = PAUSE_MS_MIN;

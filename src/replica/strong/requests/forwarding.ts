@@ -1,6 +1,7 @@
 /**
- * Sends requests to another replica, handles its answers, and repeats what gets none. If a write has no client id,
- * this replica adds its own id, so that the write is applied only once (HAZARD H19).
+ * Forwards requests to another replica, handles its answers, and repeats the requests that get no answer. If
+ * a write has no id from its client, this replica adds an id of its own, so that the write is applied only
+ * once (HAZARD H19).
  * @module
  */
 import { fail } from "../../../base/failure.ts";
@@ -65,24 +66,28 @@ export class Forwarding {
     for (const id of this.#links.keys()) if (!this.#core.peers.has(id)) this.#links.delete(id);
   }
 
-  /** The next connection to the peer begins with an empty link. */
+  /** Forgets what was on the link to a peer that has died, because the next connection begins empty. */
   onDied(id: ReplicaId): void {
     this.#links.delete(id);
   }
 
-  /** Empties the queues of the links. The retries of this tick form them anew. */
+  /**
+   * Empties the queues of the links. The requests are retried in this tick, and queue again if there is no
+   * room.
+   */
   tick(): void {
     for (const link of this.#links.values()) link.takeWaiting();
   }
 
-  /** Forwards a request, or lets it wait. `leader` is the one that Raft names. */
+  /** Forwards a request, or lets it wait. `leader` is the leader according to the local Raft member, if any. */
   attempt(pending: Pending, leader: ReplicaId | undefined): void {
     const { asked, asked: { keyspace, request } } = pending;
     const { selfId, peers } = this.#core;
     const target = pending.hint ?? leader ?? this.#pickTarget(pending);
     if (target === undefined || target === selfId || !peers.isAlive(target)) {
       pending.hint = undefined;
-      // The leader is dead, or this replica is about to serve.
+      // If the target is Raft's leader, it is either dead, or this replica before it has begun to serve. In
+      // both cases, queue the request until a leader can take it.
       if (leader !== undefined && target === leader && mayQueue(asked)) {
         this.#targets.searchOf(keyspace).waiting.add(pending);
       }
@@ -91,7 +96,8 @@ export class Forwarding {
     if (!isWrite(request)) return this.#forward(pending, target, request);
     if (pending.once === undefined) pending.rename(this.#names.next(keyspace));
     const { once } = pending;
-    // A write without an id cannot be sent, so it must not hold up the search.
+    // A write cannot be sent until it has an id. Take it out of the queue for a leader, because as the first
+    // request there it would keep the others from asking.
     if (once === undefined) return this.#targets.stopWaiting(pending);
     this.#forward(pending, target, { ...request, once } as StrongRequest);
   }
@@ -101,7 +107,8 @@ export class Forwarding {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     const leader = this.#leaderOf(pending);
     if (leader !== undefined) this.#follow(pending, leader);
-    // A queued request must take its place in the queue again, or later writes of its keys would pass it.
+    // Retry a `queued` request even during its pause. `tick` has emptied the queue of the link, and later
+    // writes of the same keys would overtake a request that did not queue again.
     if (pending.backoff.isPaused(nowMs) && pending.state !== "queued") return;
     const { sent } = pending;
     if (sent !== undefined) {
@@ -118,7 +125,8 @@ export class Forwarding {
     const { keyspace, request } = pending.asked;
     this.#names.forget(keyspace, pending.name!.window);
     if (pending.lastOpen !== undefined) {
-      // An earlier attempt may already have been applied.
+      // Fail the write instead of sending it under a new id, because an earlier attempt may have been
+      // applied.
       return this.#requests.refuse(
         pending,
         failures.strongTimeout(leader, request, "no longer knows its outcome"),
@@ -136,12 +144,16 @@ export class Forwarding {
 
   #pickTarget(pending: Pending): ReplicaId | undefined {
     const { keyspace, request } = pending.asked;
-    // The first request may be a write that waits for this replica's own registration.
+    // Let this replica's own registration ask without waiting for its turn. The first request in the queue
+    // for a leader may be a write that needs the registration.
     const isAwaited = request.op === "register" && this.#names.isOwn(keyspace, request.client);
     return this.#targets.pick(pending, { turn: this.#lastRound, isAwaited });
   }
 
-  /** Stops waiting for what was meant for an earlier leader, or for none. */
+  /**
+   * Turns a request to the known `leader`. Abandons an attempt that was meant for another leader, and ends a
+   * pause that grew while no leader was known.
+   */
   #follow(pending: Pending, leader: ReplicaId): void {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     if (pending.sent !== undefined && !isSameLeader(pending.sent, leader)) {
@@ -166,7 +178,10 @@ export class Forwarding {
     return firstTimeoutMs(this.#core.config.settings.electionTimeoutMs);
   }
 
-  /** How long a forwarded request waits for its answer. It does not back off while it asks for others. */
+  /**
+   * How long a forwarded request waits for its answer. The timeout does not grow while the request searches
+   * for the leader on behalf of other waiting requests.
+   */
   #timeoutMs(pending: Pending): number {
     const search = this.#targets.searchOf(pending.asked.keyspace);
     const asksForOthers = search.waiting.size > 1 && search.isFirst(pending);
@@ -174,7 +189,10 @@ export class Forwarding {
     return timeoutMs + largeWriteMs(valueChars(pending.asked.request)) / 2;
   }
 
-  /** Whether an overdue request or its answer may still be on the link, and nothing suggests another leader. */
+  /**
+   * Whether an overdue request should keep waiting for its target. It should if the request or its answer may
+   * still be on the link, and nothing suggests that another replica leads.
+   */
   #staysWith(pending: Pending, sent: Sent): boolean {
     const target = sent.to;
     if (pending.copyTo(target)?.sent.round !== sent.round) {
@@ -203,7 +221,7 @@ export class Forwarding {
     return link;
   }
 
-  /** Sends a request, unless a copy of it is under way to the target, or the link has no room. */
+  /** Sends a request, unless an earlier attempt is still on the link to the target, or the link has no room. */
   #forward(pending: Pending, target: ReplicaId, request: StrongRequest): void {
     const copy = this.#copyUnderWay(pending, target);
     if (copy !== undefined) {
@@ -259,11 +277,15 @@ export class Forwarding {
     this.#router.release(pending.asked.keyspace);
   }
 
-  /** `leader` is the one that the refusing replica names. */
+  /**
+   * Handles the refusal of a replica that does not lead. `leader` is the leader that the refusal names, if
+   * any.
+   */
   #onNotLeading(pending: Pending, sent: Sent, leader: ReplicaId | undefined): void {
     pending.closeAttempt(sent.round);
     const hint = leader === sent.to ? undefined : leader;
-    // On a long link the answer comes after the next attempt. Its hint is still better than a second guess.
+    // On a link with a high latency, the refusal may arrive after the next attempt was sent. Follow its hint
+    // even then if that attempt was only a guess at another replica.
     if (isAwaited(pending, sent) || hint !== undefined && hasGuessedWrong(pending, hint)) {
       this.#redirect(pending, hint);
     }
@@ -274,8 +296,9 @@ export class Forwarding {
     const isForgotten = failure.code === "session_expired" && pending.name !== undefined;
     if (isForgotten || isDefinite(failure)) pending.closeAttempt(sent.round);
     if (isForgotten) return isLocal ? undefined : this.onForgotten(pending, sent.to);
-    // A decision is final, because all attempts carry the same write, which is applied only once. After any other
-    // failure, another attempt may still succeed, or this replica may apply the write as the new leader.
+    // Pass a decision on at once. It is final, because all attempts carry the same write, which is applied
+    // only once. Pass any other failure on only if nothing else can succeed: neither another attempt, nor
+    // this replica as the new leader.
     const isLastHope = isWrite(pending.asked.request)
       ? !pending.mayHaveHappened
       : !isLocal && pending.sent?.to === sent.to;
@@ -291,7 +314,8 @@ export class Forwarding {
     // If two replicas named each other as the leader, the request would go back and forth without this pause.
     if (hint === undefined || pending.backoff.isPaused(nowMs)) return this.#pause(pending);
     pending.backoff.pauseBriefly(nowMs);
-    // Older requests go first, and this one may be among those that wait.
+    // Send the older requests that wait for a leader first. This request may be among them, so attempt it
+    // only if it is still idle afterwards.
     this.#router.release(pending.asked.keyspace);
     if (pending.isIdle) this.#router.attempt(pending);
   }
@@ -304,7 +328,8 @@ export class Forwarding {
     const group = this.#groups.get(asked.keyspace.name);
     if (group?.leaderId !== undefined) return;
     if (search.leader === undefined && mayQueue(asked)) search.waiting.add(pending);
-    // A partitioned member cannot name a leader, and a replica with a copy learns of a new leader anyway.
+    // Lengthen the pauses only if this replica has a copy, because Raft then tells it of a new leader, which
+    // ends the pause. Frequent retries would gain nothing, since a partitioned member cannot name a leader.
     if (group?.hasState) backoff.doubleNextPause(config.settings.electionTimeoutMs);
   }
 
@@ -320,12 +345,12 @@ export class Forwarding {
   }
 }
 
-/** Whether the request waits for the answer to this very attempt. */
+/** Whether the request is waiting for the answer to this attempt, and not to a later one. */
 function isAwaited({ state, sent }: Pending, { round }: Sent): boolean {
   return state === "forwarded" && sent!.round === round;
 }
 
-/** Whether the awaited attempt went to a replica that was picked without a hint, and that is not `leader`. */
+/** Whether the current attempt went to a replica that was only guessed, and that is not `leader`. */
 function hasGuessedWrong({ state, sent, hint }: Pending, leader: ReplicaId): boolean {
   return state === "forwarded" && hint === undefined && sent!.leader === undefined && sent!.to !== leader;
 }

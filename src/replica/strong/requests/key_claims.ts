@@ -1,6 +1,7 @@
 /**
- * Says which writes must stay behind those that wait. Two writes keep their order if either changes a key that the
- * other one changes, tests or reads. Reads have no order among writes that are not yet acknowledged.
+ * Decides whether a write must stay behind earlier writes that are queued. Two writes keep their order if
+ * either changes a key that the other changes, tests or reads. A read never has to wait, because it need not
+ * see writes that are not yet acknowledged.
  * @module
  */
 import { type Condition, isWrite, type StrongRequest, type WireKey } from "../../../protocol/request.ts";
@@ -17,7 +18,7 @@ interface Claimant {
   readonly keyUses: readonly KeyUse[];
 }
 
-/** The keys of some writes. */
+/** The keys that a set of queued writes change, test or read. */
 export class KeyClaims {
   readonly #changed = new Set<string>();
   readonly #observed = new Map<string, ("reads" | Condition)[]>();
@@ -36,7 +37,8 @@ export class KeyClaims {
     return keyUses.some(({ key, how }) => {
       if (this.#changed.has(key)) return true;
       const observers = how === "changes" ? this.#observed.get(key) ?? [] : [];
-      // A lease would expire if its renewal waited for the transactions that it guards.
+      // Let the renewal of a lease overtake the transactions that only test that the lease is still held.
+      // Otherwise the lease could expire while its renewal waits behind them.
       return observers.some((each) => renewed === undefined || !isLeaseGuard(each, renewed));
     });
   }
@@ -57,7 +59,10 @@ export function keyUsesOf({ request, keyspace, key }: StrongAsked): KeyUse[] {
   ];
 }
 
-/** The value that a lease's renewal writes: it only puts one key with a time to live, provided that the key exists. */
+/**
+ * If the request renews a lease, the value that it writes; otherwise undefined. A renewal is a transaction
+ * that only puts one key with a TTL, on the condition that the key exists.
+ */
 function renewedValue(request: StrongRequest): string | undefined {
   if (request.op !== "txn" || request.then.length !== 1 || request.else.length > 0) return undefined;
   const put = request.then[0]!;
@@ -69,7 +74,9 @@ function renewedValue(request: StrongRequest): string | undefined {
   return request.if.some((each) => each.key === put.key && provesExistence(each)) ? put.value : undefined;
 }
 
-/** Whether a condition asks only what a renewal with this value leaves as it is. */
+/**
+ * Whether a condition tests only what a renewal does not change: that the key exists, or that it has `value`.
+ */
 function isLeaseGuard(observer: "reads" | Condition, value: string): boolean {
   if (observer === "reads") return false;
   return "exists" in observer || ("value" in observer && observer.value === value);

@@ -1,8 +1,11 @@
 /**
  * Finds the leader of a strong keyspace when Raft does not name one: on a replica without a copy, during an
- * election, or in a partition. Requests wait in a queue, and only the first one asks other replicas. On a replica
- * without a copy all of them ask, unless it has seen a recent sign of an election. A large request is never the
- * first one, because its copies would delay the votes on a slow link. A small read asks in its place.
+ * election, or in a partition.
+ *
+ * Requests wait in a queue, and only the first one is sent to other replicas, to search on behalf of all. A
+ * replica without a copy sends all its requests, unless it has seen a recent sign of an election. A large
+ * request never does the search, because its repetitions would delay the votes on a slow link. A small read,
+ * the *scout*, searches in its place.
  * @module
  */
 import type { ReplicaId } from "../../../membership/replica_id.ts";
@@ -12,7 +15,7 @@ import { LARGE_CHARS, type Pending } from "./pending.ts";
 export class LeaderSearch {
   /** The requests that wait for a leader, including the one that asks. */
   readonly waiting = new Set<Pending>();
-  /** Whether a read is pending that asks in place of large requests. */
+  /** Whether a scout is pending: a small read that searches for the leader in place of large requests. */
   hasScout = false;
   readonly #isAlive: (id: ReplicaId) => boolean;
   #leader: ReplicaId | undefined;
@@ -38,13 +41,16 @@ export class LeaderSearch {
     return this.#newsMs < ms;
   }
 
-  /** Whether this request asks for all that wait. */
+  /** Whether this is the first small request in the queue, which searches for the leader on behalf of all. */
   isFirst(pending: Pending): boolean {
     for (const each of this.waiting) if (each.chars < LARGE_CHARS) return each === pending;
     return false;
   }
 
-  /** Picks the replica to ask for the leader. It is the same until it fails, so requests keep their order. */
+  /**
+   * Picks the replica to ask for the leader. The pick stays the same until it fails, so that requests keep
+   * their order.
+   */
   guess(candidates: readonly ReplicaId[]): ReplicaId | undefined {
     if (this.#guess === undefined || !candidates.includes(this.#guess)) {
       this.#guess = candidates[this.#turn++ % Math.max(1, candidates.length)];
@@ -52,7 +58,10 @@ export class LeaderSearch {
     return this.#guess;
   }
 
-  /** Returns the replica that answered last, once. The pages of a scan thus stay with their snapshot. */
+  /**
+   * Returns the replica that answered last, if it is alive, and forgets it until the next answer. This sends
+   * the next page of a scan to the replica that has the scan's snapshot.
+   */
   takeLastAnswered(): ReplicaId | undefined {
     const id = this.#lastAnswered;
     this.#lastAnswered = undefined;
@@ -80,15 +89,19 @@ export class LeaderSearch {
   }
 
   /**
-   * Starts afresh after a refusal that does not say who leads, as from a replica that is starting, overloaded or full.
-   * Why: another replica may serve, and if none does, requests must not wait to be refused one by one.
+   * Handles a refusal that does not say who leads, as from a replica that is starting, overloaded or full.
+   * Stops asking that replica, because another one may serve. Also forgets any sign of an election, so that
+   * requests are sent together: if no replica serves, they must not queue up to be refused one by one.
    */
   onUnable(id: ReplicaId): void {
     this.#newsMs = -Infinity;
     this.#avoid(id);
   }
 
-  /** Stops asking a silent replica. A leader that was confirmed after `sentMs` has only lost a message. */
+  /**
+   * Stops asking a replica that has not answered an attempt sent at `sentMs`. A leader that was confirmed
+   * after that time is kept, because only a message was lost.
+   */
   onTimeout(id: ReplicaId, sentMs: number, nowMs: number): void {
     if (id !== this.#leader || this.#foundMs <= sentMs) this.onFailed(id, nowMs);
   }

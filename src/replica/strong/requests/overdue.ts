@@ -1,4 +1,8 @@
-/** The failure of a request at its deadline. It is definite unless the request is a write that may have happened. @module */
+/**
+ * Builds the failure of a request that has reached its deadline. The failure is definite unless the request
+ * is a write that may have happened.
+ * @module
+ */
 import { mark } from "../../../base/mark.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import type { Core } from "../../core/core.ts";
@@ -20,7 +24,8 @@ export function overdueFailure(core: Core, pending: Pending, group: Group | unde
   }
   const replicas = keyspace.replicasOfCell(0);
   const failure = failures.noLeader(keyspace, {
-    // A replica that is still recovering eventual keyspaces may be a voter, so it is enough to be alive.
+    // Count every replica that is alive, even one that is still recovering its eventual keyspaces: it may be
+    // a voter.
     live: replicas.filter((id) => id === selfId || peers.isAlive(id)),
     lost: group?.lostVoters,
     outsider: group?.isUnfounded ? selfId : undefined,

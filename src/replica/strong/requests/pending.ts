@@ -1,4 +1,8 @@
-/** A request to a strong keyspace, from its arrival to its answer. README.md in this folder has the reasons. @module */
+/**
+ * A request to a strong keyspace, from its arrival to its answer. README.md in this folder explains its
+ * states.
+ * @module
+ */
 import { assert } from "../../../base/assert.ts";
 import type { ReplicaId } from "../../../membership/replica_id.ts";
 import { isWrite, type Once } from "../../../protocol/request.ts";
@@ -7,17 +11,20 @@ import type { Backoff } from "./backoff.ts";
 import type { WriteName } from "./write_names.ts";
 import { type KeyUse, keyUsesOf } from "./key_claims.ts";
 
-/** Less than this does not delay a slow link for long. */
+/**
+ * A request or an answer with this many characters is large. A smaller one does not delay a slow link for
+ * long.
+ */
 export const LARGE_CHARS = 32 * 1024;
 
 export type PendingState =
-  /** It waits for a leader, for an id, or for the end of a pause. */
+  /** The request waits for a leader, for an id, or for the end of a pause. */
   | "waiting"
-  /** It waits for room on the link to a replica. */
+  /** The request waits for room on the link to a replica. */
   | "queued"
-  /** It waits for the answer of another replica. */
+  /** The request waits for the answer of another replica. */
   | "forwarded"
-  /** This replica handles it. A write may be in the log. */
+  /** This replica handles the request. A write may be in the log. */
   | "local"
   /** The client has its answer. */
   | "ended";
@@ -39,15 +46,18 @@ export interface Sent {
   readonly leader: ReplicaId | undefined;
 }
 
-/** One copy of a forward that is large, or may wait for large answers, as its `ForwardLink` sees it. */
+/**
+ * The record by which a `ForwardLink` tracks one attempt on the link. Only attempts that are large, or that
+ * may be waiting behind large answers, have one.
+ */
 export interface Flight {
-  /** The link's count of characters after this copy. */
+  /** The total of characters sent on the link, up to and including this attempt. */
   readonly end: number;
-  /** Until then the copy must not be repeated. It is infinite while the copy is part of a backlog. */
+  /** The attempt must not be repeated before this time. Infinite while it may be stuck in the link's queue. */
   patientUntilMs: number;
 }
 
-/** An attempt that is too large to be repeated while it is under way. */
+/** An attempt that its link tracks, so that it is not repeated while it is under way. */
 export interface LargeCopy {
   readonly sent: Sent;
   readonly flight: Flight;
@@ -84,12 +94,15 @@ export class Pending {
     return this.#state;
   }
 
-  /** Whether no replica is working on the request, as far as this one knows. */
+  /** Whether no replica is working on the request, as far as this replica knows. */
   get isIdle(): boolean {
     return this.#state === "waiting" || this.#state === "queued";
   }
 
-  /** The last attempt, until it fails. A `local` or `ended` request keeps it, because its answer may still come. */
+  /**
+   * The last attempt to forward the request, until that attempt is abandoned. A `local` or `ended` request
+   * keeps the attempt, because its answer may still come.
+   */
   get sent(): Sent | undefined {
     return this.#sent;
   }
@@ -99,7 +112,10 @@ export class Pending {
     return this.#queuedFor;
   }
 
-  /** The last attempt that may have applied the write. Without one, no other replica has applied it, or ever will. */
+  /**
+   * The last open attempt: a forward that may have applied the write, or may still apply it. If there is
+   * none, no other replica has applied the write, or ever will.
+   */
   get lastOpen(): Sent | undefined {
     return this.#open.at(-1);
   }
@@ -120,23 +136,31 @@ export class Pending {
     return ("once" in request ? request.once : undefined) ?? this.#name?.window.once(this.#name.sequence);
   }
 
-  /** What a write does with its keys. Only a full link asks for that. */
+  /** What a write does with its keys. Computed on first use, because it is needed only when a link is full. */
   get keyUses(): readonly KeyUse[] {
     return this.#keyUses ??= keyUsesOf(this.asked);
   }
 
-  /** The last large copy that was sent to a replica, and has neither an answer nor a broken connection. */
+  /**
+   * The last tracked attempt to this replica that has not been answered, and whose connection has not broken.
+   */
   copyTo(id: ReplicaId): LargeCopy | undefined {
     return this.#copies.findLast(({ sent }) => sent.to === id);
   }
 
-  /** Gives the write an id, or takes it away. With an open attempt, the write could then be applied twice. */
+  /**
+   * Gives the write an id, or takes its id away. Requires: no attempt is open. Otherwise the write could be
+   * applied twice, once under each id.
+   */
   rename(name: WriteName | undefined): void {
     assert(this.#open.length === 0, "a write that may have happened got another id");
     this.#name = name;
   }
 
-  /** Each attempt begins here. It may find no replica to ask, and then changes nothing else. */
+  /**
+   * Call this at the start of each attempt. A `queued` request becomes `waiting`, even if the attempt then
+   * finds no replica to ask.
+   */
   beginAttempt(): void {
     assert(
       this.#state !== "local" && this.#state !== "ended",
@@ -157,7 +181,7 @@ export class Pending {
     this.#enter("forwarded");
   }
 
-  /** A new attempt has left. `flight` is defined if it is large. */
+  /** Records that a new attempt was sent. `flight` is defined if the link tracks the attempt. */
   onSent(sent: Sent, flight: Flight | undefined): void {
     this.addCopy(sent, flight);
     if (!isWrite(this.asked.request)) return;
@@ -165,7 +189,7 @@ export class Pending {
     this.#open = [...this.#open, sent];
   }
 
-  /** Keeps an attempt from being repeated during its flight, if it has one. */
+  /** Keeps an attempt from being repeated while it is on the link. Does nothing without a `flight`. */
   addCopy(sent: Sent, flight: Flight | undefined): void {
     if (flight !== undefined) this.#copies = [...this.#copies, { sent, flight }];
   }
@@ -175,12 +199,12 @@ export class Pending {
     if (this.#copies.length > 0) this.#copies = this.#copies.filter(({ sent }) => sent.round !== round);
   }
 
-  /** The answer to an attempt says that it has not applied the write. */
+  /** Closes an attempt, because its answer says that it has not applied the write. */
   closeAttempt(round: number): void {
     this.#open = this.#open.filter((sent) => sent.round !== round);
   }
 
-  /** Stops waiting for the last attempt. A write stays open. */
+  /** Stops waiting for the last attempt. The attempt of a write stays open, because it may still be applied. */
   abandonAttempt(): void {
     this.#sent = undefined;
     if (this.#state === "forwarded") this.#enter("waiting");

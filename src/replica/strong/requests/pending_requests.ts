@@ -1,4 +1,8 @@
-/** The requests without an answer. Every answer leaves through this file, and each request gets one. @module */
+/**
+ * The requests that have no answer yet. All answers pass through this class, so each request gets exactly
+ * one.
+ * @module
+ */
 import { assert } from "../../../base/assert.ts";
 import { fail, type Result } from "../../../base/failure.ts";
 import { PassingMap } from "../../../base/passing_map.ts";
@@ -25,7 +29,7 @@ export class PendingRequests {
     return { count: this.#byId.size, bytes: this.#bytes };
   }
 
-  /** In the order of their arrival. A request that ends meanwhile is skipped. */
+  /** The requests in the order of their arrival. A request that ends during the iteration is skipped. */
   values(): Iterable<Pending> {
     return this.#byId.values();
   }
@@ -35,7 +39,10 @@ export class PendingRequests {
     this.#bytes += valueChars(pending.asked.request);
   }
 
-  /** Ends a request with what the group has decided or read. That may come after the deadline, and is then dropped. */
+  /**
+   * Ends a request with what the group has decided or read. Drops the result if the request has already
+   * ended, as at its deadline.
+   */
   answer(pending: Pending, result: Result<Reply, Failure>): void {
     if (pending.state === "ended") return;
     this.#end(pending);

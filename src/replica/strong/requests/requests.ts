@@ -87,7 +87,7 @@ export class StrongRequests {
     const deadlineMs = queue.now.monotonicMs + settings.requestTimeoutMs + roomMs +
       largeWriteMs(valueChars(asked.request));
     const pending = new Pending(asked, deadlineMs, new Backoff(settings.electionTimeoutMs));
-    // A new request must not overtake those that have waited for the leader.
+    // Send the requests that have waited for a leader first, so that the new request does not overtake them.
     this.#release(asked.keyspace);
     this.#requests.add(pending);
     this.#attempt(pending);
@@ -110,8 +110,9 @@ export class StrongRequests {
   }
 
   /**
-   * Ends the writes that have found no room on a link in time. A client that numbers its writes will send them again,
-   * which would undo its later writes of the same keys. So those end too, and are repeated in their order.
+   * Fails the writes that are still queued for a full link at their deadline, if their client has numbered
+   * them. The client will repeat such a write, and the repetition would overwrite its later writes of the
+   * same keys. So those later queued writes fail too, and the client repeats all of them in order.
    */
   #giveUpQueued(nowMs: number): void {
     let refused: Map<string, KeyClaims> | undefined;
@@ -163,7 +164,10 @@ export class StrongRequests {
     this.#requests.refuse(pending, failures.notLeading(this.#core.selfId, keyspace, group?.leaderId));
   }
 
-  /** Whether a read can wait for the local copy to reach an index. A full disk may have no room to apply entries. */
+  /**
+   * Whether the local copy has applied the entry at `index`, or can be expected to, so that a read may wait
+   * for it. That cannot be expected on a full disk, which may have no room to apply entries.
+   */
   #willApply(group: Group, index: number): boolean {
     return group.hasState && (index <= group.appliedIndex || !this.#core.queue.lacksSpace);
   }
@@ -188,14 +192,16 @@ export class StrongRequests {
   }
 
   /**
-   * Ends a transfer once the leader that handles it has been replaced. It goes to the new leader only if the client
-   * wants yet another one, because a repeated transfer would move the leadership again.
+   * Ends a leadership transfer once the leader that handled it has been replaced. The request goes on to the
+   * new leader only if the client has named a different replica. Repeating it in any other case would move
+   * the leadership a second time.
    */
   #checkTransfer(pending: Pending): void {
     const { asked: { keyspace, request }, state, sent } = pending;
     const { leader, term = 0 } = this.#groups.get(keyspace.name)?.status() ?? {};
     if (leader === undefined) return;
-    // If no leader was known, the current leader may be the replica that handles the transfer.
+    // If no leader was known when the transfer was forwarded, do not count that as a change: the current
+    // leader may be the replica that is handling the transfer.
     const hasChanged = state === "local"
       ? leader !== this.#core.selfId
       : sent?.leader !== undefined && !isSameLeader(sent, leader);
@@ -213,7 +219,8 @@ export class StrongRequests {
   #giveUp(pending: Pending): void {
     const { keyspace, request, level } = pending.asked;
     const group = this.#groups.get(keyspace.name);
-    // While a snapshot replaces the state, there is no old state to read.
+    // A get at ONE falls back to the local state, marked as possibly stale. That is impossible while a
+    // snapshot replaces the state, when `appliedIndex` is 0.
     const hasOldState = group !== undefined && group.appliedIndex > 0 &&
       (pending.state === "local" || group.hasState);
     if (request.op === "get" && level === "ONE" && hasOldState) {

@@ -9,8 +9,11 @@ import type { Pending } from "./pending.ts";
 export interface Router {
   /** Serves the request here, forwards it, or lets it wait. */
   attempt(pending: Pending): void;
-  /** If there is a leader, sends it all requests that wait for one, in the order of their arrival. */
+  /**
+   * If a leader is known, sends it all requests that were waiting for a leader, in the order of their
+   * arrival.
+   */
   release(keyspace: Keyspace): void;
-  /** Starts a request of this replica itself. */
+  /** Starts an internal request, which comes from this replica and not from a client. */
   startOwn(keyspace: Keyspace, request: StrongRequest, then: (result: Result<Reply, Failure>) => void): void;
 }

@@ -13,13 +13,13 @@ import type { Router } from "./router.ts";
 
 /** What the choice of a target needs to know about the other forwards. */
 export interface Circumstances {
-  /** A number that changes with each forward, and so spreads reads over the copies. */
+  /** A number that changes with each forward. It spreads reads over the replicas that have a copy. */
   readonly turn: number;
-  /** Whether other requests wait for this one. */
+  /** Whether other requests depend on this request, so that it must be sent without waiting for its turn. */
   readonly isAwaited: boolean;
 }
 
-/** Has the search for the leader of each keyspace. */
+/** Keeps a `LeaderSearch` for each keyspace, and picks the targets of forwards with it. */
 export class Targets {
   readonly #core: Core;
   readonly #groups: Groups;
@@ -47,7 +47,7 @@ export class Targets {
     return search;
   }
 
-  /** The search of a keyspace, if requests wait for its end. */
+  /** The search of a keyspace; undefined unless requests are waiting for it to find a leader. */
   awaitedSearchOf({ name }: Keyspace): LeaderSearch | undefined {
     const search = this.#searches.get(name);
     return search !== undefined && search.waiting.size > 0 ? search : undefined;
@@ -66,7 +66,8 @@ export class Targets {
     if (search.leader !== undefined) return search.leader;
     if (!mayQueue(asked)) return search.guess(this.#liveCopies(keyspace));
     search.waiting.add(pending);
-    // Without a copy or recent news, a replica has no sign of an election, and its guess may be the leader.
+    // A replica without a copy, and without a recent failure or change of leader, has no sign of an election.
+    // It sends every request to its guess at once, because the guess may well be the leader.
     const recentMs = this.#core.queue.now.monotonicMs - this.#core.config.settings.electionTimeoutMs;
     const isFirstGuess = search.isQuietSince(recentMs) && !this.#groups.get(keyspace.name)?.hasState;
     if (pending.chars >= LARGE_CHARS && !isFirstGuess) {
@@ -90,7 +91,8 @@ export class Targets {
       if (leader !== from && search.leader === undefined) search.onFound(leader, nowMs);
     } else if (!reply.ok && !isDecision(reply.failure)) search.onUnable(from);
     else if (needsLeader(asked)) search.onFound(from, nowMs);
-    // When Raft gives up on its leader, requests must not keep going there.
+    // Do not remember a leader while Raft names one. Otherwise requests would keep going to that replica
+    // after Raft has given up on it.
     if (this.#groups.get(asked.keyspace.name)?.leaderId !== undefined) search.forget();
   }
 
@@ -114,7 +116,8 @@ export class Targets {
   /** The live peers that may have a copy of a keyspace. */
   #liveCopies(keyspace: Keyspace): ReplicaId[] {
     const { selfId, peers, config } = this.#core;
-    // The group may have moved since the request arrived, or may not have moved yet.
+    // Use the current placement, because the keyspace may have moved since the request arrived. Include the
+    // former replicas, because the group may not have followed the move yet.
     const placed = keyspacesOf(config).get(keyspace.name) ?? keyspace;
     return [...new Set([...placed.formerReplicas, ...placed.replicasOfCell(0)])]
       .filter((id) => id !== selfId && peers.isAlive(id));

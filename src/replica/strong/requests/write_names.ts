@@ -60,7 +60,7 @@ export class WriteNames {
     window.isRegistered = isRegistered;
   }
 
-  /** Drops the windows of all other keyspaces. */
+  /** Drops the windows of the keyspaces that are not in `keyspaces`. */
   retain(keyspaces: ReadonlyMap<string, unknown>): void {
     retainKeys(this.#windows, keyspaces);
   }
