@@ -36,14 +36,21 @@ export function seenIndex({ keyspace, request, causal: { session } }: StrongAske
   return mayLackLog(session, keyspace.name) ? undefined : 0;
 }
 
-/** Whether only the leader can answer. A former leader still answers the later pages of its snapshots. */
+/**
+ * Whether only the leader can answer the request. The later pages of a snapshot scan need no leader: the
+ * replica that took the snapshot answers them, even if it no longer leads.
+ */
 export function needsLeader(asked: StrongAsked): boolean {
   const { request, level } = asked;
   if (request.op === "scan" && request.snapshot !== undefined && request.after !== undefined) return false;
   return level !== "ONE" || seenIndex(asked) === undefined;
 }
 
-/** Whether the request joins others that wait for a leader. A transfer is never repeated, so it cannot ask for them. */
+/**
+ * Whether the request may join the queue of requests that wait for a leader (`requests/leader_search.ts`).
+ * The first request in that queue is sent repeatedly, to find the leader for all of them. A leadership
+ * transfer must not be repeated, so it stays out of the queue.
+ */
 export function mayQueue(asked: StrongAsked): boolean {
   return asked.request.op !== "transfer" && needsLeader(asked);
 }

@@ -14,10 +14,10 @@
  *   append for the group in slot 2    ──▶
  * ```
  *
- * A beat only moves timers. It commits nothing and confirms no read, so a wrong one can delay an election, but cannot
- * break Raft. Each beat lists all its slots, so a lost one needs no repair. A leader that steps down or restarts no
- * longer lists the slot, and its followers time out as usual. Older releases never return a slot, and so keep their
- * heartbeats.
+ * A beat only restarts timers. It commits nothing and confirms no read, so a wrong beat can delay an
+ * election, but cannot break Raft. Each beat lists all quiet slots, so a lost beat need not be sent again. A
+ * leader that steps down or restarts no longer lists the slot, and its followers time out as usual. Followers
+ * of older releases never return a slot, and so keep getting ordinary heartbeats.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -56,7 +56,7 @@ export class Beats {
     retainKeys(this.#offered, this.#core.peers);
   }
 
-  /** Sends a beat to each replica that follows this one in a quiet group. */
+  /** Sends a beat to each peer that follows this replica in at least one quiet group. */
   send(): void {
     const slotsOf = new Map<ReplicaId, number[]>();
     for (const { quiet } of this.#groups.values()) {

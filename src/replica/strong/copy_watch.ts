@@ -22,7 +22,10 @@ import type { GroupLogger } from "./logger.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
 import type { AppliedState } from "./state/applied_state.ts";
 
-/** An idle member repeats its report after this time, so that idle keyspaces are compared too. */
+/**
+ * A member without a new hash reports its current hash at this interval, so that idle keyspaces are compared
+ * too.
+ */
 const AGAIN_MS = 1000;
 
 /** The maximum number of reports that are kept per member. */
@@ -58,7 +61,10 @@ export class CopyWatch {
   #generation = 0;
   /** The other members with wrong copies. */
   readonly #wrong = new Set<MemberName>();
-  /** The replicas whose copy was seen to be wrong. Others are excluded too, for example after a restore. */
+  /**
+   * The replicas that the warning names as having a faulty disk, because their copy differed or lost entries.
+   * Not every excluded member is a suspect: a restore, for example, excludes members too.
+   */
   readonly #suspects = new Set<string>();
   /** The members whose copies differ, while no majority has the same state. */
   #split: { readonly names: readonly MemberName[]; readonly sinceMs: number } | undefined;
@@ -87,7 +93,8 @@ export class CopyWatch {
   onReport(raft: Raft<Command>, { from, copy, damaged, generation = 0 }: GroupMessage): boolean {
     if (damaged) this.#wrong.add(from);
     if (generation !== this.#generation) {
-      // After a forced recovery the log may have other entries at the same indexes.
+      // Discard the reports of the other generation. After a forced recovery the log may have different
+      // entries at the same indexes, so the hashes cannot be compared.
       this.#generation = generation;
       this.#reports.clear();
     }

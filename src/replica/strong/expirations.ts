@@ -21,12 +21,12 @@ import type { Groups } from "./groups.ts";
 const KEYS_CHARS_MAX = 6 * 1024;
 
 /**
- * The pause after a sweep that found expired values. Why: the expiry index lags behind the log by about a
- * second.
+ * The pause after a sweep has found expired values and reached the end of the expiry index. The index lags
+ * behind the log by about a second, so an immediate new sweep would find the removed values again.
  */
 const AGAIN_MS = 1000;
 
-/** The reason why an expired value may still exist. */
+/** The reason why an expired value may still exist: the decision on a removal that was not applied. */
 export type Unsettled = Exclude<Decision["kind"], "applied">;
 
 /** The periodic removal of expired values in one group, whether or not clients read them. */
@@ -86,8 +86,11 @@ export class Expirations {
   }
 
   /**
-   * The failure of a proposal whose deadlines may be too early (HAZARD H34). A leader can lack the clocks of
-   * most members if its group has only some of them. `isOpen` means that another leader may have logged the write.
+   * Returns a failure if the proposal sets a TTL, and this leader has heard too few clocks to compute the
+   * expiry time, which could then be too early (HAZARD H34). A leader can be in that position because its
+   * group may contain only a few of the cluster's members.
+   *
+   * `isOpen` means that another leader may have logged the write, so the failure is not definite.
    */
   refusalOf(proposal: Proposal, { isOpen }: { readonly isOpen: boolean }): Failure | undefined {
     const { peers, selfId } = this.#core;

@@ -6,8 +6,8 @@
  * may already exist, and its members do not answer. Skipping a replica could therefore create a second group
  * (HAZARD H17).
  *
- * If most replicas of the keyspace have lost their directories, a group may have existed and committed writes. Only
- * an operator lets the keyspace begin again.
+ * If most replicas of the keyspace have lost their data directories, an earlier group may have existed and
+ * committed writes. A new, empty group is then created only if an operator passes `--accept-loss`.
  * @module
  */
 import type { MemberName, Membership } from "../../consensus/messages.ts";
@@ -28,7 +28,10 @@ export type FoundingStep =
 export class Founding {
   /** The replicas that belong to no group, each with its member name at the time of its answer. */
   readonly #free = new Map<ReplicaId, MemberName>();
-  /** Those of them that may have lost a group. */
+  /**
+   * The replicas in `#free` that may have belonged to a group before their directory was replaced or went
+   * back.
+   */
   readonly #doubted = new Set<ReplicaId>();
   #askedMs = -Infinity;
 
@@ -39,8 +42,11 @@ export class Founding {
   }
 
   /**
-   * The replicas that may have lost a group, if they are enough to have committed writes; otherwise none. Those that are
-   * `gone` count only beside another one, because the keyspace may be younger than their loss.
+   * The replicas that may have lost their copy of an earlier group, if they are a majority and so could have
+   * committed writes; otherwise an empty list.
+   *
+   * The replicas in `gone` are no longer in the cluster. They count only if some replica has answered that it
+   * may have lost a copy, because the keyspace may have been created after they were gone.
    */
   losers(replicas: readonly ReplicaId[], gone: readonly ReplicaId[]): readonly ReplicaId[] {
     if (!replicas.some((id) => this.#doubted.has(id))) return [];

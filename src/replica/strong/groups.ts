@@ -1,9 +1,10 @@
 /**
  * The groups of all strong keyspaces that one replica holds.
  *
- * Ticks and turns visit only the groups that are awake. With each beat (`beats.ts`), and at least as often as a resting
- * replica ticks, a *sweep* wakes the groups whose deadlines are near, and others in turn. After their tick, those that
- * have nothing to do before the next sweep fall asleep. A message, a request or the disk wakes a group at once.
+ * Ticks and turns visit only the groups that are awake. A *sweep* runs with each beat (`beats.ts`), and at
+ * least as often as an idle replica ticks. It wakes the groups whose deadlines are near, and some of the
+ * others in rotation. After their tick, the groups that have nothing to do before the next sweep fall asleep.
+ * A message, a request or a finished disk write wakes a group at once.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -34,7 +35,10 @@ import { isOutdatedCandidate } from "./state/deleted_log.ts";
 import { LogBudget } from "./state/kept_log.ts";
 import { exclusionWrites } from "./state/raft_store.ts";
 
-/** A sweep ticks at most this many groups that have no deadline, for duties such as the handover of a slow leader. */
+/**
+ * A sweep normally wakes at most this many groups that have no near deadline. They take turns, so that each
+ * gets a tick for duties such as the handover of a slow leader.
+ */
 const SWEPT_MAX = 100;
 
 interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | "mayKeep"> {
@@ -86,7 +90,9 @@ export class Groups {
     for (const keyspace of this.#held()) this.#add(keyspace, options);
   }
 
-  /** Follows another configuration. A group that stays keeps its leader and its history. */
+  /**
+   * Adds and closes groups to match a new configuration. A group that stays keeps its leader and its history.
+   */
   configure(): void {
     const held = this.#held();
     const names = new Set(held.map(({ name }) => name));
@@ -107,7 +113,10 @@ export class Groups {
     this.#wakeAll();
   }
 
-  /** Former replicas keep their group too, because it needs their votes until they are replaced. */
+  /**
+   * The strong keyspaces for which this replica runs a group. A former replica of a keyspace keeps running
+   * its member, because the group needs that vote until the member is replaced.
+   */
   #held(): Keyspace[] {
     const { selfId, config, store } = this.#core;
     return [...this.#options.keyspaces.values()].filter((keyspace) =>
@@ -178,12 +187,15 @@ export class Groups {
     return this.#groups.values();
   }
 
-  /** The groups that may have work. One that has a problem, or values that expire soon, never sleeps. */
+  /**
+   * The groups that may have work. A group never sleeps while it has a `problem`, or while this replica leads
+   * it and values are about to expire.
+   */
   awake(): Iterable<Group> {
     return this.#awake;
   }
 
-  /** The groups of which this replica knows that they work without their former replicas. */
+  /** By keyspace, the groups that are known to need their former replicas no longer (`Group.isHandedOver`). */
   get handedOver(): Record<string, GroupName> {
     return Object.fromEntries(
       [...this.#groups].filter(([, group]) => group.isHandedOver).map(([name, group]) => [name, group.name!]),
@@ -202,7 +214,8 @@ export class Groups {
 
   /** Reads the stored state at startup. */
   recover(): void {
-    // A purge that the directory had missed may have deleted a member since the constructor ran.
+    // Recompute the set of groups first. If the directory had missed the purge of a keyspace, that purge may
+    // have deleted a stored member since the constructor ran.
     this.configure();
     for (const group of this.#groups.values()) group.recover();
     const { savedHistories } = this.#options;
@@ -210,7 +223,7 @@ export class Groups {
     savedHistories.clear();
   }
 
-  /** The changes that a clean stop saves. */
+  /** The watch histories that a clean shutdown saves. */
   historiesToSave(): SavedHistory[] {
     return newestOf(this.#soundHistories());
   }
@@ -225,7 +238,10 @@ export class Groups {
     return group === undefined ? exclusionWrites(this.#core.store, keyspace) : group.onExcluded();
   }
 
-  /** Why this replica has no vote in some group, and what to do; `status` lists the other such groups. */
+  /**
+   * The reason and the advice for the first group in which this replica has no vote and needs help. `status`
+   * lists the other groups.
+   */
   get reason(): string | undefined {
     for (const { problem } of this.#awake) if (problem !== undefined) return problem.reason;
     return undefined;
@@ -261,7 +277,8 @@ export class Groups {
     this.#sleepMs = Infinity;
     this.#options.historyMemory.fitInto(queue.memory.putBytes);
     trimKeyCaches(this.#groups, { awake: this.#awake, freeBytes: queue.memory.putBytes });
-    // A leader with a full disk hands over all its groups at once.
+    // Wake one in every `turnCount` groups. If the disk is full, wake them all, so that this replica hands
+    // over all its leaderships at once.
     const turnCount = queue.lacksSpace ? 1 : Math.ceil(this.#groups.size / SWEPT_MAX);
     const soonMs = this.#soonMs;
     let position = this.#sweepCount;
@@ -287,7 +304,10 @@ export class Groups {
     return deadlineMs;
   }
 
-  /** Values that expire before this time cannot wait for a rest or for the next sweep. */
+  /**
+   * The wall time by which the next sweep will have run. A leader with values that expire earlier must keep
+   * ticking.
+   */
   get #soonMs(): number {
     return this.#core.peers.clocks.agreedWallMs() + this.#options.restMsMax;
   }
@@ -323,7 +343,7 @@ export class Groups {
     group.onMessage(from, message);
   }
 
-  /** The leaders have sent the replica nothing while it was dead. */
+  /** Wakes all groups when a peer is up again. Leaders send nothing to a dead peer, and must now resume. */
   onReturned(): void {
     this.#wakeAll();
   }

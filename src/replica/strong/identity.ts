@@ -14,7 +14,10 @@ import { memberName, replacementCountOf } from "./member_names.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
 import type { CopyState } from "./states.ts";
 
-/** Generations are milliseconds, so a clock that was only a little behind is ahead again within ten seconds. */
+/**
+ * Limits the random skip in `generationAt`. A generation is a wall time in milliseconds, so a clock that was
+ * only a little behind passes the chosen generation within about ten seconds.
+ */
 const SKIPPED_GENERATIONS_MAX = 10_000;
 
 /** A group that was restored without entries of the local copy. */
@@ -75,7 +78,7 @@ export class MemberIdentity {
     return this.#copy !== "sound";
   }
 
-  /** Whether neither an exclusion nor a forced recovery has ever concerned this member. */
+  /** Whether this member has never been excluded or replaced, and its group has had no forced recovery. */
   get isOriginal(): boolean {
     return this.#generation === 0 && this.#replacementCount === 0 && !this.isExcluded;
   }
@@ -85,32 +88,43 @@ export class MemberIdentity {
     this.#copy = copy;
   }
 
-  /** Ends the exclusion. A copy from which the group goes on is right by definition. */
+  /**
+   * Ends the exclusion, because a forced recovery continues from this copy, which makes it correct by
+   * definition.
+   */
   onChosen(): void {
     this.#copy = "sound";
   }
 
-  /** Unless the copy is known to be damaged, it counts as old. */
+  /**
+   * Records an exclusion that the leader has yet to be told. The copy counts as `old` unless it is already
+   * `damaged`.
+   */
   onExcluded(): void {
     if (!this.isExcluded) this.exclude("old");
     this.#hasReported = false;
   }
 
-  /** Each answer to a leader reports an exclusion. */
+  /**
+   * Call this for each answer to a leader. If the member is excluded, that answer has reported the exclusion.
+   */
   onAnswered(): void {
     this.#hasReported ||= this.isExcluded;
   }
 
   /**
-   * Whether a name is the leader's answer to this member's report of its exclusion. Any other name may have voted in a
-   * time that the directory has forgotten.
+   * Whether the member name with this generation and count is certain to be unused. That holds only for the
+   * next name, which the leader assigns after this member has reported its exclusion. Under any other name
+   * the directory may have voted in a time that it has forgotten.
    */
   isUnused(generation: number, replacementCount: number): boolean {
     return this.#hasReported && generation === this.#generation &&
       replacementCount === this.#replacementCount + 1;
   }
 
-  /** The latest one that this process has met. */
+  /**
+   * The latest restore that went on without entries of the local copy, among those this process has heard of.
+   */
   get missedRestore(): MissedRestore | undefined {
     return this.#missedRestore;
   }
@@ -124,8 +138,9 @@ export class MemberIdentity {
    * recovered independently, the whole group must follow one of them, usually the one recovered later. For
    * the same reason, a retry after a full disk keeps the generation of the first attempt.
    *
-   * If the clock is behind the last generation, a random distance is skipped. The very next number may be that of
-   * another replica's recovery, or of one that this directory has forgotten, and two logs would then pass for one.
+   * If the clock is not ahead of the last generation, the result is the last generation plus a random
+   * distance. Adding just 1 could repeat the generation of another replica's recovery, or of a recovery that
+   * this directory has forgotten. Two different logs would then be mistaken for the same log.
    */
   generationAt(wallMs: number, seed: number): number {
     const last = this.#missedRestore?.generation ?? this.#generation;
@@ -171,7 +186,10 @@ export class MemberIdentity {
       : undefined;
   }
 
-  /** The number in the name under which a leader sends entries to this directory. */
+  /**
+   * The replacement count in the member name to which a leader addresses an append; undefined if the message
+   * is no append, or is not addressed to this data directory.
+   */
   replacementCountIn({ body, to }: GroupMessage): number | undefined {
     return body.kind === "append"
       ? to.flatMap((name) => replacementCountOf(name, this.#directory) ?? [])[0]

@@ -1,4 +1,8 @@
-/** How a replica becomes a member: from its store, by founding a group, or at the call of a group. @module */
+/**
+ * How a replica becomes a member of a group: it resumes its stored member, founds the group, or joins when a
+ * leader or candidate contacts it.
+ * @module
+ */
 import { mark } from "../../base/mark.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import { RaftLog } from "../../consensus/raft_log.ts";
@@ -30,14 +34,16 @@ export class Joining {
     return this.#founding.missing(this.#member.others);
   }
 
-  /** Why only an operator can let this replica found a group. */
+  /**
+   * The reason why this replica cannot found a group without an operator; undefined if it needs no operator.
+   */
   get problem(): Problem | undefined {
     const { name } = this.#member.keyspace;
     const { selfId, peers } = this.#options.core;
     const losers = this.#losers;
     if (losers.length === 0 || this.missing.length > 0) return undefined;
     const keepers = peers.ids().filter((id) => this.#options.mayKeep(id, name));
-    // Only `status` can compare their copies.
+    // Offer no remedy here, because only `status` can compare the copies that these peers keep.
     if (keepers.length > 0) return { reason: keptElsewhere(name, keepers), remedy: undefined };
     const reason =
       `no replica has a copy of ${name}, and ${
@@ -47,29 +53,34 @@ export class Joining {
     return { reason, remedy: beginEmpty(selfId, name) };
   }
 
-  /** Goes on as the member that the store has. */
+  /** Resumes the member that was found in the store. */
   resume({ member, applied, first, previousTerm, entries }: FoundGroup): void {
     const { index, term, membership } = applied;
-    // All entries in an incomplete snapshot are committed, so a candidate that lacks them must get no vote.
+    // If a snapshot was only partly stored, drop the old log and begin the new one at the snapshot's last
+    // entry. All entries up to there are committed, so this member must refuse its vote to a candidate that
+    // lacks them.
     if (this.#member.applied.isIncomplete) this.#member.store.dropLog();
     const log = this.#member.applied.isIncomplete
       ? new RaftLog<Command>({ index, term, membership })
       : new RaftLog({ index: first - 1, term: previousTerm, membership }, entries);
-    // Entry 1 stays on disk if its record has later entries. It must not return, because a member without a log would
-    // then get no snapshot, and replay the log over the values that it has left from an earlier membership.
+    // Once entry 1 is applied, compact it again: it stays on disk if it shares a record with later entries.
+    // If this member led with a log that begins at entry 1, it would send an empty member the log instead of
+    // a snapshot. That member would replay the log on top of any values left from an earlier membership,
+    // which only a snapshot deletes.
     if (index > 0) log.compact(1);
     this.#member.begin(member, log, index);
   }
 
   /**
    * Founds the group if this replica is the first replica and all others have reported having no group.
-   * `hasListened` says that a group that works would have reached this replica by now.
+   * `hasListened` means that a working group, if one exists, would have contacted this replica by now.
    */
   tick({ hasListened }: { readonly hasListened: boolean }): void {
     const { selfId, peers } = this.#options.core;
     const { identity, replicas, others, state, nowMs } = this.#member;
     const first = replicas.find((id) => id === selfId || peers.has(id));
-    // Only its peers can tell a directory that it has lost a copy.
+    // Only the first replica founds a group. It first waits to hear from its peers, because only they can
+    // tell a new directory that an earlier directory may have had a copy.
     if (selfId !== first || !this.#options.directory.lineage.hasListened) return;
     this.#founding.onFree(selfId, identity.self, this.#freeAnswer);
     if (state === "founding") return;
@@ -79,17 +90,21 @@ export class Joining {
     );
     if (next.kind === "ask") return this.#member.send(next.names, { kind: "found" });
     if (next.kind === "wait") return;
-    // An earlier group may have committed writes, which only an operator can give up.
+    // After a loss, found a group only with `--accept-loss`. An earlier group may have committed writes, and
+    // only an operator may give them up.
     const isLost = this.#losers.length > 0;
     if (isLost && !this.#options.acceptsLoss) return;
-    // A former replica may still lead the group, and would replace a new one together with its writes.
+    // Even then, wait until a former replica that may keep a copy has had time to contact this one. It may
+    // still lead the old group, which would replace the new group and discard its writes.
     if (
       isLost && !hasListened &&
       peers.ids().some((id) => this.#options.mayKeep(id, this.#member.keyspace.name))
     ) return;
-    // By its own file a newcomer may be the only replica of a keyspace that has long had a group.
+    // Wait until this replica knows the cluster's configuration. According to its own file, a newcomer may be
+    // the only replica of a keyspace that has had a group for a long time.
     if (!this.#options.directory.isInformed) return;
-    // Members that went back join as excluded ones, so they must not be needed for a majority.
+    // After a loss, begin as the only voter. Replicas whose directories went back join as excluded members,
+    // so a majority must not depend on them.
     this.#found(isLost ? [] : next.names);
   }
 
@@ -103,19 +118,24 @@ export class Joining {
     this.#founding.onFree(replicaOf(name), name, answer);
   }
 
-  /** Joins the group of a leader or candidate that calls this directory by its first name. */
+  /** Joins the group of a leader or candidate that addresses this directory by its first member name. */
   join(message: GroupMessage): void {
     mark("group: a replica became a member");
-    // The directory may have forgotten that it was a member under this name.
+    // Join as an excluded member if the directory went back, because it may have forgotten votes under this
+    // name.
     const isDamaged = this.#doubt === "went back" || undefined;
-    // A member that has left this group must not vote twice in a term. An excluded one does not vote, and needs a new
-    // term, with which its exclusion is stored.
+    // If the member has left this same group before, keep its stored term and vote, so that it cannot vote
+    // twice in a term. An excluded member starts from term 0 instead. It does not vote, and the next change
+    // of term makes Raft save its record, which puts the exclusion on disk.
     const stored = this.#member.store.readMember();
     const isBack = stored?.group === message.group && !message.generation && !isDamaged;
     this.#member.begin(isBack ? stored : { ...message, ...NEW_STATE, isDamaged });
   }
 
-  /** Leaves a group that has fallen silent before it sent an entry. If its founder is lost, a new group must form. */
+  /**
+   * Leaves a group that has fallen silent before sending this member any entry. The founder may be lost, and
+   * a member that stayed would prevent a new group from forming.
+   */
   leave(): void {
     mark("group: a member without entries left a silent group");
     this.#founding = new Founding();
@@ -123,8 +143,9 @@ export class Joining {
   }
 
   /**
-   * Joins if a leader calls this directory by a later name. That leader remembers an exclusion from before this replica
-   * deleted its copy, so the name may have been used.
+   * Joins as an excluded member if a leader addresses this directory by a later name than its first. The
+   * leader remembers an exclusion from before this replica deleted its copy, so the later name may have been
+   * used already.
    */
   joinIfRenamed(message: GroupMessage): void {
     const replacementCount = this.#member.identity.replacementCountIn(message) ?? 0;
@@ -138,7 +159,7 @@ export class Joining {
     if (this.#member.awaitsExclusion) return;
     mark("group: a member starts again in a group that continued without it");
     const { identity } = this.#member;
-    // If the member stays excluded, the leader gives it the next name.
+    // Stay excluded unless the new name is certain to be unused. The leader then assigns the next name.
     const staysExcluded = identity.isExcluded && !identity.isUnused(generation, replacementCount);
     this.#member.beginAgain({
       group,
@@ -168,7 +189,11 @@ export class Joining {
     });
   }
 
-  /** During a move, the group may still have consisted of the former replicas. */
+  /**
+   * The replicas that may have lost their copies, if they are a majority (`Founding.losers`). The former
+   * replicas are checked as a set of their own, because during a move the group may still have consisted of
+   * them.
+   */
   get #losers(): readonly ReplicaId[] {
     const { replicas, keyspace: { formerReplicas } } = this.#member;
     const { selfId, peers } = this.#options.core;

@@ -1,6 +1,7 @@
 /**
- * Each keyspace caches the keys that it has used recently, with their values if these are short (`state/key_slots.ts`).
- * Many keyspaces could fill the memory that way, even by gets of missing keys, so their caches share what is free.
+ * Each keyspace caches the keys that it has used recently, with their values if these are short
+ * (`state/key_slots.ts`). The caches of many keyspaces could fill the memory, even through gets of missing
+ * keys. So their total size is limited to the memory that is still free for puts.
  * @module
  */
 import { mark } from "../../base/mark.ts";

@@ -1,4 +1,8 @@
-/** What a leader does beside Raft: it changes the members, and hands over when it is unfit to lead. @module */
+/**
+ * The work of a leader outside the Raft protocol: it changes the membership, and transfers the leadership
+ * when it is unfit to lead.
+ * @module
+ */
 import { mark } from "../../base/mark.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
@@ -14,7 +18,7 @@ import type { Member } from "./member.ts";
 /** A leader that got its role by a handover keeps it for this many election timeouts, even if it is slow. */
 const STAY_TIMEOUTS = 10;
 
-/** The pause between two handovers of one slow member doubles up to this time. */
+/** A member that repeatedly hands over for being slow doubles its pause between handovers, up to this time. */
 const PAUSE_MS_MAX = 10 * 60_000;
 
 export class LeaderDuties {
@@ -40,12 +44,13 @@ export class LeaderDuties {
     if (successor !== undefined && member.transfer(successor)) {
       return mark("group: a leader that has reached its disk reserve hands over");
     }
-    // The disk of the next leader may be full too, so a full disk counts only if others have stored what it refused.
+    // Hand over for a full disk only if other members have committed entries that this disk refused. Without
+    // that evidence, the disk of the next leader may be just as full.
     const isLogStuck = wasDiskFull && saved < commit;
     const isStateStuck = member.applied.isStuckBefore(commit, leading.lastedMs);
     const isLeftBehind = isDiskSlow || isLogStuck || isStateStuck ||
       this.#options.core.queue.memory.isLeadOver(leading.lastedMs);
-    // An excluded leader serves nobody, so it does not pause between attempts.
+    // An excluded leader serves no requests, so it ignores the pause between transfers (`mayHandOver`).
     const isUnfit = (isLeftBehind && leading.mayHandOver) || member.identity.isExcluded;
     if (isUnfit && member.transfer(undefined)) {
       mark("group: a leader with a full or slow disk, little memory or a wrong copy hands over");
@@ -66,14 +71,18 @@ export class LeaderDuties {
     this.#slowHandover = { atMs: nowMs, pauseMs: isRepeated ? Math.min(2 * pauseMs, PAUSE_MS_MAX) : stayMs };
   }
 
-  /** A voter that would lead much faster. A slow disk is no reason, because the followers commit without it. */
+  /**
+   * A voter that would lead much faster, if this leader's process stalls or its links are slow. The leader's
+   * disk latency is not considered here, because the followers can commit without the leader's disk.
+   */
   #fasterVoter(raft: Raft<Command>): ReplicaId | undefined {
     const { peers, queue: { slowness }, config: { settings: { electionTimeoutMs } } } = this.#options.core;
     const stutters = slowness.slowForMs("pause") >= electionTimeoutMs / 2;
     if (!stutters && slowness.slowForMs("link") < electionTimeoutMs) return undefined;
     const others = raft.log.membership.voters.filter((name) => name !== raft.leader);
     const ownMs = stutters ? slowness.pauseMs : medianOf(others.map((name) => peers.tripMs(replicaOf(name))));
-    // The news that the others are slow too may still be on its way.
+    // Wait until the links have been slow for two round trips. Until then, reports that the links of the
+    // other voters are slow too may still be in transit.
     if (!stutters && slowness.slowForMs("link") < 2 * ownMs) return undefined;
     const delayOf = (id: ReplicaId): number =>
       Math.max(

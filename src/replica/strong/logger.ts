@@ -24,7 +24,8 @@ export class GroupLogger {
   onElected(raft: Raft<Command>, { leader, term, atMs }: Omit<SeenElection, "cause">): void {
     const cause = leader === this.#identity.self && raft.role === "leader" ? raft.cause : undefined;
     this.election = { atMs, term, leader, cause };
-    // After a restart, entries of earlier terms are applied again.
+    // Log only the election of the current term, because a restart applies the entries of earlier terms
+    // again.
     if (term !== raft.term) return;
     this.#write("info", "a leader was elected", { leader: replicaOf(leader), term, cause });
   }

@@ -10,7 +10,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
  */
 const REPLACEMENT_DIGITS = 4;
 
-/** The member name of a replica that has rejoined so many times with the same data directory. */
+/** The member name of a replica that has rejoined `replacementCount` times with the same data directory. */
 export function memberName(directory: MemberName, replacementCount: number): MemberName {
   return replacementCount === 0
     ? directory

@@ -2,8 +2,9 @@
  * The disk space of the members of a group, as their leader knows it.
  *
  * A delete can be committed only after all earlier entries. A put that no majority can store would therefore
- * block the deletes that could make room for it. So members report their room to the leader, which refuses such
- * a put before it enters the log. The groups of a replica share one disk, so the puts of all of them count.
+ * block the deletes that could make room for it. So members report their free space for puts (their *room*)
+ * to the leader, which refuses such a put before it enters the log. The groups of a replica share one disk,
+ * so the leader counts the undecided puts of all the groups that it leads.
  * @module
  */
 import { recordBytesMax, writeBytesMax } from "../../config/cluster.ts";
@@ -20,14 +21,15 @@ import { addedBytesOf, COPIES_ON_DISK, ReservedSpace } from "./reserved_space.ts
 /** A member reports its room only below this size, which is far more than the writes in flight. */
 const REPORTED_BYTES_MAX = 256 * 1024 * 1024;
 
-/** The `room` of a follower's answers to its leader. */
+/** The `room` that a follower reports to its leader; undefined while the disk has plenty of space. */
 export function roomToReport({ putBytes }: { readonly putBytes: number }): number | undefined {
   return putBytes < REPORTED_BYTES_MAX ? Math.floor(putBytes) : undefined;
 }
 
 /**
- * The size of the changes that a keyspace may apply before it stores them: usually what a segment holds. On a nearly full
- * disk the writes are smaller, because the reserve has to be larger after a large one.
+ * How many bytes of changes a keyspace may apply in memory before it stores them: usually what a segment
+ * holds. On a nearly full disk the limit is lower, because a large write increases the disk reserve that the
+ * store needs.
  */
 export function unstoredBytesMax(
   { config: { settings, keyspaces }, queue }: Pick<Core, "config" | "queue">,
@@ -37,21 +39,25 @@ export function unstoredBytesMax(
 }
 
 /**
- * Whether the groups should store their changes at once. Until they do, the values stay in memory, and a key that was
- * replaced many times counts on disk with all its values.
+ * Whether the groups should store their applied changes at once, because memory or disk space is short. Until
+ * they do, the values stay in memory, and a key that was overwritten many times has disk space reserved for
+ * each value.
  */
 export function hasManyUnstored({ disk, memory }: Core["queue"]): boolean {
   return UNSTORED_TIMES * disk.reservedBytes > Math.min(disk.putBytes, memory.putBytes);
 }
 
-/** Unstored values are stored early unless this many times their size is still free for puts. */
+/**
+ * Changes are stored early if the space that is free for puts is less than this multiple of the reserved
+ * space.
+ */
 const UNSTORED_TIMES = 8;
 
 /** What all leaders on one replica know about the disks of their followers. */
 export class FollowerDisks {
-  /** The last report of each replica, in whatever group. */
+  /** The room that each replica has last reported, in any group. */
   readonly rooms = new Map<ReplicaId, number>();
-  /** The `addedBytes` of the undecided proposals of all groups. The reports may not count them yet. */
+  /** The sum of `addedBytes` over the undecided proposals of all groups. `rooms` may not reflect them yet. */
   pendingBytes = 0;
 }
 
@@ -70,7 +76,7 @@ export class MemberSpace {
     this.#followers = followers;
   }
 
-  /** Handles an answer to this leader in `term`. */
+  /** Records the room that a follower reports in an answer to this leader in `term`. */
   onReport(term: number, { from, room = Infinity }: Pick<GroupMessage, "from" | "room">): void {
     if (term !== this.#term) this.#reporters.clear();
     this.#term = term;
@@ -78,7 +84,10 @@ export class MemberSpace {
     this.#followers.rooms.set(replicaOf(from), room);
   }
 
-  /** Takes the room for a proposal with these `addedBytes`. False if this leader must refuse it. */
+  /**
+   * Reserves disk space for a proposal whose `addedBytes` is `bytes`. Returns false if this leader must
+   * refuse the proposal, because it or a majority has no room.
+   */
   admitProposal(raft: Raft<Command>, bytes: number): boolean {
     if (bytes === 0) return true;
     if (this.#core.queue.disk.refusesPut(COPIES_ON_DISK * bytes)) return false;
@@ -95,10 +104,12 @@ export class MemberSpace {
     return able.length >= majorityOf(voters.length);
   }
 
-  /** Takes the room for the values in a message. False if this follower must ignore it. */
+  /**
+   * Reserves disk space for the values in a message. Returns false if this follower must ignore the message.
+   */
   admitMessage(body: GroupBody): boolean {
     const { disk } = this.#core.queue;
-    // The first part of a snapshot makes room, because it removes the old state.
+    // Always admit the first part of a snapshot. It removes the old state, which may free space.
     if (body.kind === "snapshot") return body.part === 0 || !disk.refusesCopy(0);
     const bytes = body.kind === "append" ? addedBytesOf(body.entries) : 0;
     if (bytes === 0) return true;

@@ -31,8 +31,9 @@ export function nextMembership(
   }
   const ready = learners.find(isCaughtUp);
   const isFormer = (voter: MemberName): boolean => !wanted.some(({ id }) => id === replicaOf(voter));
-  // A former replica stays until a new replica has replaced it. Why: the group may need its vote and its log.
-  // One that lags leaves first, because it may be lost, and the rest would then have no majority.
+  // Keep a former replica until a new replica has replaced it, because the group may need its vote and its
+  // log. Among former replicas, remove a lagging one first. It may be lost for good, and removing a healthy
+  // voter instead could leave the group without a majority.
   const former = voters.filter(isFormer);
   const leaver = voters.length > wanted.length && (former.find((voter) => !isCaughtUp(voter)) ?? former[0]) ||
     voters.find((voter) => ready !== undefined && replicaOf(voter) === replicaOf(ready));

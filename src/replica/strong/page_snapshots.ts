@@ -1,8 +1,9 @@
 /**
  * The snapshots from which clients read a strong keyspace page by page, at one index of its log (HAZARD H22).
  *
- * The first page of a scan takes the snapshot, under a name that the client has chosen. Only this replica has it. A
- * repeated first page may take another one elsewhere, so clients must check that all pages have the same index.
+ * The first page of a scan takes the snapshot, under a name that the client has chosen. The snapshot exists
+ * only on this replica. If the request for the first page is repeated, another replica may take a different
+ * snapshot under the same name. So clients must check that all pages have the same index.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -82,7 +83,7 @@ export class PageSnapshots {
     });
   }
 
-  /** Ends the snapshots that nobody reads, because they keep memory and files. */
+  /** Ends the snapshots that have not been read for a while, because they hold on to memory and files. */
   tick(): void {
     for (const [id, { usedMs }] of this.#open) {
       if (this.#core.queue.now.monotonicMs - usedMs >= SCAN_SNAPSHOT_IDLE_MS) this.#end(id);

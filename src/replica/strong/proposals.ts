@@ -42,7 +42,8 @@ export class Proposals {
 
   /** Adds the proposal at `index`; `then` gets its decision. */
   add(index: number, term: number, proposal: Proposal, then: Listener): void {
-    // An earlier proposal at this index was truncated from the local log, but may still be committed.
+    // End any earlier proposal at this index as `unknown`. Its entry was truncated from the local log, but
+    // another member may still have it and commit it.
     this.end(index, () => ({ kind: "unknown" }));
     const name = nameOf(proposal);
     const chars = commandChars(proposal);

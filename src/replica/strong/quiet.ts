@@ -1,4 +1,8 @@
-/** Whether a beat may stand for the heartbeats of one member, as the leader or as a follower: see `beats.ts`. @module */
+/**
+ * Decides whether a beat may replace the heartbeats of one group, both on the leader and on a follower.
+ * `beats.ts` describes the protocol.
+ * @module
+ */
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -32,7 +36,7 @@ interface Agreement extends CopyMark {
 export class Quiet {
   readonly slot: number;
   readonly #member: Member;
-  /** A leader has one for each quiet follower, and a follower has one for its leader. */
+  /** By peer. A leader has an agreement with each quiet follower, and a follower has one with its leader. */
   readonly #agreements = new Map<ReplicaId, Agreement>();
 
   constructor(member: Member, slot: number) {
@@ -40,7 +44,11 @@ export class Quiet {
     this.slot = slot;
   }
 
-  /** The fields with which an idle leader offers its slot, or a follower accepts the one in `answered`. */
+  /**
+   * The fields to add to an outgoing message. An idle leader offers its slot. A follower accepts the slot
+   * offered in `answered`, the message that it is answering, by returning the slot with the hash of its
+   * state.
+   */
   fieldsFor(
     body: GroupBody,
     answered: GroupMessage | undefined,
@@ -58,13 +66,17 @@ export class Quiet {
     const raft = this.#member.raft!;
     if (slot !== this.slot || term !== raft.term || raft.role !== "leader") return;
     const own = this.#settledCopy();
-    // Copies that differ keep their heartbeats, whose answers carry the hashes to `CopyWatch`.
+    // Become quiet only if both states are equal. A follower whose copy differs must keep getting heartbeats,
+    // because its answers carry the hashes that `CopyWatch` compares.
     if (own !== undefined && own.index === copy?.index && own.hash === copy.hash) {
       this.#agree(from, slot, own);
     }
   }
 
-  /** The followers for which the next beat stands in. They get no heartbeat until the one after it is due. */
+  /**
+   * Returns the followers whose next beat should list this group. The beat counts as their heartbeat, so
+   * their next ordinary heartbeat is postponed by one interval.
+   */
   beat(): ReplicaId[] {
     const { raft, nowMs } = this.#member;
     const ids: ReplicaId[] = [];
@@ -77,7 +89,10 @@ export class Quiet {
     return ids;
   }
 
-  /** Takes a beat as a heartbeat of the leader. Returns false if anything has changed since the slot was accepted. */
+  /**
+   * Handles a beat as a heartbeat of the leader. Returns false, which refuses the beat, if the leader, the
+   * term or the state has changed since this follower accepted the slot.
+   */
   onBeat(from: ReplicaId, slot: number): boolean {
     const { raft, nowMs } = this.#member;
     const agreement = this.#agreements.get(from);

@@ -14,7 +14,10 @@ import type { Member } from "./member.ts";
 export class Recovery {
   readonly #member: Member;
   readonly #options: GroupOptions;
-  /** Whether an exclusion came during a write that the disk then refused. The stored write would have overruled it. */
+  /**
+   * Whether an exclusion arrived while the recovery was being stored, and the disk then refused the recovery.
+   * A successful write would have cancelled that exclusion, so the next attempt cancels it too.
+   */
   #overrulesExclusion = false;
 
   constructor(member: Member, options: GroupOptions) {
@@ -22,7 +25,10 @@ export class Recovery {
     this.#options = options;
   }
 
-  /** Chooses this copy unless a leader turns up. `hasListened` says that one would have done so by now. */
+  /**
+   * After `--accept-loss`: chooses this copy for a forced recovery, unless the group turns out to have a
+   * leader. `hasListened` means that a leader, if there is one, would have contacted this replica by now.
+   */
   listen({ hasListened }: { readonly hasListened: boolean }): void {
     const member = this.#member;
     if (member.raft!.leader !== undefined) {
@@ -37,7 +43,10 @@ export class Recovery {
     this.#member.identity.onChosen();
   }
 
-  /** Gives way to a recovery that began later than this one, which a full disk has delayed. */
+  /**
+   * Abandons this recovery if a message shows that another replica has begun a later one. That can happen
+   * while a full disk delays this recovery.
+   */
   onMessage(message: GroupMessage): void {
     const member = this.#member;
     if (member.state === "chosen" && member.identity.isRecoveredLater(message)) member.enter("joined");
@@ -51,7 +60,8 @@ export class Recovery {
       return member.logger.onRecoveryRefused();
     }
     if (member.awaitsExclusion) return;
-    // An operator has chosen this copy, even if it has turned out to be old since.
+    // End any exclusion that has arrived since the copy was chosen, if an operator chose the copy or
+    // `#overrulesExclusion` is set. The choice stands even if the copy has turned out to be old.
     if (this.#options.acceptsLoss || this.#overrulesExclusion) member.identity.onChosen();
     const { log } = raft;
     const record = this.#nextRecord(raft);
@@ -73,7 +83,8 @@ export class Recovery {
     const { identity, rank } = this.#member;
     const { core: { queue }, seed } = this.#options;
     const generation = identity.generationAt(queue.now.wallMs, seed);
-    // Bases protect late copies that have more entries. With --accept-loss an operator has given these up.
+    // A restore records a base, so that a copy that comes late with more entries is kept. With
+    // `--accept-loss` the operator has given up those entries, so all bases are dropped.
     const bases = this.#options.acceptsLoss ? undefined : withBase(rank, identity.bases);
     return { ...identity.record(state, generation), bases };
   }

@@ -18,10 +18,13 @@ import type { DiskGuard } from "../core/disk_guard.ts";
 
 export const COPIES_ON_DISK = 2;
 
-/** About what a stored value takes beside its key and its text. */
+/** The approximate size of a stored value without its key and its text. */
 const RECORD_BYTES = 64;
 
-/** The size of one copy of the values that a command may store. It is 0 for deletes, which must pass on a full disk. */
+/**
+ * The size of one copy of the values that a command may store. It is 0 for deletes, because a full disk must
+ * still admit them.
+ */
 export function addedBytes(command: Proposal | undefined): number {
   if (command === undefined) return 0;
   switch (command.op) {
@@ -74,31 +77,38 @@ export class ReservedSpace {
   #acceptedBytes = 0;
   /** The entries whose values the state has yet to store, in the order of the log. */
   #batches: Batch[] = [];
-  /** The last entry whose changes the store has got. */
+  /** The index of the last entry whose changes were handed to the store. */
   #storingIndex = 0;
 
   constructor(disk: Pick<DiskGuard, "reserve">) {
     this.#disk = disk;
   }
 
-  /** The member has accepted values of this size, from a client or from its leader. */
+  /** Reserves space for both copies of values that the member has accepted from a client or from its leader. */
   onAccepted(bytes: number): void {
     this.#acceptedBytes += COPIES_ON_DISK * bytes;
     this.#disk.reserve(COPIES_ON_DISK * bytes);
   }
 
-  /** The log has got all accepted values by now, except for those that it had already. */
+  /**
+   * Releases the space that `onAccepted` has reserved. By now each accepted value has been handed to the log,
+   * or was in the log already.
+   */
   endTurn(): void {
     this.#disk.reserve(-this.#acceptedBytes);
     this.#acceptedBytes = 0;
   }
 
-  /** The stored log gets these entries, in place of all from `first` on. */
+  /**
+   * Call this when entries are handed to the stored log, where they replace all entries from `first` on.
+   * Reserves space for their second copy, in the state, and releases the space of the replaced entries.
+   */
   onLogged(first: number, entries: readonly Entry<Command>[]): void {
     if (entries.length === 0) return;
     this.endTurn();
     while ((this.#batches.at(-1)?.first ?? 0) >= first) this.#disk.reserve(-this.#batches.pop()!.bytes);
-    // A batch that loses its end must not wait for those entries, because an idle log may never be as long again.
+    // If the end of a batch was replaced, lower its last index. Otherwise its space would stay reserved until
+    // the log reaches the old index again, which may never happen in an idle keyspace.
     const kept = this.#batches.at(-1);
     if (kept !== undefined) kept.last = Math.min(kept.last, first - 1);
     const last = first + entries.length - 1;
@@ -108,7 +118,7 @@ export class ReservedSpace {
     this.#disk.reserve(bytes);
   }
 
-  /** The store gets the changes of the entries up to `index`. */
+  /** Releases the space of the entries up to `index`, because their changes are now handed to the store. */
   onStoring(index: number): void {
     this.#storingIndex = index;
     for (const { last, bytes } of this.#batches) if (last <= index) this.#disk.reserve(-bytes);

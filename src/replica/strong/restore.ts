@@ -34,32 +34,39 @@ export class Restore {
     if (this.#member.state === "comparing") this.#reported!.onCopy(from, copy);
   }
 
-  /** Reports the local copy, and returns whether the group is to go on from it. Requires: the state is `comparing`. */
+  /**
+   * Sends the report of the local copy when it is due, and returns whether the group is to continue from this
+   * copy. Requires: the member's state is `comparing`.
+   */
   compare({ log }: Raft<Command>): boolean {
     const { selfId } = this.#options.core;
     const { rank, nowMs, identity: { name: [group] } } = this.#member;
     const reported = this.#reported!;
     reported.onCopy(selfId, { ...rank, group });
     if (reported.takeReport(nowMs)) this.#report(rank);
-    // Members that were added after this copy was made need time to dial it.
+    // Wait until `earliestMs`, so that members that were added after this copy was made can connect to this
+    // replica.
     if (nowMs < reported.earliestMs) return false;
-    // A later configuration may name more replicas to wait for.
+    // Wait until this replica knows the latest configuration, which may name more replicas to wait for.
     if (!this.#options.directory.isInformed) return false;
-    // Only one copy goes on, and only if nothing is lost by that.
+    // Continue only if this copy is the best one, and no other copy has entries that would be lost.
     if (reported.best !== selfId || reported.objection(log) !== undefined) return false;
     mark("group: the most recent of the restored copies continues");
     return true;
   }
 
   /**
-   * Whether this copy may be deleted in favour of a group that has gone on without it. If not, the member is excluded,
-   * so that late copies form no second group.
+   * Whether this copy may be deleted in favour of a group that has gone on without it. If the copy must be
+   * kept, this excludes the member, so that the copies that were late for a restore cannot form a second
+   * group.
    */
   yieldTo([group, generation, bases]: GroupName): boolean {
     const member = this.#member;
     const { raft, identity } = member;
     if (raft === undefined || generation <= identity.generation) return true;
-    // The bases of another group say nothing about this log. A log that ends in term 0 has no write.
+    // In the same group, keep the copy if it has entries beyond the base. The bases of a different group
+    // cannot be compared with this log. So if that group was restored, keep any copy that may have a write,
+    // which a log that ends in term 0 cannot have.
     const isNeeded = group === identity.name[0]
       ? exceedsBases(member.rank, bases)
       : bases !== undefined && member.rank.term > 0;
@@ -71,7 +78,9 @@ export class Restore {
     return false;
   }
 
-  /** What keeps an excluded member from getting its vote back; undefined if that is under way. */
+  /**
+   * What keeps an excluded member from getting its vote back; undefined if it will get the vote without help.
+   */
   problem(raft: Raft<Command>): Problem | undefined {
     const { keyspace: { name }, identity, state, others } = this.#member;
     const { selfId } = this.#options.core;
@@ -111,7 +120,7 @@ export class Restore {
     const { selfId } = this.#options.core;
     const { group, bases } = identity.missedRestore!;
     if (group !== identity.name[0]) {
-      // Only `status` sees which of the two groups was written last, so the remedy comes from there.
+      // Offer no remedy here, because only `status` can see which of the two groups was written last.
       const reason = `${name} was restored without the copy of ${selfId}, which belongs to another group. ` +
         `Start ${selfId} once with --accept-loss ${name} to keep only its copy, or with --rebuild to give its copy up`;
       return { reason, remedy: undefined };
@@ -132,11 +141,15 @@ export class Restore {
     const others = this.#awaitedCopies.filter((id) => id !== this.#options.core.selfId);
     const names = others.flatMap((id) => directoryOf(this.#options, id) ?? []);
     this.#member.send(names, { kind: "restored", ...copy });
-    // A replica without a copy sends no report, but answers this.
+    // Also ask who has no group. A replica without a copy sends no report, but answers `found` with `free`.
     this.#member.send(names, { kind: "found" });
   }
 
-  /** Any member may have a later configuration, which names other replicas. A former replica may have the latest copy. */
+  /**
+   * The replicas whose reports the restore waits for. Beside the replicas of the keyspace, these are all
+   * peers that are down, because one of them may have a later configuration that names other replicas. They
+   * also include the peers that may keep a copy from before a move, because that copy may be the latest.
+   */
   get #awaitedCopies(): ReplicaId[] {
     const { selfId, peers } = this.#options.core;
     const more = peers.ids().filter((id) =>

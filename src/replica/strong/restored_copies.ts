@@ -1,11 +1,13 @@
 /**
  * Chooses the copy from which a strong keyspace continues after all its replicas were started with `--restore`.
  *
- * An election would not do: a majority of older copies could outvote the newest one. So the members wait for each
- * other, and the intact one with the most recent log continues alone, as with `--accept-loss`.
+ * An election cannot make this choice: a majority of older copies could outvote the newest one. So the
+ * members wait for each other's reports, and the intact copy with the most recent log continues alone, as
+ * with `--accept-loss`.
  *
- * Older copies cannot wait for members that were added later. So the group remembers the end of the log that it has
- * continued from, its base. A copy that comes late and has more is kept until a person chooses.
+ * Older copies do not know the members that were added later, and so cannot wait for them. The group
+ * therefore remembers its *base*: the end of the log from which it has continued. A copy that comes late and
+ * has entries beyond the base is kept until an operator decides.
  * @module
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";
@@ -16,7 +18,10 @@ import { RESTORE_BASES_MAX } from "../../protocol/limits.ts";
 /** The interval between two reports to the other replicas. */
 const REPORT_MS = 200;
 
-/** A copy, and the last forced recovery that it knows. */
+/**
+ * What copies are ranked by: the end of the log, and the generation of the last forced recovery that the copy
+ * knows.
+ */
 export type Ranked = Omit<RestoredCopy, "kind"> & { readonly generation: number };
 
 /** The copy of a replica that belongs to no group, or has only a part of a snapshot. */
@@ -30,7 +35,10 @@ export class RestoredCopies {
   readonly #replicas: () => readonly ReplicaId[];
   readonly #copies = new Map<ReplicaId, Reported>();
   #reportedMs = -Infinity;
-  /** No copy continues before this time, by which members that it does not know have dialled this replica. */
+  /**
+   * No copy continues before this time. By then, members that this copy does not know have had time to
+   * connect.
+   */
   readonly earliestMs: number;
 
   constructor(replicas: () => readonly ReplicaId[], earliestMs: number) {
@@ -54,7 +62,10 @@ export class RestoredCopies {
     return this.#replicas().filter((id) => !this.#copies.has(id));
   }
 
-  /** The replica with the most recent log, among the intact ones if there are any. Undefined while reports are missing. */
+  /**
+   * The replica with the most recent log, among the intact copies if there are any. Undefined while reports
+   * are missing.
+   */
   get best(): ReplicaId | undefined {
     if (this.missing.length > 0) return undefined;
     const reports = ofLastWrittenGroup([...this.#copies]);
@@ -65,12 +76,16 @@ export class RestoredCopies {
   }
 
   /**
-   * Why only an operator can let the best copy continue; undefined if nothing would be lost. `log` is the log of that
-   * copy. Older copies that ran without `--restore` have a greater term, and yet lack entries of the newest one.
+   * The reason why the best copy must not continue without an operator; undefined if nothing would be lost.
+   * `log` is the log of the best copy.
+   *
+   * The best copy need not contain the others. For example, older copies that ran without `--restore` have a
+   * greater term, and so rank first, although they lack entries of the newest copy.
    */
   objection(log: RaftLog<unknown>): string | undefined {
     const best = this.#copies.get(this.best!)!;
-    // A log that ends in term 0 has never had a leader, and so has no write.
+    // Look for copies of another group. Ignore a log that ends in term 0: it has never had a leader, and so
+    // has no write.
     const strangers = this.#replicas().filter((id) => {
       const { group, term } = this.#copies.get(id)!;
       return group !== best.group && term > 0;
@@ -101,9 +116,11 @@ export function exceedsBases({ generation, term, index }: Ranked, bases: Bases =
 }
 
 /**
- * Whether a copy that exceeds its base looks like that of a deposed leader: it ends in an earlier term, and no entry
- * beyond the base is known to be committed. That is enough for advice, but not to delete the copy, because its commit
- * index may lag, and the base may owe its term to an election among old copies.
+ * Whether a copy that exceeds its base looks like that of a deposed leader: its log ends in an earlier term
+ * than the base, and no entry beyond the base is known to be committed.
+ *
+ * That is enough to advise `--rebuild`, but not to delete the copy automatically. The copy's commit index may
+ * lag, and the base may have its higher term only from an election among old copies.
  */
 export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: Bases = []): boolean {
   const base = bases.findLast(({ generation }) => generation === copy.generation);
@@ -113,8 +130,9 @@ export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: 
 type Report = readonly [ReplicaId, Reported];
 
 /**
- * A keyspace that began again, empty, has a new group. The terms and indexes of two groups say nothing about each
- * other, so the time of their last writes decides.
+ * The reports from the group that has the latest write. Copies can belong to different groups, because a
+ * keyspace that began again, empty, has a new group. The terms and indexes of two groups cannot be compared,
+ * so the stamps of their last writes decide.
  */
 function ofLastWrittenGroup(reports: readonly Report[]): readonly Report[] {
   const copies = reports.map(([, copy]) => copy);

@@ -1,22 +1,28 @@
-/** The states of a member, and the ways between them. README.md in this folder has the reasons. @module */
+/**
+ * The states of a member, and the valid transitions. README.md in this folder explains the transitions.
+ * @module
+ */
 import type { Remedy } from "../../protocol/remedy.ts";
 
 export type MemberState =
   /** The replica belongs to no group, or has not read its store yet. */
   | "outside"
-  /** It stores the first entry of a new group. */
+  /** The replica is storing the first entry of a new group. */
   | "founding"
-  /** It takes part in Raft, in any role. */
+  /** The member takes part in Raft, in any role. */
   | "joined"
-  /** After `--accept-loss`: it takes part in Raft, and listens for a leader, which would make the loss needless. */
+  /**
+   * After `--accept-loss`: the member takes part in Raft, and waits a while for a leader. If there is one, no
+   * forced recovery is needed.
+   */
   | "listening"
-  /** After `--restore`: it takes part in Raft, and compares its copy with those of the others. */
+  /** After `--restore`: the member takes part in Raft, and compares its copy with those of the others. */
   | "comparing"
   /** The group is to go on from this copy alone. The member ignores messages, so that the copy stays as it is. */
   | "chosen"
-  /** It stores that it is the only voter of a new generation. */
+  /** The member is storing the record that makes it the only voter of a new generation. */
   | "recovering"
-  /** It has given up its copy, and stores its next name or generation. */
+  /** The member has given up its copy, and is storing its next name or generation. */
   | "rejoining"
   /** The keyspace was dropped, or has moved away. */
   | "closed";
@@ -40,9 +46,9 @@ export function mayFollow(from: MemberState, to: MemberState): boolean {
 /** What is known of a member's copy. Unless it is sound, the member is excluded: it neither votes nor campaigns. */
 export type CopyState =
   | "sound"
-  /** It is intact, but may lack entries and votes that the member has acknowledged. */
+  /** The copy is intact, but may lack entries that the member has acknowledged, and votes that it has cast. */
   | "old"
-  /** Its values are wrong or missing, or the member's name may have been used before. */
+  /** The copy has wrong or missing values, or the member's name may have been used before. */
   | "damaged";
 
 /** Why a replica has no vote, and what to do. */
