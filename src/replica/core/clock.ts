@@ -30,7 +30,7 @@ const LEAD_AHEAD = stampOf(100);
  */
 const HEARTBEAT_MARGIN = stampOf(50);
 
-/** Under writes, the ceiling rises at least this often. */
+/** While writes arrive, the ceiling is raised at least this often, even if it still has enough headroom. */
 const PROGRESS_MS = 1000;
 
 /** The clock of one replica. */
@@ -47,7 +47,7 @@ export class Clock {
    */
   #ceiling: Stamp = 0;
   #isRenewing = false;
-  /** When the ceiling was last raised, and the greatest stamp of a write then. */
+  /** The wall-clock time at which the ceiling was last raised, and the value of `#seen` at that time. */
   #renewed = { wallMs: 0, seen: 0 };
 
   /**
@@ -149,7 +149,9 @@ export class Clock {
     const present = isSeen ? this.#seen : Math.max(this.#last, wall);
     const lead = this.#last - wall > LEAD ? LEAD_AHEAD : LEAD;
     const isRoomy = this.#ceiling - present > lead / 2;
-    // Peers measure the progress of a directory by its ceiling, which may be hours ahead if a clock once was.
+    // Raise the ceiling regularly even if it is high enough, if only by 1. Peers detect an old copy of this directory
+    // by its lower ceiling (`lineage.ts`). After a wrong clock has pushed the ceiling hours ahead, the ceiling would
+    // otherwise stay the same for hours.
     const isStill = Math.abs(wallMs - this.#renewed.wallMs) >= PROGRESS_MS &&
       (!isSeen || this.#seen > this.#renewed.seen);
     if (this.#isRenewing || isRoomy && !isStill) return undefined;

@@ -1,9 +1,10 @@
 /**
  * Decides how far clients may push the hybrid clock, with an `after_stamp` or a token (HAZARDS H9, H35).
  *
- * Normally the wall clock is the measure: a stamp may be ahead of it by twice the allowed skew. That fails after the
- * wall clocks were set back. Stamps are then ahead of them, perhaps by days, and the hybrid clock stands still. The
- * deadline of a write that has timed out no longer passes by itself, so the next write must push the clock over it.
+ * Normally a client's stamp is checked against the wall clock, and may be ahead of it by twice the allowed skew. That
+ * rule fails after the wall clocks were set back. Stamps are then ahead of the wall clocks, perhaps by days, and the
+ * hybrid clock no longer advances with time. So the deadline of a write that has timed out never passes by itself,
+ * and the client's next write must push the clock past that deadline.
  *
  * Such pushes must stay below a *limit*, which works like a token bucket:
  *
@@ -13,9 +14,10 @@
  *       └▶ real time                 └▶ pushes      └▶ half of real time
  * ```
  *
- * The front is the greatest stamp known. A push moves the front, but not the limit, so the wall clocks catch up
- * whatever clients send. Heartbeats carry the limit, and each replica adopts the greatest one. All replicas thus
- * share one bucket, and a restart does not refill it while a peer remembers it.
+ * The *front* is the greatest known stamp. A push advances the front, but not the limit. The limit advances at half
+ * the speed of real time, so the wall clocks catch up whatever clients send. Heartbeats carry the limit, and each
+ * replica adopts the greatest limit. All replicas thus share one bucket, and a restart does not refill the bucket as
+ * long as a peer remembers the limit.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -30,16 +32,25 @@ import type { Peers } from "./peers.ts";
 
 const RESERVE = stampOf(PUSH_RESERVE_MS);
 
-/** The speed of the limit, as a part of real time. */
+/** How fast the limit advances, as a fraction of real time. */
 const LIMIT_SPEED = 1 / 2;
 
-/** The limit applies when the front is over a second ahead of the wall clock. A restart explains less. */
+/**
+ * The limit applies only while the front is more than this far ahead of the wall clock. A smaller lead is normal
+ * after a restart, because the clock restarts at its ceiling.
+ */
 const AHEAD = stampOf(1000);
 
-/** `status` reports stamps that are further ahead than an ordinary `after_stamp` puts them. */
+/**
+ * `status` reports stamps that are more than this far ahead of the wall clocks. An ordinary `after_stamp` can cause a
+ * smaller lead.
+ */
 const REPORTED_MS_MIN = 2 * AFTER_STAMP_AHEAD_MS;
 
-/** For how long a time that the wall clocks have shown counts as the front after they were set back. */
+/**
+ * After the wall clocks were set back, the latest time that they had reached still counts towards the front for this
+ * long.
+ */
 const PEAK_MS = 10 * 60_000;
 
 /** A stamp, and the monotonic time at which it was computed. */
@@ -59,9 +70,12 @@ interface ClockPushesOptions {
 
 export class ClockPushes {
   readonly #options: ClockPushesOptions;
-  /** Undefined until it is first needed. The bucket is full until then. */
+  /** The limit for pushes. Undefined until it is first needed, which stands for a full bucket. */
   #limit: Dated | undefined;
-  /** The latest time that most wall clocks have shown. Deadlines may be this high although no stamp is. */
+  /**
+   * The latest time that a majority of the wall clocks have reached. Clients may hold deadlines near this time, even
+   * if no write has such a high stamp.
+   */
   #peak: Dated = { stamp: 0, atMs: 0 };
   /** The greatest deadline of a forwarded write that any replica has given up on. */
   #abandoned: Stamp = 0;
@@ -70,7 +84,7 @@ export class ClockPushes {
     this.#options = options;
   }
 
-  /** Whether stamps are ahead of the wall clocks, or these were set back a short while ago. */
+  /** Whether the front is ahead of the wall clocks: stamps have run ahead, or the clocks were recently set back. */
   get isAhead(): boolean {
     return this.#front > stampOf(this.#wallMs) + AHEAD;
   }
@@ -102,7 +116,11 @@ export class ClockPushes {
     else mark("clock: ignored a push that is too far ahead");
   }
 
-  /** Pushes all clocks over the deadline of a forwarded write, whose client may write next through any replica. */
+  /**
+   * Called when this replica gives up on a forwarded write. Pushes the local clock past the write's deadline, and
+   * tells the peers to do the same. The client may send its next write through any replica, and that write must get a
+   * greater stamp than the abandoned write can get.
+   */
   abandon(deadline: Stamp): void {
     const { peers } = this.#options;
     if (!this.#pass(deadline)) return;
@@ -110,7 +128,10 @@ export class ClockPushes {
     for (const id of peers.aliveOf(peers.ids())) peers.ping(id);
   }
 
-  /** The fields of a heartbeat. There are none while the wall clocks are ahead of the stamps. */
+  /**
+   * The heartbeat fields about pushes. They are omitted unless stamps or an abandoned deadline are ahead of the wall
+   * clock.
+   */
   report(): Pick<Heartbeat, "push_limit" | "abandoned"> {
     const isPending = this.#abandoned > 0 && this.#abandoned > stampOf(this.#wallMs);
     return {
@@ -124,7 +145,8 @@ export class ClockPushes {
       const own = this.#limit === undefined ? 0 : this.#advanceLimit();
       this.#limit = { stamp: Math.max(own, push_limit), atMs: this.#options.queue.now.monotonicMs };
     }
-    // The replicas agree on a limit before the first push, or each of them would grant the whole reserve.
+    // Create the limit before the first push, so that heartbeats spread it. Otherwise each replica would start with a
+    // full bucket of its own, and grant the whole reserve again.
     if (this.#limit === undefined && this.isAhead) this.#advanceLimit();
     if (abandoned !== undefined) this.#pass(abandoned);
   }
@@ -132,13 +154,17 @@ export class ClockPushes {
   status(): Pick<Status, "clock_stamp" | "stamps_ahead_ms"> {
     const { clock, queue: { now: { wallMs } } } = this.#options;
     const fastestMs = this.#fastestWallMs();
-    // A wrong local clock would give clients deadlines that the other replicas cannot honour.
+    // If the local wall clock is far off, report the cluster's time instead. Clients derive deadlines from
+    // `clock_stamp`, and the other replicas could not honour a deadline from a wrong clock.
     const clock_stamp = clock.read(Math.abs(wallMs - fastestMs) > REPORTED_MS_MIN ? fastestMs : wallMs);
     const aheadMs = wallMsOf(clock.known) - fastestMs;
     return { clock_stamp, ...(aheadMs > REPORTED_MS_MIN && { stamps_ahead_ms: aheadMs }) };
   }
 
-  /** The time on the fastest live clock that may stamp writes, which is the one that moves the stamps. */
+  /**
+   * The time on the fastest live clock that is within the allowed skew of the median. This clock drives the stamps,
+   * because replicas whose clocks are further ahead may not stamp writes.
+   */
   #fastestWallMs(): number {
     const { config, peers, queue } = this.#options;
     const offsetsMs = [0, ...peers.aliveOf(peers.ids()).map((id) => peers.clocks.clockOffsetMs(id))];
@@ -157,7 +183,10 @@ export class ClockPushes {
     return true;
   }
 
-  /** The local clock alone would reject valid stamps while it is behind. */
+  /**
+   * The later of the local wall clock and the time that most members have reached. With the local clock alone, a
+   * replica whose clock is behind would reject valid stamps.
+   */
   get #wallMs(): number {
     const { queue, peers } = this.#options;
     return Math.max(queue.now.wallMs, peers.clocks.agreedWallMs());

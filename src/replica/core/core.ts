@@ -32,14 +32,14 @@ export interface Core {
    * consistency levels in eventual keyspaces.
    */
   readonly isRecovering: () => boolean;
-  /** See `ReplicaOptions`. */
+  /** Whether the host has yet to finish its first dial of some peer. */
   readonly isDialling?: () => boolean;
-  /** See `ReplicaOptions`. */
+  /** The command line that starts this replica. Remedies quote it when they advise a restart. */
   readonly command?: string | undefined;
   /** The live replicas in `replicas` whose answers count towards levels, in the same order. */
   readonly counted: (replicas: readonly ReplicaId[]) => ReplicaId[];
   /** The live replicas in `replicas` whose answers do not count towards levels yet, in the same order. */
   readonly uncounted: (replicas: readonly ReplicaId[]) => Uncounted[];
-  /** Why a live replica does not count or vote, and what to do; undefined if it does, or does not say. */
+  /** Why a live replica does not count or vote, with advice; undefined if nothing is wrong, or it gives no reason. */
   readonly reasonOf: (id: ReplicaId) => Reason | undefined;
 }

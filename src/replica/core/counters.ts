@@ -12,7 +12,7 @@ export class Counters {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
   }
 
-  /** Removes a gauge whose subject is gone. */
+  /** Removes a gauge when the thing that it measures no longer exists. */
   remove(name: string): void {
     this.#counts.delete(name);
   }

@@ -13,8 +13,9 @@ import type { DiskSpace, StoreReader } from "../../ports.ts";
 /**
  * The fraction of the margin that each kind of write may take.
  *
- * Puts stop when the margin is reached, so only the last few of them extend into it. Replicated writes (`copy`)
- * go further, because a put that one replica accepts must fit on the others, which fill up at the same time.
+ * The margin is the space that writes may still use once `spareBytes` has reached zero. No put is accepted after that
+ * point, so only the last puts before it extend into the margin. Replicated writes (`copy`) may take more, because a
+ * put that one replica accepts must fit on the others, which fill up at the same time.
  */
 const SHARES = { put: 0.25, copy: 0.6, tombstone: 1 } as const;
 
@@ -39,7 +40,7 @@ export class DiskGuard {
     this.#store = store;
   }
 
-  /** Counts space that accepted writes will take, although the store has not got them yet. Negative `bytes` free it. */
+  /** Reserves space for writes that were accepted, but not yet passed to the store. Negative `bytes` release it. */
   reserve(bytes: number): void {
     this.#reservedBytes += bytes;
     assert(this.#reservedBytes >= 0, "more disk space was given back than was reserved");
@@ -49,7 +50,7 @@ export class DiskGuard {
     return this.#reservedBytes;
   }
 
-  /** See `DiskSpace`. */
+  /** The space beyond `spareBytes`, for writes that must succeed on a full disk; see `DiskSpace`. */
   get marginBytes(): number {
     return this.#space.marginBytes;
   }
@@ -59,7 +60,7 @@ export class DiskGuard {
     return this.#space.spareBytes <= 0;
   }
 
-  /** The size up to which puts are accepted; 0 if the disk is full. */
+  /** A put must be smaller than this many bytes to be accepted; 0 if the disk is full. */
   get putBytes(): number {
     return this.isFull ? 0 : Math.max(0, this.#roomFor("put"));
   }

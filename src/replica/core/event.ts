@@ -25,17 +25,22 @@ export type Event =
    * message.
    */
   | { readonly kind: "rejected"; readonly reason: string }
-  /** The messages in one line from a peer. */
+  /** The messages that a peer has sent together, in one line of the wire protocol. */
   | { readonly kind: "messages"; readonly from: ReplicaId; readonly messages: readonly Arrival[] }
   | { readonly kind: "request"; readonly id: RequestId; readonly request: Request }
   | { readonly kind: "stored"; readonly ticket: Ticket; readonly result: StoreResult }
-  /** The file of the configuration is on disk, or the disk is full. */
+  /**
+   * The result of a `keep` effect. `isKept` is true if `configuration.json` is on disk, and false if the disk is
+   * full.
+   */
   | { readonly kind: "kept"; readonly isKept: boolean }
   | { readonly kind: "compacted"; readonly ticket: Ticket; readonly result: CompactResult }
   /**
-   * The outgoing connection to `peer` went up or down, or data arrived on any connection with `peer`
-   * (`heard`). With `up`, `version` is the newest protocol version that the peer supports. If `version` is
-   * absent, the peer has the same version as this replica. `silent`: the outgoing connection needs an answer soon.
+   * The state of the link to `peer`:
+   * - `up`, `down`: the outgoing connection opened or closed. With `up`, `version` is the newest protocol version
+   *   that the peer supports; if it is absent, the peer has the same version as this replica.
+   * - `heard`: data arrived on any connection with the peer.
+   * - `silent`: the outgoing connection has waited long for an answer, and will be closed unless data arrives soon.
    */
   | {
     readonly kind: "link";
@@ -54,7 +59,7 @@ export type Effect =
   | { readonly kind: "store"; readonly ticket: Ticket; readonly writes: readonly StoreWrite[] }
   /** A call of `Store.compact`. Its result arrives as a `compacted` event with the same ticket. */
   | { readonly kind: "compact"; readonly ticket: Ticket }
-  /** Replaces the file of the configuration. The event `kept` follows before the next such effect. */
+  /** Replaces `configuration.json`. The replica waits for the `kept` event before it requests another `keep`. */
   | { readonly kind: "keep"; readonly bytes: Uint8Array }
   | { readonly kind: "host"; readonly news: HostNews };
 

@@ -13,7 +13,7 @@ import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { DiskGuard } from "./disk_guard.ts";
 import type { MemoryGuard } from "./memory_guard.ts";
 
-/** The replicas of a key that are up. Only the answers of `live` count towards levels. */
+/** The replicas of a key that are up, split into those whose answers count towards levels (`live`) and the rest. */
 interface Standing {
   readonly live: readonly ReplicaId[];
   readonly uncounted: readonly Uncounted[];
@@ -22,9 +22,9 @@ interface Standing {
 /** Why a replica does not count or vote. */
 export interface Reason {
   readonly text: string;
-  /** Whether only a start with a flag makes it count or vote again. */
+  /** Whether an operator must restart the replica with a flag, such as `--rebuild`, before it counts or votes again. */
   readonly needsOperator: boolean;
-  /** Set if the cluster does not list this replica. Peers do not report it. */
+  /** Set if the configuration does not list this replica. Only set locally: heartbeats do not carry this field. */
   readonly isNoMember?: true;
 }
 
@@ -59,7 +59,10 @@ export function keysUnavailable(
   return tooFewLive(need, { copies: replicas.length, required, ...standing });
 }
 
-/** `need`: the part of the message before the number of live replicas. */
+/**
+ * Builds the failure for too few live replicas. `need` is the start of its message, up to the number of live
+ * replicas.
+ */
 function tooFewLive(
   need: string,
   { copies, required, live, uncounted }: Standing & { readonly copies: number; readonly required: number },
@@ -91,7 +94,7 @@ function needsOperator(reasons: readonly (Reason | undefined)[]): boolean {
   return reasons.some((reason) => reason?.needsOperator);
 }
 
-/** The most reasons in one message; `status` has them all. */
+/** The maximum number of reasons in one message. `status` shows all of them. */
 const REASONS_MAX = 2;
 
 function reasonsText(reasons: readonly (Reason | undefined)[]): string {
@@ -112,7 +115,7 @@ export function noHolder(selfId: ReplicaId, keyspace: Keyspace): Failure {
   };
 }
 
-/** Too few of the next replicas of a moving key can answer. */
+/** A key is moving, and too few of the replicas to which it moves can answer. */
 export function nextUnavailable(
   keyspace: Keyspace,
   level: Level,
@@ -146,8 +149,8 @@ export function starting(selfId: ReplicaId): Failure {
 }
 
 /**
- * Rewords a failure for a lack of live peers while this replica has yet to dial them, or to become a member. The
- * cluster may well be healthy.
+ * Replaces the message of a failure about too few live peers, if this replica is still dialling its peers or is not a
+ * member yet. The original message would blame the cluster, which may well be healthy.
  */
 export function unlessStarting(
   { selfId, isDialling, reasonOf }: {
@@ -506,7 +509,10 @@ export function readTimeout(selfId: ReplicaId, outcome: {
   };
 }
 
-/** A write would have got a stamp after its deadline. `clock_stamp` is for a client that has sent the deadline. */
+/**
+ * A write was not made, because its stamp would have been past its deadline. `clock_stamp` tells a client that has
+ * sent the deadline what time the coordinator's clock shows.
+ */
 export function missedDeadline(coordinator: ReplicaId, clock_stamp?: Stamp): Failure {
   return {
     code: "timeout",
@@ -548,7 +554,10 @@ export function notStrong(name: string): Failure {
   };
 }
 
-/** The put of an `expire` would undo another write. */
+/**
+ * `expire` reads a value and puts it again with a new TTL. The key has changed in between, and the put would undo
+ * that.
+ */
 export const OUTDATED_RENEWAL: Failure = {
   code: "conflict",
   message: "the key has changed since it was read, so the expiry time was not changed; try again",
@@ -647,7 +656,8 @@ export function noLeader(
     ),
     required,
     live: voting.length,
-    // Only `status` compares the copies, and knows on which replica --accept-loss loses the least.
+    // Refer the operator to `status`, because only `status` compares the copies, and so knows on which replica
+    // --accept-loss loses the fewest writes.
     ...((isMajorityLost || isUnsure || needsOperator(reasons)) &&
       { remedy: SHOW_STATUS }),
   };

@@ -34,7 +34,7 @@ const SLACK_SHARE = 0.04;
 /** Memory overhead of one write. */
 const KEY_BYTES = 800;
 
-/** A value in flight may exist as text, as a record, and in a message to other replicas. */
+/** How many times a value in flight may be in memory: as text, as a record, and in a message to other replicas. */
 const COPIES_IN_FLIGHT = 3;
 
 /**

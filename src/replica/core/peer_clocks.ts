@@ -9,13 +9,16 @@ import type { EffectQueue } from "./effect_queue.ts";
 /** A replica that has received no clock reading from a peer trusts its own clock after this much uptime. */
 const CLOCK_SET_MS = 10 * 60_000;
 
-/** After such a jump of its wall clock a replica asks for the others, which may have jumped too. */
+/**
+ * If the local wall clock jumps by at least this much, the replica sends heartbeats early to get new readings of the
+ * peers' clocks, which may have jumped too.
+ */
 const JUMP_MS_MIN = 1000;
 
 /** The other members, with the known epochs of their data directories. */
 type PeerEpochs = ReadonlyMap<ReplicaId, { readonly epochs: readonly string[] }>;
 
-/** `Peers` passes in the times from heartbeats. The other parts of a replica read the results from `peers.clocks`. */
+/** The wall clocks of the peers. `Peers` feeds it the times from heartbeats, and exposes it as `peers.clocks`. */
 export class PeerClocks {
   readonly #queue: EffectQueue;
   readonly #config: ClusterConfig;
@@ -96,8 +99,9 @@ export class PeerClocks {
   ttlStart(): TtlStart {
     const { now } = this.#queue;
     const start = this.#readings.ttlStart(now, this.#clockCount());
-    // The local clock is a lower bound unless live peers contradict it. If this machine has slept, the
-    // clocks of dead peers are behind by that time, because the monotonic clock stood still.
+    // Never start the TTL before the local time, unless the live peers show that the local clock is too far ahead.
+    // The clocks of dead peers are extrapolated with the monotonic clock, which stands still while this machine
+    // sleeps. After a sleep those estimates are too early, and the value would expire too soon.
     const isAhead = this.leadMs() > this.#config.settings.clockSkewMaxMs;
     return isAhead ? start : { ...start, wallMs: Math.max(start.wallMs, now.wallMs) };
   }
@@ -137,7 +141,7 @@ export class PeerClocks {
     return this.#readings.count > 1 || this.#peers.size === 0 || this.#queue.now.monotonicMs >= CLOCK_SET_MS;
   }
 
-  /** `leadMs` without its cache, for a status, which must not change what the next put sees. */
+  /** Computes `leadMs` without touching its cache. `status` uses this, so that it cannot affect the next put. */
   computeLeadMs(): number {
     const offsets = [...this.#liveOffsets().values()];
     if (offsets.length === 0) return 0;

@@ -66,7 +66,7 @@ export interface SlowRequest {
 
 const SLOW_MS = 500;
 
-/** The exit codes of the errors that are no fault of the request. */
+/** The exit codes of the errors that the cluster causes, and not the request. `failures` counts only these errors. */
 const CLUSTER_EXITS: readonly number[] = [5, 6, 70];
 
 /** Upper bounds of the histogram buckets. */
@@ -110,7 +110,7 @@ class KeyspaceCounts {
 /** The part of a failure that the meter needs. */
 type MeteredFailure = Pick<Failure, "code" | "coordinator">;
 
-/** Where the requests that began together are counted. */
+/** The start time of a request, and the counters that its end updates. The entries of a batch share one `Measure`. */
 export interface Measure {
   readonly op: string;
   readonly keyspaceName: string | undefined;
@@ -151,7 +151,10 @@ export class RequestMeter {
     if (op === "watch") this.#watchCount++;
   }
 
-  /** For the entries of a batch, which have no ids. Requires: `onBegun` and `endOne` are called for each. */
+  /**
+   * Starts to measure the entries of a batch, which have no request ids. Requires: the caller passes their number to
+   * `onBegun`, and calls `endOne` for each entry.
+   */
   measure(op: Request["op"], level: Level | undefined, atMs: number, keyspace?: string): Measure {
     let counts = this.#byOp.get(op);
     if (counts === undefined) {
@@ -230,7 +233,7 @@ export class RequestMeter {
     return count === 0 ? {} : { failures: { count, code: this.#lastFailure } };
   }
 
-  /** Drops the counts of all other keyspaces. */
+  /** Drops the counts of the keyspaces that are not in `keyspaces`. */
   retain(keyspaces: ReadonlyMap<string, unknown>): void {
     retainKeys(this.#byKeyspace, keyspaces);
   }

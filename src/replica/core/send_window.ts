@@ -1,24 +1,25 @@
 /**
  * Flow control for bulk transfers: snapshots, anti-entropy and hints.
  *
- * One page for each round trip leaves a long link idle. But pages that the link cannot carry wait in a queue, and
- * heartbeats and client requests wait behind them. So the window of bytes in flight follows the round trips. The
- * shortest one is that of an empty link, and what a page takes beyond that is queueing delay. The window grows while
- * this delay is below a target, and shrinks when it is above, or when a page is lost. LEDBAT (RFC 6817) has the same
- * idea.
+ * Sending one page per round trip leaves a link with high latency idle. But if more pages are sent than the link can
+ * carry, they wait in a queue, and heartbeats and client requests wait behind them. So the window of bytes in flight
+ * adapts to the measured round trips. The shortest round trip is taken to be that of an empty link, and any time
+ * beyond it is queueing delay. The window grows while this delay is below a target, and shrinks when the delay is
+ * above the target, or when a page is lost. LEDBAT (RFC 6817) has the same idea.
  *
  * The time of the peer's sync must not count as queueing delay, or a busy disk would shrink the window on an empty
  * link. So a page leaves the window when it has arrived, which the sender learns before the page is stored: from an
  * early acknowledgement of a snapshot part, or from a probe (`link_probe.ts`). A second limit, like the receive
  * window of TCP, covers all pages that the peer has not stored yet. It follows the rate at which the peer stores them.
  *
- * A list of digests is small on the link, but both sides read the records that it names. A third limit covers those.
+ * A list of digests is small on the link, but both sides must read the records that it names. So a third limit,
+ * `READ_BYTES_MAX`, caps the bytes that the unanswered pages make the peer read.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import { BATCH_READ_BYTES, WINDOW_BYTES_MAX } from "../../protocol/limits.ts";
 
-/** Pages are small on a slow link, because a message that follows a page waits for all of it. */
+/** The page size on a slow link. It is small, because a message that is sent after a page waits for the whole page. */
 const PAGE_BYTES_MIN = 48 * 1024;
 const PAGES_PER_WINDOW = 16;
 
@@ -27,38 +28,45 @@ const FIRST_BYTES = 4 * PAGE_BYTES_MIN;
 /** The queueing delay that a transfer aims at. */
 const TARGET_MS = 25;
 
-/** The target for a window below its first size. It is higher, so that jitter alone does not starve a transfer. */
+/**
+ * The target delay while the window is below `FIRST_BYTES`. It is higher than `TARGET_MS`, so that jitter alone does
+ * not starve a transfer.
+ */
 const SMALL_TARGET_MS = 60;
 
-/** The window shrinks only if this many round trips in a row were long. */
+/** The window shrinks only if this many consecutive round trips have exceeded the target. */
 const TRIPS = 3;
 
-/** After a pause of this length, the link is measured anew. */
+/** After being idle for this long, the window returns to its initial size and forgets its round trips. */
 const IDLE_MS = 2000;
 
 /** Long round trips extend the time after which a page counts as lost, up to this limit. */
 const TIMEOUT_MS_MAX = 2000;
 
-/** This many bytes may always be unconfirmed, so that a slow disk has much to store with each sync. */
+/**
+ * The lowest limit on the bytes that the peer has not stored yet. It lets a slow disk store much data with each sync.
+ */
 const UNCONFIRMED_BYTES_MIN = WINDOW_BYTES_MAX / 4;
 
-/** Beyond that, the peer gets as many bytes as it stores in about this time. */
+/** On top of `UNCONFIRMED_BYTES_MIN`, the peer may have a backlog of as many bytes as it stores in about this time. */
 const BACKLOG_MS = 1000;
 
-/** No page is sent while the unanswered ones make the peer read this much, which it may do in one turn. */
+/** The limit on the bytes that the peer must read for the unanswered pages. The peer may read them all in one turn. */
 const READ_BYTES_MAX = 4 * BATCH_READ_BYTES;
 
-/** The most pages that a transfer reads and sends in one step. */
+/** The maximum number of pages that a transfer reads and sends in one step. */
 export const BURST_PAGES_MAX = 4;
 
 /** The bytes that may be in flight to one peer. Several transfers may share a window. */
 export class SendWindow {
   #bytes = FIRST_BYTES;
-  /** The pages that are on the link. */
+  /** The bytes of the pages that were sent, and are not known to have arrived. */
   #bytesInFlight = 0;
-  /** The pages that are on the link, or wait for the peer's disk. */
+  /** The bytes of the pages that are in transit, or that have arrived and wait for the peer's disk. */
   #unconfirmedBytes = 0;
-  /** The bytes that the peer has confirmed, fading within about `BACKLOG_MS`, and the time of the last ones. */
+  /**
+   * A decaying sum of the bytes that the peer has confirmed in about the last `BACKLOG_MS`, and when it was updated.
+   */
   #confirmed = { bytes: 0, atMs: -Infinity };
   /** The shortest round trip. */
   #baseMs = Infinity;
@@ -108,21 +116,22 @@ export class SendWindow {
     );
   }
 
-  /** Notes that the peer is done with a page. */
+  /** Records that the peer has stored or answered a page. This raises the limit on unconfirmed bytes. */
   onConfirmed(bytes: number, nowMs: number): void {
     const fading = Math.max(0, 1 - (nowMs - this.#confirmed.atMs) / BACKLOG_MS);
     this.#confirmed = { bytes: fading * this.#confirmed.bytes + bytes, atMs: nowMs };
     this.#usedMs = nowMs;
   }
 
-  /** Takes a page off the link, and adapts the window to its round trip. */
+  /** Stops counting an arrived page as in flight, and adapts the window to the page's round trip. */
   onArrived({ bytes, sentMs }: Flight, nowMs: number): void {
     const tripMs = nowMs - sentMs;
     this.#usedMs = nowMs;
     this.#baseMs = Math.min(this.#baseMs, tripMs);
     if (this.#tripsMs.push(tripMs) > TRIPS) this.#tripsMs.shift();
     const goalMs = this.#baseMs + (this.#bytes < FIRST_BYTES ? SMALL_TARGET_MS : TARGET_MS);
-    // Each page adds its share, so that one round trip scales the window by `goalMs / tripMs`.
+    // Change the window in proportion to the size of this page. A full window of pages, which is one round trip, then
+    // scales the window by about `goalMs / tripMs`, but at most doubles or halves it.
     if (tripMs <= goalMs) this.#grow(bytes * (this.#isStarting ? 1 : Math.min(1, goalMs / tripMs - 1)));
     else if (this.tripMs > goalMs) this.#shrink(bytes * Math.min(0.5, 1 - goalMs / this.tripMs));
     this.#bytesInFlight -= bytes;
@@ -137,13 +146,15 @@ export class SendWindow {
   }
 
   #grow(bytes: number): void {
-    // A window that is mostly unused proves nothing about the link.
+    // Grow only if at least half of the window is in use. Otherwise a short round trip does not show that the link
+    // could carry more.
     if (2 * this.#bytesInFlight < this.#bytes) return;
     this.#bytes = Math.min(WINDOW_BYTES_MAX, this.#bytes + bytes);
   }
 
   #shrink(bytes: number): void {
-    // A single page cannot cause the delay, so the link itself has become slower.
+    // If the window is at its minimum and only one page is in flight, this transfer cannot be causing the delay. The
+    // link itself has become slower, so measure its shortest round trip again.
     if (this.#bytes === PAGE_BYTES_MIN && this.#bytesInFlight < 2 * PAGE_BYTES_MIN) return this.#restart();
     this.#isStarting = false;
     this.#bytes = Math.max(PAGE_BYTES_MIN, this.#bytes - bytes);
@@ -158,7 +169,7 @@ export class SendWindow {
 
 interface Flight {
   readonly bytes: number;
-  /** What the peer reads to answer the page. */
+  /** The bytes that the peer must read from its store to answer the page. */
   readonly readBytes: number;
   readonly sentMs: number;
   /** The time of the last attempt. */
@@ -176,9 +187,12 @@ export class Transfer<Page> {
   #lastBytes = 0;
   #readBytes = 0;
   #heardMs = -Infinity;
-  /** The latest time at which a page was sent that has arrived. */
+  /** The latest send time among the pages that have arrived. A missing page that was sent earlier may be lost. */
   #arrivedUntilMs = -Infinity;
-  /** The time that the last acknowledgement took with its sync, if a probe was answered before it; otherwise 0. */
+  /**
+   * The time from sending a page to its acknowledgement, including the peer's sync, for the last acknowledged page.
+   * It is 0 unless the page's probe was answered first.
+   */
   #answerMs = 0;
 
   constructor(window = new SendWindow()) {
@@ -212,7 +226,7 @@ export class Transfer<Page> {
     this.window.onSent(bytes, nowMs);
   }
 
-  /** Notes that a page has left the link, because a message that was sent after it has its answer. */
+  /** Records that a page is no longer in transit, because the peer has answered a message that was sent after it. */
   onProbed(page: Page, nowMs: number): void {
     const flight = this.#flights.get(page);
     if (!flight?.isOnLink) return;

@@ -1,11 +1,10 @@
 /**
- * Sets the pace of a removal that must keep up with the writes of clients: that of expired values, and that of
- * tombstones.
+ * Paces the background removal of expired values and of tombstones, which must keep up with the writes of clients.
  *
- * A tick starts one small batch, and each stored batch starts the next, until nothing is left. That alone removes one
- * batch per commit, while clients can put far more keys into a commit. So the number of batches in flight follows
- * the number of keys that were added while the last batch was in flight. A step still prepares at most two batches,
- * and a commit grows only in proportion to what clients have written.
+ * A tick starts one small batch, and each stored batch starts the next, until nothing is left. That alone would
+ * remove only one batch per commit, while clients can put far more keys into a commit. So the number of batches in
+ * flight grows with the number of keys that were added while the last batch was in flight. A step still prepares at
+ * most two batches, and a commit grows only in proportion to what clients have written.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -13,7 +12,7 @@ import { mark } from "../../base/mark.ts";
 import type { StoreChange, StoreWrite } from "../../ports.ts";
 import type { EffectQueue } from "./effect_queue.ts";
 
-/** While there is a backlog, this many keys are removed for each new one. */
+/** While there is a backlog, the sweeper aims to remove this many keys for each key that is added. */
 const REMOVED_PER_ADDED = 2;
 
 /** Bounds the memory of the batches in flight. */
@@ -64,14 +63,17 @@ export class Sweeper {
     this.#inFlightCount++;
     queue.apply(batch.writes, (result) => {
       this.#inFlightCount--;
-      // The next sweep finds these keys again.
+      // Do not retry a failed batch. Its keys stay in the index, so the next sweep finds them again.
       if (result.kind !== "applied") return mark("sweeper: no room for a removal");
       batch.onApplied(result.changes);
       this.#goOn(Math.floor(REMOVED_PER_ADDED * (addedCount() - addedBefore) / batch.writes.length));
     });
   }
 
-  /** Replaces a stored batch, and adds another one if fewer than `extraCount` others are in flight. */
+  /**
+   * Called when a batch is stored. Starts up to two new batches, aiming at `1 + extraCount` batches in flight, or at
+   * a single batch if the disk is full or overloaded.
+   */
   #goOn(extraCount: number): void {
     const { lacksSpace, isOverloaded } = this.#options.queue;
     const wantedCount = lacksSpace || isOverloaded ? 1 : Math.min(BATCHES_MAX, 1 + extraCount);

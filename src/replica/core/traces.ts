@@ -8,7 +8,10 @@ import type { RequestId } from "../../protocol/request.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import { Trace } from "./trace.ts";
 
-/** At most one request in this time is traced although its client has not asked, in case it turns out slow. */
+/**
+ * The minimum interval between two sampled requests. A sampled request is traced although its client has not asked
+ * for that, so that its steps can be logged if it turns out slow.
+ */
 const SAMPLE_MS = 100;
 
 type Send = (id: RequestId, result: Result<Reply, Failure>, steps: readonly TraceStep[]) => void;
