@@ -1,4 +1,8 @@
-/** Makes the replica run the configuration that is on its disk: in place, by a restart, or by leaving. @module */
+/**
+ * Makes the replica adopt the newest configuration on its disk. Depending on the change, the replica switches while
+ * it runs, restarts, or leaves the cluster.
+ * @module
+ */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
 import { isWithout } from "../../config/agreed.ts";
@@ -19,11 +23,14 @@ import { type ConfigurationStart, runningConfig, startProblem } from "./stored.t
 import type { Voter } from "./voter.ts";
 import { type PendingEdit, pendingEditOf } from "./pending_edit.ts";
 
-/** The longest wait for the members with lower ids, if a change needs a restart. */
+/** In a rolling restart, the longest time that a replica waits for the members with lower ids to restart first. */
 const TURN_MS = 15_000;
 
 export interface Taking {
-  /** Whether this process has missed no step since the last configuration, and has done its part of a move that ends. */
+  /**
+   * True if this process has skipped no configuration and, if the new configuration ends a move, has finished its own
+   * part of that move.
+   */
   readonly hasMissedNothing: boolean;
 }
 
@@ -61,7 +68,9 @@ export class Adoption {
     return this.#running;
   }
 
-  /** The newer configuration that has removed this replica, until a still newer one with the replica runs. */
+  /**
+   * The configuration that has removed this replica, if any. Cleared when the replica runs a later one that lists it.
+   */
   get removedBy(): Known | undefined {
     return this.#removedBy;
   }
@@ -71,7 +80,7 @@ export class Adoption {
     return this.#mover;
   }
 
-  /** What the cluster file asks for beyond the running configuration. */
+  /** The edits of the cluster file that the running configuration does not have yet; undefined if there are none. */
   get pendingEdit(): PendingEdit | undefined {
     return this.#pendingEdit;
   }
@@ -81,19 +90,19 @@ export class Adoption {
     return isFinal(this.#state);
   }
 
-  /** Whether the members are restarting one after the other, and this one has yet to go down. */
+  /** Whether a rolling restart is under way, and this process has not stopped for it yet. */
   get isTakingTurns(): boolean {
     const state = this.#state;
     return state.kind === "awaiting turn" || (state.kind === "restarting" && state.isInTurn);
   }
 
-  /** Whether this replica or one of `peers` knows another configuration that should run. */
+  /** Whether this replica or one of `peers` knows a newer configuration than the one that this replica runs. */
   isBehind(peers: readonly ReplicaId[]): boolean {
     return this.#voter.chosen !== this.#running ||
       peers.some((id) => (this.#reports.of(id)?.number ?? 0) > this.#running.number);
   }
 
-  /** Begins the work that the running configuration asks for. */
+  /** Starts the work for the running configuration: its step of a move, the pending edits, and the warnings. */
   begin(): void {
     const { content, step } = this.#running.value;
     const reportOf = (id: ReplicaId): ConfigurationReport | undefined => this.#reports.of(id);
@@ -117,7 +126,7 @@ export class Adoption {
     if (startProblem(chosen.value, selfId) !== undefined) return this.#restart();
     const next = runningConfig(durable);
     this.#ignoredEdits.check(durable);
-    // Only a start deletes the data of a purge that this directory has missed.
+    // Restart if this directory has missed the purge of a keyspace, because such data is deleted only at startup.
     if (Object.keys(purgedIn(store, next)).length > 0) return this.#restart();
     const problem = keysProblem(store.get(KEYS_KEY), next)?.message;
     if (problem !== undefined) {
@@ -128,7 +137,7 @@ export class Adoption {
     else this.#prepare(chosen, next);
   }
 
-  /** Requires: the replica was removed. */
+  /** Asks the host to stop this replica. Requires: the replica was removed from the cluster. */
   leave(): void {
     this.#enter({ kind: "leaving" });
     this.#core.queue.tellHost("leave");
@@ -157,8 +166,11 @@ export class Adoption {
   }
 
   /**
-   * Records the kinds of new keyspaces, which decide how the log is replayed. The write also ends after those of a
-   * group or a deletion that has stopped, so that the next user of these keys reads what they left.
+   * Records the kinds of new keyspaces in the store, because the kinds decide how the write-ahead log is replayed.
+   *
+   * The write is also a barrier, so an empty probe is written if there are no new kinds. It finishes after the
+   * pending writes of any Raft group or deletion that has stopped. So the next user of those keys reads their final
+   * state.
    */
   #prepare(chosen: Known, next: ClusterConfig): void {
     const { store, queue } = this.#core;
@@ -167,7 +179,8 @@ export class Adoption {
     this.#enter({ kind: "preparing" });
     queue.apply([kinds ?? { key: PROBE_KEY, value: new Uint8Array() }], ({ kind }) => {
       if (this.isOver) return;
-      // A probe has served its purpose even if the disk has refused it.
+      // If the kinds were not stored, go back to "steady", so that a later tick retries. A refused probe needs no
+      // retry, because it only had to wait for the earlier writes.
       if (kind !== "applied" && kinds !== undefined) return this.#enter({ kind: "steady" });
       this.#enter({ kind: "prepared", chosen });
       this.follow();
@@ -182,9 +195,10 @@ export class Adoption {
       move: chosen.value.step,
     });
     this.#noteLostBranch(chosen);
-    // A configuration that was skipped may have been a step in which this replica had a part.
+    // Check whether a configuration was skipped. It may have been a step of a move in which this replica had work to
+    // do.
     const isInOrder = chosen.number === this.#running.number + 1;
-    // The others may have ended the move without waiting for this replica.
+    // Also check whether the other members have ended the move before this replica had finished its hand-over.
     const endsMoveEarly = chosen.value.step === undefined && this.#mover?.hasHandedOver === false;
     this.#enter({ kind: "steady" });
     this.#running = chosen;
@@ -194,7 +208,9 @@ export class Adoption {
     queue.tellHost("configured");
   }
 
-  /** The replicas restart one after the other, so that the others serve meanwhile. */
+  /**
+   * Waits for the live members with lower ids to restart first, so that the other replicas serve during each restart.
+   */
   #awaitTurn(): void {
     const { selfId, peers, queue } = this.#core;
     const earlier = peers.ids().filter((id) => id < selfId && peers.isAlive(id));

@@ -1,9 +1,10 @@
 /**
  * The last check of a move: a former replica reads its records, and offers them to their new holders.
  *
- * The passes that have copied and compared the keys all find them through the index of cells. If that index is wrong,
- * they copy nothing and miss nothing, and the former replicas would delete the only copies (HAZARD H36). So the audit
- * scans the records themselves. Normally it finds every one in place, and sends only keys and digests.
+ * The anti-entropy passes that copy and compare the moving keys all find them through the index of cells. If that
+ * index lacks a key, the passes neither copy the key nor notice that it is missing, and the former replicas would
+ * delete its only copies (HAZARD H36). So the audit scans the records themselves. Normally the new holders already
+ * have every record, and the audit sends only keys and digests.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -14,7 +15,7 @@ import { endOf } from "../../placement/store_pages.ts";
 import type { StoreReader } from "../../ports.ts";
 import type { Offers } from "../repair/offers.ts";
 
-/** What one tick reads, or one answer lets it read. */
+/** The limits on what the audit reads at a time: in one tick, or after one answer of a peer. */
 const PAGE = { countMax: 2048, bytesMax: 2 * 1024 * 1024, passedMax: 2048, mayShare: true };
 
 interface AuditOptions {
@@ -23,7 +24,7 @@ interface AuditOptions {
   readonly offers: Offers;
   /** The eventual keyspaces that are being handed over. */
   readonly keyspaces: readonly Keyspace[];
-  /** The peers that the step waits for. The others are gone or silent, and get nothing. */
+  /** The peers that the step waits for. All other peers are gone or silent, and are offered no records. */
   readonly peers: readonly ReplicaId[];
 }
 
@@ -40,7 +41,9 @@ export class Audit {
       keyspace.sampleCells().some((cell) =>
         keyspace.formerReplicasOfCell(cell).includes(selfId) && this.#recipientsOf(keyspace, cell).length > 0
       );
-    // A replica that leaves may also have keys of an earlier move. For one that stays, `surplus.ts` offers those.
+    // Audit the keyspaces in which a peer must confirm keys of this replica. Also audit each keyspace that this
+    // replica leaves, because it may still store keys from an earlier move there. In a keyspace where it stays,
+    // `surplus.ts` offers such leftover keys instead.
     this.#unread = keyspaces.filter((keyspace) => !keyspace.isCountedOn(selfId) || hasDuty(keyspace));
   }
 
@@ -52,14 +55,14 @@ export class Audit {
     return this.#unread.length > 0 ? `${selfId} checks that the new replicas have its keys` : undefined;
   }
 
-  /** Whether the result still counts, if the step now waits for these peers. */
+  /** Whether this audit is still valid, given the peers that the step now waits for. If not, the audit must restart. */
   holdsFor(peers: readonly ReplicaId[]): boolean {
     return peers.join() === this.#options.peers.join() && !this.#options.offers.isOutdated;
   }
 
   tick(): void {
     const { offers } = this.#options;
-    // Many keyspaces may be small, so they share the limits of a page.
+    // Use one budget for all keyspaces, so that a single tick can read many small keyspaces.
     const left = { ...PAGE };
     while (this.#unread.length > 0 && !offers.isBacklogged && left.countMax > 0 && left.bytesMax > 0) {
       this.#read(left);
@@ -90,8 +93,8 @@ export class Audit {
   }
 
   /**
-   * The holders that must confirm the keys of a cell. Where a new replica takes the place of a former one, the former one asks
-   * only the new one, which spares most of the messages.
+   * The holders that must confirm that they have this replica's keys of a cell. If new replicas take the place of the
+   * former ones, a former replica asks only the new replicas, which saves most of the messages.
    */
   #recipientsOf(keyspace: Keyspace, cell: number): readonly ReplicaId[] {
     const { selfId, peers } = this.#options;

@@ -8,7 +8,7 @@ import { type ConfigurationStart, localEdits, openEdits } from "./stored.ts";
 
 export class IgnoredEdits {
   readonly #log: Log;
-  /** The edits that are neither agreed nor logged. A later configuration may still override them. */
+  /** The edits that are not agreed, and not logged as ignored yet. A later configuration may still override them. */
   #edits: readonly Edit[];
 
   constructor({ edits = [] }: ConfigurationStart, log: Log) {
@@ -16,7 +16,10 @@ export class IgnoredEdits {
     this.#log = log;
   }
 
-  /** Called at the start, and when a newer configuration is on disk. */
+  /**
+   * Logs the edits that have turned out to have no effect. Called at startup, and when a newer configuration is on
+   * disk.
+   */
   check(start: ConfigurationStart): void {
     if (this.#edits.length === 0) return;
     const { value, value: { content } } = start.stored.vote.chosen;

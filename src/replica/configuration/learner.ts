@@ -1,4 +1,8 @@
-/** Decides what a configuration from another replica means: news, a lost branch, or another cluster of the same name. @module */
+/**
+ * Decides what to do with a configuration from another replica. It may be a newer configuration of this cluster,
+ * belong to a branch that has lost to a forced change, or belong to another cluster of the same name.
+ * @module
+ */
 import { mark } from "../../base/mark.ts";
 import { branchOf, isWithout, membersOf } from "../../config/agreed.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -10,12 +14,12 @@ import type { Directory } from "../directory/directory.ts";
 import type { Reports } from "./reports.ts";
 import type { Voter } from "./voter.ts";
 
-/** Another cluster is forgotten when it has been silent for this long. */
+/** The warning about another cluster of the same name ends when that cluster has been silent for this long. */
 const RIVAL_MS = 5000;
 
 export interface LearnerOptions {
   readonly core: Core;
-  /** See `ReplicaOptions`. */
+  /** The epochs that the directory had before it was restored. */
   readonly formerEpochs: readonly string[];
   readonly directory: Directory;
   /** Whether the replica has no keys, no Raft group, and no write under way. */
@@ -27,7 +31,10 @@ export class Learner {
   readonly #core: Core;
   readonly #voter: Voter;
   readonly #reports: Reports;
-  /** The configuration with which this replica has stayed, because a newer one would take its keys with it. */
+  /**
+   * The configuration that this replica keeps although a newer one has removed it, because leaving would lose its
+   * keys. See `#isOrphanedBy`.
+   */
   #orphaned: Known | undefined;
   /** The last replica of another cluster that has claimed this one as a member. */
   #rival: { readonly id: ReplicaId; readonly heardMs: number } | undefined;
@@ -42,7 +49,9 @@ export class Learner {
     this.#reports = parts.reports;
   }
 
-  /** Whether the replica has only its own file, and does not know yet whether that is the cluster's. */
+  /**
+   * Whether the directory is new and knows only its own cluster file, which may differ from the agreed configuration.
+   */
   get isUnjoined(): boolean {
     return this.#voter.chosen.number === 0 && this.#options.directory.isNew;
   }
@@ -52,7 +61,10 @@ export class Learner {
     return this.#isJoining;
   }
 
-  /** What a new replica says while the cluster does not list it. It cannot tell a cancelled addition from an early start. */
+  /**
+   * The reason that a new replica reports while the cluster does not list it. The text names two causes, because the
+   * replica cannot tell whether it was started before being added, or its addition was cancelled.
+   */
   get noMemberReason(): string | undefined {
     if (!this.isUnjoined || this.#unlistedBy === undefined) return undefined;
     const { selfId } = this.#core;
@@ -75,7 +87,7 @@ export class Learner {
     warnings.clear("second_cluster");
   }
 
-  /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
+  /** Handles a configuration from any replica. Returns false if it belongs to another cluster, or to another branch. */
   learn(from: ReplicaId, chosen: Known): boolean {
     const { core: { selfId, queue, warnings }, directory, isEmpty } = this.#options;
     if (this.isUnjoined && isWithout(chosen.value, selfId)) this.#unlistedBy = from;
@@ -103,7 +115,7 @@ export class Learner {
     return false;
   }
 
-  /** Which directory of this replica a peer has met first. */
+  /** Which of this replica's data directories was the first that `peer` has known. */
   #firstKnownTo(peer: ReplicaId): "none" | "this directory" | "another directory" {
     const first = this.#reports.firstEpochAt(peer);
     if (first === undefined) return "none";
@@ -112,7 +124,10 @@ export class Learner {
       : "another directory";
   }
 
-  /** The directory first forgets that it was complete. After a crash it would otherwise count there, without keys. */
+  /**
+   * Makes this empty replica join another cluster. The directory first erases its record that it is complete.
+   * Otherwise, after a crash, it would count towards levels in that cluster without having any keys.
+   */
   #join(chosen: Known, cause: "lost" | "joined"): void {
     mark("configuration: an empty cluster joins another one");
     this.#isJoining = true;
@@ -124,7 +139,10 @@ export class Learner {
     });
   }
 
-  /** Returns false for a configuration of another branch, on which no vote may build. */
+  /**
+   * Learns a configuration of this cluster. Returns false if it belongs to another branch, that is to a history that
+   * has diverged from the local one. Votes must not be exchanged across branches.
+   */
   #learnOwn(chosen: Known): boolean {
     const { selfId, config } = this.#core;
     const own = this.#voter.chosen;
@@ -132,7 +150,8 @@ export class Learner {
       return own.number === 0 || branchOf(chosen.value) === branchOf(own.value);
     }
     if (chosen.number > own.number && isWithout(chosen.value, selfId)) {
-      // A new replica may have been started before it is added.
+      // Ignore a configuration that does not list this new replica. The replica may have been started before being
+      // added, and must not conclude that it was removed.
       if (this.isUnjoined) return true;
       if (this.#isOrphanedBy(chosen.value)) {
         mark("configuration: a member of a lost branch asks to hand over its keys");
@@ -148,15 +167,16 @@ export class Learner {
   }
 
   /**
-   * A server without a file sets its data aside when it leaves. If it has joined on a branch that lost, the winners do
-   * not know that it has any.
+   * Whether leaving because of this forced configuration would lose keys. A server without a cluster file sets its
+   * data aside when it leaves. If it joined on a branch that has lost to a forced change, the members of the winning
+   * branch do not know that it has keys, and would not wait for them.
    */
   #isOrphanedBy({ absent = {}, forced }: Agreed): boolean {
     if ((forced?.number ?? 0) <= this.#voter.chosen.number) return false;
     const { core: { selfId, config }, isEmpty } = this.#options;
-    // A replica that was leaving anyway hands its keys over in that move.
+    // A replica that was already leaving is no orphan, because it hands over its keys in that move.
     const isStaying = !isWithout({ content: this.#voter.chosen.value.content }, selfId);
-    // The winners expect the writes of a member that they have removed while it was silent.
+    // A member that the winning branch removed while it was silent is no orphan, because its writes are expected.
     const isExpected = Object.hasOwn(absent, selfId);
     return config.isFromEnvironment === true && isStaying && !isExpected && !isEmpty();
   }

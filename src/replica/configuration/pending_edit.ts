@@ -1,4 +1,7 @@
-/** What an edited cluster file asks for, and when the files of the members ask for the same. @module */
+/**
+ * Computes the configuration that an edited cluster file asks for, and checks whether all members ask for the same.
+ * @module
+ */
 import { type ClusterTable, contentHash, isWithout, memberTables } from "../../config/agreed.ts";
 import { editsText, placingEdits, withEdits } from "../../config/edits.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -10,15 +13,17 @@ import { type ConfigurationStart, openEdits } from "./stored.ts";
 export interface PendingEdit {
   /** The agreed content with all edits of the file. */
   readonly whole: ClusterTable;
-  /** The same with only the edits that place keys; undefined if there are none. */
+  /**
+   * The agreed content with only the edits that change members, keyspaces or placement; undefined if there are none.
+   */
   readonly placing: ClusterTable | undefined;
-  /** Names the edits that place keys. */
+  /** A description, for warnings, of the edits that change members, keyspaces or placement. */
   readonly placingText: string;
   /** The hashes of `whole` and `placing`, by which the members compare their files. */
   readonly report: Pick<ConfigurationReport, "edit" | "wish">;
 }
 
-/** Undefined if the file has no open edits. */
+/** Applies the open edits of the cluster file to the agreed `content`. Returns undefined if there are no open edits. */
 export function pendingEditOf(content: ClusterTable, start: ConfigurationStart): PendingEdit | undefined {
   const edits = openEdits(start);
   if (edits.length === 0) return undefined;
@@ -36,10 +41,11 @@ export function contentAskedByAll(
   reports: Reports,
 ): ClusterTable | undefined {
   const staying = peers.filter((id) => !isWithout({ content: placing ?? whole }, id));
-  // A single wrong file must not remove all other members.
+  // Require that at least half of the members stay. Otherwise a single wrong file could remove all other members.
   if (2 * (staying.length + 1) < peers.length + 1) return undefined;
   if (staying.every((id) => reports.of(id)?.edit === report.edit)) return whole;
-  // The files may differ in settings, which each replica then keeps to itself.
+  // If the files differ only in edits that place no keys, such as settings, propose just the edits that place keys.
+  // Each replica then applies its other edits locally.
   return staying.every((id) => reports.of(id)?.wish === report.wish) ? placing : undefined;
 }
 

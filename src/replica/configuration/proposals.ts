@@ -1,4 +1,8 @@
-/** Runs the proposals of one replica, and the recovery of its vote, one at a time. @module */
+/**
+ * The proposer of Paxos for the configuration. It runs this replica's proposals one at a time, and also restores the
+ * vote of a replica that abstains. A *poll* is one round of questions to the voters, and their answers.
+ * @module
+ */
 import { mark } from "../../base/mark.ts";
 import { isSameContent, votersOf } from "../../config/agreed.ts";
 import { isDecided, type Poll, type Polls, propose, recoverVote } from "../../consensus/proposer.ts";
@@ -12,16 +16,16 @@ import type { Core } from "../core/core.ts";
 import type { Known, VotedMessage } from "../../messages/configuration.ts";
 import type { Voter } from "./voter.ts";
 
-/** A proposal without a majority is repeated for about this long. By default, clients wait longer. */
+/** A proposal that gets no majority is retried for about this long, which is less than the clients' default timeout. */
 const PROPOSE_MS = 1500;
 const REPEAT_MS = 200;
 const POLL_MS = 1000;
 
-/** A poll lasts this much longer while a live voter has not answered, whose disk may be slow. */
+/** A poll is extended by up to this time while a live voter has not answered, because that voter's disk may be slow. */
 const SLOW_VOTE_MS = 4000;
 const PAUSE_MS_MAX = 100;
 
-/** The pause of a vote's recovery while others have a newer configuration, which this replica does not take. */
+/** How long the recovery of a vote pauses when a voter has a newer configuration that this replica does not adopt. */
 const OUTDATED_MS = 10_000;
 
 interface Proposed {
@@ -51,9 +55,9 @@ export class Proposals {
   /** The greatest round of a ballot for the next change that this replica has heard of. */
   #round = 0;
   #pauseUntilMs = 0;
-  /** The configuration for which no vote is restored until this time. */
+  /** While `base` is the newest configuration here, the recovery of the vote is not retried before `untilMs`. */
   #outdated: { readonly base: Known; readonly untilMs: number } | undefined;
-  /** What this replica has accepted for the next change, and when it first saw that. */
+  /** The proposal that this replica has accepted for the next change, and the time since which it has been waiting. */
   #accepted: { readonly proposal?: Proposal<Agreed> | undefined; sinceMs: number } = { sinceMs: 0 };
 
   constructor(
@@ -78,7 +82,10 @@ export class Proposals {
     this.tick();
   }
 
-  /** Forgets the answers so far, because the one of this replica came from a directory that has gone back. */
+  /**
+   * Discards the open poll, so that it starts again. Called when the directory turns out to have gone back, which
+   * makes this replica's own answer in the poll invalid.
+   */
   pollAgain(): void {
     this.#open = undefined;
   }
@@ -87,7 +94,8 @@ export class Proposals {
     const open = this.#open;
     if (open?.round !== round) return;
     if (answer.chosen.number > open.base.number && this.#proposed.length === 0) {
-      // A new replica keeps its own file until it is added, and no voter answers for that configuration any more.
+      // Pause the recovery of the vote, because no voter answers questions about an outdated configuration. A new
+      // replica stays in this state until it is added, since it keeps the configuration from its own file until then.
       this.#outdated = { base: open.base, untilMs: this.#nowMs + OUTDATED_MS };
       this.#open = undefined;
     }
@@ -123,8 +131,11 @@ export class Proposals {
   }
 
   /**
-   * A proposer may die as the only one that knows of its success. A proposal without a format is left alone: it is
-   * from version 0.1.0, and may begin a move that this release cannot carry out.
+   * Proposes again a value that this replica has accepted, if no outcome has been learned for `PROPOSE_MS`. The value
+   * may have been chosen, and its proposer may have died before telling anyone.
+   *
+   * A proposal without a format is not completed: it is from version 0.1.0, and may begin a move that this release
+   * cannot carry out.
    */
   #completeAccepted(accepted: Proposal<Agreed> | undefined): void {
     if (accepted !== this.#accepted.proposal) this.#accepted = { proposal: accepted, sinceMs: this.#nowMs };
@@ -136,7 +147,8 @@ export class Proposals {
 
   #onOvertaken({ base, value, then, mayHappen }: Proposed): void {
     const { number, value: newest } = this.#voter.chosen;
-    // Another proposer may have completed this change, and the steps of its move may have followed.
+    // Report success if the newest configuration contains the proposed change. Another proposer may have completed
+    // the change, and later steps of its move may have been chosen since.
     if (
       number === base.number + 1 ? isSameContent(newest, value) : mayHappen && isSameTarget(newest, value)
     ) {
@@ -172,7 +184,10 @@ export class Proposals {
     });
   }
 
-  /** Begins to restore the vote. False if this replica needs none, or another voter is down. */
+  /**
+   * Starts to restore the vote of this abstaining replica. Returns false if that is not possible now, for example
+   * because this replica is no voter, or another voter is down.
+   */
   #recover(): boolean {
     const { selfId, peers } = this.#core;
     const { vote } = this.#voter.latest;
@@ -218,12 +233,12 @@ export class Proposals {
     this.#voter.answer(question, (answer) => this.onVoted(selfId, { type: "voted", round, answer }));
   }
 
-  /** Two ballots of one replica must differ, also after a restart. */
+  /** Returns a proposer name for a ballot. It has a random part, so that ballots differ even across restarts. */
   #newName(): string {
     return `${this.#core.selfId}.${this.#entropy.uint32()}`;
   }
 
-  /** The pause is random, so that two proposers do not outbid each other forever. */
+  /** Delays the next ballot by a random time, so that two proposers do not outbid each other forever. */
   #pause(): void {
     this.#pauseUntilMs = this.#nowMs + this.#entropy.uint32() % PAUSE_MS_MAX;
   }

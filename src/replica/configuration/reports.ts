@@ -8,7 +8,7 @@ import type { Voter } from "./voter.ts";
 /** The last heartbeat of a member, or of a replica that this one does not know. */
 interface LastReport {
   readonly report: ConfigurationReport;
-  /** The first directory of this replica that the sender has known. */
+  /** The epoch of the earliest data directory of this replica that the sender knows. */
   readonly firstEpoch: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export class Reports {
 
   note(from: ReplicaId, heard: LastReport): void {
     const { peers } = this.#core;
-    // Only the last stranger is remembered, so that they take no memory.
+    // Keep the report of only one non-member, the latest, so that unknown senders cannot fill the memory.
     if (!peers.has(from)) {
       for (const id of this.#heard.keys()) if (!peers.has(id)) this.#heard.delete(id);
     }
@@ -46,20 +46,24 @@ export class Reports {
     return [...this.#heard.values()].some(({ report }) => report.keeps);
   }
 
-  /** Whether a report or a configuration is of another cluster. Before the first change nobody can tell. */
+  /**
+   * Whether a report or a configuration belongs to another cluster. False if either side has no identity, which a
+   * cluster gets only with its first change.
+   */
   isForeign({ identity }: { readonly identity?: string | undefined }): boolean {
     const own = this.#voter.chosen.value.identity;
     return identity !== undefined && own !== undefined && identity !== own;
   }
 
-  /** Whether a peer places keys closely enough to `running` that the two may exchange data. */
+  /** Whether a peer's configuration is close enough to `running` for the two replicas to exchange data. */
   isCompatible(id: ReplicaId, running: Known): boolean {
     const { number, value: { settled = 0, purged = {} } } = running;
     const report = this.#heard.get(id)?.report;
     if (report === undefined) return true;
-    // Whoever has missed a move counts copies on former replicas.
+    // Refuse if either side has missed a move, because that side would count copies on former replicas towards
+    // levels.
     const hasMissedMove = report.running < settled || number < (report.settled ?? 0);
-    // A peer that has missed a purge would send deleted data into a new keyspace of the same name.
+    // Refuse a peer that has missed a purge, because it would send deleted data into a new keyspace of the same name.
     const hasMissedPurge = Object.values(purged).some((at) => report.running < at);
     return !this.isForeign(report) && !hasMissedMove && !hasMissedPurge;
   }

@@ -1,19 +1,21 @@
-/** The states in which a process adopts a configuration, and the ways between them. README.md has the reasons. @module */
+/** The states in which a process adopts a configuration, and their transitions. README.md has the reasons. @module */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Known } from "../../messages/configuration.ts";
 
 export type State =
   /** Nothing is under way: the replica has dealt with the configuration on its disk, or cannot use it yet. */
   | { readonly kind: "steady" }
-  /** It writes to the store what a newer configuration needs there. */
+  /** The replica is recording in the store the kinds of the keyspaces that a newer configuration adds. */
   | { readonly kind: "preparing" }
-  /** The store is ready for `chosen`. If a still newer one has arrived meanwhile, it is prepared again. */
+  /** The store is ready for `chosen`. If a newer configuration has arrived meanwhile, the store is prepared again. */
   | { readonly kind: "prepared"; readonly chosen: Known }
   /** The newer configuration needs a restart. The `earlier` members go first, but are awaited only until `endMs`. */
   | { readonly kind: "awaiting turn"; readonly earlier: readonly ReplicaId[]; readonly endMs: number }
-  /** It has asked its host for a restart, in its turn or at once. */
+  /**
+   * The replica has asked its host for a restart: as its turn in a rolling restart (`isInTurn`), or without waiting.
+   */
   | { readonly kind: "restarting"; readonly isInTurn: boolean }
-  /** It was removed, a member knows that, and it has asked its host to stop it. */
+  /** The replica was removed, a member knows of the removal, and the replica has asked its host to stop it. */
   | { readonly kind: "leaving" };
 
 type Kind = State["kind"];

@@ -1,9 +1,9 @@
 /**
- * The file that keeps the agreed configuration and the vote of a replica, and what a start makes of it and of the
- * cluster file.
+ * Defines `configuration.json`, which stores the agreed configuration and this replica's vote. At startup, this
+ * module combines that file with the operator's cluster file.
  *
- * A cluster file counts in full only for a directory that has not joined a cluster yet. Later only its *edits* count:
- * the difference to the file that the replica has last taken over. Edits of members, keyspaces and placement are a
+ * The whole cluster file applies only to a directory that has not joined a cluster yet. Later only its *edits* apply:
+ * its differences from a stored baseline, `StoredConfiguration.file`. Edits of members, keyspaces and placement are a
  * *pending edit*, which has no effect until it is agreed. All other edits take effect on this replica when it starts.
  * @module
  */
@@ -46,21 +46,32 @@ const PAST_MAX = 1000;
 export interface StoredConfiguration {
   /** The vote of this replica, and the newest configuration that it knows. */
   readonly vote: VoterState<Agreed>;
-  /** The cluster file as far as it has been taken over. */
+  /**
+   * The baseline against which edits of the cluster file are found. An edit joins it once it is agreed or overridden.
+   */
   readonly file: ClusterTable;
-  /** Hashes of the contents that were agreed since the last edit. A cluster file with such a hash is no edit. */
+  /**
+   * Hashes of the configurations' contents that were agreed since the cluster file was last edited. A cluster file
+   * with one of these hashes only repeats what was agreed, so it does not count as edited.
+   */
   readonly past?: readonly string[];
-  /** Hashes of the single edits that were agreed in that time; see `withoutOutdated`. */
+  /**
+   * Hashes of the individual changes that were agreed since the cluster file was last edited; see `withoutOutdated`.
+   */
   readonly pastEdits?: readonly string[];
   /** The incarnation of the directory that cast the vote; see `Lineage.incarnation`. */
   readonly voter?: string;
   /** Set while a new directory does not know whether it is among the founders of a cluster. */
   readonly mayFound?: true;
-  /** Written as an empty list. A directory may go back to 0.2.0, which otherwise refuses changes until it has heard all members. */
+  /**
+   * Always written as an empty list, for a downgrade to 0.2.0. Without this field, that release refuses changes until
+   * it has heard from all members.
+   */
   readonly older?: readonly ReplicaId[];
   /**
-   * Without a cluster file: the configuration before this replica was removed. A start goes back to it, because the
-   * replica may still have writes to hand over. The members then tell it again.
+   * Only without a cluster file: the last configuration that listed this replica before its removal. A restart
+   * resumes from it, because the replica may still have writes to hand over. The members then tell it of its removal
+   * again.
    */
   readonly lastAsMember?: Known;
   /** The flags of the last start that accept a loss; see `consent.ts`. */
@@ -74,7 +85,7 @@ export interface ConfigurationStart {
   readonly stored: StoredConfiguration;
   /** The cluster file, with the secret. */
   readonly file: ClusterConfig;
-  /** The flags that this start ignores, because the one before had them too. */
+  /** The flags that accept a loss, and that this start ignores because the previous start had them too. */
   readonly spent?: readonly string[];
   /** The edits that this start has found in the file, whether or not they have an effect. */
   readonly edits?: readonly Edit[];
@@ -113,7 +124,7 @@ export function startOf(
     readonly stored: StoredConfiguration | undefined;
     readonly isNew: boolean;
     readonly joined?: Known | undefined;
-    /** Whether the members look for this replica at the address in its file, which is then an edit. */
+    /** Whether the members expect this replica at the address in its file. That address then counts as an edit. */
     readonly isReaddressed?: boolean | undefined;
   },
 ): Result<ConfigurationStart, Problem> {
@@ -169,12 +180,12 @@ export function startProblem(agreed: Agreed, id: ReplicaId): Problem | undefined
   );
 }
 
-/** For flags that accept a loss, and have acted before. */
+/** The warning that flags which accept a loss of data are ignored, because the previous start had them too. */
 export function spentText(flags: readonly string[], id: ReplicaId): string {
   return `${flags.join(" ")} is ignored, because the last start had it too; start ${id} without it`;
 }
 
-/** A secret may be removed on purpose, so such a start is not refused. */
+/** The warning for a start without the previous secret. The start is not refused, because that may be intended. */
 export function lostSecretText(id: ReplicaId): string {
   return `${id} had a secret at its last start, and has none now: anyone who can connect can read and write, ` +
     "without a token; unless you intend that, stop it, and start it with its secret or QUARTET_SECRET";
@@ -206,8 +217,9 @@ function withFile(stored: StoredConfiguration, content: ClusterTable): StoredCon
 }
 
 /**
- * Takes over the edits that only repeat an agreed change. Say that a command drops a keyspace, a person deletes it from
- * the file, and a command creates it again. The next start is the first to see the edit, and must not drop the keyspace.
+ * Adds to the baseline the edits that only repeat an agreed change, so that they have no effect. For example, a
+ * command drops a keyspace, an operator deletes it from the file, and another command creates it again. The next
+ * start is the first to see the edit, and must not drop the keyspace a second time.
  */
 function withoutOutdated(stored: StoredConfiguration, file: ClusterTable): StoredConfiguration {
   const wasAgreed = (edit: Edit): boolean => stored.pastEdits?.includes(editHash(edit)) === true;
@@ -217,7 +229,10 @@ function withoutOutdated(stored: StoredConfiguration, file: ClusterTable): Store
   return { ...stored, file: withEdits(stored.file, outdated.flat()) };
 }
 
-/** The removal of a table is the same change whichever fields the table had. */
+/**
+ * The edits that identify the change to one table. For a removed table, that is only the removal itself, because the
+ * fields that the table had do not matter.
+ */
 function essentialEdits(group: readonly Edit[]): readonly Edit[] {
   return group[0]!.value === undefined ? group.slice(0, 1) : group;
 }
@@ -232,8 +247,10 @@ function withEdited(before: StoredConfiguration, content: ClusterTable): StoredC
   const stored = { ...before, past: [], pastEdits: [] };
   const { vote, vote: { chosen } } = stored;
   if (chosen.value.identity !== undefined) return withoutAgreed(stored, content);
-  // Until the first change, replicas may differ under one number.
-  // A lease stays an open edit, as in replicas of 0.8.0 to 0.12.0, so that all members treat the same file alike.
+  // Before the cluster's first change, write the local edits straight into the stored configuration. Replicas may
+  // have different contents under the same number until then.
+  // An edit that enables `leader_lease` is the exception, and stays open. Releases 0.8.0 to 0.12.0 do the same, and
+  // all members must treat the same file alike.
   const local = localEdits(chosen.value, edits).filter(({ path, value }) =>
     path[2] !== "leader_lease" || !value
   );
@@ -242,8 +259,8 @@ function withEdited(before: StoredConfiguration, content: ClusterTable): StoredC
 }
 
 /**
- * Stores a newer configuration. An edit ends when it is agreed, or when a later change has set the same value
- * otherwise.
+ * Returns `stored` with a newer configuration. An open edit of the cluster file is closed if the new configuration
+ * contains the edit, or has changed the same field to another value.
  */
 export function withLearned(
   stored: StoredConfiguration,
@@ -270,8 +287,8 @@ function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredC
 }
 
 /**
- * The edits of the cluster file that are not agreed. The ports that a local cluster has chosen are among them even in
- * a new directory, which has never seen another file.
+ * The edits of the cluster file that are not agreed yet. Ports that a local cluster has chosen for itself count as
+ * edits if they differ from the agreed ports, even in a new directory, whose baseline already has them.
  */
 export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
   const { content } = stored.vote.chosen.value;

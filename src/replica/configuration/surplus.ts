@@ -2,16 +2,20 @@
  * Deletes the data that a finished move has given to other replicas (`replica/configuration/mover.ts`), and the
  * keyspaces that a person has purged.
  *
- * A configuration only says who holds a key, not that the holder has it: this replica may have been silent during the
- * move, or all directories may be copies from different times. So a former replica needs evidence of its own:
- * - this process has done its part of every step, and had no surplus before the move; or
- * - it offers its keys to all their replicas once more, and deletes those that they confirm; and
- * - it keeps its member of a Raft group running, until a replica of the keyspace reports the same group without it.
+ * A configuration only says who should hold a key, not that the holder has it: this replica may have been silent
+ * during the move, or all directories may be copies from different times. So a former replica deletes only with
+ * evidence:
+ * - If this process has done its part of every step, and had no surplus before the move, that is evidence enough.
+ * - Otherwise it offers its eventual keys to all their replicas once more, and deletes those that they confirm. And
+ *   it keeps its Raft member running, until a replica of the keyspace reports that the group works without that
+ *   member.
  *
- * The first is the usual case, and costs nothing. It is not stored, because a copy of the directory would have it too.
+ * The first case is the usual one, and costs nothing. Its evidence is kept only in memory, because on disk it would
+ * also be in every copy of the directory, where it may no longer be true.
  *
- * A keyspace that is dropped and created again is no longer among those that have moved. An old copy may still have a
- * member of it, which no leader calls. That member always needs the report.
+ * A keyspace that is dropped and created again is no longer listed as moved. An old copy of a directory may still
+ * have a Raft member of that keyspace, which no leader contacts. Such a member is never deleted without a replica's
+ * report.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -29,12 +33,13 @@ import type { Leaves } from "../merkle/leaves.ts";
 import type { Offers } from "../repair/offers.ts";
 import { deletedLogWrite, hasDeletedLog } from "../strong/state/deleted_log.ts";
 
-/** A batch ends after this many keys, but never within a cell. */
+/** The maximum number of entries in a batch that deletes a range: a strong keyspace, or a purged one. */
 const BATCH_COUNT = 256;
 
 /**
- * Keys of eventual keyspaces are scattered, so that each costs a read. They are deleted in smaller batches, and each
- * batch is followed by a rest that is several times as long as it took, so that clients hardly notice.
+ * A batch of moved keys of eventual keyspaces ends after this many keys, but never within a cell. These keys are
+ * scattered, so each costs a read. To keep clients from noticing, the batches are small, and each is followed by a
+ * pause of `REST_FACTOR` times its duration.
  */
 const KEYS_COUNT = 64;
 const REST_FACTOR = 4;
@@ -89,9 +94,12 @@ interface SurplusOptions {
   readonly core: Pick<Core, "selfId" | "queue" | "warnings"> & { readonly store: StoreReader };
   readonly leaves: Leaves;
   readonly config: ClusterConfig;
-  /** Absent if the new owners have confirmed every key since this process started. */
+  /** Offers keys to their new holders before they are deleted. Absent if the holders are already known to have them. */
   readonly offers?: Offers | undefined;
-  /** Whether the directory has missed the purge, and so has also forgotten what its Raft members did afterwards. */
+  /**
+   * Whether this deletes keyspaces whose purge the directory has missed. The ends of their Raft logs are then not
+   * recorded, because the directory may also have forgotten what its Raft members did after the purge.
+   */
   readonly isLate?: boolean;
 }
 
@@ -102,12 +110,15 @@ export class Surplus {
   readonly #store: StoreReader;
   readonly #leaves: Leaves;
   readonly #places: readonly SurplusCursor[];
-  /** The entries of strong keyspaces and of purged ones. */
+  /** The key ranges to delete: those of strong keyspaces that have moved away, and those of purged keyspaces. */
   readonly #stretches: Stretch[];
   readonly #purging: readonly string[];
   /** The strong keyspaces that have moved away, and whose copies stay until `release`. */
   readonly #kept: Set<string>;
-  /** Those that have moved away before the present move, which puts off the decision about their copies. */
+  /**
+   * The strong keyspaces that moved away in an earlier move, and still have a copy here. Whether to delete these
+   * copies is decided after the current move.
+   */
   readonly #undecided: readonly string[];
   /** The keys that wait for the confirmation of their replicas. */
   #offered: readonly Foreign[] = [];
@@ -130,7 +141,8 @@ export class Surplus {
       .map((keyspace) => ({ keyspace, cells: keyspace.foreignCellsOf(selfId), next: 0 }));
     const left = options.isLate ? [] : leftGroups(options);
     const isConfirmed = (name: string): boolean => offers === undefined && moved.includes(name);
-    // The end of a log is recorded first, so a deletion that has begun goes on.
+    // Keep each unconfirmed copy, unless its deletion has already begun. A deletion first records the end of the Raft
+    // log, so `deletedLogWrite` returns undefined for a copy that may be partly deleted.
     this.#kept = new Set(
       left.filter((name) => !isConfirmed(name) && deletedLogWrite(store, name) !== undefined),
     );
@@ -152,19 +164,19 @@ export class Surplus {
 
   /** All strong keyspaces that have moved away, and whose copies are still here. */
   get remaining(): readonly string[] {
-    // A purge that the directory had missed may have deleted a member since the constructor ran.
+    // Check the store again, because a missed purge may have deleted a Raft member since the constructor ran.
     const isStored = (name: string): boolean => this.#store.get(groupKey(name, "m")) !== undefined;
     return [...this.#kept, ...this.#undecided.filter(isStored)];
   }
 
-  /** Deletes the copy of a strong keyspace. Requires: its member has ended. */
+  /** Schedules the deletion of the local copy of a strong keyspace. Requires: its Raft member has stopped. */
   release(keyspace: string): void {
     mark("surplus: a group has gone on without this replica");
     this.#kept.delete(keyspace);
     this.#stretches.push(...stretchesOf(keyspace, { isStrong: true }));
   }
 
-  /** Ends the work under this configuration. Returns whether nothing is left that would need a confirmation. */
+  /** Stops the work for this configuration. Returns true if no data is left that the new holders must still confirm. */
   close(): boolean {
     this.#options.offers?.close();
     this.#options.core.warnings.clear("surplus");
@@ -184,7 +196,8 @@ export class Surplus {
     if (name === undefined || this.#isDeleting || stretches.some(({ next, end }) => next !== end)) {
       return name;
     }
-    // A write may have been under way when its key was passed.
+    // Scan the ranges a second time before forgetting the keyspace. A write that was in flight during the first scan
+    // may have stored a key behind the cursor.
     if (!this.#isChecked) { for (const stretch of this.#stretches) stretch.next = stretch.begin; }
     else if (!this.#queue.isDiskFull) {
       this.#isDeleting = true;
@@ -316,7 +329,8 @@ function dropsOf(keys: readonly Foreign[]): StoreWrite[] {
 
 /** All entries of a keyspace. */
 function stretchesOf(keyspace: string, { isStrong }: { readonly isStrong: boolean }): Stretch[] {
-  // The range ends before "x", which is the last kind of Raft state and must be kept.
+  // Delete all Raft state except the record "x", which sorts last. It notes where the deleted log ended, and must
+  // stay.
   const state = { begin: groupRange(keyspace, "").begin, end: groupKey(keyspace, "x") };
   const stretchOf = (range: KeyRange, value: Uint8Array): Stretch => ({
     ...range,
@@ -325,7 +339,8 @@ function stretchesOf(keyspace: string, { isStrong }: { readonly isStrong: boolea
     next: range.begin,
   });
   if (isStrong) return [state, dataRange(keyspace)].map((range) => stretchOf(range, NOTHING));
-  // Deleting a record misses its index entries if the key has changed its cell, or the keyspace has no leaves any more.
+  // Delete the index ranges explicitly. Deleting a record leaves its index entries behind if the key has changed its
+  // cell, or if the keyspace no longer has Merkle leaves.
   return [
     stretchOf(dataRange(keyspace), DROP),
     ...indexRange(keyspace).map((range) => stretchOf(range, NOTHING)),

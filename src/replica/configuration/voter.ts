@@ -1,4 +1,8 @@
-/** The vote of one replica on the configuration. Nothing is answered or used before it is on disk. @module */
+/**
+ * The acceptor of Paxos for the configuration: keeps this replica's vote in `configuration.json`. An answer is sent,
+ * and a chosen configuration is run, only after it is on disk.
+ * @module
+ */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
 import { answerTo, type VoterAnswer, type VoterQuestion, type VoterState } from "../../consensus/register.ts";
@@ -7,19 +11,19 @@ import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Known } from "../../messages/configuration.ts";
 import { type ConfigurationStart, encodeStored, type StoredConfiguration, withLearned } from "./stored.ts";
 
-/** The pause after a full disk has refused the file. */
+/** How long to wait before writing the file again after a full disk has refused it. */
 const RETRY_MS = 500;
 
 export class Voter {
   readonly #queue: EffectQueue;
   readonly #file: ConfigurationStart["file"];
   #latest: StoredConfiguration;
-  /** What the disk has, or had at the start. */
+  /** The state that was last written to disk; before the first write, the state with which the replica started. */
   #durable: StoredConfiguration;
   #isChanged = false;
   #isWriting = false;
   #retryMs = -Infinity;
-  /** The answers that wait for the write that is under way, and for the next one. */
+  /** The answers that wait for the disk: `#covered` for the write in progress, and `#waiting` for the next write. */
   #covered: (() => void)[] = [];
   #waiting: (() => void)[] = [];
 
@@ -29,7 +33,7 @@ export class Voter {
     this.#latest = this.#durable = stored;
   }
 
-  /** The state with the changes that are not on disk yet. */
+  /** The newest state, including changes that are not on disk yet. */
   get latest(): StoredConfiguration {
     return this.#latest;
   }
@@ -56,7 +60,10 @@ export class Voter {
     this.#set({ ...this.#latest, ...fields });
   }
 
-  /** Takes a newer configuration, or with `isForeign` that of another cluster, in which this replica has no vote yet. */
+  /**
+   * Records `chosen` if it is newer. With `isForeign`, switches to the configuration of another cluster, in which
+   * this replica abstains at first.
+   */
   learn(chosen: Known, { isForeign = false } = {}): void {
     const vote: VoterState<Agreed> = isForeign
       ? { chosen, abstains: true }
@@ -64,13 +71,17 @@ export class Voter {
     if (vote !== this.#latest.vote) this.#set(withLearned(this.#latest, vote, this.#file.content));
   }
 
-  /** Votes, or with no question only reports. `then` runs when the vote is on disk; never if the disk is full. */
+  /**
+   * Answers a question of Paxos, or without a question only reports the chosen configuration. `then` runs when the
+   * state is on disk, and never if the disk is full.
+   */
   answer(question: VoterQuestion<Agreed> | undefined, then: (answer: VoterAnswer<Agreed>) => void): void {
     const { vote } = this.#latest;
     const { state, answer } = question === undefined
       ? { state: vote, answer: { chosen: vote.chosen, isGranted: false } }
       : answerTo(vote, question);
-    // A question is repeated while it has no answer, and must not keep a slow disk busy.
+    // Write the vote only if its content has changed. A proposer repeats its question until it gets an answer, and
+    // the repetitions would otherwise keep a slow disk busy.
     if (state !== vote && JSON.stringify(state) !== JSON.stringify(vote)) this.change({ vote: state });
     if (!this.#isChanged && !this.#isWriting) return then(answer);
     if (this.#queue.now.monotonicMs < this.#retryMs) return;
