@@ -1,6 +1,6 @@
 /**
- * Decides whether a configuration from another replica is that of this directory's cluster. Names and addresses do not
- * tell: a wiped replica with the file of its first days founds a second cluster of the same name.
+ * Decides whether a configuration from another replica belongs to this directory's cluster. Names and addresses are
+ * not enough: a wiped replica that starts with its original cluster file may found a second cluster of the same name.
  * @module
  */
 import { isWithout, mayStemFrom, membersOf, votersOf } from "../../config/agreed.ts";
@@ -12,13 +12,16 @@ export interface Meeting {
   readonly from: ReplicaId;
   readonly own: Agreed;
   readonly theirs: Agreed;
-  /** Whether the directory is new, and has only its own file. */
+  /** Whether the directory is new, and knows only its own cluster file. */
   readonly isUnjoined: boolean;
-  /** See `Directory.knowsFounders`. */
+  /** Whether the members in `own` are known to be the founders of the cluster; see `Directory.knowsFounders`. */
   readonly knowsFounders: boolean;
-  /** Whether its present peers have known an earlier directory of this replica, and so have an equal claim. */
+  /**
+   * Whether this directory's current peers have known an earlier directory of this replica. If so, their cluster has
+   * as good a claim to the replica as another cluster that has known one.
+   */
   readonly hasPredecessor: boolean;
-  /** The first directory of this replica that the sender has known. */
+  /** Which of this replica's data directories was the first that the sender has known. */
   readonly knew: "this directory" | "another directory" | "none";
 }
 
@@ -26,7 +29,7 @@ export type Belonging =
   | "own"
   /** Another cluster, which does not concern this replica. */
   | "unrelated"
-  /** Another cluster, to which an earlier directory of this replica belonged. It is the real one. */
+  /** Another cluster, to which an earlier directory of this replica belonged. The replica belongs in that cluster. */
   | "earlier"
   /** Another cluster, which an operator wants this replica to join. */
   | "inviting"
@@ -37,12 +40,15 @@ export function belongingOf(meeting: Meeting): Belonging {
   const { selfId, from, own, theirs, knew, hasPredecessor } = meeting;
   if (isOwn(meeting)) return "own";
   if (isWithout(theirs, selfId) || theirs.identity === undefined) return "unrelated";
-  // A replica that is only joining may have met a stand-in first, so it does not outweigh this directory's peers.
+  // If this directory has peers, do not trust a sender that is only joining, and so is no voter yet. The first
+  // directory that such a sender has met may have been a temporary replacement, and not a predecessor of this
+  // directory.
   const isOverruled = membersOf(own).length > 1 && !votersOf(theirs).includes(from);
   if (knew === "another directory") return hasPredecessor || isOverruled ? "rival" : "earlier";
   const isAdded = own.identity === undefined && !votersOf(theirs).includes(selfId);
   if (isAdded || membersOf(own).length === 1) return "inviting";
-  // The first change may have added the sender, who gets here sooner than the members that this replica knows.
+  // Without an identity, do not report a rival yet. The first change of this replica's own cluster may have added the
+  // sender, whose message has arrived before those of the members that this replica knows.
   return own.identity === undefined ? "unrelated" : "rival";
 }
 
@@ -51,8 +57,9 @@ function isOwn({ selfId, from, own, theirs, isUnjoined, knowsFounders, knew }: M
   if (isUnjoined) return true;
   const mayFollow = !knowsFounders || mayStemFrom(theirs, own);
   if (!isWithout(own, from) && mayFollow) return true;
-  // A sender that knows this directory has joined in a time that the directory has forgotten, unless it is only now
-  // adding this replica to a cluster of its own.
+  // The sender is not a known member, or its cluster has other founders. If it knows this directory all the same, it
+  // has joined this cluster in a time that the directory has forgotten. The exception is a sender whose cluster has
+  // other founders, and is only now adding this replica.
   return knew === "this directory" &&
     (mayFollow ? !isWithout(theirs, selfId) : votersOf(theirs).includes(selfId));
 }

@@ -5,8 +5,9 @@ import { dataRange } from "../../placement/store_keys.ts";
 import type { Core } from "../core/core.ts";
 
 /**
- * The keyspaces with data here, some of whose keys no complete replica has. A peer that is down is taken to be complete,
- * because starting it may be all that is needed. `dropped` are the dropped keyspaces that had one copy of each key.
+ * The keyspaces that have data here, and some of whose keys no other complete replica has. A peer that is down counts
+ * as complete, because starting it may be all that is needed. `dropped` lists the dropped keyspaces that had one copy
+ * of each key.
  */
 export function onlyCopiesIn(
   { selfId, peers, store }: Core,
@@ -14,7 +15,8 @@ export function onlyCopiesIn(
   dropped: readonly string[],
 ): string[] {
   const isAloneIn = (keyspace: Keyspace): boolean => {
-    // A peer may be fetching eventual keys while its strong copies are sound.
+    // In a strong keyspace, count a recovering peer too. It may only be fetching eventual keys, and have a sound Raft
+    // copy.
     const hasCopy = (id: ReplicaId): boolean =>
       id !== selfId && (keyspace.config.mode === "strong" || !peers.isAlive(id) || peers.isCounted(id));
     return keyspace.replicasAfter(undefined).some((ids) => ids.includes(selfId) && !ids.some(hasCopy));

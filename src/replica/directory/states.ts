@@ -1,25 +1,32 @@
-/** The states of a data directory, and the ways between them. README.md in this folder has the reasons. @module */
+/** The states of a data directory, and their transitions. README.md in this folder has the reasons. @module */
 import type { DirectoryState } from "../../protocol/status.ts";
 
-/** Only an operator ends these states, with `--rebuild`. */
+/**
+ * The states that a directory cannot leave by itself. An operator must restart the replica, usually with `--rebuild`.
+ */
 const FINAL = ["left out", "astray"] as const;
 
 const NEXT: Readonly<Record<DirectoryState, readonly DirectoryState[]>> = {
   /** The process has not read its store yet. */
   unread: ["new", "filling", "complete"],
-  /** It has never been complete, and does not know whether the cluster has data that it lacks. */
+  /** The directory has never been complete, and does not know whether the cluster has data that it lacks. */
   new: ["founding", "filling", ...FINAL],
-  /** Most peers have confirmed that the cluster is new too. It stores that it lacks nothing. */
+  /** Most peers have confirmed that the cluster is new too. The directory is storing that it is complete. */
   founding: ["new", "filling", "complete", ...FINAL],
-  /** It fetches keys. It may be complete at once if the keyspaces that it lacks are dropped. */
+  /** The directory is fetching keys. It becomes complete at once if the keyspaces that it lacks are dropped. */
   filling: ["filled", "complete", ...FINAL],
-  /** It has fetched its keys, and stores that. */
+  /** The directory has fetched its keys, and is storing that it is complete. */
   filled: ["filling", "complete", ...FINAL],
-  /** It has every write that it has acknowledged, and that an earlier directory of its replica has passed on. */
+  /**
+   * The directory has every write that it has acknowledged, and every write that an earlier directory of its replica
+   * has passed on to a peer.
+   */
   complete: ["filling", ...FINAL],
-  /** The others have removed tombstones that it has never seen, so its values may be deleted ones. */
+  /** The peers have removed tombstones that the directory has never seen, so it may have values that were deleted. */
   "left out": [],
-  /** It replaces a lost directory, and has taken writes as a cluster of its own. */
+  /**
+   * The directory replaces a lost one, but has founded a second cluster of the same name, and accepted writes there.
+   */
   astray: [],
 };
 

@@ -21,7 +21,10 @@ export class StoredLayout {
     return this.#durable;
   }
 
-  /** Reads the record. Format 1 may have a list of key ranges instead, which is compared with the present layout. */
+  /**
+   * Reads the record. In data format 1 it may be a list of key ranges instead of a layout. Such a list stands for the
+   * `present` layout if it covers all `held` keyspaces, and otherwise for an outdated layout.
+   */
   recover(present: Layout, held: readonly Keyspace[]): void {
     const { store, selfId } = this.#core;
     const bytes = store.get(FILLED_KEY);
@@ -50,7 +53,10 @@ export class StoredLayout {
     this.keep(this.latest!);
   }
 
-  /** The write of a layout with the number of the present configuration, for the caller to store. */
+  /**
+   * Adds the number of the current configuration to a layout, and makes the result `latest`. Returns the write, which
+   * the caller must store.
+   */
   writeOf(layout: Layout): StoreWrite {
     const { agreement } = this.#core.config;
     const now = agreement?.identity === undefined ? {} : { number: agreement.number };
