@@ -1,6 +1,7 @@
 /**
- * `put_many` and `get_many`. A batch is checked once, and its entries then go straight to the write batches, the store or
- * the peers. An entry that needs more, such as another coordinator or an error message, becomes a request of its own.
+ * Handles `put_many` and `get_many`. The keyspace and the level of a batch are checked once, and its entries then go
+ * straight to the write batches, the store or the peers. An entry that cannot take this fast path, for example
+ * because it is invalid or needs another coordinator, is handled as a separate `put` or `get`.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -23,7 +24,7 @@ import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
 import { WITHOUT_TOKENS } from "./sessions/tokens.ts";
 
-/** The keyspace and the level of a batch that this replica may coordinate as a unit. */
+/** The keyspace and the level of a batch that has passed the checks for the fast path. */
 export interface Unit {
   readonly keyspace: Keyspace;
   readonly level: Level;
@@ -58,7 +59,8 @@ export class Batches {
     const { core: { queue, counters, config }, writes, alone } = this.#options;
     const { entries, after_stamp, deadline_stamp } = request;
     const batch = new PutBatch(queue, id, entries.length);
-    // A character takes at most three bytes.
+    // Only small values take the fast path. A UTF-16 code unit takes at most three bytes in UTF-8, so a value of up
+    // to `charsMax` units is within the size limit, and need not be measured.
     const charsMax = Math.min(SMALL_VALUE_BYTES, config.settings.valueBytesMax / 3);
     const start = writes.starter(entries.reduce((sum, [, value]) => sum + value.length, 0));
     const measure = unit && queue.meter.measure("put", unit.level, queue.now.monotonicMs, unit.keyspace.name);
@@ -138,7 +140,7 @@ export class Batches {
   }
 }
 
-/** The answers of one `get_many`, until its last get has ended. */
+/** Collects the answers of one `get_many`, and replies when every key has its answer. */
 class GetBatch {
   readonly #values: GetAnswer[];
   readonly #versions: (VersionName | null)[] | undefined;

@@ -28,7 +28,8 @@ export class Compactions {
     const onStored = (): void => {
       if (--waitCount === 0) queue.compact((result) => this.#end(id, result));
     };
-    // Deletes in strong keyspaces reach the store with a delay, and their space is wanted too.
+    // Flush the state of each Raft group before compacting. Deletes in strong keyspaces reach the store with a delay,
+    // so the compaction would otherwise not free their space.
     for (const group of groups) group.storeState(onStored);
     onStored();
   }

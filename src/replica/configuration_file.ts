@@ -1,4 +1,4 @@
-/** Reads and writes the file of the configuration, for hosts and for the simulator. @module */
+/** Reads and writes `configuration.json`, for hosts and for the simulator. @module */
 import { type Disk, DiskFullError } from "../ports.ts";
 import { CorruptionError } from "../storage/corruption.ts";
 import { closeWayBack } from "../storage/identity.ts";
@@ -8,7 +8,7 @@ import { CONFIGURATION_FILE, decodeStored, type StoredConfiguration } from "./co
 
 const BYTES_MAX = 16 * 1024 * 1024;
 
-/** Requires: the file exists. Throws `CorruptionError`. */
+/** Reads the stored configuration. Throws `CorruptionError` if it is damaged. Requires: the file exists. */
 export async function readConfiguration(disk: Disk): Promise<StoredConfiguration> {
   const file = await disk.open(CONFIGURATION_FILE);
   try {
@@ -18,7 +18,7 @@ export async function readConfiguration(disk: Disk): Promise<StoredConfiguration
   }
 }
 
-/** Throws `CorruptionError`. */
+/** Decodes the content of the file. Throws `CorruptionError` if it is damaged. */
 export function parseConfiguration(bytes: Uint8Array): StoredConfiguration {
   const stored = decodeStored(bytes);
   if (stored !== undefined) return stored;
@@ -36,7 +36,8 @@ export function parseConfiguration(bytes: Uint8Array): StoredConfiguration {
 export async function keepConfiguration(disk: Disk, bytes: Uint8Array): Promise<boolean> {
   const { chosen, accepted } = parseConfiguration(bytes).vote;
   try {
-    // Version 0.1.0 would misread such a configuration.
+    // Version 0.1.0 would misread a configuration that has a `format`. So first mark the directory, to make that
+    // version refuse it.
     if ((accepted ?? chosen).value.format !== undefined) await closeWayBack(disk);
     await replaceFile(disk, CONFIGURATION_FILE, bytes);
     return true;

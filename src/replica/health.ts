@@ -8,17 +8,17 @@ import { EVENTUAL_LEVELS, requiredCount, STRONG_LEVELS } from "../protocol/level
 import type { GroupStatus, Status, UnservedStatus } from "../protocol/status.ts";
 import { DELAY_KINDS, type Delays, type Slowness } from "./core/slowness.ts";
 
-/** A round trip or a sync is slow from this share of `request_timeout_ms` on. */
+/** A round trip or a sync counts as slow if it takes at least this fraction of `request_timeout_ms`. */
 const SLOW_SHARE = 0.1;
 
-/** Fewer recent failures are not worth a warning. */
+/** The minimum number of recently failed requests that causes a warning. */
 const FAILURES_MIN = 3;
 
-/** A replica is named when it has been slower than the others for this long. */
+/** A replica warns that it is slow once it has been much slower than its peers for this long. */
 const SLOW_FOR_MS = 3000;
 
 interface Measured {
-  /** How far the clock is ahead of the others. */
+  /** How far the local clock is ahead of the median of the live peers' clocks. */
   readonly leadMs: number;
   readonly delays: Delays;
   readonly slowness: Slowness;
@@ -51,7 +51,8 @@ function symptom(name: WarningName, cause: string, advice: string, facts?: Warni
 function slownessOf({ delays, slowness }: Measured, slowMs: number): Warning[] {
   const delay = DELAY_KINDS.find((each) => slowness.slowForMs(each) >= SLOW_FOR_MS);
   const ms = (delay && delays[delay]) ?? 0;
-  // A replica may be far away on purpose, so a link has the same limit as any round trip.
+  // Warn only if the delay is also long in absolute terms. A replica may be far away on purpose, so a link must reach
+  // the full `slowMs`. For a pause or the disk, a quarter of `slowMs` is enough.
   if (delay === undefined || ms < (delay === "link" ? slowMs : slowMs / 4)) return [];
   const [kind, cause, advice] = ({
     pause: [
@@ -75,10 +76,12 @@ function unservedIn(
   const down = peers.filter(({ alive }) => !alive).map((peer) => peer.id);
   const lacking = [{ id, recovering, alive: true }, ...peers]
     .filter((each) => mode === "eventual" && each.alive && each.recovering).map((each) => each.id);
-  // A large ring has thousands of lists, and many keyspaces may share it.
+  // Cache the counts of usable replicas by placement. A large ring has thousands of replica lists to count, and many
+  // keyspaces may have the same placement.
   const placement = `${mode} ${keyspace.config.keys} ${keyspace.countingName}`;
   const members = [id, ...peers.map((peer) => peer.id)];
-  // Until its keys have moved, a replica that was declared gone is in their placement, but is no peer.
+  // Treat replicas that were declared gone as unavailable too. They stay in the placement until their keys have
+  // moved, but they are no longer peers, so `down` does not list them.
   const gone = keyspace.config.on?.filter((each) => !members.includes(each)) ?? [];
   const isCounted = (each: string): boolean =>
     !down.includes(each) && !lacking.includes(each) && !gone.includes(each);
@@ -113,7 +116,7 @@ function unservedIn(
   };
 }
 
-/** Clients of version 0.5.0 find the replicas in these words. */
+/** Describes the obstacles. Keep the wording: clients of version 0.5.0 parse it to find the replicas. */
 function obstaclesText(
   { unreached, gone, lagging, leaderless }: NonNullable<UnservedStatus["obstacles"]>,
 ): string {

@@ -1,8 +1,9 @@
 /**
  * Carries the recent changes of strong keyspaces from a clean stop to the next start, for hosts and for the simulator.
  *
- * The file is a cache: without it, watches start over. So it is not synced, and none of these functions throws. A file
- * that outlives its start does no harm, because `WatchHistory.restore` takes only what the stored state has applied.
+ * The file is a cache: without it, watches start over. So it is not synced, and none of these functions throws. An
+ * outdated file that an earlier start failed to remove does no harm, because `WatchHistory.restore` takes only the
+ * changes that the stored state has applied.
  * @module
  */
 import { encodeText } from "../base/bytes.ts";
@@ -18,10 +19,13 @@ import type { SavedHistory } from "./watch/history.ts";
 const KIND = "changes";
 const FORMAT = 1;
 
-/** With less free space, the file makes room for the store before that opens. */
+/** If the disk has less free space than this, the file is deleted as soon as it is read, so that the store can open. */
 const ROOM_BYTES = 64 * 1024 * 1024;
 
-/** Leaves at least as much space as it takes. Requires: the engine is closed, and the directory still locked. */
+/**
+ * Writes the file, unless it would take more than half of the free disk space. Requires: the engine is closed, and
+ * the directory still locked.
+ */
 export async function saveHistories(disk: Disk, histories: readonly SavedHistory[], log: Log): Promise<void> {
   if (histories.length === 0) return;
   try {
@@ -35,7 +39,10 @@ export async function saveHistories(disk: Disk, histories: readonly SavedHistory
   }
 }
 
-/** The saved histories by their names. The file usually stays until `removeHistories`, so that a failed start keeps it. */
+/**
+ * Returns the saved histories by name. The file stays until `removeHistories`, so that the next start can read it if
+ * this start fails. It is deleted at once only if it is unreadable, or the disk is almost full.
+ */
 export async function readHistories(disk: Disk, log: Log): Promise<Map<string, SavedHistory>> {
   let histories: readonly SavedHistory[] = [];
   try {
@@ -49,7 +56,7 @@ export async function readHistories(disk: Disk, log: Log): Promise<Map<string, S
   return new Map(histories.map((history) => [history.name, history]));
 }
 
-/** Call this after a start, because the file has deleted values. */
+/** Deletes the file. Call this after a successful start, so that values that clients have deleted do not stay in it. */
 export async function removeHistories(disk: Disk, log: Log): Promise<void> {
   await removeIfThere(disk, HISTORY_FILE).catch((cause) => warn(log, `cannot remove ${HISTORY_FILE}`, cause));
 }
@@ -81,7 +88,8 @@ async function withFile<T>(disk: Disk, use: (file: DiskFile) => T | Promise<T>):
 }
 
 function warn(log: Log, text: string, cause: unknown): void {
-  // The message of a bad sector would advise a rebuild, which the loss of a cache does not need.
+  // For a `CorruptionError`, log only what was found. Its full message advises a rebuild of the replica, which is
+  // needless when only a cache is lost.
   const message = cause instanceof Error ? cause.message : String(cause);
   log.write("warn", text, { reason: cause instanceof CorruptionError ? cause.found : message });
 }

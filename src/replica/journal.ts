@@ -1,9 +1,15 @@
-/** The log of a replica, which also remembers the last events for `status`, and limits the lines about slow requests. @module */
+/**
+ * The log of a replica. It also keeps the latest events for `status`, and rate-limits the lines about slow requests.
+ * @module
+ */
 import type { Log, LogLevel, Now } from "../ports.ts";
 import type { Status } from "../protocol/status.ts";
 import type { SlowRequest } from "./core/request_meter.ts";
 
-/** Elections and changes. These lines never name a key, so a token that may only monitor can see them. */
+/**
+ * Matches the log lines that `status` shows as events: elections and configuration changes. These lines never contain
+ * a key, so they are safe to show to a token that may only monitor.
+ */
 const EVENT = /a leader was elected$|^the configuration has changed$/;
 const EVENTS_MAX = 20;
 
@@ -14,7 +20,9 @@ export class Journal implements Log {
   readonly #log: Log;
   readonly #now: () => Now;
   readonly #live = new Set<string>();
-  /** When the next slow request is logged: one without steps, and one with steps. */
+  /**
+   * The earliest times at which another slow request may be logged: index 0 for untraced requests, 1 for traced ones.
+   */
   readonly #slowMs = [0, 0];
 
   constructor(log: Log, now: () => Now) {

@@ -25,8 +25,8 @@ export function mergeOf({ keyspaces }: { readonly keyspaces: ReadonlyMap<string,
   return (key, stored, incoming, store) => {
     const kind = key.charCodeAt(0);
     if (kind === DATA || kind === HINT) {
-      // The merge function is created on first use. Why: new keyspaces are recorded in the store before their
-      // data.
+      // Build the merge function lazily, from the kinds of keyspaces that the store has recorded. The kind of a new
+      // keyspace is written before its data, and that write (`KEYS_KEY`, below) discards the cached function.
       merge ??= mergeFor([...keyspacesIn(store?.get(KEYS_KEY), keyspaces).values()]);
       return merge(key, stored, incoming);
     }
@@ -40,7 +40,8 @@ function mergeFor(all: readonly Merged[]): Merge {
   const strong = new Set(all.filter(({ mode }) => mode === "strong").map(({ name }) => name));
   // If no keyspace is strong or keeps siblings, all keyspaces use the same merge.
   if (withSiblings.size === 0 && strong.size === 0) return mergeStored;
-  // Consecutive writes usually have the same keyspace, and a prefix is cheaper to compare than a name to extract.
+  // Cache the keyspace of the last write and its key prefix. Consecutive writes usually have the same keyspace, and
+  // comparing the prefix is cheaper than extracting the name from the key.
   let keyspace = "";
   let prefix = dataRange(keyspace).begin;
   return (key, stored, incoming) => {

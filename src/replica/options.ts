@@ -15,7 +15,7 @@ import type { SavedHistory } from "./watch/history.ts";
 export interface ReplicaOptions {
   /** The replica changes this object when it takes another configuration. */
   readonly config: ClusterConfig;
-  /** What `config` was made from. Without it, the configuration never changes. */
+  /** The stored configuration and the cluster file from which `config` was built. If absent, `config` never changes. */
   readonly start?: ConfigurationStart | undefined;
   readonly id: ReplicaId;
   /** Identifies the data directory: 1 to 16 hex digits. */
@@ -39,7 +39,7 @@ export interface ReplicaOptions {
     Status,
     "commit" | "digest" | "machine" | "security" | "storage" | "faults"
   >;
-  /** The command that starts this replica, for remedies. */
+  /** The command line that starts this replica. Remedies quote it when they advise a restart. */
   readonly command?: string | undefined;
   /** Whether the host has yet to finish its first dial of some peer. */
   readonly isDialling?: () => boolean;
@@ -53,7 +53,9 @@ export interface ReplicaOptions {
   readonly acceptLoss?: readonly string[];
   /** Whether the directory is a copy from a backup, like those of all other replicas (`--restore`). */
   readonly isRestored?: boolean;
-  /** The histories that the last clean stop has saved, by their names. The replica empties the map, to free its memory. */
+  /**
+   * The watch histories that the last clean stop has saved, by name. The replica empties the map to free its memory.
+   */
   readonly savedHistories?: Map<string, SavedHistory>;
   /**
    * Returns an observer for the Raft group of a strong keyspace. The simulator also passes this option to the previous

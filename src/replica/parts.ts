@@ -60,16 +60,16 @@ export interface Part {
   /** Reads the state on disk, once, in the first tick. */
   recover?(): void;
   tick?(): void;
-  /** Follows another configuration. Requests in flight go on. */
+  /** Called after the configuration has changed. Requests in flight continue. */
   configure?(): void;
-  /** Called when a peer is down, or no member any more. */
+  /** Called when a peer has gone down, or has been removed from the cluster. */
   onDied?(id: ReplicaId): void;
   onReturned?(id: ReplicaId): void;
   /** Throws if the state is inconsistent. The simulator calls this after each step. */
   invariants?(): void;
 }
 
-/** What the parts ask of the replica as a whole. */
+/** The callbacks through which the parts reach the `Replica` that owns them. */
 interface Whole {
   readonly isReady: () => boolean;
   readonly status: (options?: { readonly isBrief: boolean }) => Status;
@@ -77,7 +77,10 @@ interface Whole {
   readonly onPeer: (id: ReplicaId, state: "up" | "down") => void;
 }
 
-/** What the parts share, and that has no work of its own. It exists before the first part is made. */
+/**
+ * The services that all parts share. This is a base class of `Parts`, so that `shared` exists before the field
+ * initializers of `Parts` create the parts.
+ */
 class Services {
   readonly shared;
 
@@ -87,7 +90,8 @@ class Services {
     const log = new Journal(options.log, () => queue.now);
     queue.meter.onSlow = (request) => log.onSlow(request);
     if (options.space !== undefined) queue.disk.attach(options.space, options.store);
-    // A late answer to a request from before a restart must not match a new request.
+    // Start the request numbers at a random value. Otherwise a late answer to a request from before a restart could
+    // match a new request.
     let lastRound = options.entropy.uint32() * 1024;
     this.shared = {
       ...options,
@@ -101,7 +105,7 @@ class Services {
       counters: new Counters(),
       nextRequestNumber: (): number => ++lastRound,
       topology,
-      /** Only the eventual ones. */
+      /** Only the eventual keyspaces. `topology.keyspaces` has the strong ones too. */
       keyspaces: topology.eventual,
       peerIds: topology.peerIds,
       spaces: topology.spaces,
@@ -121,7 +125,7 @@ export class Parts extends Services {
 
   readonly topology = this.shared.topology;
 
-  // The other members, and what they know of this directory.
+  // The peers, and what they know about this replica's data directory.
 
   readonly peers: Peers = new Peers({
     ...this.#base,
@@ -153,7 +157,7 @@ export class Parts extends Services {
   readonly questions = new Questions(this.#base);
   readonly pushes: ClockPushes = new ClockPushes({ ...this.#base, peers: this.peers });
 
-  // Which writes each replica has.
+  // The parts that track which writes each replica has received.
 
   readonly keptFloors = new KeptFloors(this.#base);
   readonly feedLog: FeedLog = new FeedLog({
@@ -178,7 +182,7 @@ export class Parts extends Services {
 
   readonly #all = { ...this.#base, core: this.#newCore(), positions: this.positions };
 
-  // Whether this directory counts, and how copies become equal.
+  // The parts that decide whether this data directory counts, and that bring copies up to date.
 
   readonly filling = new Filling(this.#all);
   readonly directory: Directory = new Directory({
@@ -284,14 +288,15 @@ export class Parts extends Services {
   });
   readonly requests: Requests = new Requests({ ...this.#all, ...this, keyspaces: this.topology.keyspaces });
 
-  /** The parts that have a method, in their order. */
+  /** Returns the parts that implement the method `name`, in the order of their declaration. */
   having<Name extends keyof Part>(name: Name): Pick<Required<Part>, Name>[] {
-    // The type makes sure that no part has a method of one of these names with other parameters.
+    // The type annotation makes the compiler reject a part whose method has a name from `Part`, but another
+    // signature.
     const parts: (object & Part | undefined)[] = Object.values(this) as Parts[keyof Parts][];
     return parts.filter((part): part is Required<Part> => part?.[name] !== undefined);
   }
 
-  /** Why this replica does not count or vote, and what to do. */
+  /** Why this replica does not count towards levels or does not vote, with advice; undefined if nothing is wrong. */
   reason(): Reason | undefined {
     const noMember = this.configuration?.noMemberReason;
     if (noMember !== undefined) return { text: noMember, needsOperator: false, isNoMember: true };
@@ -343,7 +348,7 @@ export class Parts extends Services {
     };
   }
 
-  /** Whether the group of a strong keyspace needs the copy of this replica no more. */
+  /** Whether the Raft group of a strong keyspace that has moved away no longer needs this replica's copy. */
   #isReleased(keyspace: string): boolean {
     const group = this.groups.get(keyspace);
     if (group?.name === undefined) return true;

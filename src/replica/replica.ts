@@ -33,15 +33,16 @@ import type { SavedHistory } from "./watch/history.ts";
 /** The minimum interval between two probes of a full disk. */
 const PROBE_INTERVAL_MS = 200;
 
-/** After an event that may have started work, the replica does not rest for this long. */
+/** After an event that may have started work, the replica keeps ticking at the full rate for this long. */
 const WORK_MS = 200;
 
-/** One replica. */
 export class Replica {
   readonly #options: ReplicaOptions;
   readonly #parts: Parts;
   readonly #queue: EffectQueue;
-  /** These two lists are needed so often that they are kept. */
+  /**
+   * The parts that have `tick`, and those that have `invariants`. The lists are cached, because they are used often.
+   */
   readonly #ticking: readonly Required<Pick<Part, "tick">>[];
   readonly #checked: readonly Required<Pick<Part, "invariants">>[];
   #startedMs: number | undefined;
@@ -69,7 +70,10 @@ export class Replica {
     for (const part of this.#checked) part.invariants();
   }
 
-  /** Whether a replica without peers is still about to count, to change its configuration, or to found its groups. */
+  /**
+   * Whether a replica without peers is still finishing its startup: it is storing that its directory is complete,
+   * changing its configuration, or waiting to found its Raft groups. Always false for a replica with peers.
+   */
   get isSettling(): boolean {
     const { topology, directory, configuration, groups, lineage } = this.#parts;
     if (topology.peerIds.length > 0) return false;
@@ -87,7 +91,10 @@ export class Replica {
     return this.#parts.directory.state;
   }
 
-  /** Whether the directory counts towards levels. This and the next two are parts of `status` that are cheap to poll. */
+  /**
+   * Whether this replica's answers count towards levels. Much cheaper to poll than `status`, like `peers` and
+   * `groups`.
+   */
   get counts(): boolean {
     return this.#parts.directory.counts;
   }
@@ -105,12 +112,15 @@ export class Replica {
     return this.#parts.groups.isLeading;
   }
 
-  /** See `Requests`. */
+  /** During a stop: whether an eventual write that a peer has forwarded is unanswered, or may still arrive. */
   get hasForwardedWrites(): boolean {
     return this.#parts.requests.hasForwardedWrites;
   }
 
-  /** The flags that have yet to act, and so outlast a restart within the process. */
+  /**
+   * The flags `--restore` and `--accept-loss`, as far as they have not taken effect yet. The host passes them on when
+   * it restarts the replica within the same process.
+   */
   get pendingFlags(): { readonly isRestored: boolean; readonly acceptLoss: readonly string[] } {
     const groups = [...this.#parts.groups.all()];
     return {
@@ -145,7 +155,7 @@ export class Replica {
       case "stored":
         this.#queue.onStored(event.ticket, event.result);
         this.#parts.requests.sendGets();
-        // The next commit includes the writes that arrived during the previous commit.
+        // Close the open write batch, so that the writes that arrived during this commit go into the next commit.
         this.#parts.writeBatches.close();
         break;
       case "kept":
@@ -180,16 +190,21 @@ export class Replica {
     const { peers, directory } = this.#parts;
     const effects = peers.withHeartbeats(this.#queue.take());
     if (directory.state !== "astray") return effects;
-    // The second cluster must not win back a replica that was rebuilt in order to leave it.
+    // This directory has founded a second cluster by mistake, so send nothing to its peers. Otherwise it could draw a
+    // peer back into that cluster after the peer was rebuilt in order to leave it.
     return effects.filter((effect) =>
       effect.kind !== "send" || !effect.envelope.to.some((id) => peers.has(id))
     );
   }
 
-  /** How long the replica needs no tick, unless an event comes before. A later tick counts as a pause. */
+  /**
+   * Returns how long the replica can rest, that is go without a tick, unless an event arrives first. If the next tick
+   * comes much later than that, the delay counts as a pause of the process.
+   */
   restMs(): number {
     const { slowness } = this.#queue;
-    // A rest would hide most of the next pause.
+    // Do not rest after a recent pause of the process. Pauses are detected by late ticks, so most of a further pause
+    // would go unnoticed during a rest.
     const restMs = slowness.pauseMs > 0 ? 0 : this.#idleMs();
     slowness.expectTick(Math.min(restMs, REST_MS_MAX));
     return restMs;
@@ -223,7 +238,8 @@ export class Replica {
   #onTick(): void {
     const nowMs = this.#queue.now.monotonicMs;
     if (this.#startedMs === undefined) {
-      // The names may belong to new keyspaces, so nothing may be read before.
+      // Before reading any state, delete the keyspaces that were purged while this replica was down. New keyspaces
+      // may have the same names, and must not see the old data.
       if (!this.#parts.disposal.purgeMissed()) return;
       this.#startedMs = nowMs;
       this.#recover();
@@ -240,7 +256,8 @@ export class Replica {
   /** Reads the state on disk and marks the replica as ready. */
   #recover(): void {
     const { store, config, clock, isRestored } = this.#parts.shared;
-    // The kinds of new keyspaces come first in the log. If the disk is full, a later start records them.
+    // Record the kinds of new keyspaces before any of their data, because the kind decides how the write-ahead log is
+    // replayed. If the disk is full, a later start records them.
     const kinds = keysWrite(store.get(KEYS_KEY), config);
     if (kinds !== undefined) this.#queue.apply([kinds], () => {});
     const ceiling = store.get(CEILING_KEY);
@@ -291,7 +308,7 @@ export class Replica {
     this.#parts.onObserved();
   }
 
-  /** Passes on what concerns the configuration. Returns whether the other parts may handle the message. */
+  /** Passes heartbeats and votes to `Configuration`. Returns whether the other parts may handle the message. */
   #accepts(from: ReplicaId, message: Message): boolean {
     const configuration = this.#isReady ? this.#parts.configuration : undefined;
     const isPeer = this.#parts.peers.has(from);
@@ -336,7 +353,8 @@ export class Replica {
         positions.onHeartbeat(from, message);
         peers.onHeartbeat(from, message);
         forwards.onHeard(from);
-        // The floors of another cluster would leave this directory out.
+        // Stop here if the sender may belong to another cluster. Its floors could make this directory conclude that
+        // it has missed the removal of tombstones, and enter the final state "left out".
         if (configuration?.mayBeForeign(from)) return;
         if (this.#isReady) this.#parts.pushes.onHeartbeat(message);
         if (peers.isRecovered) collecting.onHeartbeat(from, message);
@@ -401,7 +419,7 @@ export class Replica {
     };
   }
 
-  /** The applied value of a strong key, which reaches the store a little later. */
+  /** The version of a key in a strong keyspace that this replica has applied. The store may not have it yet. */
   appliedValue(keyspace: string, key: string): Version | undefined {
     return this.#parts.groups.get(keyspace)?.state.get(key);
   }
@@ -482,7 +500,7 @@ export class Replica {
   }
 }
 
-/** False for the events that an idle replica has too. */
+/** Whether an event may start work. False for the events that also occur on an idle replica, such as ticks. */
 function isWork(event: Event): boolean {
   switch (event.kind) {
     case "tick":
@@ -499,7 +517,10 @@ function isWork(event: Event): boolean {
   }
 }
 
-/** Messages that bring data cause a write, which counts as work. */
+/**
+ * Whether idle replicas also exchange this kind of message. An `append` is routine even if it carries entries,
+ * because storing them causes a `stored` event, which counts as work.
+ */
 function isRoutine(message: Message): boolean {
   if (message.type === "group") return message.body.kind === "append" || message.body.kind === "appended";
   return ["heartbeat", "heartbeat_ack", "beat", "beat_ack", "compare", "compared", "passed"].includes(

@@ -70,7 +70,7 @@ const COUNTERS = {
 
 const WRITE_LEVELS: readonly Level[] = ["LINEARIZABLE"];
 
-/** The time that peers get to learn of a stop. Until then they may forward writes. */
+/** How long peers may take to learn that this replica is stopping. Until then they may still forward writes to it. */
 const STOP_NOTICE_MS = 200;
 
 /** The parsed target of a request. */
@@ -115,7 +115,7 @@ export class Requests {
   #rejection: string | undefined;
   /** The time at which the replica began to stop. */
   #leftMs: number | undefined;
-  /** The eventual writes of peers that have no answer yet; undefined until a peer has forwarded one. */
+  /** The number of unanswered eventual writes that peers have forwarded; undefined until the first such write. */
   #forwardedWriteCount: number | undefined;
 
   constructor(parts: RequestsOptions) {
@@ -147,7 +147,7 @@ export class Requests {
     this.#core.warnings.set("rejected", this.refusal!.message);
   }
 
-  /** During a stop: whether an eventual write that a peer has forwarded lacks its answer, or may be on the way. */
+  /** During a stop: whether an eventual write that a peer has forwarded is unanswered, or may still arrive. */
   get hasForwardedWrites(): boolean {
     if (this.#forwardedWriteCount === undefined || this.#leftMs === undefined) return false;
     return this.#forwardedWriteCount > 0 || this.#core.queue.now.monotonicMs - this.#leftMs < STOP_NOTICE_MS;
@@ -205,7 +205,7 @@ export class Requests {
     this.#serve(id, request, target.value, { mayForward: true });
   }
 
-  /** See `TurnGets.send`. */
+  /** Sends the gets that were collected during this turn; see `TurnGets.send`. */
   sendGets(): void {
     this.#gets.send();
   }
@@ -216,7 +216,10 @@ export class Requests {
     this.#batches.putMany(id, request, unit);
   }
 
-  /** Checks a batch once. Undefined if each entry must be handled on its own. */
+  /**
+   * Checks the keyspace and the level of a batch. Returns undefined if the batch cannot take the fast path, so that
+   * each entry must be handled as a separate request.
+   */
   #unitOf({ keyspace: name, level: given }: PutManyRequest | GetManyRequest): Unit | undefined {
     const keyspace = this.#parts.keyspaces.get(name ?? this.#core.config.defaultKeyspace);
     if (keyspace === undefined || this.refusal !== undefined || this.#overload(0)) return undefined;
@@ -231,12 +234,14 @@ export class Requests {
 
   /** Coordinates a request that a peer has forwarded, in any kind of keyspace. */
   onForward(from: ReplicaId, { round, life, request }: ForwardMessage): void {
-    // A repeated watch changes nothing.
+    // Ignore a request that the network has duplicated. Watches need no such check, because repeating one is
+    // harmless.
     if (request.op !== "watch" && !this.#forwarded.isFirst(from, { life, round })) {
       return mark("forwards: duplicate request ignored");
     }
     const { queue } = this.#core;
-    // A peer can repeat any other request if its coordinator stops.
+    // Count the eventual writes, because a stop waits for their answers. It need not wait for other requests, which
+    // the peer can safely retry if this replica stops.
     const isEventualWrite = (request.op === "put" || request.op === "delete") &&
       this.#keyspaceOf(request)?.config.mode === "eventual";
     if (isEventualWrite) this.#forwardedWriteCount = (this.#forwardedWriteCount ?? 0) + 1;
@@ -328,7 +333,7 @@ export class Requests {
     });
   }
 
-  /** An id for a write whose answer `RecentWrites` sees before the client does. */
+  /** Returns an internal request id whose answer is first recorded in `RecentWrites`, and then sent to the client. */
   #remembering(id: RequestId, { keyspace, key }: Target): RequestId {
     const { queue } = this.#core;
     return queue.internalId((answer) => {
@@ -376,7 +381,7 @@ export class Requests {
   ): Trace | undefined {
     const { traces } = this.#core.queue;
     const isSample = !("trace" in request && request.trace);
-    // A traced get at ONE would leave its fast path.
+    // Never sample a get at ONE, because tracing would take the get off its fast path.
     const isWorthSampling = mayForward &&
       (REQUEST_KINDS[request.op].mayWrite || request.op === "get" && level !== "ONE");
     if (isSample && !(traces.isSampleDue && isWorthSampling)) return undefined;

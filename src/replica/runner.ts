@@ -26,7 +26,7 @@ export interface RunnerPorts {
   flush(): void;
   /** Requests one call of `Runner.flush` at the end of this turn, when all waiting events have been fed. */
   wake(): void;
-  /** Replaces the file of the configuration durably. `done` gets false if the disk is full. */
+  /** Replaces `configuration.json` durably. `done` gets false if the disk is full. */
   keep?(bytes: Uint8Array, done: (isKept: boolean) => void): void;
   onNews?(news: HostNews): void;
 }

@@ -1,10 +1,14 @@
 /**
- * Decides when a replica gets its ticks: at short intervals while it works, and otherwise at its next deadline. A
- * resting replica also gets one at the end of each turn, so the events of that turn do not wait.
+ * Decides when a replica gets its ticks. A busy replica is ticked at short intervals. An idle replica *rests*: its
+ * next tick is put off until its next deadline. If an event arrives during a rest, the replica is ticked at the end
+ * of that turn, so that the work which the event starts does not wait for the deadline.
  * @module
  */
 
-/** The longest rest. Work that has no deadline of its own, such as the next comparison, is at most this late. */
+/**
+ * The longest time between two ticks of an idle replica. Work without a deadline of its own, such as the next
+ * anti-entropy pass, is delayed by at most this time.
+ */
 export const REST_MS_MAX = 250;
 
 export interface TickerOptions {
@@ -12,9 +16,12 @@ export interface TickerOptions {
   nowMs(): number;
   /** Starts a timer, and returns the function that cancels it. */
   after(delayMs: number, run: () => void): () => void;
-  /** Feeds one tick to the replica. The store counts its time in ticks, and needs `count` of them. */
+  /**
+   * Feeds one tick to the replica. `count` is the number of tick intervals that have passed, which may be more than 1
+   * after a rest. The store measures time in ticks, so it must get `count` ticks.
+   */
   tick(count: number): void;
-  /** See `Replica.restMs`. */
+  /** How long the replica can go without a tick; see `Replica.restMs`. */
   restMs(): number;
 }
 
@@ -30,7 +37,7 @@ export class Ticker {
     this.#options = options;
   }
 
-  /** Ticks now, and from then on. */
+  /** Ticks now, and schedules the next tick. */
   readonly tick = (): void => {
     const { tickMs, nowMs, tick } = this.#options;
     const restedMs = this.#isResting ? Math.min(nowMs() - this.#tickedMs, REST_MS_MAX + tickMs) : tickMs;
@@ -41,7 +48,7 @@ export class Ticker {
     tick(Math.round(restedMs / tickMs));
   };
 
-  /** Ends a turn with `flush`. */
+  /** Ends a turn: ticks a resting replica, calls `flush`, and puts off the next tick if the replica is idle. */
   endTurn(flush: () => void): void {
     if (this.#isResting) this.tick();
     flush();
