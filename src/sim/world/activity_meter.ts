@@ -1,11 +1,14 @@
 /** Counts what the replicas of a run send to each other, and write to their disks. @module */
 import type { Activity, Amount } from "../../checker/rest.ts";
 
-/** Counts only between `begin` and `end`, so that the rest of a run costs nothing. */
+/**
+ * Counts messages and disk writes, but only between `begin` and `end`, so that it does not slow the rest of a
+ * run.
+ */
 export class ActivityMeter {
   #counted: { readonly [Part in keyof Activity]: Map<string, Amount> } | undefined;
 
-  /** Begins to count from zero. The result grows until the next `begin` or `end`. */
+  /** Starts counting from zero. Returns the counters, which keep growing until the next `begin` or `end`. */
   begin(): Activity {
     return this.#counted = { sent: new Map(), written: new Map() };
   }

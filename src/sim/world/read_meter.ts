@@ -1,17 +1,20 @@
 /**
- * Reading takes no time in the simulator, but a real replica answers nobody while it reads. So a run fails if a replica
- * reads too much from its disk in one turn of the event loop.
+ * Fails a run if a replica reads too much from its disk in one turn of the event loop. Reading takes no time in
+ * the simulator, but a real replica cannot answer any request while it reads.
  * @module
  */
 import type { Machine } from "../../replica/runner.ts";
 
-/** Reading this much takes 80 ms at 125 MB/s. */
+/** The most bytes that a replica may read in one turn. Reading them takes 80 ms at 125 MB/s. */
 const TURN_BYTES_MAX = 10_000_000;
 
-/** The kind of the violation. */
+/** The kind of the violation that is reported when a turn reads too much. */
 export const LONG_READ = "long read";
 
-/** Counts the bytes that the steps and commits of one replica read. The reads of judges lie between them. */
+/**
+ * Counts the bytes that one replica reads in its steps and commits. Only reads between `beginWork` and
+ * `endWork` count, which leaves out the reads that the checkers make on the same disk.
+ */
 export class ReadMeter {
   readonly #onExcess: (bytes: number) => void;
   #workBytes = 0;
@@ -29,7 +32,7 @@ export class ReadMeter {
     this.#workBytes = 0;
   }
 
-  /** Charges the turn for the reads since `beginWork`. */
+  /** Adds the bytes read since `beginWork` to the total of the current turn. */
   endWork(): void {
     this.#turnBytes += this.#workBytes;
     this.#workBytes = 0;

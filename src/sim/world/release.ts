@@ -14,7 +14,10 @@ import { Engine } from "../../storage/engine.ts";
 import { openIdentity } from "../../storage/identity.ts";
 import { carryLine, encodeCarrying, encodeMessage } from "../../transport/codec/message.ts";
 
-/** The exports with which a process reads and writes its disk and its links to peers. */
+/**
+ * The functions and classes of this checkout that determine a process's disk format and its messages to peers.
+ * To simulate an earlier release, a run uses that release's exports of the same names.
+ */
 export const THIS_RELEASE = {
   QUARTET_VERSION,
   REPLICA_PROTOCOL_VERSION,

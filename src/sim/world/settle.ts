@@ -35,6 +35,7 @@ function askForTurns(): void {
 function onTurn(): void {
   dueCount--;
   waiting.shift()?.();
-  // Two simulated clusters may wait at the same time, for example if one starts while the other shuts down.
+  // Request more turns if a caller is still waiting. Several callers may wait at once, for example if one
+  // simulated cluster starts while another shuts down.
   if (dueCount === 0 && waiting.length > 0) askForTurns();
 }

@@ -8,7 +8,7 @@ import type { LineageRecord } from "../../replica/directory/lineage.ts";
 import { writeAll } from "../../storage/transfer.ts";
 import type { SimDisk } from "./sim_disk.ts";
 
-/** The files of one moment, as a snapshot of the file system has them. */
+/** The files of a data directory at one instant, like a snapshot of the file system. */
 export class SimBackup {
   readonly #files: ReadonlyMap<string, Uint8Array>;
   readonly #epoch: string;
@@ -24,7 +24,10 @@ export class SimBackup {
     this.#ceiling = ceiling === undefined ? 0 : decodeStamp(ceiling);
   }
 
-  /** Whether the store of a peer shows that the replica has gone on after this copy. */
+  /**
+   * Whether a peer's store records a later start or a higher clock ceiling of replica `id` than this copy has.
+   * The peer can then recognize the copy as outdated.
+   */
   isKnownAsOld(id: ReplicaId, peerStore: StoreReader): boolean {
     const known: Start | undefined = lineageIn(peerStore)?.peers[id];
     return known?.epoch === this.#epoch && (known.number > this.#number || known.ceiling > this.#ceiling);

@@ -5,7 +5,7 @@ import type { SimReplica } from "./sim_replica.ts";
 export const BALANCER = "balancer";
 
 export class SimBalancer {
-  /** The balancer forgets a connection that is idle for longer, and tells neither end. */
+  /** The balancer silently drops a connection that is idle for longer than this time. Neither end is notified. */
   readonly idleMsMax: number;
   readonly #replicas: readonly SimReplica[];
   #turn = 0;
@@ -15,13 +15,16 @@ export class SimBalancer {
     this.idleMsMax = idleMsMax;
   }
 
-  /** The replica for a new connection, in turns; undefined if none passes the health check. */
+  /** Picks the replica for a new connection by round robin; undefined if no replica passes the health check. */
   pick(): SimReplica | undefined {
     const healthy = this.#replicas.filter(isHealthy);
     return healthy[this.#turn++ % healthy.length];
   }
 
-  /** Whether this replica runs without a majority, while a new connection would reach one with a majority. */
+  /**
+   * Whether `replica` is running but sees no majority, while the balancer would send a new connection to a
+   * replica that sees a majority.
+   */
   wouldAvoid(replica: SimReplica): boolean {
     return replica.isReady && !replica.seesMajority && this.#replicas.some(isHealthy);
   }

@@ -13,7 +13,7 @@ export class SimClock {
   readonly #driftPpm: number;
   #skewMs: number;
   #sleptMs = 0;
-  /** The reading of the monotonic clock, while the machine sleeps. */
+  /** The value at which the monotonic clock is frozen while the machine sleeps; undefined while it is awake. */
   #stoppedMs: number | undefined;
   /** Invariant: the minimum and maximum of all skews sampled so far. */
   #leastMs: number;

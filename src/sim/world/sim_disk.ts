@@ -15,8 +15,8 @@ export interface SimDiskOptions {
   /** Calls `fn` after `delayMs` of virtual time. */
   after(delayMs: number, fn: () => void): void;
   /**
-   * Called whenever a process starts an operation that returns a promise, and possibly at other times. Why:
-   * the promise may settle without a scheduled event.
+   * Called whenever a process starts an operation that returns a promise, and possibly at other times. The
+   * simulator must then let promises settle, because this promise may resolve without a scheduled event.
    */
   onUse?(): void;
   /** Called when a sync starts on a file that has unsynced data. */
@@ -163,7 +163,8 @@ export class SimDisk implements Disk {
       const fails = this.#takeFailure();
       this.#later(() => {
         if (fails) return reject(new SimDiskError("EIO: the directory could not be synced"));
-        // Two directory syncs may overlap. Changes that the other sync completed are no longer in the list.
+        // Make durable only the changes that were pending when this sync began. Two directory syncs may
+        // overlap, and the changes that the other sync has completed are no longer in the list.
         const end = last === undefined ? 0 : this.#changes.indexOf(last) + 1;
         for (const change of this.#changes.splice(0, end)) carryOut(this.#durableNames, change);
         resolve();

@@ -23,11 +23,17 @@ export interface Captured {
   readonly number: number;
   readonly size: number;
   readonly sectors: readonly number[];
-  /** The contents at the start, of the few sectors that have changed since. The cache has those of the others. */
+  /**
+   * The contents that sectors had when the sync started, for the few sectors that have been overwritten since.
+   * For all other sectors, the page cache still has the right contents.
+   */
   readonly overwritten: Map<number, Uint8Array>;
 }
 
-/** A number for each sector, 0 at first. A segment of the log has too many sectors for a `Map`. */
+/**
+ * Maps each sector to a number, which is 0 at first. It uses a typed array, because a `Map` is too costly for
+ * the many sectors of a log segment.
+ */
 class SectorNumbers {
   #numbers = new Int32Array(16);
 
@@ -203,12 +209,15 @@ export class SimInode {
     this.#durableSize = size;
   }
 
-  /** Writes the sectors for which `reachesDisk` says so. A sector stays unsynced only if it has changed meanwhile. */
+  /**
+   * Ends a sync, and writes to the disk each of its sectors for which `reachesDisk` returns true. Either way
+   * the sector counts as synced, unless it was changed while the sync was in progress.
+   */
   #endSync(captured: Captured, reachesDisk: () => boolean): void {
     const { number, sectors, overwritten } = captured;
     this.#syncs = this.#syncs.filter((other) => other !== captured);
     for (const sector of sectors) {
-      // A later sync has already written this sector.
+      // Skip a sector that a later sync has already written, so that old contents do not replace newer ones.
       if (this.#durableSync.get(sector) > number) continue;
       const contents = overwritten.size > 0 ? overwritten.get(sector) : undefined;
       if (reachesDisk()) {

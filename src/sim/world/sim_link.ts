@@ -1,10 +1,10 @@
 /**
- * Connects a client that sends one request at a time to the replicas; `sim_sockets.ts` is for applications.
- * The client connects on demand, and reconnects after a
- * connection breaks.
+ * Connects a client that sends one request at a time to the replicas. Applications that use the client library
+ * are connected by `sim_sockets.ts` instead. The client connects on demand, and reconnects after a connection
+ * breaks.
  *
- * Requests and answers pass through the real codec. Messages may be reordered, but are lost only if the
- * replica dies.
+ * Requests and answers pass through the real codec. Messages may be reordered, but are lost only if the replica
+ * dies.
  * @module
  */
 import { fail, type Result } from "../../base/failure.ts";
@@ -72,7 +72,7 @@ export class SimLink implements Link {
     });
     this.#later(() => {
       if (!replica.isUp) return this.#later(() => unreachable("connection refused"));
-      // A paused process accepts the connection, but does not answer.
+      // Let the attempt time out: a paused process accepts the connection, but does not answer.
       if (replica.isPaused) return;
       const { incarnation } = replica;
       this.#later(() => {
@@ -151,8 +151,8 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
  * order, and exactly one step must say whether the request succeeded.
  */
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
-  // Before the trace begins, a replica may refuse a keyspace that it does not know yet, a value that is too large, or a
-  // token if its clock is wrong.
+  // Accept a missing trace for these errors, because a replica may refuse a request before the trace begins:
+  // for a keyspace that it does not know yet, a value that is too large, or a token if its clock is wrong.
   const isParsed = result.ok ||
     !["malformed_request", "unknown_keyspace", "too_large"].includes(result.failure.code);
   const steps = receiptOf(result).trace;

@@ -1,8 +1,10 @@
 /**
- * The memory of a simulated process. All processes of a run share one heap, whose size is not deterministic, so this is
- * a model: the store has all the memory that it may take, and each entry of a Raft log takes the length of its JSON.
+ * Models the memory use of a simulated process. The real heap cannot be measured, because all processes of a
+ * run share it and its size is not deterministic. In the model, the store uses its whole memory budget, and
+ * each entry of a Raft log uses as many bytes as its JSON has characters.
  *
- * The gauge reads the logs themselves, and uses none of the sizes that the replica keeps for its own budgets.
+ * The gauge reads the Raft logs directly. It does not rely on the sizes that the replica tracks for its own
+ * budgets.
  * @module
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";
@@ -14,7 +16,7 @@ import type { MemoryUse } from "../../replica/core/memory_guard.ts";
 export class SimMemory {
   readonly #limitBytes: number;
   readonly #storeBytes: number;
-  /** The log of each keyspace, from its first commit on. */
+  /** The Raft log of each keyspace. A log is added when its group first commits an entry. */
   readonly #logs = new Map<string, RaftLog<Command>>();
   readonly #entryBytes = new WeakMap<object, number>();
 
@@ -23,7 +25,7 @@ export class SimMemory {
     this.#storeBytes = storeBytes;
   }
 
-  /** Wraps the observer of a group, through which the gauge finds the group's log. */
+  /** Wraps the observer of a Raft group, so that the gauge learns of the group's log at each commit. */
   watching(keyspace: string, observer: RaftObserver<Command>): RaftObserver<Command> {
     return {
       onLeader: observer.onLeader.bind(observer),

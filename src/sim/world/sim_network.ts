@@ -18,7 +18,10 @@ export interface SimEndpoint {
   readonly isUp: boolean;
   /** Identifies the current incarnation of the process. Incremented when the process starts or exits. */
   readonly incarnation: number;
-  /** The running configuration. The process dials only its members. Without it, the process dials everyone. */
+  /**
+   * The configuration that the process runs. The process dials only the members listed there, or every process
+   * if the configuration is undefined.
+   */
   readonly config?: ClusterConfig;
   /** The code that the process runs; by default this checkout. */
   readonly release?: Release;
@@ -33,12 +36,12 @@ interface Link {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly random: Random;
-  /** The normal delay lies between these two. */
+  /** The lower and upper bound of a message's delay when no fault is active. */
   readonly delayMsMin: number;
   readonly delayMsMax: number;
-  /** A further part of the normal delay. */
+  /** An extra delay that changes gradually, and applies even when no fault is active. */
   readonly wander: WanderingDelay;
-  /** Decides which lines of handshakes are lost. */
+  /** The random stream that decides which lines of a handshake are lost. */
   readonly greetings: Random;
   pace: DialPace;
   /** The `incarnation` of the process that `pace` belongs to. */
@@ -64,7 +67,7 @@ type Delays = Pick<Link, "delayMsMin" | "delayMsMax">;
 
 const DELAY_MS_MIN = 0.05;
 const REDIAL_MS_MAX = 800;
-/** The listener's hello, the dialler's hello, and the welcome. */
+/** The number of lines in a handshake: the listener's hello, the dialler's hello, and the welcome. */
 const HANDSHAKE_LINES = 3;
 const STRAGGLER_MS_MAX = 1000;
 /** The least time between two lines that keep their order. */
@@ -83,7 +86,10 @@ export class SimNetwork {
   #isBandwidthLifted = false;
   /** The number of handshakes begun, including those that lost a line. */
   handshakeCount = 0;
-  /** Called when a line leaves. The function that it returns is called just before the line is delivered, if it is. */
+  /**
+   * Called when a line is sent. The function that it returns is called just before the line is delivered, and
+   * is never called if the line is lost.
+   */
   onLine:
     | ((way: Pick<Link, "from" | "to">, messages: readonly Message[], delayMs: number) => () => void)
     | undefined;
@@ -187,12 +193,12 @@ export class SimNetwork {
     this.#isCalm = true;
   }
 
-  /** Later lines do not overtake each other, as on a TCP connection that stays open. */
+  /** Delivers all further lines of a link in the order of sending, as a TCP connection that stays open does. */
   keepOrder(): void {
     this.#isOrdered = true;
   }
 
-  /** Later lines no longer wait for each other. */
+  /** Removes the bandwidth limit, so that further lines no longer queue behind each other. */
   liftBandwidth(): void {
     this.#isBandwidthLifted = true;
   }
@@ -208,7 +214,7 @@ export class SimNetwork {
     { needsLink }: { needsLink: boolean },
   ): void {
     const way = this.#link(from, to);
-    // Responses use the connection of their request.
+    // A response travels on the connection of its request, which the receiver of the response has opened.
     const link = needsLink ? way : this.#link(to, from);
     if (needsLink && (!link.isUp || this.#skipsHandshake(link))) return;
     const { resetCount } = link;
@@ -258,7 +264,10 @@ export class SimNetwork {
     }
   }
 
-  /** Whether a connection has outlived the process at its far end, whose successor would refuse a new one. */
+  /**
+   * Whether sending on this connection would bypass a failing handshake: the target has restarted since the
+   * connection was opened, and its new process would refuse a new connection from the sender.
+   */
   #skipsHandshake({ from, to, toIncarnation }: Link): boolean {
     const target = this.#endpoints.get(to)!;
     return toIncarnation !== target.incarnation && target.isUp &&
@@ -339,14 +348,18 @@ export class SimNetwork {
     source.onLink(link.to, "up", target.release?.REPLICA_PROTOCOL_VERSION);
   }
 
-  /** Draws whether a line of a handshake is lost. If so, dials again when a real link would. */
+  /**
+   * Randomly decides whether a line of the handshake is lost, and returns true if so. In that case, schedules
+   * the next dial for the time at which a real link would dial again.
+   */
   #losesGreeting(link: Link, { config, incarnation }: SimEndpoint): boolean {
     if (this.#isCalm || config === undefined) return false;
     const { greetings, pace } = link;
     let arrived = 0;
     while (arrived < HANDSHAKE_LINES && !greetings.chance(this.#profile.lossPerMille)) arrived++;
     if (arrived === HANDSHAKE_LINES) return false;
-    // A hello takes two round trips, and the mean delay is halfway between the limits.
+    // Estimate the time until the hello arrives as two round trips. The mean delay of one direction is halfway
+    // between its bounds, so the mean round trip is the sum of the bounds.
     const tripMs = link.delayMsMin + link.delayMsMax + link.slowMs + this.#link(link.to, link.from).slowMs;
     const helloMs = arrived > 0 ? 2 * tripMs : 0;
     if (arrived > 0) pace.onAnswer(helloMs);
@@ -354,7 +367,8 @@ export class SimNetwork {
     const patienceMs = pace.patienceMs({ redialCapMs, peerCount: config.members.length - 1 });
     if (patienceMs !== undefined) pace.onSpareDial();
     link.waitingIncarnation = incarnation;
-    // The spare dial's own hello is part of the time until it takes over.
+    // If the hello has arrived, a spare dial replaces this dial only after `takeoverMs`. Subtract the time that
+    // the spare dial spends waiting for its own hello, because it is part of `takeoverMs`.
     const heldMs = arrived > 0 ? pace.takeoverMs - helloMs : 0;
     const waitMs = Math.min(Math.max(patienceMs ?? Infinity, heldMs), dialTimeoutMs(redialCapMs));
     this.#world.queue.after(helloMs + waitMs, () => {
@@ -394,7 +408,7 @@ export class SimNetwork {
   }
 }
 
-/** Whether a process dials another one, and the handshake succeeds. */
+/** Whether the first process would dial replica `to`, and their configurations would pass the handshake. */
 function mayLink({ config: own }: SimEndpoint, { config: other }: SimEndpoint, to: ReplicaId): boolean {
   if (own === undefined || other === undefined) return true;
   const [dialled, listening] = [own, other].map(({ members }) => members.find(({ id }) => id === to));

@@ -44,7 +44,8 @@ export class SimOutbox {
   #add(to: readonly ReplicaId[], message: Message, encoded: string, release: Release): void {
     const needsLink = !release.isAnswer(message);
     for (const id of to) {
-      // Without an open connection, only answers are sent.
+      // Report only the messages that will really leave: without its own open connection, a replica can send
+      // only answers.
       if (!needsLink || this.#network.isLinked(this.#selfId, id)) this.#onSent(message, id, encoded.length);
       const waiting = this.#unsent.find((unsent) => unsent.to === id && unsent.needsLink === needsLink);
       if (waiting) waiting.encoded.push(encoded);

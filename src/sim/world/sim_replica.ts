@@ -76,12 +76,15 @@ export interface SimReplicaOptions {
   readonly isMember: () => boolean;
   /** Whether the replica was removed while it was silent, and may come back to hand over its writes. */
   readonly isAbsent: () => boolean;
-  /** Called before a vote is written to the disk. `directory` counts the replica's disks; 0 for an old copy. */
+  /**
+   * Called before a vote on the configuration is written to the disk. `directory` is the number of the
+   * replica's current disk, counted from 1, or 0 if the directory was restored from an old copy.
+   */
   readonly onVote: (vote: VoterState<Agreed>, directory: number) => void;
   /** Called with the running configuration before the replica acknowledges a write. */
   readonly onUsed: (config: ClusterConfig) => void;
   readonly disk: DiskProfile;
-  /** The limit of `SimMemory`; none if absent. */
+  /** The memory limit of the process, as `SimMemory` models it; unlimited if absent. */
   readonly memoryBytes?: number | undefined;
   readonly clock: SimClock;
   /** Returns the observer of a strong keyspace's Raft group. */
@@ -98,13 +101,19 @@ export interface SimReplicaOptions {
    * Called when the process correctly refuses to start because of a damaged file. An operator must intervene.
    */
   readonly onCorrupt: (replica: SimReplica) => void;
-  /** Called when an old copy or a former member reports that it has missed deletes, and waits for an operator. */
+  /**
+   * Called when the replica reports that its directory has missed the removal of tombstones, and waits for an
+   * operator. Only called if the directory is an old copy, or dates from before the replica was removed.
+   */
   readonly onLeftOut: (replica: SimReplica) => void;
   /** Called when the process has lost part of its data, but keeps running. */
   readonly onLost: (replica: SimReplica) => void;
   /** Called with the writes that the store has synced. */
   readonly onStored?: (writes: readonly StoreWrite[]) => void;
-  /** Without it, the process reads `file`, and starts again by itself. */
+  /**
+   * Starts and restarts the process. Without a supervisor, the process is configured by `file`, and restarts by
+   * itself.
+   */
   readonly supervisor?: Supervisor;
 }
 
@@ -112,14 +121,20 @@ export interface SimReplicaOptions {
 export interface Supervisor {
   /** See `ReplicaOptions`. */
   readonly command: string;
-  /** What the checks before the start have found. */
+  /**
+   * Returns the configuration and the flags for this start, as the checks before the start have determined
+   * them.
+   */
   launch(): { readonly start: ConfigurationStart; readonly flags: StartFlags };
-  /** Runs the checks, and then starts the process. */
+  /** Runs the checks that precede a start, and then starts the process. */
   start(): void;
   onOpened(store: StoreReader): void;
   onDirectory(state: DirectoryState): void;
   onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void;
-  /** The process has ended by itself. A restart takes `flags` over. */
+  /**
+   * Called when the process has exited by itself. `flags` are the start flags that have not taken effect yet,
+   * and that a restart must pass again.
+   */
   onExit(cause: "failure" | "restart" | "leave", flags?: StartFlags): void;
 }
 
@@ -129,7 +144,10 @@ export interface Supervisor {
  */
 export type Death = "kill" | "power" | "wipe";
 
-/** As on a real host, a stop waits this long for other replicas to take over its leaderships. */
+/**
+ * The longest time that a stopping replica waits for others to take over the Raft groups that it leads, as on a
+ * real host.
+ */
 const HAND_OVER_MS = 500;
 
 /** The flags that an operator gives to one start. */
@@ -166,21 +184,31 @@ export class SimReplica implements SimEndpoint {
   /** Ends the present process after an error. */
   #halt: (cause: unknown) => void = () => {};
   readonly #log: Log = { write: (_level, text) => this.#world.trace(`${this.id} logs: ${text}`) };
-  /** Requests without a client have negative ids, far below those of the operator. */
+  /**
+   * The id of the last request that the simulator made without a client. These ids are far below the negative
+   * ids of the operator's requests, so that the two never collide.
+   */
   #lastOwnId = -(2 ** 40);
   #hintsDropped = 0;
   #damage = new SimDamage();
   #shown: Shown = new Map();
   #backup: SimBackup | undefined;
-  /** The copy that the next start writes to an empty disk. */
+  /** The backup that the next start writes to the empty disk. */
   #restoring: SimBackup | undefined;
   #flags: StartFlags = {};
   #isOldCopy = false;
   /** Whether the directory is from before a removal of this replica. */
   #wasOutside = false;
-  /** The replicas that went back together with this one, and so cannot tell it. */
+  /**
+   * The replicas that were restored from old copies together with this one. They cannot tell this replica that
+   * its directory is outdated.
+   */
   #alsoOld: readonly ReplicaId[] = [];
-  /** Whether an old copy has heard no peer that knows better. It then gets no requests, because nobody can know. */
+  /**
+   * Whether the directory is an old copy, and no heartbeat has arrived yet from a peer outside `#alsoOld`.
+   * Until then the simulator passes no requests to the replica, because the replica cannot know that it is
+   * outdated.
+   */
   #isUnaware = false;
   #missed: (() => void)[] = [];
   #engine: Engine | undefined;
@@ -194,7 +222,7 @@ export class SimReplica implements SimEndpoint {
   readonly #askers = new Map<RequestId, Asker>();
   /** Clients that were waiting when power was cut. Their connections break when the machine comes back up. */
   #unclosed: Pick<Asker, "onLost">[] = [];
-  /** The connections of applications. */
+  /** The accepted connections of applications, which break when the process dies. */
   readonly #accepted: Pick<Asker, "onLost">[] = [];
 
   constructor(options: SimReplicaOptions) {
@@ -250,7 +278,7 @@ export class SimReplica implements SimEndpoint {
     return this.#machine?.status();
   }
 
-  /** The store of the running process, to look at. */
+  /** The storage engine of the running process, for inspection only. */
   get engine(): Pick<Engine, "reader" | "size" | "counters"> | undefined {
     return this.#engine;
   }
@@ -339,12 +367,12 @@ export class SimReplica implements SimEndpoint {
     (this.#options.supervisor ?? this).start();
   }
 
-  /** Whether there is no process, and only a supervisor may start one. */
+  /** Whether the process is down, and only its supervisor may start it again. */
   get isWithSupervisor(): boolean {
     return this.isDown && this.#options.supervisor !== undefined;
   }
 
-  /** Whether `--restore` or `--accept-loss` has yet to act. */
+  /** Whether the process was started with `--restore` or `--accept-loss`, and the flag has not taken effect yet. */
   get hasPendingFlags(): boolean {
     const { isRestored = false, acceptLoss = [] } = this.#machine?.pendingFlags ?? {};
     return isRestored || acceptLoss.length > 0;
@@ -362,7 +390,10 @@ export class SimReplica implements SimEndpoint {
     this.#end(death);
   }
 
-  /** Kills the process, and gives the machine another disk, by default an empty one. Returns the disk that it had. */
+  /**
+   * Kills the process, and replaces the machine's disk, by default with an empty disk. Returns the previous
+   * disk.
+   */
   exchange(disk: SimDisk = this.#newDisk()): SimDisk {
     const before = this.#disk;
     this.crash("kill");
@@ -379,8 +410,8 @@ export class SimReplica implements SimEndpoint {
   }
 
   /**
-   * Stops the process as SIGTERM does: it hands over its leaderships, closes its store, and saves its recent changes.
-   * `onEnded` is not called if the process dies first.
+   * Stops the process as SIGTERM does: the process hands over the Raft groups that it leads, closes its store,
+   * and saves the recent changes that watches resume from. `onEnded` is not called if the process dies first.
    */
   stop(onEnded: () => void): void {
     const { incarnation } = this;
@@ -395,7 +426,7 @@ export class SimReplica implements SimEndpoint {
       if (mustWait) return queue.after(TICK_MS, look);
       this.#runner = undefined;
       queue.needsSettling = true;
-      // After a failed sync, the process halts instead.
+      // If closing fails, for example because a sync fails, halt the process instead of ending it cleanly.
       this.#engine!.close().then(
         () => incarnation === this.#incarnation && this.#endCleanly(onEnded),
         this.#halt,
@@ -411,7 +442,7 @@ export class SimReplica implements SimEndpoint {
 
   #endCleanly(onEnded: () => void): void {
     const { incarnation } = this;
-    // The previous release saves nothing.
+    // The call is optional, because the process may run an earlier release that lacks this method.
     const histories = this.#machine!.historiesToSave?.() ?? [];
     this.#world.queue.needsSettling = true;
     saveHistories(this.#disk.mount(), histories, this.#log).then(() => {
@@ -433,7 +464,10 @@ export class SimReplica implements SimEndpoint {
     return true;
   }
 
-  /** Copies the directory of the running process. False while a write is under way. */
+  /**
+   * Takes a backup of the running process's directory. Returns false, and takes none, if the process is down, a
+   * write is in progress, or a file has undetected damage.
+   */
   copy(): boolean {
     const machine = this.#machine;
     if (machine === undefined || machine.metrics().storeBytesWaiting > 0 || this.hasHiddenDamage) {
@@ -444,13 +478,16 @@ export class SimReplica implements SimEndpoint {
     return true;
   }
 
-  /** Whether there is a copy, and all these running peers know that the replica has gone on after it. */
+  /** Whether a backup exists, and each of the running `peers` would recognize it as outdated. */
   hasOldCopy(peers: readonly SimReplica[]): boolean {
     const backup = this.#backup;
     return backup !== undefined && peers.every((peer) => backup.isKnownAsOld(this.id, peer.#engine!.reader));
   }
 
-  /** Ends the process, and puts the copy back. `isRestored` is the flag `--restore` of the next start. */
+  /**
+   * Ends the process, and replaces its directory with the backup. `isRestored` says whether the next start has
+   * the flag `--restore`. `alsoOld` lists the replicas that are restored at the same time.
+   */
   restore({ isRestored, alsoOld }: { readonly isRestored: boolean; readonly alsoOld: ReplicaId[] }): void {
     this.#world.trace(`${this.id} gets its copy back`);
     const backup = this.#backup!;
@@ -461,7 +498,7 @@ export class SimReplica implements SimEndpoint {
     this.#isOldCopy = true;
   }
 
-  /** Nothing but an old copy may be taken for one. */
+  /** Reports a violation if the replica records that its directory went back, although it is not an old copy. */
   #checkLineage(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
     const change = changes[writes.findIndex(({ key }) => key === LINEAGE_KEY)];
     if (change === undefined || this.#isOldCopy || wentBackIn(change.old) === wentBackIn(change.new)) return;
@@ -478,7 +515,10 @@ export class SimReplica implements SimEndpoint {
     );
   }
 
-  /** What looks into a new process: the observers of its Raft groups, and its memory gauge if it has a limit. */
+  /**
+   * The hooks that observe a new process: the observers of its Raft groups and, with a memory limit, its memory
+   * gauge.
+   */
   #observersOf({ settings }: ClusterConfig): Pick<ReplicaOptions, "witness" | "memory"> {
     const { memoryBytes } = this.#options;
     if (memoryBytes === undefined) return { witness: (keyspace) => this.#observerOf(keyspace) };
@@ -489,7 +529,10 @@ export class SimReplica implements SimEndpoint {
     };
   }
 
-  /** The observer of a Raft group. An old copy lacks entries that it has acknowledged, which is no bug. */
+  /**
+   * The observer of a Raft group. If the directory is an old copy, the observer ignores lost entries, because
+   * such a copy is expected to lack entries that the replica has acknowledged.
+   */
   #observerOf(keyspace: string): RaftObserver<Command> {
     const observer = this.#options.witness(keyspace);
     if (!this.#isOldCopy) return observer;
@@ -534,7 +577,8 @@ export class SimReplica implements SimEndpoint {
       this.#world.trace(`${this.id} refuses to start: byte ${error.offset} of ${error.file} is damaged`);
       return this.#options.onCorrupt(this);
     }
-    // If the disk has failed or is full, a supervisor would restart the process.
+    // Restart after a failed or full disk, as a real supervisor would, and also if a supervised process refuses
+    // its directory. Any other error at startup is a bug.
     const isRefused = error instanceof DirectoryError && this.#options.supervisor !== undefined;
     if (!(error instanceof SimDiskError) && !(error instanceof DiskFullError) && !isRefused) {
       return this.#world.violate("start", `${this.id} failed to start: ${error}`);
@@ -646,7 +690,7 @@ export class SimReplica implements SimEndpoint {
     const keys = keyspacesOf(this.config).get(keyspace);
     if (keys === undefined || this.#engine === undefined) return new Map();
     return heldIn(this.#engine.reader, keys, (name) => {
-      // A request for this key would throw an error.
+      // Report a violation, because a request for this key would throw an error.
       this.#world.violate("record", `${this.id} has an invalid record for the key ${name}`);
     });
   }
@@ -685,7 +729,8 @@ export class SimReplica implements SimEndpoint {
     const { start, flags } = supervisor?.launch() ??
       { start: await this.#readConfiguration(disk), flags: this.#flags };
     if (!isAlive()) return;
-    // The replica was removed, and has been added again.
+    // The directory says that the replica was removed, but the replica has been added again since. Wipe the
+    // directory and start afresh.
     if (start === undefined) return this.#rebuild();
     const config = release.runningConfig(start);
     const leaves = release.leavesOf(config, log);
@@ -699,7 +744,8 @@ export class SimReplica implements SimEndpoint {
     });
     const halt = (cause: unknown): void => {
       if (!isAlive()) return;
-      // Tables are not read completely at startup, so the replica may detect the damage later.
+      // Restart to replace a damaged table. Tables are not read completely at startup, so the replica may
+      // detect the damage only while it runs.
       if (this.#damage.notice(cause)) return this.#startMending(cause);
       // Disk failures are expected. Any other cause is a bug, which a restart must not hide.
       if (cause instanceof SimDiskError || cause instanceof DiskFullError) {
@@ -809,7 +855,10 @@ export class SimReplica implements SimEndpoint {
     ticker.tick();
   }
 
-  /** What the replica starts with; undefined if the directory says that it was removed. */
+  /**
+   * Reads the configuration that the replica starts with; undefined if the directory says that the replica was
+   * removed.
+   */
   async #readConfiguration(disk: Disk): Promise<ConfigurationStart | undefined> {
     const { readConfiguration, startOf } = this.#release;
     const names = await disk.list();
@@ -842,7 +891,8 @@ export class SimReplica implements SimEndpoint {
     asker?.onReply(result);
     if (!result.ok || result.value.kind !== "written") return;
     const { number } = this.config.agreement!;
-    // A replica that is behind may forward writes; only the coordinator places them.
+    // Report the configuration only if this replica has coordinated the write. A replica with an outdated
+    // configuration may rightly forward a write, because the coordinator decides where it is stored.
     if (result.value.receipt.coordinator === this.id && number !== this.#usedNumber) {
       this.#options.onUsed(this.config);
       this.#usedNumber = number;
@@ -859,7 +909,8 @@ export class SimReplica implements SimEndpoint {
     const after = (delayMs: number, run: () => void): void =>
       queue.after(delayMs, () => {
         queue.needsSettling = true;
-        // After its sync, a commit reads the values that it replaces.
+        // Start metering reads here, because a commit continues after its sync and reads the values that it
+        // replaces.
         this.#reads.beginWork();
         run();
       });

@@ -16,13 +16,16 @@ import { BALANCER, type SimBalancer } from "./sim_balancer.ts";
 import { deliver, drawDelayMs, type LinkOptions } from "./sim_link.ts";
 import type { SimReplica } from "./sim_replica.ts";
 
-/** A connection is replaced if a request times out after at least this much silence. */
+/** A connection is replaced if a request times out, and nothing has been received for at least this time. */
 const SILENT_MS = 1000;
 
-/** A read goes before a write after this much silence, or after a freeze. */
+/**
+ * If nothing has been received for this time, or the application was frozen, a write waits until a `status`
+ * request has shown that the connection is still open.
+ */
 const UNHEARD_MS = 3000;
 
-/** A newer connection is not retired. */
+/** A connection that is younger than this is not retired. */
 const RETIRE_MS_MIN = 500;
 
 const REFUSED: AttemptEnd = { kind: "unreachable", reason: "connection refused" };
@@ -34,14 +37,20 @@ export interface Sent {
 }
 
 export interface SocketsOptions extends LinkOptions {
-  /** Runs an action as soon as the application reads its sockets. */
+  /** Runs an action as soon as the application can read its sockets: at once, or when its pause ends. */
   readonly receive: (action: () => void) => void;
   /** The total time for which the application has been paused. */
   readonly pausedMs: () => number;
   readonly balancer?: SimBalancer | undefined;
-  /** Sees each request that the library hands over. It may yet wait for a connection, or for the check of one. */
+  /**
+   * Called for each request that the library passes to the link. The request may still have to wait until a
+   * connection has been opened or checked.
+   */
   readonly onRelease?: (request: Request) => void;
-  /** Sees each request that leaves. The function that it returns gets the result, if there is one. */
+  /**
+   * Called for each request that is sent. The function that it returns receives the result, if a result
+   * arrives.
+   */
   readonly onSend?: (sent: Sent) => (result: Result<Reply, Failure>) => void;
 }
 
@@ -64,7 +73,10 @@ class Pipe {
     this.#random = options.random;
   }
 
-  /** Each arrival delivers the oldest item, so that no item overtakes another. */
+  /**
+   * Sends an item with a random delay. Whichever delay ends first delivers the oldest item, so that no item
+   * overtakes another.
+   */
   send(onArrival: () => void): void {
     this.#items.push(onArrival);
     this.#options.world.queue.after(drawDelayMs(this.#random), () => this.#items.shift()!());
@@ -76,7 +88,7 @@ class Socket {
   readonly openedMs: number;
   /** Whether the client uses this connection for new requests. */
   isOpen = true;
-  /** Whether the connection stays open only in case no new one can be made. */
+  /** Whether the connection is a fallback, which the client uses again only if it cannot open a new connection. */
   isSpare = false;
   reinstatedMs = -Infinity;
   readonly #options: SocketsOptions;
@@ -87,7 +99,7 @@ class Socket {
   readonly #inFlight = new Map<OnResult, { readonly attempt: Attempt; readonly request: Request }>();
   #heardMs: number;
   #usedMs: number;
-  /** The value of `pausedMs` at the last check. */
+  /** The value of `pausedMs` when the connection was opened, or last checked with a `status` request. */
   #checkedPausedMs: number;
   /** The requests that wait until the replica has shown that the connection is still open. */
   #unchecked: [Attempt, OnResult][] | undefined;
@@ -157,7 +169,10 @@ class Socket {
     });
   }
 
-  /** Whether data passes now. It does not once the balancer has forgotten the connection. */
+  /**
+   * Returns whether data can still pass, and if so resets the idle time. No data passes once the balancer has
+   * dropped the connection for being idle.
+   */
   #passes(): boolean {
     const isForgotten = this.#nowMs - this.#usedMs > this.#idleMsMax;
     if (!isForgotten) this.#usedMs = this.#nowMs;
@@ -174,7 +189,10 @@ class Socket {
     );
   }
 
-  /** A running client notices at once, so that a test can kill a replica and make its next call without a pause. */
+  /**
+   * Handles the death of the replica. A running client sees the connection as closed without any network delay,
+   * so that a test can kill a replica and make its next call at once.
+   */
   #onBroken(): void {
     if (!this.#passes()) return;
     this.#options.receive(() => this.isOpen = false);
@@ -193,7 +211,7 @@ export class SimSockets implements Link {
   readonly #options: SocketsOptions;
   /** The newest connection to each address. */
   readonly #sockets = new Map<string, Socket>();
-  /** The connection of each attempt, which may have been retired since. */
+  /** The connection on which each attempt was sent. The connection may have been retired since. */
   readonly #carriers = new WeakMap<Attempt, Socket>();
   readonly #handshakes = new Map<string, Handshake>();
 
@@ -207,7 +225,7 @@ export class SimSockets implements Link {
     this.#options = options;
   }
 
-  /** The open connection to an address. Each new connection is another object. */
+  /** The open connection to an address. Each new connection is a new object, so callers can detect a reconnect. */
   connectionTo(address: string): { readonly replica: SimReplica } | undefined {
     const socket = this.#sockets.get(address);
     return socket?.isOpen && !socket.isSpare ? socket : undefined;
@@ -226,7 +244,7 @@ export class SimSockets implements Link {
     this.#carriers.get(attempt)?.expire(attempt);
   }
 
-  /** Ends the waits for new connections. */
+  /** Aborts all pending dials, and fails the attempts that wait for them as `unreachable`. */
   abortDials(reason: string): void {
     for (const address of [...this.#handshakes.keys()]) {
       this.#endHandshake(address, { kind: "unreachable", reason });
@@ -306,7 +324,7 @@ export class SimSockets implements Link {
     return handshake;
   }
 
-  /** Goes back to the spare connection. Returns whether there is one. */
+  /** Puts the spare connection to an address back into use. Returns false if there is no spare connection. */
   #reinstate(address: string): boolean {
     const socket = this.#sockets.get(address);
     if (!socket?.isOpen || !socket.isSpare) return false;
@@ -322,7 +340,10 @@ export class SimSockets implements Link {
   }
 }
 
-/** A read changes nothing, so its failure is always definite. */
+/**
+ * The result of a request that got no answer. The failure of a read is definite, because a read changes
+ * nothing.
+ */
 function unanswered(request: Request, failure: Failure): Result<Reply, Failure> {
   return fail(isWrite(request) ? failure : { ...failure, definite: true });
 }

@@ -1,6 +1,6 @@
 /**
- * An endless row of bytes, all zero at first. The zeros at its end take no memory, and a new segment of the log is
- * little else.
+ * A byte array of unlimited length, all zeros at first. Trailing zeros take no memory. This keeps simulated log
+ * segments cheap, because a new segment consists almost entirely of zeros.
  * @module
  */
 
@@ -63,7 +63,10 @@ export class SparseBytes {
   }
 }
 
-/** A length after which all bytes are zero. It compares whole words, because each new replica writes megabytes. */
+/**
+ * Returns a length beyond which all bytes are zero, though not necessarily the shortest such length. For speed
+ * it tests whole words, because each new replica writes megabytes of zeros.
+ */
 function lengthBeforeZeros({ buffer, byteOffset, length }: Uint8Array): number {
   if (byteOffset % WORD_BYTES !== 0 || length % WORD_BYTES !== 0) return length;
   const words = new Int32Array(buffer, byteOffset, length / WORD_BYTES);

@@ -5,7 +5,10 @@
  */
 import type { Random } from "../../base/random.ts";
 
-/** The delay moves from one level to the next in one of these times, or up to twice that. */
+/**
+ * The possible durations of the change from one level of delay to the next. Each change takes between one of
+ * these times and twice that time.
+ */
 const LEGS_MS = [50, 100, 200, 400, 800, 1600, 3200];
 
 interface Level {
@@ -13,7 +16,10 @@ interface Level {
   readonly delayMs: number;
 }
 
-/** The course depends only on the random stream, and not on when or how often it is read. */
+/**
+ * A delay that moves linearly between random levels. Its values depend only on the random stream, and not on
+ * when or how often `at` is called.
+ */
 export class WanderingDelay {
   readonly maxMs: number;
   readonly #random: Random;
@@ -25,7 +31,7 @@ export class WanderingDelay {
     this.maxMs = maxMs;
   }
 
-  /** The delay at a time, which must not be earlier than that of the last call. */
+  /** The delay at `nowMs`. Requires: `nowMs` is not earlier than in the previous call. */
   at(nowMs: number): number {
     if (this.maxMs === 0) return 0;
     while (this.#to.atMs <= nowMs) {
@@ -36,7 +42,10 @@ export class WanderingDelay {
     return this.#from.delayMs + share * (this.#to.delayMs - this.#from.delayMs);
   }
 
-  /** Low levels are common and high ones rare. The mean is a quarter of the maximum. */
+  /**
+   * Draws the next level of the delay. Low levels are common and high levels rare: the mean is a quarter of the
+   * maximum.
+   */
   #drawLevel(afterMs: number): Level {
     const legMsMin = this.#random.pick(LEGS_MS);
     const height = this.#random.below(1001) / 1000;
