@@ -21,11 +21,11 @@ export interface AccidentOptions {
   readonly leader?: () => string | undefined;
 }
 
-/** A fault on its way to the replicas. */
+/** A fault that is being injected, with details that only the injection needs. */
 export interface Strike extends Fault {
-  /** Its place in the list that `start` was given. */
+  /** The index of the fault in the list that was passed to `start`. */
   readonly index?: number;
-  /** Whether `wipe` and `rot` take all their replicas, although the cluster may not survive that. */
+  /** Whether `wipe` and `rot` hit all their replicas at once, although the cluster may then lose data. */
   readonly mayLoseSeveral?: boolean;
 }
 
@@ -44,9 +44,12 @@ interface Countdown {
 export const TOO_LATE = "the faults ended before its time";
 
 export class Accidents {
-  /** What the faults have left undone. Those that still wait are added when the faults end. */
+  /**
+   * The faults that did not act on some or all of their replicas. Faults that are still waiting for their
+   * trigger are added when the fault phase ends.
+   */
   readonly skipped: SkippedFault[] = [];
-  /** The crashes that found their replica down. They may still change the time of its restart. */
+  /** The crashes whose replica was already down. Such a crash may still change when the replica restarts. */
   readonly redundant: Omit<SkippedFault, "reason">[] = [];
   onSkipped: ((skipped: SkippedFault) => void) | undefined;
   /** The faults injected so far, for the timeline. */
@@ -58,7 +61,7 @@ export class Accidents {
   readonly #armed: Strike[] = [];
   readonly #awaitingSync: Countdown[] = [];
   readonly #awaitingPiece: Countdown[] = [];
-  /** Faults that wait for a time, each with the reason to report if that time never comes. */
+  /** The faults that are scheduled for later, each with the reason to report if it is cancelled first. */
   readonly #postponed = new Set<{ readonly fault: Strike; readonly reason: string }>();
   /** Incremented by `cancel`, which thereby cancels the scheduled starts and ends of faults. */
   #era = 0;
@@ -74,7 +77,8 @@ export class Accidents {
   get clockSpreadMs(): number {
     const { world, replicas } = this.#options;
     const bounds = replicas.map(({ clock }) => clock.bounds(world.queue.nowMs));
-    // A spare replica may never have started.
+    // Count each start but the first. The count must not be negative for a spare replica that has never
+    // started.
     const restartCount = replicas.reduce((sum, { startCount }) => sum + Math.max(0, startCount - 1), 0);
     return Math.max(...bounds.map(({ greatestMs }) => greatestMs)) -
       Math.min(...bounds.map(({ leastMs }) => leastMs)) + RESTART_SPREAD_MS * (restartCount + 1);
@@ -110,7 +114,10 @@ export class Accidents {
     this.#countDown(this.#awaitingSync, id);
   }
 
-  /** Called when a disk writes a piece of a new segment. A fault without a delay strikes when the WAL next waits. */
+  /**
+   * Called when a disk writes a piece of a new log segment. Triggers the fault that waits for this piece. Even
+   * without a delay, the fault strikes only when the WAL next yields to the event loop.
+   */
   onPiece({ id }: SimReplica): void {
     this.#countDown(this.#awaitingPiece, id);
   }
@@ -135,7 +142,10 @@ export class Accidents {
     this.#postponed.clear();
   }
 
-  /** Continues a fault later. If the faults end first, it is skipped for `reason`. */
+  /**
+   * Calls `run` after `ms` to continue a fault. If the fault phase ends first, the fault is recorded as
+   * skipped, with `reason`.
+   */
   protected postpone(
     fault: Strike,
     { ms, reason }: { readonly ms: number; readonly reason: string },
@@ -274,7 +284,8 @@ export class Accidents {
     const era = this.#era;
     this.note({ ...fault, replicas: [replica.id] }, "stopped");
     replica.stop(() => {
-      // If the faults have ended meanwhile, nobody else will start the replica.
+      // Restart at once if the fault phase has ended during the stop, because nothing else would start the
+      // replica.
       if (era !== this.#era) replica.revive();
       else if (fault.forMs > 0) this.startAfter(replica, fault.forMs);
     });

@@ -93,8 +93,9 @@ export function drawFaults(seed: number, plan: FaultPlan): Fault[] {
 }
 
 /**
- * Copies one directory, several or all, and puts them back some seconds later. There are several attempts, because a
- * fault may be in the way. Often a peer is killed then, so that a quorum needs an old copy.
+ * Generates faults that copy the directories of one, several or all replicas, and restore the copies some
+ * seconds later. The restore is attempted three times, because another fault may prevent it. Often another
+ * replica is killed at the same time, so that a quorum needs a restored replica.
  */
 export function drawRestore(
   seed: number,

@@ -1,4 +1,8 @@
-/** The faults of a scenario: accidents, and what a careful operator does to directories and configurations. @module */
+/**
+ * Injects the faults of a scenario. It adds to `Accidents` the faults that involve an operator: lost, damaged
+ * and restored directories, and changes of the configuration.
+ * @module
+ */
 import { Random } from "../../base/random.ts";
 import type { DiskLoss } from "../../checker/history/history.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../config/cluster.ts";
@@ -31,7 +35,7 @@ export interface NemesisOptions extends AccidentOptions {
   readonly onForked: () => void;
 }
 
-/** Several directories that were put back at `atMs`. The oldest copy was made at `copiedMs`. */
+/** Several directories that were restored from copies at `atMs`. The oldest copy was made at `copiedMs`. */
 export interface Rollback {
   readonly replicas: readonly string[];
   readonly copiedMs: number;
@@ -43,7 +47,7 @@ export class Nemesis extends Accidents {
   readonly diskLosses: DiskLoss[] = [];
   readonly rollbacks: Rollback[] = [];
   readonly #options: NemesisOptions;
-  /** The time of each replica's copy. */
+  /** The time at which each replica's directory was last copied. */
   readonly #copiedMs = new Map<SimReplica, number>();
   #operator: Operator | undefined;
   /** The last change that was made by editing the files. */
@@ -69,7 +73,10 @@ export class Nemesis extends Accidents {
     this.startAfter(replica, REBUILD_MS);
   }
 
-  /** Rebuilds a replica that has missed deletes, unless other directories are copies too. */
+  /**
+   * Wipes and restarts a replica that has missed the removal of tombstones. Does nothing if several directories
+   * were restored together and an `Operator` follows the advice in `status` instead.
+   */
   onLeftOut(replica: SimReplica): void {
     if (this.#operator === undefined) this.onCorrupt(replica);
   }
@@ -96,8 +103,12 @@ export class Nemesis extends Accidents {
   }
 
   /**
-   * Before the first change, a new directory takes an edited file for its configuration, and the others refuse it while
-   * their edit waits for it. The operator then runs `apply`, as the warning says.
+   * Requests the last edit of the cluster files as a change, if the edit has left the replicas with different
+   * configurations.
+   *
+   * This can happen before the first agreed change. A replica with a new directory adopts the edited file as
+   * its configuration. The other replicas refuse to link with it, while their own edit cannot take effect
+   * without it. A warning then tells the operator to run `apply`, which this method simulates.
    */
   #applyIfApart(): void {
     const running = this.#options.replicas.filter(({ isMember, isUp }) => isMember && isUp).map((
@@ -111,7 +122,10 @@ export class Nemesis extends Accidents {
     this.later(APPLY_MS, () => this.#undoEditIfApart());
   }
 
-  /** If `apply` finds no majority without the refused replicas, the operator starts them with the former file. */
+  /**
+   * Restarts with the original cluster file the founding members that run another configuration, if `apply` has
+   * had no effect. That happens if the other replicas have no majority without them.
+   */
   #undoEditIfApart(): void {
     const { replicas, fileAfter } = this.#options;
     if (replicas.some(({ config }) => (config.agreement?.number ?? 0) > 0)) return;
@@ -147,7 +161,8 @@ export class Nemesis extends Accidents {
         const file = this.#options.fileAfter(this.#fileChange = fault.change);
         for (const replica of this.#options.replicas) {
           replica.crash("kill");
-          // A replica that the edit removes keeps its file.
+          // Give the new file only to the replicas that it lists. A replica that the edit removes keeps its old
+          // file.
           if (file.members.some(({ id }) => id === replica.id)) replica.file = file;
           this.startAfter(replica, fault.forMs);
         }
@@ -225,7 +240,8 @@ export class Nemesis extends Accidents {
     if (victims.length > 1 && fault.count > 0) {
       this.#operator ??= new Operator(world, replicas, () => {
         onForked();
-        // Keys that were deleted after the copies may return.
+        // Record a loss for the other replicas too, because the operator's recovery may bring back keys that
+        // were deleted after the copies were made.
         for (const replica of others) this.#lose(replica, copiedMs);
       });
     }
@@ -270,7 +286,7 @@ export class Nemesis extends Accidents {
   }
 }
 
-/** Why the copies of `victims` cannot be put back now; undefined if they can. */
+/** Why `victims` cannot be restored from their copies now; undefined if they can. */
 function obstacleToRestore(
   victims: readonly SimReplica[],
   others: readonly SimReplica[],

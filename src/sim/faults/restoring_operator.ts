@@ -1,4 +1,8 @@
-/** An operator who has put back several directories, and then follows the advice in `status`. @module */
+/**
+ * Simulates an operator who has restored several directories from copies, and then follows the advice in
+ * `status`.
+ * @module
+ */
 import { acceptLoss, type Remedy } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
@@ -6,10 +10,13 @@ import type { SimWorld } from "../world/sim_world.ts";
 
 const POLL_MS = 500;
 
-/** How long an advice must have stood, with all members running, before the operator follows it. */
+/** How long `status` must keep giving advice, with all members running, before the operator follows it. */
 const PATIENCE_MS = 3000;
 
-/** A warning about contradicting logs outlasts its cause, which the group may mend by itself. */
+/**
+ * How long a warning about contradicting logs must persist before it counts as advice. The Raft group may fix
+ * the contradiction by itself, and the warning stays for a while after that.
+ */
 const CONTRADICTED_MS = 7000;
 
 export class Operator {
@@ -52,7 +59,8 @@ export class Operator {
     this.#onRestoreAll();
     if (loss === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
     const replica = members.find(({ id }) => loss.on!.includes(id))!;
-    // One start takes the flag for each keyspace. A second start would interrupt the first recovery.
+    // Pass `--accept-loss` for all keyspaces in a single restart, because a second restart would interrupt the
+    // recovery that the first one has begun.
     const own = remedies.filter(({ on }) => on?.includes(replica.id));
     const keyspaces = own.flatMap((remedy) => wordsFrom("--accept-loss", remedy)[1] ?? []);
     if (isContradicted) this.#stopUntilLed(members.filter((each) => each !== replica), replica);
@@ -70,13 +78,16 @@ export class Operator {
   }
 }
 
-/** The warning offers two ways, and so is not among the remedies. This way keeps the copy that objects. */
+/**
+ * Turns each warning about contradicting logs into a remedy. `status` lists no remedy for this warning, because
+ * the operator must choose which log to keep. The simulated operator keeps the log of the replica that warns.
+ */
 function adviceOnContradictions({ id, warnings = [] }: Status): Remedy[] {
   const found = warnings.filter(({ kind }) => kind === "log_contradicted");
   return found.map(({ name }) => acceptLoss(id, name.split(":")[1]!));
 }
 
-/** The words of a command line from a flag on; none if it lacks the flag. */
+/** The words of a remedy's command line, from `flag` to the end; empty if the command lacks the flag. */
 function wordsFrom(flag: string, { command }: Remedy): string[] {
   const words = command.split(" ");
   return words.includes(flag) ? words.slice(words.indexOf(flag)) : [];

@@ -1,6 +1,9 @@
 /**
- * An operator who recovers strong keyspaces that return from a drop without a majority. A dropped group replaces no
- * members, so removals and lost disks add up, even if each of them meets a healthy cluster.
+ * Simulates an operator who recovers a strong keyspace that was dropped, is created again, and then has no
+ * majority.
+ *
+ * While a keyspace is dropped, its Raft group replaces no members. So removed members and lost disks add up
+ * over time, even if the cluster was healthy at each single loss.
  * @module
  */
 import type { ClusterConfig } from "../../config/cluster.ts";
@@ -14,7 +17,7 @@ import type { SimWorld } from "../world/sim_world.ts";
 
 const POLL_MS = 1500;
 
-/** What `status` advises for the members with these ids. */
+/** Returns the remedies that `status` advises for the members with these ids. */
 export type Advise = (ids: readonly ReplicaId[], statuses: readonly Status[]) => readonly Remedy[];
 
 interface RevivalsOptions {
@@ -28,7 +31,7 @@ interface RevivalsOptions {
 
 export class Revivals {
   readonly #options: RevivalsOptions;
-  /** Where each strong keyspace was when it was last dropped. */
+  /** For each strong keyspace, the configuration's record of its last drop, which says where its data was left. */
   readonly #places = new Map<string, Dropped>();
 
   constructor(options: RevivalsOptions) {
@@ -51,7 +54,11 @@ export class Revivals {
     return lossOf({ content: config().content, dropped }, keyspace) !== undefined;
   }
 
-  /** Follows advice that two polls agree on. If the faults do not explain it, the run fails for lack of a leader. */
+  /**
+   * Polls the advice for a keyspace, and follows it once two polls in a row name the same replica. Advice is
+   * ignored if the injected faults cannot have cost the keyspace its majority. The run then fails, because the
+   * keyspace has no leader.
+   */
   #pollLater(name: string, advisedBefore?: SimReplica): void {
     const { world } = this.#options;
     world.queue.after(POLL_MS, () => {

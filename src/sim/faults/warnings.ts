@@ -1,4 +1,7 @@
-/** Warns of the faults of a scenario that cannot act as they are written, and of fields that they ignore. @module */
+/**
+ * Warns of the faults in a scenario that cannot have any effect as written, and of fields that a fault ignores.
+ * @module
+ */
 import { listed } from "../../base/counted.ts";
 import { snakeCase } from "../scenario/document.ts";
 import { type Fault, type FaultKind, NO_FAULT, type Scenario } from "../scenario/scenario.ts";
@@ -31,7 +34,7 @@ const FIELDS: Readonly<Record<FaultKind, readonly Field[]>> = {
   stop: ["replicas", "forMs"],
 };
 
-/** Such as `[[fault]] number 1 (kill)`. */
+/** The name of a fault in messages, such as `[[fault]] number 1 (kill)`. */
 export function faultName(index: number, kind: FaultKind): string {
   return `[[fault]] number ${index + 1} (${kind})`;
 }
@@ -56,11 +59,14 @@ function fieldList(fields: readonly Field[]): string {
   return listed(fields.map(snakeCase));
 }
 
-/** A field with its default value asks for nothing, so a file may spell out all of them. */
+/**
+ * The fields that a fault sets, although its kind does not read them. Fields with their default values are not
+ * listed, so that a file may spell out all fields.
+ */
 function ignoredFields(fault: Fault): Field[] {
   const defaults = { ...NO_FAULT, onPiece: false };
   const used = ["atMs", ...triggerFields(fault), ...FIELDS[fault.kind]];
-  // The generator gives each wipe a seed, which a shrunk scenario keeps.
+  // Do not warn of the seed of a wipe: the generator gives each wipe a seed, and a shrunk scenario keeps it.
   if (fault.kind === "wipe") used.push("seed");
   return (Object.keys(defaults) as Field[]).filter((field) =>
     !used.includes(field) && String(fault[field] ?? defaults[field]) !== String(defaults[field])
@@ -81,7 +87,8 @@ function unmetNeed(fault: Fault, { cluster, clocks, faults, disk }: Scenario): s
       : new Set(replicas).size < cluster.replicas + cluster.spares;
     if (!hasLink) return "a peer that is not in replicas";
   }
-  // A fault with the amount 0 may end an earlier one of its kind.
+  // Accept an amount of 0 if an earlier fault of the same kind has set an amount, because this fault then ends
+  // the earlier one.
   const isSetSoFar = (hasAmount: (each: Fault) => boolean): boolean =>
     faults.some((each) => each.kind === kind && each.atMs <= fault.atMs && hasAmount(each));
   switch (kind) {
@@ -102,7 +109,8 @@ function unmetNeed(fault: Fault, { cluster, clocks, faults, disk }: Scenario): s
         ? undefined
         : "a skew_ms other than 0";
     case "move": {
-      // Change 0 is the first configuration, to which a move may return.
+      // Accept a move to change 0, the initial configuration, if an earlier fault has changed the
+      // configuration.
       const hasChange = faults.some(({ change, atMs }) => change > 0 && atMs <= fault.atMs);
       return hasChange || replicas.length > 0 ? undefined : "change, the number of a [[change]], from 1";
     }
