@@ -40,7 +40,7 @@ import {
 } from "./scenario.ts";
 import { completeSteps, type WrittenStep } from "./step_defaults.ts";
 
-/** A scenario before its steps have got the defaults of their keyspaces. */
+/** A scenario whose steps do not have the defaults of their keyspaces filled in yet. */
 type Draft = Omit<Scenario, "steps"> & { readonly steps: readonly WrittenStep[] };
 
 /** A table in a document. */
@@ -184,7 +184,10 @@ const NETWORK: Shape<NetworkProfile> = {
   },
 };
 
-/** The first piece must hold the header of the file. */
+/**
+ * The kind of `piece_bytes`. It has a minimum, because the first piece of a segment must hold the file's
+ * header.
+ */
 const PIECE_BYTES: FieldKind<number> = {
   is: (value): value is number => WHOLE.is(value) && value >= 512 && value <= 1_048_576,
   allowed: "an integer from 512 to 1048576",
@@ -552,7 +555,7 @@ function problemInStreams(
     : "[[stream]] allows only the faults kill, pause and partition, without for_ms, peers or roles";
 }
 
-/** The defaults of fields that may be left out. */
+/** Returns the default `undefined` for each of these fields, which makes them optional in a `Shape`. */
 function absent(...names: readonly string[]): Record<string, undefined> {
   return Object.fromEntries(names.map((name) => [name, undefined]));
 }

@@ -58,7 +58,10 @@ export interface DrawOptions {
   readonly mode?: KeyspaceConfig["mode"];
   /** Whether replicas join and leave, and keys move. By default never with `faults`, `expiry` or `restores`. */
   readonly moves?: boolean;
-  /** Whether the cluster has no file, and so changes its members even without a majority. Needs `moves`. */
+  /**
+   * Whether the cluster runs without a cluster file, and so changes its members even without a majority. Needs
+   * `moves`.
+   */
   readonly withoutFile?: boolean;
   /** Whether the cluster grows from one replica, which later loses its directory. Needs `moves`. */
   readonly founder?: boolean;
@@ -68,19 +71,28 @@ export interface DrawOptions {
   readonly sessions?: boolean;
   /** Whether clients are programs that use the library. By default only if no option but `moves` is given. */
   readonly library?: boolean;
-  /** Programs make many calls: backlogs in a healthy cluster, or streams in a lasting outage, which may be aimed at `fail_fast`. */
+  /**
+   * Makes programs issue many calls: `backlogs` in a healthy cluster, streams of calls during a lasting
+   * `outage`, or streams during an outage that is designed to test `fail_fast`.
+   */
   readonly load?: "backlogs" | "outage" | "fail_fast";
   /** A fault that outlasts the requests. The other options then have no effect. */
   readonly lasting?: LastingFault;
-  /** What dozens of strong keyspaces are short of. The other options then have no effect. */
+  /**
+   * Generates dozens of strong keyspaces that run short of this resource. The other options then have no
+   * effect.
+   */
   readonly shortage?: Shortage;
-  /** Whether replicas are far apart, and refilled. By default only if no option but `moves` is given. */
+  /**
+   * Whether the replicas are in distant regions, and are wiped so that they must fetch their data again. By
+   * default only if no option but `moves` is given.
+   */
   readonly regions?: boolean;
-  /** Whether all keyspaces are strong and begin with a lease, which faults try to break. */
+  /** Whether all keyspaces are strong and start with `leader_lease` on, and faults try to break the lease. */
   readonly lease?: boolean;
-  /** Whether the only faults are clean stops, which watches must outlast. */
+  /** Whether the only faults are clean stops, after which watches must resume from their cursors. */
   readonly restarts?: boolean;
-  /** Whether most seeds scan in both directions. By default only if no option is given. */
+  /** Whether most seeds get a client that scans in both directions. By default only if no option is given. */
   readonly scans?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
@@ -88,7 +100,7 @@ export interface DrawOptions {
   readonly expiry?: boolean;
   /** Whether clients contend for expiring strong keys. Needs `expiry`. By default only if no option is given. */
   readonly locks?: boolean;
-  /** Whether settings come from their whole ranges. Only safety is judged then. */
+  /** Whether settings are drawn from their whole permitted ranges. Only safety is judged then, not liveness. */
   readonly extremes?: boolean;
   /** The fewest copies of a key. By default all members but one, unless no option but `moves` is given. */
   readonly copiesMin?: number;
@@ -117,13 +129,16 @@ const MOVES_PER_MILLE = 300;
 /** Chance that directories are put back from copies, in a seed without moves. */
 const RESTORES_PER_MILLE = 430;
 
-/** Share of those seeds in which the cluster has no file. */
+/** Share of the seeds with moves in which the cluster has no cluster file. */
 const NO_FILE_PER_MILLE = 150;
 
-/** Share of the other seeds with moves in which the cluster begins with one replica. */
+/** Share of the seeds with moves and a cluster file in which the cluster begins with one replica. */
 const FOUNDER_PER_MILLE = 80;
 
-/** Such a cluster has no strong keyspaces, and its quorums need not overlap across a forced change. */
+/**
+ * The options for a cluster without a cluster file. It has no strong keyspaces, and its read and write quorums
+ * may not overlap across a forced change of its members.
+ */
 const WITHOUT_FILE: DrawOptions = {
   mode: "eventual",
   partitioner: "all",
@@ -133,10 +148,16 @@ const WITHOUT_FILE: DrawOptions = {
   levels: [["ONE"], ["ONE"]],
 };
 
-/** Share of the seeds without any option that have such a cluster, with no fault and equal clocks. */
+/**
+ * Share of the seeds without any option that have a cluster without a cluster file, no faults, and equal
+ * clocks.
+ */
 const CALM_WITHOUT_FILE_PER_MILLE = 30;
 
-/** Share of the seeds without any option whose faults aim at a lease. Other seeds may draw the setting too. */
+/**
+ * Share of the seeds without any option whose faults try to break a leader lease. Other seeds may have
+ * `leader_lease` on too, but without these faults.
+ */
 const LEASE_PER_MILLE = 60;
 
 /** Share of the other seeds without any option in which keys move in a healthy cluster. */
@@ -157,26 +178,39 @@ const OUTAGE_PER_MILLE = 80;
 /** Share of the other seeds without any option in which a program with `fail_fast` meets an outage, and freezes. */
 const FAIL_FAST_PER_MILLE = 70;
 
-/** Shares of the other seeds without any option that have a fault which outlasts the requests, and little room. */
+/**
+ * Shares of the other seeds without any option that have a fault which outlasts the requests (`drawLasting`),
+ * and that run short of memory or disk space (`drawCrowded`).
+ */
 const LASTING_PER_MILLE = 80;
 const CROWDED_PER_MILLE = 40;
 
-/** Share of the other seeds without any option in which watches must outlast clean stops. */
+/** Share of the other seeds without any option in which watches must resume after clean stops of replicas. */
 const RESTARTS_PER_MILLE = 50;
 
 /** Share of the other seeds without any option in which only hints repair the copies, and all values have a TTL. */
 const ONLY_HINTS_PER_MILLE = 40;
 
-/** Such values outlast the run, so the judges expect them on every replica. */
+/**
+ * The TTL in the seeds of `drawOnlyHints`. It is longer than the run, so the checkers expect the values on
+ * every replica.
+ */
 const LONG_TTL_MS = 3_600_000;
 
-/** The time that a cluster may stay busy after the last reads. The saves of scrubs need it to become rare after restarts. */
+/**
+ * How long a cluster may stay busy after the final reads. It is this long because, after a restart, a scrub
+ * saves its position often at first, and only gradually less often.
+ */
 const REST_MS = 120_000;
 
-/** Share of the other seeds without any option in which a program, if there are any, is busy during an outage. */
+/** Share of the remaining seeds with programs in which one program's event loop is busy during partitions. */
 const BUSY_PER_MILLE = 600;
 
-/** The library joins only text keys, and promises most where every replica holds each key and coordinates itself. */
+/**
+ * Chance that an eventual keyspace in a seed with programs gets the options that exercise the library most. The
+ * library batches only text keys, and gives its strongest guarantees if every replica holds each key and
+ * coordinates the requests that it receives.
+ */
 const SUITS_LIBRARY_PER_MILLE = 650;
 
 /** Share of seeds whose links have a limited bandwidth, if no option but `moves` is given. */
@@ -214,13 +248,16 @@ export const LEVEL_PAIRS: readonly LevelPair[] = [
 /** Text keys, some with characters that sort differently in UTF-8 and UTF-16, or that JSON escapes. */
 const TEXT_KEYS = ["a", "z".repeat(200), "é", "😀", "\uffee", 'say "hi"', "tab\there", "0", "ключ", " "];
 
-/** The distance of two byte keys. It is odd, so that a few keys already lie in the ranges of all replicas. */
+/**
+ * The step between consecutive byte keys, modulo 256. It is odd, so no key repeats, and large, so that even a
+ * few keys fall into the ranges of all replicas.
+ */
 const BYTE_STRIDE = 67;
 
 /** The name of the additional strong keyspace. */
 const LEDGER = "ledger";
 
-/** A keyspace that clients use from `fromMs` on, until another one has its name. */
+/** A keyspace that clients use from `fromMs` on, until it is replaced by a later keyspace with the same name. */
 interface DrawnKeyspace extends StepKeyspace {
   readonly fromMs: number;
 }
@@ -293,7 +330,10 @@ function drawLeased(seed: number, given: DrawOptions): Scenario {
   return withLeaseFaults(drawWithOptions(seed, { mode: "strong", ...given }));
 }
 
-/** A cluster of a course: requests at ONE, coordinated in turns, by replicas or through proxies. */
+/**
+ * Generates a fault-free scenario for a cluster without a cluster file, as in a course project
+ * (`manual/course.md`): requests are at `ONE`, and the replicas take turns to coordinate them.
+ */
 export function drawCalmWithoutFile(seed: number): Scenario {
   const sessions = Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
   const options = {
@@ -370,7 +410,8 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
   const { changes } = drawn;
   const configs = configsOf({ cluster, changes });
   const names = Array.from({ length: cluster.replicas + cluster.spares }, (_, index) => replicaName(index));
-  // A key with a single copy, or a Raft group of two, does not survive the loss of a disk.
+  // Draw no faults that lose data if keys may have very few copies: a single copy, or a Raft group of two, does
+  // not survive the loss of a disk.
   const mayLose = options.copiesMin !== 1;
   const kinds = DRAWN_FAULTS.filter((kind) =>
     random.chance(400) && !(options.moves && kind === "reconfigure") &&
@@ -486,7 +527,8 @@ function fixedBy(options: DrawOptions): Record<string, unknown> {
     coordination: options.coordination,
     siblings: options.siblings,
     tombstone_grace_ms: options.graceMs,
-    // Without a cluster file, this also limits the time in which a removed member can hand over its writes.
+    // Keep hints for long in a cluster without a cluster file, because there this setting also limits the time
+    // in which a removed member can hand over its writes.
     hint_age_max_ms: options.withoutFile ? 3_600_000 : undefined,
     clock_skew_max_ms: options.expiry ? EXPIRY_SKEW_MAX_MS : undefined,
   };
@@ -505,8 +547,9 @@ function drawEdits(draw: ConfigDraw, tables: Tables): DrawnChanges {
 
 function drawKeys(random: Random, name: string, table: Values, { moves }: DrawOptions): StepKeyspace {
   const siblings = table["siblings"] === true;
-  // A move goes wrong most easily with many keys. But clients must often write keys after reading them if there are
-  // siblings, and the checker of a log finds most violations on keys that are often requested.
+  // Prefer many keys if keys move, because that exposes most bugs of moves. But use few keys with siblings, so
+  // that clients often write a key that they have read, and in the strong keyspace, because the linearizability
+  // checker finds most violations on keys with many requests.
   const many = siblings || name === LEDGER ? [] : moves ? [60, 60, 60, 250, 250, 250] : [60, 250];
   const keys = Array.from(
     { length: random.pick([1, 2, 4, 8, ...many]) },
@@ -549,7 +592,7 @@ export function drawClients(
   return { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, ...given };
 }
 
-/** What all clients of a run have in common. */
+/** Draws the mix of requests, which all clients of a run share. */
 export function drawHabits(
   random: Random,
   hasDeletes?: boolean,

@@ -4,7 +4,10 @@ import type { Values } from "./draw_config.ts";
 import { type Backlog, type Fault, LEASES, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 
-/** Backlogs have their own keyspaces, so that the judges of single calls see every call of a queue. */
+/**
+ * The keyspaces of backlogs. Backlogs do not share keyspaces with steps, because their calls are not recorded
+ * singly, and the checkers of single calls must see every call in a keyspace's queue.
+ */
 const KEYSPACES = {
   bulk: { keys: "text", partitioner: "all", coordination: "asked", default_level: "QUORUM" },
   jobs: { keys: "text", mode: "strong" },
@@ -13,20 +16,32 @@ const KEYSPACES = {
 const SETTINGS = { segment_bytes: 8_388_608, value_bytes_max: 262_144 };
 const SMALL_SEGMENTS = { ...SETTINGS, segment_bytes: 1_048_576 };
 
-/** Large values fill several small segments at once, and each takes four syncs. So a sync gets this part of a limit. */
+/**
+ * Large values are combined with small segments only if a sync takes at most this share of a call's time limit.
+ * Large values fill several small segments at once, and each segment takes four syncs.
+ */
 const SMALL_SEGMENTS_SYNC_PART_MAX = 0.02;
 
-/** Enough single calls beside the backlogs for the judges of histories. */
+/** About this many steps are kept beside the backlogs, which is enough for the checkers of histories. */
 const STEPS_MAX = 250;
 
-/** A slow sync takes this part of a time limit, so that a single call fits into the limit several times. */
+/**
+ * The possible durations of a sync, as shares of a call's time limit. They are so small that a single call fits
+ * into the limit several times.
+ */
 const SYNC_PARTS = [0, 0.02, 0.06, 0.1];
 const SYNC_MS_MAX = 350;
 
-/** A delete of siblings may wait for ten syncs in a row: four for each of its two writes, and two for a read repair. */
+/**
+ * With siblings, a sync takes at most this share of a call's time limit. A delete of siblings may wait for ten
+ * syncs in a row: four for each of its two writes, and two for a read repair.
+ */
 const SIBLINGS_SYNC_PART_MAX = 0.08;
 
-/** A single call of a busy program may meet several standstills. */
+/**
+ * Programs are made busy only if their time limit is at least this long, because a busy program may stand still
+ * several times during a single call.
+ */
 const BUSY_LIMIT_MS_MIN = 3000;
 
 /** The most writes of the first backlog, and of the second. */
@@ -35,12 +50,18 @@ const COUNTS_MAX = [2400, 600];
 /** The values of a backlog add up to about this length, if they are large. */
 const LARGE_CHARS = 2_000_000;
 
-/** A leader has four appends in flight, so where syncs are slow, only a few large values commit within a time limit. */
+/**
+ * If syncs take longer than `syncMsAbove`, the strong backlogs write only `count` large values in all. A leader
+ * has at most four appends in flight, so more values would not commit within the time limit.
+ */
 const SLOW_STRONG = { syncMsAbove: 20, count: 8 };
 
 const SLOW_FROM_MS = 2000;
 
-/** A new program has not yet moved to the leader. It writes before the other backlogs begin. */
+/**
+ * The program of `withOverwrites`. It is a new client, so it has not switched to the leader yet, and it writes
+ * before the other backlogs begin.
+ */
 const OVERWRITES = { client: 101, atMs: 1600 };
 
 const PLAIN_BACKLOG = {
@@ -52,7 +73,10 @@ const PLAIN_BACKLOG = {
   busyMs: 0,
 } as const;
 
-/** Its writes take turns, so it needs quick disks and a quick network. */
+/**
+ * The program of `withSlowWatcher`. It writes sequentially, so it is added only if the disks are fast and the
+ * network delay is at most `nearMsMax`.
+ */
 const SLOW_WATCHER = { client: 102, nearMsMax: 10 };
 
 export function withBacklogs(scenario: Scenario): Scenario {
@@ -85,7 +109,10 @@ export function withBacklogs(scenario: Scenario): Scenario {
   };
 }
 
-/** Adds a program that writes strong keys again while their large values are under way. Requires: `withBacklogs`. */
+/**
+ * Adds a program that overwrites strong keys while its puts of large values to these keys are still in flight.
+ * Requires: the scenario comes from `withBacklogs`.
+ */
 export function withOverwrites(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "overwrites");
   const keys = random.between(4, 6);
@@ -100,7 +127,10 @@ export function withOverwrites(scenario: Scenario): Scenario {
   return { ...scenario, backlogs: [...scenario.backlogs!, overwrites] };
 }
 
-/** Adds a watch whose handler changes other keys more often than a replica remembers. Requires: `withBacklogs`. */
+/**
+ * Adds a watch whose handler makes more changes to other keys than a replica keeps for watches. Requires: the
+ * scenario comes from `withBacklogs`.
+ */
 export function withSlowWatcher(scenario: Scenario): Scenario {
   const { seed, faults, network, backlogs } = scenario;
   if (faults.length > 0 || network.nearMs > SLOW_WATCHER.nearMsMax) return scenario;

@@ -10,7 +10,7 @@ const END_MS = 8000;
 const PROGRAMS = 6;
 const KEYS = 8;
 
-/** Syncs differ this much, so that a get can arrive before the other copies are stored. */
+/** The range of sync times. It is wide, so that a get can arrive before the other replicas have stored a write. */
 const SYNCS = { firstMs: 5, lastMs: 60 };
 const PAIR_INTERVAL_MS = 80;
 

@@ -9,7 +9,7 @@ import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts"
 /** Share of the seeds whose clocks are stepped. */
 const STEPS_PER_MILLE = 300;
 
-/** A step is one to `UNITS_MAX` of these. */
+/** The size of a clock step is one of these units, multiplied by 1 to `UNITS_MAX`. */
 const UNITS_MS = [1000, 10_000, 3_600_000, 86_400_000];
 const UNITS_MAX = 9;
 
@@ -18,31 +18,42 @@ const ALL_CLOCKS_PER_MILLE = 600;
 /** Chance that a step is undone some seconds later. */
 const CORRECTED_PER_MILLE = 400;
 
-/** The machines of a cluster are not set at the same moment. */
+/**
+ * The possible spreads of the times at which the clocks are stepped, because real machines are not set at the
+ * same moment.
+ */
 const STAGGERS_MS = [0, 0, 300, 2000];
 
 const FIRST_MS = 2000;
 const FREEZE_INTERVAL_MS = 5000;
 
-/** Some scenarios get up to three steps. Requires: no value expires, because expiry needs most clocks to be right. */
+/**
+ * Adds up to three clock steps to some scenarios. Requires: no value expires, because expiry needs most clocks
+ * to be right.
+ */
 export function withClockSteps(scenario: Scenario): Scenario {
   const { seed, cluster, phases: { faultsMs } } = scenario;
   const random = Random.of(seed, "clock steps");
   if (!random.chance(STEPS_PER_MILLE)) return scenario;
   const ids = Array.from({ length: cluster.replicas + cluster.spares }, (_, index) => replicaName(index));
   const count = random.pick([1, 1, 2, 3]);
-  // The last third of the faults meets the clocks as the steps have left them.
+  // Step the clocks only in the first two thirds of the fault phase, so that the faults of the last third run
+  // with the resulting skew.
   const spanMs = Math.floor((faultsMs * 2 / 3 - FIRST_MS) / count);
   const steps = Array.from(
     { length: count },
     (_, index) => drawStep(random, ids, FIRST_MS + index * spanMs, spanMs),
   );
   const freezes = drawFreezes(random, ids.slice(0, cluster.replicas), steps.at(-1)!);
-  // The freezes come first, because programs write into the first stalls of the list (`draw_programs.ts`).
+  // Put the freezes first, because `draw_programs.ts` aims writes only at the first two long pauses in the
+  // list.
   return { ...scenario, faults: [...freezes, ...scenario.faults, ...steps.flat()] };
 }
 
-/** Two replicas freeze in turn after a step, so that writes time out while the clocks are as it has left them. */
+/**
+ * Pauses two replicas, one after the other, following a clock step, so that writes time out while the step is
+ * in effect.
+ */
 function drawFreezes(random: Random, ids: readonly string[], step: readonly Fault[]): Fault[] {
   const steppedMs = Math.max(...step.map(({ atMs }) => atMs));
   return random.shuffle(ids).slice(0, 2).map((id, index) => ({

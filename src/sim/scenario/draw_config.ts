@@ -1,6 +1,7 @@
 /**
- * Draws keyspaces and settings from the tables of `config/`, so that a new key is drawn from its first day. The parser
- * decides which values fit together: a value that it refuses is drawn again.
+ * Draws keyspaces and settings at random. The possible keys and values come from the tables in `config/`, so a
+ * newly added key is covered automatically. The configuration parser decides which values fit together: a value
+ * that it refuses is drawn again.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -22,7 +23,7 @@ export interface Tables {
   readonly settings: Values;
 }
 
-/** What holds for all draws of a seed. */
+/** The constraints on all configurations that are drawn for one seed. */
 export interface DrawLimits {
   /** Whether some values come from their whole ranges. */
   readonly extremes: boolean;
@@ -40,12 +41,16 @@ export const KIND_KEYS = ["mode", "keys", "siblings"];
 /** The simulated network has no TLS. */
 const UNDRAWN = ["tls"];
 
-/** The simulated disk keeps every segment in memory, at its full size. */
+/**
+ * Upper limits that apply even to extreme draws. The simulated disk may keep every segment in memory at its
+ * full size.
+ */
 const CEILINGS: Readonly<Record<string, number>> = { segment_bytes: 1_048_576 };
 
 /**
- * Outside of extreme draws, a time or a rate stays near its default, and any other number has its whole range. These
- * keys differ, because a run has less than a minute and little data to reach limits, flushes and collections.
+ * The bounds for draws that are not extreme. By default, a time or a rate stays near its default value, and any
+ * other number may take its whole range. The keys here have other bounds, because a run lasts less than a
+ * minute and has little data, but should still reach limits, flush memtables and collect tombstones.
  */
 const USUAL: Readonly<Record<string, Partial<Bounds>>> = {
   request_timeout_ms: { min: 500 },
@@ -57,15 +62,15 @@ const USUAL: Readonly<Record<string, Partial<Bounds>>> = {
   anti_entropy_interval_ms: { min: 200 },
   anti_entropy_keys_per_second: { min: 100 },
   tombstone_grace_ms: { min: 200 },
-  // The slow end of anti-entropy cannot meet the default bound.
+  // Raise the bound, because anti-entropy at the slowest drawn settings cannot meet the default.
   staleness_bound_ms: { min: 3_600_000, max: 86_400_000 },
   scrub_interval_ms: { min: 10_000, max: 20_000 },
   segment_bytes: { max: 131_072 },
   store_memory_bytes: { max: 131_072 },
-  // Below these, clients get many refusals.
+  // With lower values of these two settings, many requests would be refused.
   value_bytes_max: { min: 4096, max: 16_384 },
   siblings_max: { min: 12 },
-  // Below this, a cluster cannot have siblings on all its members.
+  // With fewer entries, the vector clocks of siblings could not cover all members of a cluster.
   clock_entries_max: { min: 8 },
 };
 
@@ -77,12 +82,18 @@ const PARTITIONER_CHANGE_PER_MILLE = 650;
 const KEY_CHANGE_PER_MILLE = 400;
 const SETTING_CHANGE_PER_MILLE = 250;
 
-/** Chance that a change may include settings that need a restart. A restart hides what a live change leaves behind. */
+/**
+ * Chance that a change may include settings that need a restart. Most changes avoid them, because a restart
+ * would hide stale state that a live change has left behind.
+ */
 const RESTART_PER_MILLE = 400;
 
 const ATTEMPTS = 4;
 
-/** Settings must also fit any keyspace and any members that a later change brings. */
+/**
+ * The largest cluster of any seed. Drawn settings must be valid for it too, because a later change may add
+ * members and keyspaces.
+ */
 const LARGEST = { replicas: 8, spares: 0, keyspace: { any: {} } };
 
 /** The settings of `after` that differ from those of `before`. */
@@ -92,7 +103,10 @@ export function editsOf(before: Tables, after: Tables): Values {
   );
 }
 
-/** The draws of one seed. Each method returns a valid configuration, except that `first` has no keyspaces. */
+/**
+ * Draws the configurations of one seed. Each method returns a valid configuration, except that the result of
+ * `first` has no keyspaces.
+ */
 export class ConfigDraw {
   readonly #random: Random;
   readonly #limits: DrawLimits;
@@ -131,7 +145,8 @@ export class ConfigDraw {
   withKeyspace(tables: Tables, name: string, given: Values): Tables {
     let next: Tables = { ...tables, keyspace: { ...tables.keyspace, [name]: {} } };
     const wanted = (key: string): unknown => this.#limits.fixed[key] ?? given[key];
-    // The given values come first, because they limit the others. Those that a strong keyspace lacks are left out.
+    // Set the given values first, because they restrict the values of the other keys. A given key that is
+    // invalid for this keyspace, as many are for a strong one, is left out.
     const keys = Object.keys(KEYSPACE_KEYS);
     for (const key of keys.filter((key) => wanted(key) !== undefined)) {
       next = this.#withKey(next, name, key, () => wanted(key));
@@ -156,7 +171,10 @@ export class ConfigDraw {
     return next;
   }
 
-  /** Other members, with no more copies than they can hold. Requires: there are at least `membersMin`. */
+  /**
+   * Replaces the members, and lowers each replication factor that exceeds their number. Requires: there are at
+   * least `membersMin` members.
+   */
   withMembers(tables: Tables, members: readonly string[]): Tables {
     const keyspace = Object.entries(tables.keyspace).map(([name, table]) => {
       const { replication = tables.members.length } = table;
@@ -184,7 +202,8 @@ export class ConfigDraw {
       ...tables,
       keyspace: { ...tables.keyspace, [name]: { ...tables.keyspace[name], [key]: drawValue() } },
     });
-    // The mode needs enough members, and the default level must stay possible when members leave.
+    // Accept the value only if the cluster has enough members for the keyspace's mode, and the default level
+    // can still be met with the fewest copies that a later change may leave.
     const fits = ({ keyspaces, members }: ClusterConfig): boolean => {
       const { defaultLevel, mode } = keyspaces.get(name)!;
       const copiesMin = this.#copiesMin(mode);
@@ -193,7 +212,10 @@ export class ConfigDraw {
     return firstValid(edited, fits) ?? tables;
   }
 
-  /** A value for a key of a keyspace; another one than it has, if there is one. */
+  /**
+   * Draws a value for a key of a keyspace. A key with a list of allowed values gets a value other than its
+   * present one.
+   */
   #drawKey({ members }: Tables, table: Values, key: string): unknown {
     const domain: Domain = KEYSPACE_KEYS[key as keyof typeof KEYSPACE_KEYS];
     if (key === "replication") {
@@ -206,7 +228,7 @@ export class ConfigDraw {
 
   #drawValue(key: string, domain: Domain): unknown {
     const random = this.#random;
-    // Of two values, the default is more likely.
+    // If only two values are allowed, list the default twice to make it more likely.
     if ("allowed" in domain) {
       return random.pick([...domain.allowed, ...domain.allowed.length > 2 ? [] : [domain.fallback]]);
     }
@@ -227,7 +249,10 @@ function changePerMille(key: string): number {
   return key === "partitioner" ? PARTITIONER_CHANGE_PER_MILLE : KEY_CHANGE_PER_MILLE;
 }
 
-/** A power of two, and any number. Each order of magnitude in the bounds is equally likely. */
+/**
+ * Draws two candidates: a power of two, and an arbitrary number. For both, each order of magnitude between the
+ * bounds is equally likely.
+ */
 function drawMagnitudes(random: Random, { min, max }: Bounds): number[] {
   const exponentOf = (value: number): number => value.toString(2).length - 1;
   const power = (last: number): number => 2 ** random.between(exponentOf(min), exponentOf(last));

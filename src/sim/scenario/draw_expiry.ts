@@ -8,10 +8,16 @@ import type { Level } from "../../protocol/level.ts";
 import type { Drawn } from "../faults/draw.ts";
 import { configOf, type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
 
-/** The `clock_skew_max_ms` of these scenarios. Values must outlive it within a run to show anything. */
+/**
+ * The `clock_skew_max_ms` of these scenarios. A value may expire this much too early, so the setting must be
+ * short compared with a run, or no early expiry could be detected.
+ */
 export const SKEW_MAX_MS = 5000;
 
-/** Limit on the error of a right clock. The rest of `SKEW_MAX_MS` is left for late heartbeats. */
+/**
+ * Limit on the error of a clock that counts as right. It is far below `SKEW_MAX_MS`, to leave a margin for
+ * heartbeats that arrive late.
+ */
 const RIGHT_MS_MAX = 500;
 
 const ERRORS_MS = [8000, 20_000, 3_600_000];
@@ -74,7 +80,10 @@ export function withExpiry(scenario: Scenario, kinds: readonly Drawn[]): Scenari
   };
 }
 
-/** The eventual keyspace. It has anti-entropy only in runs that have it anyway, because passes are expensive. */
+/**
+ * The eventual keyspace whose values expire. It has anti-entropy only if `main` has it too, because
+ * anti-entropy passes make a run slow.
+ */
 function cacheOf({ cluster }: Scenario): Expiring {
   const config = configOf(cluster);
   const antiEntropy = config.ok && config.value.keyspaces.get("main")!.antiEntropy;
@@ -102,7 +111,10 @@ function drawJumps(random: Random, wrong: readonly string[], endMs: number): Fau
   });
 }
 
-/** After its clock has jumped, a replica restarts and coordinates a put before it hears any other clock. */
+/**
+ * Generates faults and steps in which a replica is cut off when its clock jumps, restarts, and coordinates a
+ * put before it has heard the time of any peer.
+ */
 function restartAlone({ atMs, replicas }: Fault): Pick<Scenario, "faults" | "steps"> {
   const client = FIRST_CLIENT + CLIENT_COUNT;
   const put = { ...stepOf(CACHE, "alone"), client, op: "put", value: "alone", ttlMs: 12_000 } as const;
@@ -139,7 +151,7 @@ function drawSteps(
   });
 }
 
-/** A get at `ONE`. */
+/** The default fields of a step, which make it a get at `ONE`. */
 export function stepOf(keyspace: string, key: string): Omit<Step, "atMs" | "client"> {
   const plain = { value: "", valueChars: 0, escaped: false, ttlMs: 0, isBlind: true, trace: false };
   return { ...plain, op: "get", keyspace, key, level: "ONE", coordinator: "" };

@@ -1,26 +1,30 @@
 /**
- * Lets a cluster grow from one replica. The founder keeps the file of its first days, which names no other member, and
- * later loses its directory.
+ * Makes a cluster grow from a single replica, the founder. The founder keeps its original cluster file, which
+ * lists no other member, and later loses its data directory.
  * @module
  */
 import { Random } from "../../base/random.ts";
 import { NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /**
- * Only strong keyspaces wait for unknown peers, and only the peers can tell the founder that it has a cluster. So no
- * fault keeps them away.
+ * The options of a scenario with a founder. After losing its directory, the founder can learn only from its
+ * peers that it belongs to a larger cluster, so no fault may keep the peers away. All keyspaces are strong,
+ * because only strong keyspaces wait for such unknown peers.
  */
 export const FOUNDER = { mode: "strong", faults: ["slow_disk", "short_writes"] } as const;
 
 const GROWTH_MS = 2500;
 
-/** A cluster of one refuses to grow beyond this in one change. */
+/** A cluster of one replica refuses to grow to more than this many members in one change. */
 const FIRST_GROWTH_MAX = 3;
 
 /** The time at which the cluster has its drawn members, and the rest of the scenario begins. */
 const GROWN_MS = 6000;
 
-/** The scenario, in a cluster that begins with `r1` alone. */
+/**
+ * Changes a scenario so that its cluster begins with `r1` alone, grows to the drawn members, and later wipes
+ * `r1`.
+ */
 export function withFounder(scenario: Scenario): Scenario {
   const { seed, cluster, cluster: { replicas, spares, keyspace }, phases: { faultsMs } } = scenario;
   const random = Random.of(seed, "founder");

@@ -1,23 +1,30 @@
 /**
- * Aims faults at a leader lease (HAZARD H37). Each episode tries to get a second leader elected while the first one
- * still answers. Meanwhile one key is read through every replica, and written through every replica.
+ * Adds faults that try to break a leader lease (HAZARD H37). The faults come in episodes, and each episode
+ * tries to get a second leader elected while the first leader still answers reads. Meanwhile, probing clients
+ * read and write one key through every replica.
  * @module
  */
 import { Random } from "../../base/random.ts";
 import { loadSteps } from "../clients/load.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
 
-/** Two clocks then differ by up to 8 %, and the margin of a lease is 10 %. */
+/**
+ * Limit on the drift of a clock. The rates of two clocks then differ by up to 8 %, which is within the 10 %
+ * margin of a lease.
+ */
 const DRIFT_PPM_MAX = 40_000;
 
 const FIRST_MS = 3000;
 const EPISODE_MS = 5500;
 
-/** The probes begin shortly before an episode, so that the leader has a lease. */
+/**
+ * The timing of the probing gets and puts. They begin shortly before an episode, so that the leader holds a
+ * lease when the faults strike.
+ */
 const PROBES = { beforeMs: 150, forMs: 1650, getEveryMs: 55, putEveryMs: 165 };
 const PROBE_CLIENTS_FROM = 100;
 
-/** The share of the other requests that stays. */
+/** The share of the scenario's own steps that is kept. */
 const KEPT_PER_MILLE = 300;
 
 type Partly = Pick<Fault, "kind"> & Partial<Fault>;
@@ -27,9 +34,9 @@ const FOLLOWERS = Array<string>(7).fill("follower");
 
 /** The faults of each kind of episode, with times from its beginning. */
 const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
-  // The followers lose their connections, and would elect another leader at once.
+  // The followers' connections break, so that without the lease they would elect another leader at once.
   () => [...brokenConnections(), { kind: "partition", replicas: LEADER, atMs: 1, forMs: 2000 }],
-  // All followers restart, and forget what they have promised.
+  // All followers restart, and so forget that they have granted a lease.
   (random) => [
     { kind: "partition", replicas: LEADER, forMs: 2000 },
     {
@@ -40,7 +47,8 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
     },
   ],
   (random) => [{ kind: "sleep", replicas: LEADER, forMs: 500 + random.below(2500) }],
-  // The leader wakes after the election, and hears nothing of it.
+  // The leader is cut off and suspended. It wakes after its successor was elected, and does not learn of the
+  // election.
   (random) => [
     ...brokenConnections(),
     { kind: "partition", replicas: LEADER, atMs: 1, forMs: 2000 },
@@ -51,12 +59,13 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
       forMs: 600 + random.below(700),
     },
   ],
-  // The leader does not learn whether its successor has won.
+  // The leader hands over and is then cut off, so it does not learn whether its successor has won the election.
   (random) => [
     { kind: "handover", replicas: LEADER },
     { kind: "partition", replicas: LEADER, atMs: 1 + random.below(20), forMs: 2000 },
   ],
-  // The request to take over arrives after the leader has given up on it, and has stopped hearing the others.
+  // The leader's request to take over is delayed. It reaches the successor after the leader has abandoned the
+  // handover, and no longer receives messages from the followers.
   (random) => [
     { kind: "slow_link", replicas: LEADER, delayMs: random.pick([200, 1200, 1200]), forMs: 30 },
     { kind: "handover", replicas: LEADER, atMs: 1 },
@@ -68,7 +77,7 @@ function brokenConnections(): Partly[] {
   return [{ kind: "reset", replicas: FOLLOWERS }];
 }
 
-/** Requires: the keyspace `main` is strong. */
+/** Adds the episodes of faults, and their probes, to a scenario. Requires: the keyspace `main` is strong. */
 export function withLeaseFaults(scenario: Scenario): Scenario {
   const { seed, cluster, phases: { faultsMs } } = scenario;
   const random = Random.of(seed, "lease");
@@ -90,7 +99,10 @@ export function withLeaseFaults(scenario: Scenario): Scenario {
   return { ...scenario, clocks, faults: [...scenario.faults, ...faults], steps };
 }
 
-/** Each replica has a reader and a writer of its own, so that a request that hangs at one does not stop the others. */
+/**
+ * Generates the probing gets and puts of one episode. Each replica has its own reading client and writing
+ * client, so that a request that hangs at one replica does not delay the other probes.
+ */
 function probesAt(fromMs: number, ids: readonly string[], { seed, steps }: Scenario): Step[] {
   const { key } = steps.find(({ keyspace }) => keyspace === "main")!;
   return ids.flatMap((coordinator, index) =>

@@ -18,15 +18,21 @@ const ROUND_MS = 2500;
 /** The time that a client leaves for one request. */
 const REQUEST_MS = 300;
 
-/** A request finds the shorter ones expired, and the leader's sweep may find the longest one first. */
+/**
+ * The TTLs of the client that takes the key first. With the short TTLs, a request is the first to find the
+ * value expired. With the longest, the leader's periodic sweep may remove the value first.
+ */
 const OWNER_TTLS_MS = [100, 200, 300, 1200];
 
-/** A value may expire `SKEW_MAX_MS` early, so only the loss of a longer-lived one is a violation. 0 is permanent. */
+/**
+ * The TTLs of the contending puts; 0 is permanent. The other TTLs exceed `SKEW_MAX_MS`, because a value may
+ * expire that much too early, so the loss of a shorter-lived value would not be a violation.
+ */
 const RIVAL_TTLS_MS = [0, 2 * SKEW_MAX_MS, 2 * SKEW_MAX_MS, 3 * SKEW_MAX_MS, 600_000];
 
 type PartialStep = Pick<Step, "atMs" | "client"> & Partial<Step>;
 
-/** Requires: the scenario comes from `withExpiry`. */
+/** Adds the contending clients to a scenario. Requires: the scenario comes from `withExpiry`. */
 export function withLocks(scenario: Scenario): Scenario {
   const { seed, cluster, phases: { faultsMs } } = scenario;
   const random = Random.of(seed, "locks");

@@ -94,7 +94,10 @@ export function drawMoves(random: Random, plan: MovePlan): DrawnChanges {
   return { spares, changes: log.changes, faults: log.faults, created: log.created };
 }
 
-/** Writes down each change, and lets it create, drop or purge the keyspace `added`. */
+/**
+ * Records each change with the fault that applies it. A change may also create, drop or purge the keyspace
+ * `added`.
+ */
 class ChangeLog {
   readonly changes: Values[] = [];
   readonly faults: Fault[] = [];
@@ -129,7 +132,8 @@ class ChangeLog {
     });
     const change = this.changes.length;
     if (isCreated && before !== "dropped") this.created.push({ name: added, table, change });
-    // A file cannot purge, and a replica refuses to start with a file that has another kind than its data.
+    // After a purge, apply every change by request and never by edited files. A file cannot purge, and a
+    // replica refuses to start if its file gives a keyspace another kind than its stored data has.
     const hasPurged = this.changes.some(({ purge }) => purge !== undefined);
     this.faults.push({ ...NO_FAULT, kind: "move", change, ...fault, ...hasPurged && { kind: "move" } });
     this.tables = next;
@@ -141,7 +145,10 @@ class ChangeLog {
     return !isDeclared ? "declared" : this.#random.chance(400) ? "purged" : "dropped";
   }
 
-  /** A keyspace comes back with other values. Only after a purge may it be of another kind. */
+  /**
+   * Draws new values for the keyspace `added` when it is created again. Its kind (`KIND_KEYS`) may change only
+   * after a purge.
+   */
   #withAdded(
     target: Tables,
     { isCreated, isPurged }: { readonly isCreated: boolean; readonly isPurged: boolean },

@@ -5,7 +5,10 @@ import { timeLimitsOf } from "../programs/time_limits.ts";
 import { withCalmCluster } from "./draw_backlogs.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario, type Stream } from "./scenario.ts";
 
-/** Streams have their own keyspaces and programs, so that the judges of single calls see every call of a client. */
+/**
+ * The keyspaces of streams. Streams share neither keyspaces nor programs with steps, because their calls are
+ * not recorded singly, and the checkers of single calls must see every call of a client.
+ */
 const KEYSPACES = {
   everywhere: { keys: "text", partitioner: "all" },
   ring: { keys: "text", partitioner: "consistent-hash", replication: 2 },
@@ -13,18 +16,27 @@ const KEYSPACES = {
 } as const;
 const CLIENT = 100;
 
-/** Streams begin before the outage, so that their program has recent writes to protect. */
+/**
+ * Streams begin before the outage, so that the library has recent writes whose order and visibility it must
+ * preserve.
+ */
 const STREAMS_FROM_MS = 2500;
 const OUTAGE_FROM_MS = 3500;
 const OUTAGE_UNTIL_MS = 16_000;
 
-/** With so few single calls, a run counts even if most of them fail. */
+/**
+ * Limit on the steps. It is below `OPERATIONS_MIN` of `run_judges.ts`, so the run is not rejected as proving
+ * nothing if most steps fail.
+ */
 const STEPS_MAX = 60;
 
-/** The default, a lower value, and values at which a replica refuses later than a client without the file expects. */
+/**
+ * The choices for `request_timeout_ms`: the default, a lower value, and higher values. With the higher values,
+ * a replica refuses a request later than a client without the cluster file expects.
+ */
 const REQUEST_TIMEOUTS_MS = [2000, 2000, 600, 5000, 5000, 5000, 20_000];
 
-/** For this time the calls of a program must fail fast, before it begins to freeze. */
+/** How long the calls of a program must be seen to fail fast before the program begins to freeze. */
 const REFUSING_MS = 2000;
 
 export function withOutage(scenario: Scenario): Scenario {
@@ -51,7 +63,10 @@ export function withOutage(scenario: Scenario): Scenario {
   };
 }
 
-/** An outage that lasts until `fail_fast` must have noticed it. Then the program freezes, again and again. */
+/**
+ * Adds an outage that lasts until a client with `fail_fast` must have noticed it. From then on, the program
+ * freezes repeatedly.
+ */
 export function withFailFast(given: Scenario): Scenario {
   const random = Random.of(given.seed, "fail fast outage");
   const { replicas } = given.cluster;
@@ -93,7 +108,7 @@ export function withFailFast(given: Scenario): Scenario {
   };
 }
 
-/** Strikes as many replicas as one of `counts` says. */
+/** Generates the lasting faults of an outage. The number of affected replicas is picked from `counts`. */
 function drawFaults(random: Random, replicas: number, counts: readonly number[]): Fault[] {
   const first = random.below(replicas);
   const kinds = random.pick(
@@ -108,19 +123,24 @@ function drawFaults(random: Random, replicas: number, counts: readonly number[])
       replicas: [replicaName((first + index) % replicas)],
     }),
   );
-  // Replicas that are cut off together still reach each other.
+  // Sometimes use a single fault for all affected replicas, so that after a partition they still reach each
+  // other.
   const together = { ...faults[0]!, replicas: faults.flatMap((fault) => fault.replicas) };
   return faults.length < replicas && random.chance(300) ? [together] : faults;
 }
 
-/** Many calls that need many replicas, and a few that need fewer. */
+/**
+ * Generates a stream of puts at a high consistency level, often a heavy one, and some light streams that mostly
+ * need fewer replicas.
+ */
 function drawStreams(random: Random, keyspace: keyof typeof KEYSPACES): Stream[] {
   const few = (op: Stream["op"], level: Stream["level"]): Stream => {
     const atMs = STREAMS_FROM_MS + random.below(400);
     return { atMs, client: CLIENT, keyspace, op, level, everyMs: 400, count: 1, keys: 1000, valueChars: 0 };
   };
   const high = keyspace === "strong" ? "LINEARIZABLE" : random.pick(["QUORUM", "ALL", "ALL"] as const);
-  // A scan of a ring needs the replicas of all keys, which the judge does not work out.
+  // Do not scan the keyspace `ring`: such a scan needs the replicas of all keys, and the checker does not
+  // compute whether they are available.
   const reads = keyspace === "ring" ? ["get"] as const : ["get", "scan"] as const;
   const puts = random.pick([
     {},

@@ -2,10 +2,16 @@
 import { Random } from "../../base/random.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
-/** These sizes make the WAL pause even within the smallest segment. One of them ends inside a sector. */
+/**
+ * The sizes of a piece. They are so small that the WAL pauses even while it fills the smallest segment. With
+ * 700, a piece ends inside a sector.
+ */
 const PIECE_BYTES = [512, 700, 1024];
 
-/** Changes only a scenario that already has power cuts. Few segments are new, so a cut waits at two replicas. */
+/**
+ * Adds pieces, and power cuts between them, to a scenario that already has power cuts. Two replicas get such a
+ * cut, because new segments are rare, and a single cut might never be triggered.
+ */
 export function withPieces(scenario: Scenario): Scenario {
   const { seed, cluster, disk, faults } = scenario;
   if (!faults.some(({ kind }) => kind === "power")) return scenario;

@@ -1,9 +1,13 @@
-/** Turns the clients of a scenario into programs that use the client library, with the habits of programs. @module */
+/**
+ * Turns the clients of a scenario into programs that use the client library, and adds the call patterns of real
+ * programs: bursts, repeated calls, short time limits, aborts and watches.
+ * @module
+ */
 import { Random } from "../../base/random.ts";
 import { CUT_OFF_MS } from "./draw_sickness.ts";
 import type { Scenario, Step } from "./scenario.ts";
 
-/** Bursts and repeats add about as many steps again. */
+/** About this many of the scenario's steps are kept. Bursts and repeated calls then roughly double the number. */
 const PLAIN_STEPS_MAX = 260;
 const VALUE_CHARS_MAX = 300;
 
@@ -16,7 +20,10 @@ const PAUSES_MS = [100, 1500, 3000, IDLE_MS + 1500];
 const SHORT_LIMITS_MS = [5, 30, 100, 300];
 const ABORTS_MS = [1, 3, 20, 200];
 
-/** A replica that stands still for this long makes programs leave it. */
+/**
+ * A pause of a replica counts as a stall if it lasts this long, because programs then switch to another
+ * replica.
+ */
 const STALL_MS_MIN = 1000;
 
 export function withPrograms(scenario: Scenario): Scenario {
@@ -38,7 +45,7 @@ export function withPrograms(scenario: Scenario): Scenario {
   return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
 }
 
-/** Adds programs that count to half of the scenarios. They have a keyspace of their own. */
+/** In half of the scenarios, adds programs that increment a counter in a strong keyspace of their own. */
 export function withCounters(scenario: Scenario): Scenario {
   const { seed, cluster, clients } = scenario;
   if (cluster.replicas < 3 || !Random.of(seed, "has counters").chance(500)) return scenario;
@@ -46,7 +53,10 @@ export function withCounters(scenario: Scenario): Scenario {
   return { ...scenario, cluster: { ...cluster, keyspace }, clients: { ...clients, counters: true } };
 }
 
-/** Makes one program busy whenever a replica is cut off, and lets it write a key that needs that replica. */
+/**
+ * During each long partition, keeps the event loop of one program busy, and makes the program write a key at a
+ * level that may need the replicas that are cut off.
+ */
 export function withBusyProgram(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "busy program");
   const cuts = scenario.faults.filter(({ kind, forMs }) => kind === "partition" && forMs >= CUT_OFF_MS);
@@ -100,7 +110,10 @@ class Habits {
     });
   }
 
-  /** Some programs write into a stall, give up or not, and then write the same key again, also in a strong keyspace. */
+  /**
+   * Generates steps for a stall of a replica. Some programs write a key during the stall, perhaps give up
+   * through a short time limit or an abort, and then write the same key again, also in a strong keyspace.
+   */
   duringStall(atMs: number): Step[] {
     const random = this.#random;
     return this.#clients.filter(() => random.chance(600)).flatMap((client) => {
@@ -125,7 +138,10 @@ class Habits {
     });
   }
 
-  /** Programs write at `ONE`, leave a cut-off replica when they need a quorum, and read and write the key again. */
+  /**
+   * Generates steps for a partition. Each program writes a key at `ONE`. Its gets at `QUORUM` then make it
+   * leave a replica that is cut off, and it reads and writes the key again.
+   */
   duringCutOff(atMs: number): Step[] {
     const random = this.#random;
     return this.#clients.flatMap((client) => {
@@ -147,7 +163,7 @@ class Habits {
     });
   }
 
-  /** Watches begin with the current state of a strong key, while two programs keep writing it. */
+  /** Generates watches that begin with the current state of a strong key, while programs keep writing the key. */
   busyWatches(atMs: number): Step[] {
     const random = this.#random;
     const strong = this.#sample(atMs, { isStrong: true });
@@ -167,7 +183,10 @@ class Habits {
     return [...puts, ...watches];
   }
 
-  /** Calls that begin together. Most have the same operation and level, so that the library can join them. */
+  /**
+   * Generates calls that begin together. Most have the same operation and level, so that the library can batch
+   * them.
+   */
   #burst(step: Step): Step[] {
     const random = this.#random;
     const keys = this.#plain.filter(({ keyspace }) => keyspace === step.keyspace).map(({ key }) => key);
@@ -211,7 +230,7 @@ class Habits {
     return { ...step, atMs, op, level, value, valueChars: 0, escaped: false, isBlind, coordinator: "" };
   }
 
-  /** An earlier step, whose keyspace therefore exists. */
+  /** Picks a step that is due by `atMs`, so that its keyspace is known to exist at that time. */
   #sample(atMs: number, { isStrong }: { readonly isStrong: boolean }): Step | undefined {
     const steps = this.#plain.filter((step) =>
       step.atMs <= atMs && (step.level === "LINEARIZABLE") === isStrong

@@ -8,14 +8,17 @@ import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./s
 
 const REGIONS = ["east", "west", "south"];
 
-/** Further clients write this many keys to each keyspace, and two values fill a page. */
+/**
+ * Additional clients write this many keys to each keyspace. The values are so large that two fill a page of a
+ * transfer.
+ */
 const BULK_KEYS = 48;
 const BULK_CHARS = 3500;
 const BULK_CLIENTS = 6;
 
 const WIPES_MS = [9000, 18_000, 27_000];
 
-/** A transfer takes place about this long after its wipe or move. */
+/** The range of times after a wipe or a move in which the resulting transfer of data is probably in progress. */
 const TRANSFER_MS = [1000, 2400] as const;
 
 export function withRegions(scenario: Scenario): Scenario {
@@ -33,7 +36,8 @@ export function withRegions(scenario: Scenario): Scenario {
     bytesPerSecond: random.pick([250_000, 250_000, 1_000_000]),
   };
   const faults = [...scenario.faults, ...drawInterruptions(random, scenario, ids)];
-  // With the usual tiny memtable, compactions of the bulk data would take most of the time of a run.
+  // Enlarge the memtable: with the usual tiny one, compactions of the bulk data would take most of a run's
+  // time.
   const settings = { ...scenario.cluster.settings, store_memory_bytes: 1_048_576 };
   const cluster = { ...scenario.cluster, settings };
   return { ...scenario, cluster, network, faults, steps: [...scenario.steps, ...bulkSteps(scenario)] };

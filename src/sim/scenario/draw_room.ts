@@ -1,6 +1,7 @@
 /**
- * Scenarios about what a cluster keeps and does when nobody asks: a fault that outlasts the requests, or dozens of strong
- * keyspaces with little room. Their sizes are about a hundredth of the defaults, which keeps them cheap.
+ * Generates scenarios that test the background work and the resource use of a cluster: a fault that outlasts
+ * the requests, or dozens of strong keyspaces with little memory or disk space. The size settings are about a
+ * hundredth of their defaults, which keeps the runs cheap.
  * @module
  */
 import { Random } from "../../base/random.ts";
@@ -11,7 +12,7 @@ export const LASTING_FAULTS = ["full_follower", "full_replica", "kill", "pause",
 
 export type LastingFault = typeof LASTING_FAULTS[number];
 
-/** What dozens of keyspaces are short of. */
+/** The resource that the keyspaces of `drawCrowded` run short of. */
 export type Shortage = "memory" | "disk";
 
 const SEGMENT_BYTES = 65_536;
@@ -22,14 +23,14 @@ const SETTINGS = {
 };
 const LARGE_CHARS = 8000;
 
-/** Leaders are elected by then. */
+/** The earliest time of a fault. The leaders have been elected by then. */
 const FAULT_MS = 2000;
 const FIRST_STEP_MS = 2500;
 
-/** Retries on a full disk need time to become rare. */
+/** How long the fault lasts after the requests. A full disk gets more time, because its retries back off slowly. */
 const QUIET_MS = { full: 120_000, away: 40_000 };
 
-/** One member is full or away, and stays so for long after the last request. */
+/** Generates a scenario in which one member has a full disk or is unreachable until long after the last request. */
 export function drawLasting(seed: number, given?: LastingFault): Scenario {
   const random = Random.of(seed, "lasting");
   const drawn = random.pick([...LASTING_FAULTS, "full_follower", "full_replica"] as const);
@@ -46,7 +47,8 @@ export function drawLasting(seed: number, given?: LastingFault): Scenario {
     const name = random.pick(names);
     const level = name === "ledger" ? "LINEARIZABLE" : "QUORUM";
     const client = index % 8;
-    // A client stays with a replica that is cut off, because it still answers. By chance that could be most clients.
+    // Spread the clients evenly over the replicas for a partition. A client stays with a replica that is cut
+    // off, because the replica still answers, so a random choice could leave most clients there.
     const coordinator = kind === "partition" ? replicaName(client % replicas) : "";
     const step = { atMs: FIRST_STEP_MS + 50 * index, client, coordinator, keyspace: name, level } as const;
     if (random.chance(deletePerMille)) {
@@ -112,7 +114,7 @@ export function drawCrowded(seed: number, given?: Shortage): Scenario {
     withoutFile: false,
     keyspace,
     settings: isMemory ? { ...SETTINGS, segment_bytes: 4 * SEGMENT_BYTES } : SETTINGS,
-    // The values that a keyspace gets do not fit into its share.
+    // Choose a limit at which the values written to a keyspace exceed that keyspace's share of the memory.
     ...isMemory && { memoryBytes: SETTINGS.store_memory_bytes + names.length * 6 * LARGE_CHARS },
   });
   const all = Array.from({ length: replicas }, (_, index) => replicaName(index));
@@ -142,7 +144,7 @@ function plainScenario(seed: number, cluster: Scenario["cluster"]): Scenario {
   };
 }
 
-/** Disks that have room for some more segments, until the faults end. */
+/** A fault that leaves the disks room for only `segments` more log segments, until the faults end. */
 function fullDisk(replicas: readonly string[], segments: number): Fault {
   const growthBytes = segments * SEGMENT_BYTES;
   return {

@@ -5,8 +5,9 @@ import type { Scenario } from "./scenario.ts";
 const SCANS_PER_MILLE = 600;
 
 /**
- * Leaves out scenarios in which a key may vanish and return: a value can expire by one clock and not by the next, and the
- * quorums of a cluster without a file need not overlap.
+ * Adds the scanner to some scenarios, but never if a key may vanish and reappear, which the scanner would
+ * report. That can happen if values expire, because one replica's clock may consider a value expired and
+ * another's not, and in a cluster without a cluster file, whose quorums need not overlap.
  */
 export function withScans(scenario: Scenario): Scenario {
   const { seed, cluster, clients, steps } = scenario;

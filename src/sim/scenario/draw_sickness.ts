@@ -1,10 +1,16 @@
-/** Makes replicas sick for a while, so that the client library leaves them. @module */
+/**
+ * Makes replicas slow, frozen or cut off for a while, so that the client library switches to other replicas.
+ * @module
+ */
 import { Random } from "../../base/random.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 const STUTTER_MS = 350;
 
-/** Long enough for the replica to notice that it is cut off, and then for several calls to fail there. */
+/**
+ * The duration of a partition. It is long enough for the replica to notice that it is cut off, and then for
+ * several calls to fail there.
+ */
 export const CUT_OFF_MS = 7000;
 
 type Trouble = (
@@ -20,7 +26,10 @@ function slowDisk(syncMs: number): Trouble {
   };
 }
 
-/** The faults of each trouble. Their `atMs` counts from its beginning. */
+/**
+ * The ways to make a replica unhealthy, each as a list of faults. Their `atMs` is relative to the start of the
+ * trouble.
+ */
 export const TROUBLES: Readonly<Record<string, Trouble>> = {
   "slow disk": slowDisk(300),
   "hanging disk": slowDisk(Infinity),
@@ -40,7 +49,7 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
 export function withSickness(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "sickness");
   const ids = Array.from({ length: scenario.cluster.replicas }, (_, index) => replicaName(index));
-  // These two make programs leave a replica most often.
+  // List these two troubles twice, because they are the most likely to make programs leave a replica.
   const names = [...Object.keys(TROUBLES), "frozen", "cut off"];
   const faults = [3000, 13_000, 23_000].flatMap((earliestMs) => {
     const [sick, ...others] = random.shuffle(ids);

@@ -1,4 +1,4 @@
-/** Adds clean stops to scenarios, and makes scenarios in which watches must outlast them. @module */
+/** Adds clean stops to scenarios, and generates scenarios in which watches must resume after such stops. @module */
 import { Random } from "../../base/random.ts";
 import { withCalmCluster } from "./draw_backlogs.ts";
 import { stepOf } from "./draw_expiry.ts";
@@ -28,7 +28,10 @@ export function withSomeKillsClean(scenario: Scenario): Scenario {
   return { ...scenario, faults };
 }
 
-/** Replicas stop in turn or all together, while programs write. Some watchers are away meanwhile, and resume later. */
+/**
+ * Makes replicas stop one by one or all together, while programs write. Some programs end their watches during
+ * the stops, and later resume from their cursors.
+ */
 export function withRestarts(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "restarts");
   const members = Array.from({ length: scenario.cluster.replicas }, (_, index) => replicaName(index));

@@ -1,19 +1,32 @@
-/** Turns the first backlog of some scenarios into calls of `update` that take longer than their time limit in all. @module */
+/**
+ * Turns the first backlog of some scenarios into calls of `update`, which together take longer than the time
+ * limit of a single call.
+ * @module
+ */
 import { Random } from "../../base/random.ts";
 import type { Backlog, Scenario } from "./scenario.ts";
 
 const UPDATES_PER_MILLE = 400;
 
-/** Updates of one key take turns, so each waits for a sync. Their syncs add up to at most this time. */
+/**
+ * Limits on the number of updates of one key, and on their total sync time. Updates of one key run
+ * sequentially, so each waits for a sync of its own.
+ */
 const TURNS = { countMax: 200, syncsMs: 10_000 };
 
-/** With this delay between replicas, a read fits into the limit several times, but a queue of thousands does not. */
+/**
+ * The settings for a slow network. With this delay between replicas, one read fits into the time limit several
+ * times, but a queue of thousands of reads does not.
+ */
 const DISTANT = { nearMs: 80, timeoutMs: 1000, stepTimeoutMs: 5000 };
 
-/** The program that freezes has no steps, whose own limits would run out. */
+/**
+ * The client number of the program that freezes. No step uses it, because the time limits of steps would expire
+ * during the freeze.
+ */
 const FREEZING_CLIENT = 100;
 
-/** Requires: the scenario comes from `withBacklogs`. */
+/** Turns the first backlog of some scenarios into updates. Requires: the scenario comes from `withBacklogs`. */
 export function withUpdates(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "updates");
   if (!random.chance(UPDATES_PER_MILLE)) return scenario;
@@ -44,7 +57,10 @@ function onManyKeys(scenario: Scenario, updates: Backlog, random: Random): Scena
   };
 }
 
-/** The default limit leaves out a freeze, however long it is. A lease would not survive it. */
+/**
+ * Freezes the program just after it has begun its updates. It uses the default time limit, which does not count
+ * the time of a freeze, and holds no lease, which would expire during the freeze.
+ */
 function withFreeze(scenario: Scenario, updates: Backlog, random: Random): Scenario {
   const count = random.between(200, 600);
   const freezeMs = random.pick([4900, 6000, 12_000]);

@@ -2,7 +2,7 @@
 import { Random } from "../../base/random.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** The chance for the disks, and independently for the links. */
+/** Chance that the delays of disks wander. The links have the same chance, drawn independently. */
 const WANDER_PER_MILLE = 400;
 
 export function withWander(scenario: Scenario): Scenario {

@@ -32,9 +32,12 @@ export interface Scenario {
   readonly faults: readonly Fault[];
   /** The requests of all clients, in any order. */
   readonly steps: readonly Step[];
-  /** Needs `library` and `healthy`. */
+  /** Large batches of writes that programs begin at once. Needs `clients.library` and `phases.healthy`. */
   readonly backlogs?: readonly Backlog[];
-  /** Needs `library`, and only lasting faults. */
+  /**
+   * Calls that programs make at a steady rate. Needs `clients.library`, and allows only faults without a time
+   * limit.
+   */
   readonly streams?: readonly Stream[];
   readonly goals: Goals;
 }
@@ -81,13 +84,19 @@ export interface Phases {
   /** Whether the settings may be too slow or too strict for these phases, so that only safety is judged. */
   readonly safetyOnly?: boolean;
   /**
-   * Whether the faults are so mild that no call of a program may fail. Without a file, clients must also read their
-   * own writes.
+   * Whether the faults are so mild that no call of a program may fail. In a cluster without a cluster file,
+   * clients must also read their own writes.
    */
   readonly healthy?: boolean;
-  /** Whether the faults are only clean stops, and the writes so few that no watch may start over. */
+  /**
+   * Whether no watch may lose its cursor and start over. Suits scenarios with few writes, and only clean stops
+   * as faults.
+   */
   readonly keepsCursors?: boolean;
-  /** After `faultsMs`, the faults last for this time without requests, in which the cluster must come to rest. */
+  /**
+   * After `faultsMs`, requests end but the faults stay active for this further time, in which the cluster must
+   * come to rest.
+   */
   readonly quietMs?: number;
   /** Whether all keys are deleted before the faults end, after which puts must resume (`clients/cleanup.ts`). */
   readonly cleansUp?: boolean;
@@ -100,7 +109,10 @@ export interface ClusterPlan {
   readonly replicas: number;
   /** The number of spare replicas that a configuration change may add. */
   readonly spares: number;
-  /** Whether the replicas behave as if started with `VIEW`: they change their members even without a majority. */
+  /**
+   * Whether the replicas behave as if started with the environment variable `VIEW` in place of a cluster file.
+   * They then change their members even without a majority.
+   */
   readonly withoutFile?: boolean;
   /** The memory of each replica, in the model of `world/sim_memory.ts`; unlimited if absent. */
   readonly memoryBytes?: number;
@@ -120,7 +132,10 @@ export interface NetworkProfile {
   readonly farMs: number;
   /** The time that each message between two sites takes in addition; 0 if absent. */
   readonly distanceMs?: number;
-  /** The maximum of a further delay, which wanders over time in each direction of each link; 0 if absent. */
+  /**
+   * The maximum of an extra delay that rises and falls over time, separately in each direction of each link; 0
+   * if absent.
+   */
   readonly wanderMs?: number;
   /** Chance that a line between replicas is lost, in a handshake too. */
   readonly lossPerMille: number;
@@ -135,7 +150,10 @@ export interface NetworkProfile {
 export interface DiskProfile {
   readonly syncFirstMs: number;
   readonly syncLastMs: number;
-  /** The maximum of a further delay of syncs, which wanders over time on each disk; 0 if absent. */
+  /**
+   * The maximum of an extra delay of syncs that rises and falls over time, separately on each disk; 0 if
+   * absent.
+   */
   readonly wanderMs?: number;
   readonly shortWritesPerMille: number;
   /** See `Disk.pieceBytes`. */
@@ -149,7 +167,7 @@ export interface ClientProfile {
   readonly backOffMs: number;
   /** Whether the requests of `steps` carry the session of their client. */
   readonly sessions: boolean;
-  /** Whether each client is a program that uses the client library. The fields below need it. */
+  /** Whether each client is a program that uses the client library. The fields below need it, except `scans`. */
   readonly library?: boolean;
   /** Whether programs leave their time limits to the library, in place of `timeoutMs`. */
   readonly defaultLimits?: boolean;
@@ -157,13 +175,16 @@ export interface ClientProfile {
   readonly hasFile?: boolean;
   /** Whether programs connect with `fail_fast`. */
   readonly failFast?: boolean;
-  /** Whether further programs count with `update` in the strong keyspace `counters`, and then drain. */
+  /**
+   * Whether additional programs increment a counter with `update` in the strong keyspace `counters`, and then
+   * call `drain`.
+   */
   readonly counters?: boolean;
   /** Whether a further client lists the keyspaces in both directions, and compares the listings. */
   readonly scans?: boolean;
   /** Whether programs know only the address of a load balancer, and connect with `discover: false`. */
   readonly balancer?: boolean;
-  /** The balancer silently forgets a connection that is idle for longer; never if 0. */
+  /** The balancer silently drops a connection that is idle for longer than this time; never if 0. */
   readonly idleMs?: number;
 }
 
@@ -198,9 +219,12 @@ export const FAULT_KINDS = [
    */
   "copy",
   /**
-   * `replicas` die, and get their copies back. If these are all members, they start with `--restore`. Happens only
-   * under the conditions of `wipe`, and once every other member has heard of a time after the copies. Unless `count`
-   * is 0, an operator keeps clients away until another member has been heard, and follows the advice in `status`.
+   * `replicas` die, and their directories are replaced with the copies from a `copy` fault. If `replicas` are
+   * all members, they start with `--restore`. Happens only under the conditions of `wipe`, and once every other
+   * member can recognize the copies as outdated.
+   *
+   * A restored replica gets no requests until it has heard a peer. Unless `count` is 0, that peer must not be
+   * among `replicas`, and if several replicas are restored, an operator follows the advice in `status`.
    */
   "restore",
   "pause",
@@ -220,22 +244,22 @@ export const FAULT_KINDS = [
   "full_disk",
   "failed_sync",
   /**
-   * All replicas restart with the configuration after `changes.slice(0, change)`. Why: replicas with
-   * different keyspaces reject each other in the handshake, which the simulator does not run.
+   * An operator kills all replicas, and restarts them after `forMs` with a cluster file that includes the first
+   * `change` changes.
    */
   "reconfigure",
   /**
-   * An operator asks for the configuration after `change`. The machines of `replicas` are lost and declared gone, under
-   * the conditions of `wipe`.
+   * An operator asks the running cluster for the configuration after `change`. The machines of `replicas` are
+   * lost and declared gone, under the conditions of `wipe`.
    */
   "move",
-  /** `replicas` restart with the files that they have, in which one timeout is changed. */
+  /** `replicas` restart after an edit of their own cluster files, which raises `failure_timeout_ms` by 1. */
   "edit",
   /** The machine sleeps: a pause during which its monotonic clock stands still. */
   "sleep",
   /** `replicas` hand over the strong keyspaces that they lead. */
   "handover",
-  /** The process stops cleanly, as after SIGTERM. `forMs` counts from its end. */
+  /** The process stops cleanly, as after SIGTERM. `forMs` counts from the exit of the process. */
   "stop",
 ] as const;
 
@@ -272,7 +296,10 @@ export interface Fault {
   readonly bytes: number;
   /** Number of bytes by which files may still grow on a full disk. */
   readonly growthBytes: number;
-  /** The number of failing syncs, or of syncs or pieces to wait for. */
+  /**
+   * The number of failing syncs, or of syncs or pieces to wait for. For `copy` and `restore`, see
+   * `FAULT_KINDS`.
+   */
   readonly count: number;
   readonly change: number;
   /** The seed for details, such as the bit that flips. */
@@ -332,7 +359,10 @@ export interface Step {
    * replica. A program uses only that of its first step.
    */
   readonly coordinator: string;
-  /** Whether the call begins at its time and beside others. This field and those below need `library`. */
+  /**
+   * Whether the call begins at `atMs` without waiting for the client's earlier calls. This field and those
+   * below need `library`.
+   */
   readonly isConcurrent?: boolean;
   /** The call's own time limit. */
   readonly timeoutMs?: number;
@@ -340,7 +370,10 @@ export interface Step {
   readonly abortMs?: number;
   /** The program stands still for this time, and then makes the call. */
   readonly pauseMs?: number;
-  /** For this time the event loop of the program is busy: it stands still again and again. */
+  /**
+   * For this time the event loop of the program is overloaded: the program repeatedly stalls for a fraction of
+   * a second.
+   */
   readonly busyMs?: number;
   /** Whether the call leaves out the name of the default keyspace. */
   readonly omitsKeyspace?: boolean;
@@ -352,7 +385,7 @@ export interface Step {
   readonly watchesAll?: boolean;
 }
 
-/** What a program may hold during a backlog. */
+/** The kinds of lease that a program may hold while its backlog runs. */
 export const LEASES = ["none", "lock", "keep_alive", "register"] as const;
 
 /** Many writes that a program begins at once. No step may use their keyspace, which needs text keys. */
@@ -361,9 +394,10 @@ export interface Backlog {
   readonly client: number;
   readonly keyspace: string;
   /**
-   * A transaction puts one key, under the condition of the lease. An update adds one to its key. With `overwrite`, only
-   * the first put of each key is large. Small puts and transactions follow, and the last call must win. With `watch`,
-   * the handler of a watch on another key makes the writes, and that watch must not start over.
+   * The kind of the writes. A `transaction` puts one key, on the condition that the lease is still held. An
+   * `update` adds 1 to the value of its key. With `overwrite`, only the first put of each key is large; small
+   * puts and transactions follow, and the last call must win. With `watch`, the handler of a watch on another
+   * key makes the writes, and that watch must not start over.
    */
   readonly op: "put" | "increment" | "transaction" | "update" | "overwrite" | "watch";
   readonly count: number;
@@ -375,7 +409,7 @@ export interface Backlog {
   readonly lease: typeof LEASES[number];
   /** The time to live of the lease. */
   readonly ttlMs: number;
-  /** As in a step. */
+  /** How long the event loop of the program is overloaded; see `Step.busyMs`. */
   readonly busyMs: number;
   /** The program freezes for this time, just after it has begun the calls. */
   readonly freezeMs?: number;
@@ -395,8 +429,8 @@ export interface Stream {
   readonly keys: number;
   readonly valueChars: number;
   /**
-   * From this time on, the program freezes for `freezeMs` and runs for `runMs` in turns, also for a while after the
-   * faults. The stream then makes its calls at both ends of each run.
+   * From this time on, the program alternately freezes for `freezeMs` and runs for `runMs`, until a while after
+   * the faults end. The stream then makes its calls just after and just before each freeze.
    */
   readonly freezeFromMs?: number;
   readonly freezeMs?: number;

@@ -42,7 +42,7 @@ const GROUP_CAUSES: Readonly<Record<GroupMessage["body"]["kind"], Cause>> = {
   restored: "other",
 };
 
-/** An empty store. Why: the state machine keeps all values in memory here. */
+/** An empty store for the state machines of the meter, which keep all their values in memory. */
 const NO_STORE: StoreView = {
   get: () => undefined,
   scan: () => ({ entries: [], more: false }),
@@ -118,7 +118,8 @@ export class ScoreMeter {
     }
     const outcome = state.apply(command);
     if (command.op !== "write" || command.value === undefined || outcome.kind !== "written") return;
-    // A repeated write returns its first outcome, with the old stamp.
+    // Do not count a retry that the state machine has deduplicated. It returns the first outcome, with the old
+    // stamp.
     if (outcome.stamp !== command.stamp) return;
     const name = `${keyspace} ${command.value}`;
     this.#written.set(name, (this.#written.get(name) ?? 0) + 1);

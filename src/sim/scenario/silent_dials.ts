@@ -1,6 +1,7 @@
 /**
- * Counts the dials that real links would spend on peers that are cut off or paused. A simulated link stays open
- * meanwhile, so this model follows the pace of a real one without affecting the run.
+ * Counts the dials that real links would make to peers that are cut off or paused. A simulated link stays open
+ * in that case and does not dial, so this class computes when a real link would dial, without affecting the
+ * run.
  * @module
  */
 import type { ClusterConfig } from "../../config/cluster.ts";

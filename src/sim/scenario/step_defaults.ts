@@ -1,4 +1,8 @@
-/** Fills in what a scenario file leaves to the keyspace of a step: its level, and the kind of a load's keys. @module */
+/**
+ * Fills in the parts of a step that depend on its keyspace, and that a scenario file may omit: the level, and
+ * whether the keys of a `[load]` are text or bytes.
+ * @module
+ */
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import type { Level } from "../../protocol/level.ts";
 import { configOf, type Scenario, type Step } from "./scenario.ts";
@@ -26,14 +30,18 @@ export function completeSteps(plan: Plan, written: readonly WrittenStep[], load:
         ...step,
         level: defaultLevelOf(step, keyspace),
         key: keyspace.keys === "text" ? String(step.key) : step.key,
-        // Blind puts would only add siblings, until the key takes no more.
+        // With siblings, send the causal context. Blind puts would only add siblings, until the key reaches its
+        // limit.
         isBlind: !keyspace.siblings,
       };
     }),
   ];
 }
 
-/** The byte keys "07" and "7" are the same key, which the checkers must know by one name. */
+/**
+ * Normalizes a byte key with leading zeros. "07" and "7" are the same key, so the checkers must see only one
+ * name.
+ */
 function plainKeyOf({ key }: WrittenStep, { keys }: KeyspaceConfig): Step["key"] {
   return keys === "byte" && /^0\d+$/.test(String(key)) ? Number(key) : key;
 }
