@@ -27,7 +27,7 @@ export class Application implements Clock, CallerLink {
   #timerCount = 0;
   #pausedUntilMs = 0;
   #pausedMs = 0;
-  /** What has become due during a pause; undefined while the process runs. */
+  /** The timers and the socket input that have become due during a pause; undefined while the process runs. */
   #backlog: { readonly timers: (() => void)[]; readonly input: (() => void)[] } | undefined;
   #isClosed = false;
   readonly #open = new Set<(end: AttemptEnd) => void>();
@@ -51,11 +51,15 @@ export class Application implements Clock, CallerLink {
     this.#observer = options.observer;
     this.#attemptMs = options.attemptMs ?? ATTEMPT_MS;
     const { dialer } = options.link;
-    // Once the client is closed, `attempt` refuses what would otherwise dial.
+    // Report every address as open once the client is closed, so that the library does not dial. It calls
+    // `attempt` instead, which refuses the request.
     this.dialer = dialer && { ...dialer, isOpen: (address) => this.#isClosed || dialer.isOpen(address) };
   }
 
-  /** Whether a real process would keep running. A request in flight has a timer for its deadline. */
+  /**
+   * Whether a timer is pending that would keep a real process alive. This covers requests in flight, because
+   * each has a timer for its deadline.
+   */
   get isBusy(): boolean {
     return this.#timerCount > 0;
   }
@@ -65,7 +69,10 @@ export class Application implements Clock, CallerLink {
     return this.#pausedMs - Math.max(0, this.#pausedUntilMs - this.nowMs());
   }
 
-  /** Begins with the member `first` if there is one, and otherwise with any. */
+  /**
+   * Opens a client of the library. It tries the member `first` first, or a random member if no member has that
+   * id.
+   */
   connect(members: CallerOptions["replicas"], defaults: ClientDefaults, first = ""): Promise<KvClient> {
     this.#isClosed = false;
     const options = {
@@ -130,7 +137,8 @@ export class Application implements Clock, CallerLink {
     const failure = refusalOf(attempt.request);
     if (failure !== undefined) return onEnd({ kind: "answered", result: { ok: false, failure } });
     this.#link.attempt(attempt, (_, end) => {
-      // Sockets pass their input through `receive` themselves.
+      // A link with a dialer is `SimSockets`, which has already passed the answer through `receive`. For any
+      // other link, do that here, so that a pause holds the answer back.
       if (this.dialer === undefined) this.receive(() => onEnd(end));
       else onEnd(end);
     });
@@ -179,7 +187,10 @@ export class Application implements Clock, CallerLink {
   }
 }
 
-/** Why a real connection would refuse this request. The simulated link would take it for a bug of quartet. */
+/**
+ * The failure with which a real connection would refuse a malformed request; undefined if the request is valid.
+ * It is checked here, because the simulated link treats a request that it cannot decode as a bug in quartet.
+ */
 function refusalOf(request: Request): Failure | undefined {
   let line: string;
   try {

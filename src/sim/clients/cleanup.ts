@@ -1,6 +1,7 @@
 /**
- * Does what the manual advises for a replica without room, and checks that it helps: all keys are deleted, while disks
- * and memory keep their size. Puts must then resume, and each replica must start again.
+ * Follows the manual's advice for a replica that is out of disk space or memory, and checks that the advice
+ * works. All keys are deleted, while disks and memory keep their size. Puts must then succeed again, and each
+ * replica must be able to restart.
  * @module
  */
 import type { Operation } from "../../checker/history/history.ts";
@@ -17,10 +18,10 @@ export interface CleanupOptions {
   readonly replicas: readonly SimReplica[];
 }
 
-/** A client that no step uses. */
+/** The client number of the cleanup, which no step uses. */
 const CLIENT = 999;
 
-/** The time for which a request is repeated, and that a replica has for its start. */
+/** How long a request is retried, and how long a replica may take to restart. */
 const PATIENCE_MS = 20_000;
 const AGAIN_MS = 500;
 
@@ -60,11 +61,11 @@ async function restartEach({ world, replicas }: CleanupOptions): Promise<string 
   return undefined;
 }
 
-/** Repeats a request until it succeeds or the patience ends. Returns the last attempt. */
+/** Repeats a request until it succeeds or `PATIENCE_MS` has passed. Returns the last attempt. */
 async function insist({ world, workload }: CleanupOptions, request: KeyRequest): Promise<Operation> {
   const endMs = world.queue.nowMs + PATIENCE_MS;
   while (true) {
-    // The checkers tell puts apart by their values.
+    // Give each attempt of a put a new value, because the checkers tell puts apart by their values.
     const attempt = request.op === "put" ? { ...request, value: `again at ${world.queue.nowMs}` } : request;
     const ended: Operation[] = [];
     workload.ask(CLIENT, attempt, (operation) => ended.push(operation));

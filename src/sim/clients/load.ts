@@ -16,7 +16,10 @@ export interface Load {
   readonly keyspace: string;
 }
 
-/** The requests of a load, for a strong keyspace with byte keys. Each put writes a unique value. */
+/**
+ * Generates the steps of a load. Each put writes a unique value. The steps suit a strong keyspace with byte
+ * keys; `completeSteps` adapts them to other keyspaces.
+ */
 export function loadSteps(load: Load, { seed, endMs }: { seed: number; endMs: number }): Step[] {
   const { requests, fromMs, getPerMille, clients, keys, keyspace } = load;
   const random = Random.of(seed, "load");

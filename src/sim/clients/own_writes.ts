@@ -5,8 +5,9 @@ import { describeOperation } from "../../checker/history/operation_text.ts";
 import type { Violation } from "../../checker/verdict.ts";
 
 /**
- * `ttls` has the shortest time to live of each key that expires. Requires: the cluster had no fault and equal clocks, and
- * the keyspace has no siblings.
+ * Reports each operation that saw an older version than its client had written through the same replica. `ttls`
+ * has the shortest time to live of each key that expires. Requires: the cluster had no fault and equal clocks,
+ * and the keyspace has no siblings.
  */
 export function judgeOwnWrites(
   { operations }: Pick<History, "operations">,
@@ -36,7 +37,8 @@ function isBehind(
   ttlMs = Infinity,
 ): boolean {
   if (version !== undefined) return compareVersions(version, written.version!) < 0;
-  // A get finds no version once the tombstone of a later delete has been collected, or the value has expired.
+  // A get that found no version is correct only if this write or a later one may have vanished: a delete whose
+  // tombstone was collected, or a put whose value has expired.
   return !all.some((other) =>
     other.op !== "get" && other.key === key &&
     other.invokedMs + (other.op === "delete" ? 0 : ttlMs) <= endedMs &&

@@ -12,7 +12,10 @@ import type { Reply, Sibling } from "../../protocol/reply.ts";
 import type { KeyRequest as PlainRequest } from "../../protocol/request.ts";
 import type { Step } from "../scenario/scenario.ts";
 
-/** A history has one client for each concurrent call. Its number is that of the program, plus a multiple of this. */
+/**
+ * In a history, a client has at most one call in progress, so the concurrent calls of a program get different
+ * client numbers: the program's number plus a multiple of this constant.
+ */
 export const CLIENT_STRIDE = 10_000;
 
 /** Stands for the answer to a call that is still in progress when its history is taken. */
@@ -21,7 +24,10 @@ export const UNANSWERED: Result<Reply, Failure> = fail({ code: "timeout", messag
 /** Separates two events at the same virtual time. */
 const MOMENT_MS = 1e-6;
 
-/** Returns a clock that never shows the same time twice. The checkers take operations that touch for concurrent. */
+/**
+ * Returns a clock that never shows the same time twice. Otherwise an operation could begin at the very time at
+ * which the previous one ended, and the checkers would treat the two as concurrent.
+ */
 export function distinctTimes(nowMs: () => number): () => number {
   let lastMs = 0;
   return () => lastMs = Math.max(nowMs(), lastMs + MOMENT_MS);
@@ -116,7 +122,10 @@ function nameOf({ stamp, origin }: HistoryVersion): HistoryVersion {
   return { stamp, origin };
 }
 
-/** Maps each operation to a copy whose client has no other operation in progress, in the order of their beginnings. */
+/**
+ * Renumbers clients so that no client has two operations in progress at once. Returns a map from each operation
+ * to its renumbered copy, in the order of invocation.
+ */
 export function withOwnClients(operations: readonly Operation[]): Map<Operation, Operation> {
   const busyUntilMs = new Map<number, number>();
   const numbered = new Map<Operation, Operation>();

@@ -1,8 +1,9 @@
 /**
- * A client that lists keyspaces in both directions, while the others write, faults strike and keys move.
+ * A client that scans keyspaces in both directions, while other clients write, faults strike and keys move.
  *
- * A listing is no snapshot, so two need not be equal. The scanner takes three in a row at the strongest level, the second
- * one in the other direction. A key that has the same version in the first and the third must also be in the second.
+ * A scan is not a snapshot, so two listings need not be equal. The scanner takes three listings in a row at the
+ * strongest level, the second in the opposite direction. A key that has the same version in the first and the
+ * third listing must also be in the second.
  * @module
  */
 import { utf8ByteString } from "../../base/bytes.ts";
@@ -15,7 +16,7 @@ import type { Request, WireKey } from "../../protocol/request.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import type { Workload } from "./workload.ts";
 
-/** Above the clients of the steps, and below those of the final reads. */
+/** The client number of the scanner. It is above the numbers of the steps, and below those of the final reads. */
 const CLIENT = 999;
 const PAUSE_MS_MAX = 2000;
 
@@ -25,7 +26,7 @@ export interface ScannerOptions {
   /** No request begins after this time. */
   readonly untilMs: number;
   readonly keyspaces: () => readonly KeyspaceConfig[];
-  /** Whether a delete may have been lost with its disk, which lets the key return. */
+  /** Whether a disk may have been lost. A delete may have been lost with it, so that a deleted key may reappear. */
   readonly hasLostData: () => boolean;
 }
 
@@ -63,7 +64,10 @@ export class Scanner {
     }
   }
 
-  /** Undefined if a page fails, or comes from a release that has no reverse scans. */
+  /**
+   * Lists a whole keyspace, and checks the order of its keys. Returns undefined if a page fails, or comes from
+   * a release that has no reverse scans.
+   */
   async #list(keyspace: KeyspaceConfig, isReverse: boolean): Promise<Listing | undefined> {
     const level = keyspace.mode === "strong" ? "LINEARIZABLE" : "ALL";
     const keys_only = this.#random.chance(800) || undefined;
@@ -101,7 +105,7 @@ export class Scanner {
     return result.ok && result.value.kind === "page" ? result.value.page : undefined;
   }
 
-  /** The scanner goes on before the next event of the simulation. */
+  /** Waits until `begin` calls `done`. The scanner then continues before the next event of the simulation runs. */
   #awaitEvent<T>(begin: (done: (value: T) => void) => void): Promise<T> {
     return new Promise((resolve) =>
       begin((value) => {

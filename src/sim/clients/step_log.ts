@@ -32,7 +32,8 @@ export class StepLog {
       const problem = this.#problemOf(step, phases.faultsMs);
       return problem === undefined ? [] : [{ step, problem }];
     });
-    // A load may have the same problem with thousands of numbered keys.
+    // Group invalid keys regardless of their number, because a load may have the same problem with thousands of
+    // keys.
     const groups = groupBy(idle, ({ problem }) => problem.replace(/^(was invalid: key) \d+/, "$1"));
     return [...groups.values()].map(([first, ...others]) => {
       const { step: { op, client, atMs }, problem } = first!;

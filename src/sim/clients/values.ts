@@ -17,7 +17,8 @@ export class ClientValues {
     const place = placeOf(request);
     if (request.op !== "put" || isBlind || !this.#known.has(place)) return request;
     const value = this.#known.get(place);
-    // The size limit of a value applies to the expected value and the new value together.
+    // Keep a plain put if the two values together may be too large, because the size limit of a value applies
+    // to the sum of the expected value and the new value.
     if (JSON.stringify(value ?? "").length + 3 * request.value.length > CHARS_MAX) return request;
     return { ...request, expect: value === undefined ? { absent: true } : { value } };
   }

@@ -23,7 +23,10 @@ export interface WorkloadOptions {
   readonly world: SimWorld;
   readonly replicas: readonly SimReplica[];
   readonly profile: ClientProfile;
-  /** Given if the replicas have other clients too. */
+  /**
+   * The source of request numbers. Pass it if other clients use the same replicas, so that the numbers stay
+   * unique.
+   */
   readonly numbers?: RequestNumbers;
   readonly configOf: (keyspace: string) => KeyspaceConfig | undefined;
 }
