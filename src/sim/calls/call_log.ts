@@ -36,7 +36,7 @@ export type LoggedRequest = Request & { readonly op: KeyOp };
 
 export interface LoggedCall {
   readonly client: number;
-  /** The calls that a client makes without a session count as one session too. */
+  /** The name of the call's session. All calls that a client makes without a session share one name too. */
   readonly session: string;
   readonly request: LoggedRequest;
   /** The level of the request, or the default that applied to it. */
@@ -45,12 +45,15 @@ export interface LoggedCall {
   readonly invokedMs: number;
   /** Absent while the call is in progress. */
   end?: { readonly atMs: number; readonly answer: ObservedAnswer };
-  /** Set if the workload has the operation of this call. */
+  /** Set if the workload has recorded this call as an operation, so that the call must not be converted again. */
   isRecorded?: true;
 }
 
 export class CallLog {
-  /** The clock of the history. All clients share it, so a call that begins when another has ended follows that one. */
+  /**
+   * The clock of the history, which never shows the same time twice. All clients share it, so a call that
+   * begins after another call has ended also comes later in the history.
+   */
   readonly nextMs: () => number;
   readonly #config: () => ClusterConfig;
   readonly #calls = new Map<string, LoggedCall[]>();
@@ -90,7 +93,8 @@ export class CallLog {
 
   #add(client: number, request: Request, source: CallSource): LoggedCall | undefined {
     if (!isLogged(request)) return;
-    // Watches and locks may read stale data, which they correct before the application sees it.
+    // Do not log the internal reads of watches and locks. They may read stale data, which the library corrects
+    // before the application sees it.
     if (source.isInternal && request.op !== "watch" && !isWrite(request)) return;
     const { defaultKeyspace, keyspaces } = this.#config();
     const keyspace = keyspaces.get(request.keyspace ?? defaultKeyspace);
@@ -113,7 +117,10 @@ export class CallLog {
   }
 }
 
-/** The application gets parts of a reply, and may change them. jsdom has no `structuredClone`. */
+/**
+ * Copies an answer, because the application receives parts of the reply and may modify them. The copy goes
+ * through JSON, because jsdom has no `structuredClone`.
+ */
 function copyOf(answer: ObservedAnswer): ObservedAnswer {
   return answer.ok ? JSON.parse(JSON.stringify(answer)) : answer;
 }

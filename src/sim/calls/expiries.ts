@@ -1,4 +1,4 @@
-/** Expresses expiry in the terms of the checkers, which know only writes and reads. @module */
+/** Models the expiry of values as writes and reads, which are all that the checkers know. @module */
 import { groupBy } from "../../base/group_by.ts";
 import {
   compareVersions,
@@ -14,12 +14,12 @@ import { EXPIRY, hasLost } from "../../checker/register/register.ts";
 /** A value whose time to live may be over. */
 export interface Expiry {
   readonly put: Operation;
-  /** The earliest time at which it may have expired. */
+  /** The earliest time at which the value may have expired. */
   readonly dueMs: number;
 }
 
 interface Lifetime extends Expiry {
-  /** When another write had certainly replaced the value; Infinity if none has. */
+  /** The time by which another write had certainly replaced the value; Infinity if no write did. */
   readonly replacedMs: number;
   /** The put, and the increments that may have inherited its time to live. */
   readonly writes: readonly Operation[];
@@ -71,7 +71,10 @@ export class Expiries {
     );
   }
 
-  /** An expired value reads as a tombstone with the version of its put. This gives a get the value back. */
+  /**
+   * Returns a get as it would be had no value expired. An expired value reads as a tombstone with the version
+   * of its put, so each such tombstone is replaced with the value of that put.
+   */
   restoredGet(get: Operation): Operation {
     if (get.op !== "get" || get.version === undefined) return get;
     const expired = this.expiredAt(get.key, get.endedMs).flatMap(touchedVersions);

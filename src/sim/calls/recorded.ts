@@ -1,4 +1,8 @@
-/** The history of a test, and its verdict, which leaves out what the checkers would misjudge. @module */
+/**
+ * Builds the history of a `SimCluster` test and its verdict. Operations that the checkers would misjudge are
+ * left out.
+ * @module
+ */
 import { counted, listed } from "../../base/counted.ts";
 import { groupBy } from "../../base/group_by.ts";
 import {
@@ -24,9 +28,15 @@ export interface Recorded {
   readonly siblings: boolean;
   readonly expiries: Expiries;
   readonly calls: Pick<CallOperations, "unknownKeys" | "unknownReads" | "unchecked">;
-  /** Gets that may have read versions which their answers do not name. Only `linearizable` needs no versions. */
+  /**
+   * Gets that may have read versions which their answers do not name, such as tombstones or siblings. Only the
+   * model `linearizable` can judge them, because it needs no versions.
+   */
   readonly vagueGets: ReadonlySet<Operation>;
-  /** See `CallOperations`. They can confirm a model, but not refute it. */
+  /**
+   * See `CallOperations.listedKeys`. The application has not read the values of these gets, so a violation that
+   * depends on them gives the outcome `unknown`.
+   */
   readonly listedKeys: ReadonlySet<Operation>;
 }
 
@@ -46,14 +56,15 @@ export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCal
   const vagueGets = new Set([...calls.briefGets].filter(isVague).map((get) => numbered.get(get)!));
   const whole = run.histories(new Map([[name, [...numbered.values()]]])).get(name);
   if (whole === undefined) return undefined;
-  // The data of a replica that is down is unknown, not empty.
+  // Keep only the snapshots of running replicas, because the data of a replica that is down is unknown, not
+  // empty.
   const running = new Set(run.replicas.filter(({ isUp }) => isUp).map(({ id }) => id));
   const history = { ...whole, snapshots: whole.snapshots?.filter(({ replica }) => running.has(replica)) };
   for (const get of history.operations.filter(hasFoundNothing)) {
     if (expiries.expiredAt(get.key, get.endedMs).length > 0) vagueGets.add(get);
   }
   const isStrong = keyspace.config.mode === "strong";
-  // A strong keyspace keeps no tombstones.
+  // For a strong keyspace, tell the checkers that tombstones are collected, because it keeps none.
   return {
     keyspace: name,
     history: isStrong ? { ...history, collectsTombstones: true } : history,
@@ -66,10 +77,14 @@ export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCal
   };
 }
 
-/** Also marks the keys whose expiry cannot be judged. */
+/**
+ * Computes which values may have expired, and when. After a clock fault, also adds the keys whose expiry cannot
+ * be judged to `calls.unknownKeys`.
+ */
 function expiriesIn(run: SimRun, calls: CallOperations, others: readonly Operation[]): Expiries {
   const { nemesis: { clockSpreadMs, counts }, world: { queue } } = run;
-  // The spread allows for stamps that run ahead after the first start, which shortens no time to live.
+  // A value may expire early by the spread of the clocks. Subtract the margin that `clockSpreadMs` includes for
+  // stamps that run ahead after the first start, because such stamps shorten no time to live.
   const earlyMs = counts.has("clock") ? Infinity : clockSpreadMs - RESTART_SPREAD_MS;
   const due = [...calls.ttls]
     .map(([put, ttlMs]) => ({ put, dueMs: put.invokedMs + Math.max(0, ttlMs - earlyMs) }))
@@ -81,7 +96,10 @@ function expiriesIn(run: SimRun, calls: CallOperations, others: readonly Operati
   return expiries;
 }
 
-/** Accounts for expiry. To `linearizable` it is a delete; the other models follow versions, which it does not change. */
+/**
+ * Adjusts a history for expired values. For the model `linearizable`, each expiry becomes a delete. The other
+ * models compare versions, which an expiry does not change, so for them the expired values are restored.
+ */
 export function withExpiry(recorded: Recorded, model: Model): Recorded {
   const { history, expiries, vagueGets, listedKeys } = recorded;
   if (model === "linearizable") {
@@ -102,11 +120,15 @@ export function withExpiry(recorded: Recorded, model: Model): Recorded {
   };
 }
 
-/** The vague gets of linearizable keys. They have returned the latest value, so their versions need no check. */
+/**
+ * The `vagueGets` of the keys whose operations are linearizable. These gets have returned the latest value, so
+ * their versions need no check.
+ */
 function freshGets({ history, expiries, vagueGets, siblings }: Recorded): Set<Operation> {
   const byKey = groupBy([...history.operations, ...expiries.deletes()], ({ key }) => key);
   return new Set([...groupBy([...vagueGets], ({ key }) => key)].flatMap(([key, gets]) => {
-    // With siblings, a get may rightly return a value that a register would have lost to a later delete.
+    // With siblings, leave out the other gets: they may rightly return a value that, in a single register, a
+    // later delete would have removed.
     const operations = byKey.get(key)!.filter((each) =>
       !siblings || each.op !== "get" || vagueGets.has(each)
     );
@@ -126,7 +148,8 @@ export function judgeRecorded(recorded: Recorded, model: Model): Verdict {
     verdict = judgeKnown({ ...recorded, history }, model);
   }
   if (verdict.outcome !== "violated" || !recorded.isStrong) return verdict;
-  // A strong keyspace stores its state only periodically, so a write that the snapshots lack may be safe in the log.
+  // Judge again without the snapshots. A strong keyspace stores its state only periodically, so a write that
+  // the snapshots lack may be safe in the Raft log.
   const inconclusive = "the replicas have not stored the latest state; wait, or use the model linearizable";
   return judgeKnown({ ...recorded, history: { ...history, snapshots: [], inconclusive } }, model);
 }
@@ -159,7 +182,10 @@ function judgeKnown({ history, calls, vagueGets }: Recorded, model: Model): Verd
   return { outcome: "ok", sentence: `${verdict.sentence}; no model checks ${listed([...unchecked])}` };
 }
 
-/** Judges a history that has snapshots only of the running replicas. `quorum` needs one for each key. */
+/**
+ * Judges a history that has snapshots only of the running replicas. For the model `quorum`, the outcome is
+ * `unknown` if all replicas of a key are down.
+ */
 export function judgeRunning(history: History, model: Model): Verdict {
   const verdict = judgeHistory(history, model);
   if (model !== "quorum" || verdict.outcome !== "ok") return verdict;

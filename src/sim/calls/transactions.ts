@@ -20,7 +20,10 @@ export interface Effect {
   readonly written: Written | undefined;
 }
 
-/** `nameOf` must return equal names for the different spellings of a key. */
+/**
+ * Returns the effect of a transaction on each of its keys. `nameOf` must return equal names for the different
+ * spellings of a key.
+ */
 export function effectsOf(
   transaction: Transaction,
   { succeeded, results }: { readonly succeeded: boolean; readonly results: readonly OperationResult[] },
