@@ -1,11 +1,15 @@
-/** Makes the calls of a backlog. They are too many for the histories, so only their outcome is kept. @module */
+/**
+ * Makes the calls of a backlog. The calls are too many for the histories, so only their combined outcome is
+ * kept.
+ * @module
+ */
 import type { BacklogOutcome } from "../../checker/calls/healthy.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import type { Condition } from "../../protocol/request.ts";
 import type { Backlog } from "../scenario/scenario.ts";
 import { failureOf } from "./invoke.ts";
 
-/** The numbers of writes for each get, and for each scan. */
+/** With `hasReads`, a backlog makes one get, or one scan, after this many writes. */
 const WRITES_PER_GET = 20;
 const WRITES_PER_SCAN = 500;
 
@@ -35,7 +39,7 @@ export class BacklogRun implements BacklogOutcome {
   readonly #backlog: Backlog;
   readonly #prefix: string;
   readonly #isStrong: boolean;
-  /** The rank of the put that wins so far, by key. */
+  /** For each key, the rank of the put that wins so far: its stamp or its number, as `#onPut` chooses. */
   readonly #ranks = new Map<string, number>();
   #guard: Guard | undefined;
 
@@ -74,7 +78,10 @@ export class BacklogRun implements BacklogOutcome {
     return { condition: lease.condition, problem: () => lease.signal.reason, release: () => lease.release() };
   }
 
-  /** Puts all keys in each transaction, which is the cheapest way to fill a replica's history of changes. */
+  /**
+   * Makes the writes from the handler of a watch on another key. Each transaction puts all keys, which is the
+   * cheapest way to overflow a replica's history of changes.
+   */
   async #writeInHandler(kv: KvClient): Promise<void> {
     const { count, keys } = this.#backlog;
     const key = `watched/${this.#prefix}`;
@@ -107,7 +114,7 @@ export class BacklogRun implements BacklogOutcome {
     return calls;
   }
 
-  /** The value of a put is its number. */
+  /** Makes the write with the given number. A put writes that number as its value. */
   async #write(kv: KvClient, key: string, number: number): Promise<void> {
     const { op, valueChars, keys } = this.#backlog;
     const isSmall = op === "overwrite" && number > keys;
@@ -131,14 +138,20 @@ export class BacklogRun implements BacklogOutcome {
     }
   }
 
-  /** The updates of a key take turns, so each returns one more than the one before. */
+  /**
+   * Checks the result of an update. The updates of a key run sequentially, so each must return the previous
+   * result plus 1.
+   */
   #onUpdated(key: string, result: string | undefined): void {
     const expected = String(Number(this.expected.get(key) ?? 0) + 1);
     this.expected.set(key, expected);
     if (result !== expected) this.wrongResult ??= `update ${expected} of key ${key} returned ${result}`;
   }
 
-  /** The last call wins. In a long backlog, strong writes that are repeated may pass each other, so their stamps decide. */
+  /**
+   * Notes the value that a key must have in the end. Usually the last call wins. But in a long backlog, strong
+   * writes that are retried may overtake each other, so there the highest stamp wins, except with `overwrite`.
+   */
   #onPut(key: string, number: number, stamp: number): void {
     const rank = this.#isStrong && this.#backlog.op !== "overwrite" ? stamp : number;
     if (rank < (this.#ranks.get(key) ?? 0)) return;

@@ -25,7 +25,10 @@ import type { StoredWrites } from "./stored_writes.ts";
 
 type ReplyResult = Result<Reply, Failure>;
 
-/** The library sends 64 calls of a keyspace at once, in groups of 16, and may queue further ones. */
+/**
+ * With more open calls than this, the library may queue a new call. The library sends up to 64 calls of a
+ * keyspace at once, in groups of 16.
+ */
 const OPEN_CALLS_MAX = 48;
 
 export interface RecorderOptions {
@@ -38,7 +41,7 @@ export interface RecorderOptions {
   readonly record: (keyspace: string, operation: Operation) => void;
 }
 
-/** What only the program knows of a call. */
+/** The facts about a call that the recorder cannot observe, and that the program must supply. */
 export type Circumstances = Pick<
   Call,
   "limitMs" | "hasDefaultLimit" | "pausedMs" | "standstills" | "abortedMs" | "cutOff"
@@ -60,7 +63,10 @@ export class CallRecorder {
     this.#nextMs = distinctTimes(options.nowMs);
   }
 
-  /** Begins the call of a step, and returns its request. `end` takes its answer, and then calls `done`. */
+  /**
+   * Begins to record the call of a step. Returns the request to make, and the function `end`, which records the
+   * answer and then calls `done`.
+   */
   begin(
     step: Step,
     circumstances: () => Circumstances,
@@ -119,7 +125,7 @@ export class CallRecorder {
     }
   }
 
-  /** Ends what is still in progress, with an unknown outcome. */
+  /** Ends the operations that are still in progress, as if they had timed out. */
   finish(): void {
     for (const end of this.#ends.values()) end(UNANSWERED);
   }
@@ -145,7 +151,10 @@ export class CallRecorder {
     return end;
   }
 
-  /** `get` returns no version, but in an eventual keyspace a value that was stored once has only one. */
+  /**
+   * Adds the version to a get, because the library's `get` returns none. In an eventual keyspace the version
+   * can be looked up, if only one stored version has this value.
+   */
   #withVersion(keyspace: string, operation: Operation): Operation {
     const { op, key, value, version } = operation;
     if (op !== "get" || value === undefined || version !== undefined) return operation;
@@ -154,7 +163,10 @@ export class CallRecorder {
     return { ...operation, version: { stamp: write.stamp, origin: write.origin } };
   }
 
-  /** Whether `get` has found no value, perhaps because of a tombstone. The checkers would need its version. */
+  /**
+   * Whether the library's `get` has found no value, perhaps because of a tombstone. Such a get is left out of
+   * the history, because the checkers would need the tombstone's version.
+   */
   #mayHideTombstone(step: Step, { op, outcome, value, version }: Operation): boolean {
     const isEmpty = op === "get" && outcome === "ok" && value === undefined && version === undefined;
     return isEmpty && step.isConcurrent === true &&

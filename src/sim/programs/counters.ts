@@ -1,4 +1,8 @@
-/** Short-lived programs that count with `update` and then drain, and the judge of their counters. @module */
+/**
+ * Short-lived programs that increment a counter with `update` and then call `drain`, and the check of that
+ * counter.
+ * @module
+ */
 import type { Random } from "../../base/random.ts";
 import type { BrokenPromise } from "../../checker/calls/call.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
@@ -23,7 +27,10 @@ export class Counter {
     return this.#broken;
   }
 
-  /** The whole life of one program. */
+  /**
+   * Runs one program: it begins some updates, and then drains. No update may be cut short if the drain
+   * succeeds.
+   */
   async count(client: KvClient, random: Random): Promise<void> {
     const kv = client.keyspace(this.#keyspace);
     const limit = (): number | undefined => random.chance(250) ? random.pick([10, 50, 300]) : undefined;
@@ -43,7 +50,7 @@ export class Counter {
     this.#report("count", `a counter is ${found} after ${least} to ${most} updates`);
   }
 
-  /** Resolves to the error message, if there is one. */
+  /** Adds 1 to the counter. Resolves to the error message if the update fails. */
   async #add(kv: KvClient, timeout_ms: number | undefined): Promise<string | undefined> {
     this.#unknownCount++;
     try {

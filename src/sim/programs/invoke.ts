@@ -1,4 +1,8 @@
-/** Makes the call of the library that stands for a request, and turns its result into the answer to that request. @module */
+/**
+ * Performs a request by calling the matching method of the client library, and converts the method's result to
+ * the answer that a replica would give.
+ * @module
+ */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import type { ReadOptions } from "../../client/library/kv_types.ts";
@@ -8,7 +12,10 @@ import type { KeyRequest } from "../clients/record.ts";
 
 type ReplyResult = Result<Reply, Failure>;
 
-/** `read` tells the version of a key. `get` does not, but may share a request with other gets. */
+/**
+ * The method of the library that performs a get. `read` returns the version of the key. `get` does not, but the
+ * library may batch it with other gets.
+ */
 export type Reader = "get" | "read";
 
 export async function invoke(
@@ -17,7 +24,8 @@ export async function invoke(
   { reader, ...limits }: Pick<ReadOptions, "timeout_ms" | "signal"> & { readonly reader: Reader },
 ): Promise<ReplyResult> {
   const { key, context } = request;
-  // Calls that name a level are not joined into transactions, and this level is the default of a strong keyspace.
+  // Omit the level of a linearizable write, because the library does not batch calls that name a level into
+  // transactions. The level is the default of a strong keyspace anyway.
   const options = request.level === "LINEARIZABLE" && request.op !== "get"
     ? limits
     : { ...limits, level: request.level };

@@ -1,4 +1,8 @@
-/** Follows the requests of a call in progress. @module */
+/**
+ * Tracks the requests that the library sends for one call in progress: when, to which replicas, and at which
+ * levels.
+ * @module
+ */
 import type { Call } from "../../checker/calls/call.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { KeyRequest } from "../clients/record.ts";
@@ -41,14 +45,20 @@ export class OpenCall {
     this.#isRaised ||= !isOwnLevel;
   }
 
-  /** Whether the request waits for a leader in place of this write, which the library then no longer holds back. */
+  /**
+   * Whether `request` is an empty transaction that the library sends to wait for a leader on behalf of this
+   * write. The write counts as released from then on, because the library no longer holds it back.
+   */
   #isProbedBy(request: Request): boolean {
     if (this.request.op === "get" || request.op !== "txn") return false;
     const isProbe = request.then.length === 0 && request.else.length === 0;
     return isProbe && request.if.some(({ key }) => key === this.request.key);
   }
 
-  /** Requires: the request is for the keyspace of this call. Equal calls cannot be told apart, and share it. */
+  /**
+   * Whether `request` carries this call, alone or in a batch. Equal calls cannot be told apart, so the request
+   * counts for all of them. Requires: the request is for the keyspace of this call.
+   */
   #isIn(request: Request): boolean {
     const { op, key } = this.request;
     const value = this.request.op === "put" ? this.request.value : undefined;

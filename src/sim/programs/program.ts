@@ -1,4 +1,4 @@
-/** A program that takes the steps of one client, with the real client library. @module */
+/** A program that performs the steps of one client with the real client library. @module */
 import type { Random } from "../../base/random.ts";
 import type { Standstill } from "../../checker/calls/call.ts";
 import type { TimeLimits } from "../../checker/calls/fail_fast.ts";
@@ -16,7 +16,7 @@ import { Watcher } from "./watcher.ts";
 
 const RECONNECT_MS = 200;
 
-/** A busy program stands still and runs in turns, for times in these ranges. */
+/** A busy program alternately stalls and runs, for random times in these two ranges. */
 const STANDSTILL_MS = [50, 400] as const;
 const RUNNING_MS = [1, 40] as const;
 
@@ -39,7 +39,7 @@ export class Program {
   /** Until when the event loop is busy; undefined if it is not. */
   #busyUntilMs: number | undefined;
   #kv: KvClient | undefined;
-  /** Steps whose time has come. They begin together, so that the library can join them. */
+  /** The steps that are due. They begin together, so that the library can batch them. */
   #due: Step[] = [];
   /** Steps that wait for the step before them. */
   readonly #waiting: Step[] = [];
@@ -95,7 +95,7 @@ export class Program {
     });
   }
 
-  /** Takes no further steps. */
+  /** Stops the program from starting further steps. */
   stop(): void {
     this.#isOver = true;
   }
@@ -143,7 +143,10 @@ export class Program {
     });
   }
 
-  /** Standstills that overlap are recorded as one. */
+  /**
+   * Pauses the program for `ms`, and records the standstill. Standstills that overlap are merged into one
+   * record.
+   */
   #standStill(ms: number): void {
     const nowMs = this.#application.nowMs();
     const isStill = nowMs <= (this.#standstills.at(-1)?.endMs ?? -Infinity);
@@ -214,7 +217,7 @@ export class Program {
     return replica && this.#options.balancer!.wouldAvoid(replica) ? replica.id : undefined;
   }
 
-  /** Lets work go on beside the caller. An exception is a violation. */
+  /** Lets `work` run in the background, and reports a violation if it throws. */
   #spawn(work: Promise<unknown>): void {
     const { world } = this.#options;
     world.queue.needsSettling = true;

@@ -1,4 +1,8 @@
-/** The clients of a run in which they are programs that use the client library. @module */
+/**
+ * Runs the clients of a scenario with `library`, in which each client is a program that uses the client
+ * library.
+ * @module
+ */
 import { groupBy } from "../../base/group_by.ts";
 import type { Call } from "../../checker/calls/call.ts";
 import type { Operation } from "../../checker/history/history.ts";
@@ -16,16 +20,22 @@ import type { Watcher } from "./watcher.ts";
 /** The errors of a call that has reached no replica, or too few. */
 const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
 
-/** Enough to open a connection. */
+/** A call counts as sent at once if it is sent within this time, which is enough to open a connection. */
 const AT_ONCE_MS = 10;
 
-/** By then the first calls of a backlog are in flight, and the others are queued. */
+/**
+ * The delay between the start of a backlog and its freeze. By then the first calls are in flight, and the
+ * others are queued.
+ */
 const FREEZE_AFTER_MS = 5;
 
-/** A stream goes on freezing for this time after the faults. */
+/** The program of a stream keeps alternating between freezing and running for this time after the faults end. */
 const FREEZES_AFTER_FAULTS_MS = 6000;
 
-/** Programs that count are numbered from here. They start in pairs, so that they contend. */
+/**
+ * The first client number of the programs that increment the counter. They start in pairs, so that they
+ * contend.
+ */
 const FIRST_COUNTING = 500;
 const COUNTING_PAIRS = 10;
 
@@ -55,7 +65,10 @@ export class Programs {
     return [...this.#programs.values()].flatMap(({ watchers }) => watchers);
   }
 
-  /** The operations that went to one replica at once, with their full limit, as those of a plain client do. */
+  /**
+   * The operations whose availability can be judged like that of a plain client's. Each was sent at once and to
+   * a single replica, had the full time limit, and was neither paused nor aborted.
+   */
   undisturbed(): Set<Operation> {
     const { timeoutMs } = this.#options.profile;
     const calls = this.calls.filter(
@@ -67,7 +80,10 @@ export class Programs {
     return new Set(calls.filter((call) => !this.#isOvertaken(call)).map(({ operation }) => operation));
   }
 
-  /** A write that has missed its deadline is not sent again if that would undo a later write of its key. */
+  /**
+   * Whether a write has failed with a timeout after its program sent a later write of the same key. The library
+   * does not resend such a write, because that could undo the later write.
+   */
   #isOvertaken(
     { program, keyspace, operation: { op, key, outcome, code, invokedMs, endedMs } }: Call,
   ): boolean {
@@ -131,7 +147,11 @@ export class Programs {
     }
   }
 
-  /** The first calls of a run begin before the program reads what has arrived during the freeze, and the last ones after it. */
+  /**
+   * Alternately freezes and runs the program of a stream until `untilMs`. Each running period has two bursts of
+   * calls: the first before the program reads the input that arrived during the freeze, and the second at the
+   * end of the period.
+   */
   #freezeInTurns(stream: Stream, run: StreamRun, untilMs: number): void {
     const { client, freezeMs = 0, runMs = 0 } = stream;
     const { queue } = this.#options.world;

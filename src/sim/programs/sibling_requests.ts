@@ -1,6 +1,7 @@
 /**
- * Follows the requests of one program in keyspaces with siblings, of which the library's results tell too little.
- * `read` leaves out concurrent tombstones, and `delete` writes twice, the second time with a context of its own.
+ * Tracks the requests of one program in keyspaces with siblings, where the library's results tell the checkers
+ * too little: `read` leaves out concurrent tombstones, and `delete` writes twice, the second time with a
+ * context that the library has obtained itself.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -21,12 +22,18 @@ export class SiblingRequests {
     if (context !== undefined) this.#answers.set(nameOf(get, context), answer);
   }
 
-  /** The replica's answer from which the library has made this one. */
+  /**
+   * Returns the replica's full answer from which the library has derived `answer`, or `answer` itself if none
+   * is known.
+   */
   whole(get: KeyRequest, answer: ReplyResult): ReplyResult {
     return this.#answers.get(nameOf(get, receiptOf(answer).context)) ?? answer;
   }
 
-  /** One request of a delete as an operation. It replaces what the get with its context has shown. */
+  /**
+   * Converts one request of a delete to an operation. The operation replaces the versions returned by the get
+   * that supplied the request's context.
+   */
   deletion(asked: Asked, answer: ReplyResult): Operation {
     const { request } = asked;
     const shown = this.#answers.get(nameOf(request, request.context));

@@ -20,7 +20,10 @@ export class StoredWrites {
   readonly #writes = new Map<string, Map<string, StoredWrite>>();
   /** When each replica last stored a version of an eventual keyspace. */
   readonly #holders = new Map<StoredWrite, Map<ReplicaId, number>>();
-  /** The sequences that each registered client has used, and the one below which it repeats none. */
+  /**
+   * For each registered client, the sequence numbers that it has used, and the number below which it retries no
+   * write.
+   */
   readonly #clients = new Map<string, { readonly sequences: Set<number>; ackedBelow: number }>();
 
   constructor(queue: EventQueue, placedIn: (keyspace: string) => Keyspace | undefined) {
@@ -53,14 +56,17 @@ export class StoredWrites {
     }
   }
 
-  /** Leaves out conditional writes, whose effect only the state machine knows. A stamp alone orders a log. */
+  /**
+   * Records the writes of a committed command. Conditional writes are left out, because only the state machine
+   * knows their effect. The origin stays empty, because stamps alone order the writes of a Raft log.
+   */
   onCommitted(keyspace: string, command: Command): void {
     if (command.op !== "write" && command.op !== "txn" || !this.#isNew(command.once)) return;
     const add = (key: WireKey, value: string | null = null): StoredWrite =>
       this.#add(this.#storeKeyOf(keyspace, key), { stamp: command.stamp, origin: "", value });
     if (command.op === "write" && command.expect === undefined) add(command.key, command.value);
     if (command.op === "write" || command.if.length > 0) return;
-    // A transaction whose results have no room is logged, but writes nothing.
+    // Skip a transaction whose results exceed the size limit: it is in the log, but writes nothing.
     if (evaluate(command, "", () => undefined).outcome.kind === "obstructed") return;
     for (const each of command.then) {
       if (each.op === "put") add(each.key, each.value);
@@ -68,7 +74,10 @@ export class StoredWrites {
     }
   }
 
-  /** A log may have a write several times, and applies it once. */
+  /**
+   * Whether a write appears for the first time. A Raft log may contain a retried write several times, but
+   * applies it only once.
+   */
   #isNew(once: Once | undefined): boolean {
     if (once === undefined) return true;
     const client = this.#clients.get(once.client) ?? { sequences: new Set(), ackedBelow: 0 };

@@ -67,8 +67,9 @@ export class StreamRun implements FailFastOutcome {
 }
 
 /**
- * The time after the last fault has begun, until the faults end or a stream freezes. Requires: each fault kills, pauses or
- * cuts off named replicas, and lasts.
+ * Describes the outage of a scenario: which replicas still reach each other, from the start of the last fault
+ * until the faults end or a stream freezes. Requires: each fault kills, pauses or cuts off named replicas, and
+ * has no time limit.
  */
 export function outageOf(scenario: Scenario): Outage {
   const { cluster, faults, phases, streams = [] } = scenario;
@@ -76,7 +77,7 @@ export function outageOf(scenario: Scenario): Outage {
   for (const { kind, replicas } of faults) {
     const struck = sides.map((side) => side.filter((id) => replicas.includes(id)));
     const spared = sides.map((side) => side.filter((id) => !replicas.includes(id)));
-    // With the empty sides, each partition would double the list.
+    // Drop empty sides, or each partition would double the length of the list.
     sides = [...spared, ...kind === "partition" ? struck : []].filter((side) => side.length > 0);
   }
   return {

@@ -40,14 +40,16 @@ export class Watcher {
       }
       await this.#follow(signal, { untilCursor: false });
     } catch (error) {
-      // A move may drop the keyspace.
+      // Ignore `unknown_keyspace`, because a change of the configuration may drop the keyspace during the
+      // watch.
       if (failureOf(error).code !== "unknown_keyspace") throw error;
     }
   }
 
   async #follow(signal: AbortSignal, { untilCursor }: { readonly untilCursor: boolean }): Promise<void> {
     const { watchesAll, key } = this.#step;
-    // Between two batches, the cursor covers exactly the changes that were taken.
+    // Save the cursor only between two batches, when it covers exactly the changes that the loop below has
+    // received.
     const onProgress = ({ next }: WatchProgress): void => {
       this.#cursor = next;
       if (untilCursor && next !== FIRST_CURSOR) watch.return();
