@@ -1,4 +1,8 @@
-/** Checks that the configurations in use form one chain, and that keys get other replicas only by a move. @module */
+/**
+ * Checks that the configurations that replicas use form a single chain, each derived from its predecessor, and
+ * that keys change their replicas only through a move.
+ * @module
+ */
 import { configOf, isSameContent, membersOf, votersOf } from "../config/agreed.ts";
 import type { VoterState } from "../consensus/register.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
@@ -10,11 +14,17 @@ import type { Agreed } from "../protocol/agreed.ts";
 
 export class ConfigurationWatch {
   readonly #chosen = new Map<number, Agreed>();
-  /** By replica: the last directory that had a vote, and the configuration that it knew. */
+  /**
+   * For each replica, the last directory with which it could vote, and the number of the configuration that
+   * this directory knew.
+   */
   readonly #voted = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
   /** By replica: its present directory, and the newest configuration that this directory has ever stored. */
   readonly #stored = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
-  /** The numbers that may be chosen again, because the directories that knew them have gone back in time. */
+  /**
+   * The configuration numbers that may be chosen a second time, because the directories that knew them were
+   * restored from older copies.
+   */
   #forgotten = new Set<number>();
   readonly #abstaining = new Set<ReplicaId>();
   readonly #onWrong: (sentence: string) => void;
@@ -37,12 +47,12 @@ export class ConfigurationWatch {
     return this.#config;
   }
 
-  /** Whether the last vote that a replica has written abstains. */
+  /** Whether the replica abstains from votes on the configuration, according to the state that it last wrote. */
   abstains(id: ReplicaId): boolean {
     return this.#abstaining.has(id);
   }
 
-  /** Continues from this configuration. */
+  /** Makes `known` the newest configuration, without checking how it relates to the earlier ones. */
   skipTo(known: Known): void {
     this.#chosen.set(known.number, known.value);
     this.#newest = known;
@@ -55,8 +65,9 @@ export class ConfigurationWatch {
   }
 
   /**
-   * Falls back to the newest configuration that a member still has, if a later one was forced. Why: no majority has
-   * stored a forced change, so it is gone if its members lose their directories before the others hear of it.
+   * Falls back to the newest configuration that one of `holders` still stores, if all of them lack the last
+   * forced change. No majority has stored a forced change, so the change is lost if the replicas that have it
+   * lose their directories before the others learn of it.
    */
   dropLostBranch(holders: readonly ReplicaId[] = membersOf(this.#newest.value)): void {
     const { value } = this.#newest;
@@ -64,13 +75,19 @@ export class ConfigurationWatch {
     if (number < (value.forced?.number ?? 0)) this.skipTo({ number, value: this.#chosen.get(number)! });
   }
 
-  /** Falls back to the newest configuration that a member runs, if directories were put back since the later ones. */
+  /**
+   * Falls back to configuration `number`, the newest that a replica runs, if the later configurations were lost
+   * when directories were restored from copies.
+   */
   dropForgotten(number: number): void {
     const isLost = number < this.#newest.number && this.#forgotten.has(this.#newest.number);
     if (isLost) this.skipTo({ number, value: this.#chosen.get(number)! });
   }
 
-  /** Called when a replica writes its vote. Returns whether the configuration in it is the newest one, and new. */
+  /**
+   * Called when a replica writes its vote. Returns true if the vote holds a chosen configuration that was
+   * unknown so far, and is now the newest.
+   */
   onVote(id: ReplicaId, { chosen, abstains, promised }: VoterState<Agreed>, directory: number): boolean {
     if (abstains) this.#abstaining.add(id);
     else this.#abstaining.delete(id);
@@ -92,7 +109,10 @@ export class ConfigurationWatch {
     return this.#onChosen(id, chosen);
   }
 
-  /** Whether a forced change on the way to configuration `last` has jumped over `number`, which is on another branch. */
+  /**
+   * Whether configuration `number` is not an ancestor of configuration `last`, because a forced change between
+   * them has skipped that number.
+   */
   #isSkipped(number: number, last: number): boolean {
     const forced = this.#chosen.get(last)?.forced;
     if (forced === undefined || number >= forced.number) return false;
@@ -101,7 +121,8 @@ export class ConfigurationWatch {
 
   #onChosen(id: ReplicaId, chosen: Known): boolean {
     const { number, value } = chosen;
-    // Until the first change, a new directory has the content of its own file.
+    // Do not compare configuration 0: until the first change, each new directory takes it from its own cluster
+    // file, and the files may differ.
     if (number === 0) return false;
     const known = this.#chosen.get(number);
     if (known !== undefined && isSameContent(known, value)) return false;
@@ -119,7 +140,7 @@ export class ConfigurationWatch {
     return true;
   }
 
-  /** Called with the configuration under which a replica counts towards levels, or votes. */
+  /** Checks that a configuration that a replica has used matches the chosen configuration with the same number. */
   onUsed(id: ReplicaId, config: ClusterConfig): void {
     const number = config.agreement!.number;
     const chosen = this.#chosen.get(number);

@@ -15,7 +15,10 @@ const REMEMBERED = 5000;
 
 /** Checks the safety properties of one Raft group. */
 export class GroupWatch<C> implements RaftObserver<C> {
-  /** Set if several directories have gone back, so that they may have formed a second quorum. */
+  /**
+   * Set if several directories were restored from old copies. They may have formed a second quorum, so
+   * contradictions between members are not reported.
+   */
   mayBeForked = false;
   readonly #onWrong: (sentence: string) => void;
   readonly #onEntry: (entry: Entry<C>) => void;

@@ -15,7 +15,10 @@ export interface PendingRepair {
   readonly isStarting?: boolean;
 }
 
-/** What was under way at the two times at which copies are compared. */
+/**
+ * The repairs that were pending at the two times at which copies are compared: before the final reads, and at
+ * the end.
+ */
 export interface PendingRepairs {
   readonly beforeReads: readonly PendingRepair[];
   readonly atEnd: readonly PendingRepair[];
@@ -23,7 +26,10 @@ export interface PendingRepairs {
   readonly readsFromMs: number;
 }
 
-/** Create it when the faults end. */
+/**
+ * Finds the pending repairs of a run. Create it when the faults end, because it counts anti-entropy passes from
+ * then on.
+ */
 export class RepairWatch {
   readonly #replicas: readonly SimReplica[];
   readonly #healedMs: number;
@@ -77,8 +83,9 @@ export class RepairWatch {
   }
 
   /**
-   * Whether two replicas still work on their first anti-entropy pass since the faults. Later passes excuse nothing,
-   * because the first must make the copies equal. Neither does a pass that the replicas do not even attempt.
+   * Whether two replicas are still working on their first anti-entropy pass since the faults ended. Only that
+   * pass can excuse a difference between their copies, because it must make them equal. Returns false if the
+   * replicas are not even attempting the pass.
    */
   #areComparing([one, other]: readonly [Status, Status], nowMs: number): boolean {
     const views = [peerOf(one, other), peerOf(other, one)];

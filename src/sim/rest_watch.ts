@@ -1,4 +1,8 @@
-/** Watches a run that gets no more requests, and compares it with an idle cluster (`checker/rest.ts`). @module */
+/**
+ * Checks that a cluster comes to rest once requests have ended, by comparing its messages and disk writes with
+ * those of an idle cluster (`checker/rest.ts`).
+ * @module
+ */
 import { type Activity, judgeRest } from "../checker/rest.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { Finding } from "./run_judges.ts";
@@ -16,23 +20,30 @@ export interface WatchedRun {
 
 const SECOND_MS = 1000;
 
-/** The quiet stretch at the end of a run, in seconds. It fits into the time of the last reads. */
+/**
+ * For how many seconds in a row the cluster must be at rest at the end of a run. They fit into the phase of the
+ * final reads.
+ */
 const LAST_STRETCH = 8;
 
 /**
- * Under a lasting fault, this part of the time must be one quiet stretch. Between retries whose pauses double, the
- * longest pause is at least a third of any time.
+ * While a fault lasts, the cluster must be at rest without interruption for this share of the observed time.
+ * Retries with exponential backoff pass this test: if each pause is twice the previous one, the longest pause
+ * is at least a third of any period.
  */
 const STRETCH_SHARE = 1 / 5;
 
-/** A new cluster has this time to connect and to elect its leaders. It is then measured for some seconds. */
+/** The idle cluster gets this time to connect and to elect its leaders. It is then measured for `IDLE_SECONDS`. */
 const IDLE_FROM_MS = 4000;
 const IDLE_SECONDS = 4;
 
-/** Small files, because the simulated disk allocates them. An idle cluster does not fill them. */
+/**
+ * The idle cluster uses small segments, because the simulated disk keeps them in memory, and it never fills
+ * them.
+ */
 const IDLE_SETTINGS = { segment_bytes: 65_536, value_bytes_max: 4096 };
 
-/** The rest of one run. */
+/** Checks that the cluster of one run comes to rest. */
 export class RestWatch {
   readonly #run: WatchedRun;
   readonly #newRun: (scenario: Scenario) => WatchedRun;
@@ -44,7 +55,10 @@ export class RestWatch {
     this.#newRun = newRun;
   }
 
-  /** Runs for `quietMs` with the faults that are active, and judges that time. */
+  /**
+   * Runs for `quietMs` while the current faults stay active, and checks that the cluster comes to rest in that
+   * time.
+   */
   async underFaults(quietMs: number): Promise<Finding[]> {
     const { world } = this.#run;
     const seconds = await recordUntil(world, world.queue.nowMs + quietMs);
@@ -53,7 +67,10 @@ export class RestWatch {
     return findingsOf("while faults last", problem);
   }
 
-  /** Judges the last `seconds` of a run. A cluster that is still busy runs on, for at most `restMs`. */
+  /**
+   * Checks that the cluster is at rest in `seconds`, the activity at the end of a run. If the cluster is still
+   * busy, the run is extended by at most `restMs`.
+   */
   async atEnd(seconds: readonly Activity[], restMs: number): Promise<Finding[]> {
     const { world } = this.#run;
     const endMs = world.queue.nowMs + restMs;

@@ -22,7 +22,7 @@ export interface ReportedRun extends Pick<JudgedRun, "scenario" | "config"> {
   readonly workload: { readonly stepLog: StepLog };
 }
 
-/** `judged` are the findings of the checkers. */
+/** Collects the findings and warnings of a finished run. `judged` are the findings of the checkers. */
 export function reportOf(
   run: ReportedRun,
   judged: readonly Finding[],
@@ -38,7 +38,8 @@ export function reportOf(
     findings = findings.filter(({ kind }) => kind !== PROVES_NOTHING);
     findings.push(provesNothing(`every request was invalid: ${cause}`));
   }
-  // The run still fails, but not with a violation: nothing was promised for this case.
+  // If a lost disk has cost a strong keyspace its majority, replace the resulting findings with "proves
+  // nothing". The run still fails, but not with a violation, because no guarantee covers this case.
   for (const keyspace of withoutMajority(run)) {
     const others = findings.filter((finding) => !followsFromLoss(finding, keyspace));
     if (others.length === findings.length) continue;
@@ -68,7 +69,10 @@ function withoutMajority({ config, nemesis }: ReportedRun): Keyspace[] {
   );
 }
 
-/** With one of two disks lost, a keyspace waits for an operator. With its only disk, it also loses its writes. */
+/**
+ * Whether a finding is an expected result of a lost disk in a strong keyspace with one or two copies. With two
+ * copies, the keyspace is unavailable until an operator acts. With one copy, it also loses its writes.
+ */
 function followsFromLoss({ judge, kind, keyspace }: Finding, { name, copies }: Keyspace): boolean {
   if (judge !== "simulator") return keyspace === name && (copies === 1 || judge === "convergence");
   if (kind === "agreement") return copies === 1;

@@ -1,6 +1,7 @@
 /**
- * Tells violations from findings that only show that a scenario file left too little time. Such a run still fails,
- * but as `unknown`. Not for seeds, whose settings always leave enough time.
+ * Separates real violations from findings that only show that a scenario file gave the cluster too little time.
+ * A run with such findings still fails, but its outcome is `unknown`. Generated scenarios get no such
+ * allowance, because their settings always leave enough time.
  * @module
  */
 import { judgeConvergence } from "../checker/convergence.ts";
@@ -13,24 +14,30 @@ import { configsOf, type Scenario } from "./scenario/scenario.ts";
 /** The kinds of the simulator's findings which say that the cluster has not healed. */
 const UNHEALED = ["not_ready", "move", "surplus", "calm_read", "calm_call"];
 
-/** The errors of a request for which the replicas had no answer in time. */
+/** The error codes of a request that the replicas could not answer in time. */
 const UNANSWERED = ["timeout", "unavailable", "no_leader", "connection_lost", "overloaded"];
 
-/** Why a finding is no violation. Only the first excuse with each `topic` is reported. */
+/** Why a finding is not a violation. Only the first excuse with each `topic` is reported. */
 interface Excuse {
   readonly topic: "phase" | "answer" | "repair";
   readonly reason: string;
 }
 
-/** The copies of a keyspace at one time. */
+/** What the replicas' copies of a keyspace show at one time. */
 interface Copies {
-  /** The acknowledged writes that no replica has, so that no time can bring them back. */
+  /** The acknowledged writes that no replica has. More time could not bring them back. */
   readonly lost: ReadonlySet<Operation>;
-  /** Names a pending repair, if the copies without one are complete and equal. */
+  /**
+   * The pending repair that explains why copies differ. Set only if all copies that await no repair are
+   * complete and equal.
+   */
   readonly repair: string | undefined;
 }
 
-/** Replaces the findings that more time might have prevented with ones that say so. */
+/**
+ * Replaces each finding that more time might have prevented with a "proves nothing" finding that gives the
+ * reason.
+ */
 export function excuseShortPhases(result: RunResult, pending: PendingRepairs): RunResult {
   const boundMs = Math.max(...configsOf(result.scenario).map(({ settings }) => settings.stalenessBoundMs));
   const copiesOf = copiesByFinding(result, pending);
@@ -63,10 +70,11 @@ function shortPhase(finding: Finding, { phases }: Scenario, boundMs: number): Ex
     reason: `${phase} is below staleness_bound_ms = ${boundMs}: ${sentence}`,
   });
   if (calmMs < boundMs && (isLag(finding) || UNHEALED.includes(kind))) return excuse(`calm_ms = ${calmMs}`);
-  // The end of a run makes the open calls of programs time out.
+  // Detect calls that timed out only because the run ended while they were in progress.
   const isCutShort = ({ code, endedMs, gaveUpMs = endedMs }: Operation): boolean =>
     code === "timeout" && gaveUpMs >= faultsMs + calmMs + readsMs;
-  // The last reads repair copies, and programs write once more.
+  // These findings may be due to a short `reads_ms`: in that phase the final reads repair copies, and programs
+  // make their last calls.
   const isUnfinished = (isLag(finding) && !isBeforeReads && readsMs > 0) || kind === "calm_call" ||
     (["availability", "healthy"].includes(judge) && operations.some(isCutShort));
   return readsMs < boundMs && isUnfinished ? excuse(`reads_ms = ${readsMs}`) : undefined;
@@ -90,7 +98,10 @@ function underWay({ kind, sentence, keyspace }: Finding, copies: Copies | undefi
   };
 }
 
-/** Returns a lookup that examines each history once, although it may have thousands of findings. */
+/**
+ * Returns a function that gives the `Copies` for a finding. It caches the result for each history, because a
+ * history may have thousands of findings.
+ */
 function copiesByFinding({ histories }: RunResult, pending: PendingRepairs): (finding: Finding) => Copies {
   const known = new Map<History, Copies>();
   return ({ keyspace, isBeforeReads, history = histories.get(keyspace!)! }) => {
@@ -104,7 +115,8 @@ function copiesByFinding({ histories }: RunResult, pending: PendingRepairs): (fi
 
 function examine(history: History, repairs: readonly PendingRepair[]): Copies {
   const finals = finalStates(history);
-  // A replica that is still starting may have any write.
+  // Count no write as lost while a replica is starting, because that replica's data is unknown and may include
+  // the write.
   const losses = repairs.some(({ isStarting }) => isStarting)
     ? []
     : judgeKeptWrites(history, finals, ANYWHERE);

@@ -93,7 +93,7 @@ export class RequestFailedError extends Error {
     this.operation = operation;
   }
 
-  /** `instanceof` also holds for the errors of another copy of this package. */
+  /** Makes `instanceof` also recognize the errors of another installed copy of this package. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return isErrorOf(this, RequestFailedError, value, { name: "RequestFailedError", field: "operation" });
   }
@@ -176,8 +176,9 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Connects the client library, as `connect` does for a real cluster. Virtual time passes while the client has work
-   * to do. To wait in virtual time, an application uses `advance`. Its calls are recorded in the history.
+   * Connects the client library, as `connect` does for a real cluster. Virtual time passes while the client has
+   * work to do. To wait in virtual time, an application uses `advance`. The client's calls are recorded in the
+   * history.
    */
   async connect(options: ClientDefaults = {}): Promise<KvClient> {
     requireFields("connect", options, {
@@ -208,10 +209,11 @@ export class SimCluster implements AsyncDisposable {
         receive: (action) => application.receive(action),
       }),
       onBusy: () => {
-        // A timer that sets the next one leaves the application idle for a moment, which no waiter sees.
+        // Do not add a second waiter. When a timer's callback sets the next timer, the application is idle for
+        // a moment and calls `onBusy` again, but the first waiter has not noticed and is still waiting.
         if (isAwaited) return;
         isAwaited = true;
-        // If the simulation breaks down, the calls of the test and `stop` report that.
+        // Ignore an error of the simulation here, because the test's own calls and `stop` report it.
         this.#until(isIdle, Infinity).catch(() => isAwaited = false);
       },
     });
@@ -220,7 +222,10 @@ export class SimCluster implements AsyncDisposable {
     return client;
   }
 
-  /** Pauses a client that `connect` has returned: for this time it gets no answers, and renews no locks. */
+  /**
+   * Pauses a client that `connect` has returned. For `ms` milliseconds, the client gets no answers and renews
+   * no locks.
+   */
   pauseClient(client: KvClient, ms: number): void {
     const application = this.#applications.get(client);
     if (application === undefined) {
@@ -305,7 +310,8 @@ export class SimCluster implements AsyncDisposable {
     const { workload } = this.#run;
     if (through !== undefined) workload.turnTo(client, this.#replicaNamed(through).id, { stays: true });
     let ended: EndedRequest | undefined;
-    // The workload records a request only when it ends, but others may see a write before that.
+    // Log the request as in progress. The workload records it only when it ends, but other clients may read a
+    // write before then, and a history taken meanwhile must contain that write.
     const onRecorded = this.#calls.addOpen(client, request);
     workload.ask(client, request, (operation, result) => {
       onRecorded();
@@ -422,10 +428,12 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * The verdict on the history. The `quorum` model requires that the running replicas have converged. If some calls
-   * cannot be judged, such as an increment without an answer, and no others violate the model, the outcome is
-   * `unknown`. Without `keyspace` it judges the default one, or if that is unused, the first that an application used.
-   * A key may be missing once its time to live is over; no model checks that it is.
+   * Checks the history of a keyspace against a consistency model. Without `keyspace`, it checks the default
+   * keyspace or, if that is unused, the first keyspace that an application used.
+   *
+   * The `quorum` model requires that the running replicas have converged. If some calls cannot be judged, such
+   * as an increment without an answer, and the other calls do not violate the model, the outcome is `unknown`.
+   * A key may be missing once its time to live is over, but no model checks that keys do expire.
    */
   verdict(model: Model, keyspace?: string): Verdict {
     return this.#judged(model, keyspace).verdict;
@@ -435,7 +443,8 @@ export class SimCluster implements AsyncDisposable {
     const recorded = this.#recorded(keyspace);
     const judged = withExpiry(recorded, model);
     const verdict = judgeRecorded(judged, model);
-    // A violation refers to the operations as they were judged.
+    // For a violation, return the history as it was judged, because the violation refers to operations of that
+    // history.
     const { history } = verdict.outcome === "violated" ? judged : recorded;
     const others = keyspace === undefined
       ? this.#calls.keyspaces.filter((name) => name !== recorded.keyspace)
@@ -470,7 +479,7 @@ export class SimCluster implements AsyncDisposable {
    */
   stop(): Promise<void> {
     for (const client of this.#applications.keys()) client.close();
-    // An application may ask for any number of large values at once.
+    // Do not report long reads, because an application may rightly ask for any number of large values at once.
     const first = this.#run.world.complaints.find(({ kind }) => kind !== LONG_READ);
     return first === undefined ? Promise.resolve() : Promise.reject(new Error(first.sentence));
   }
@@ -508,7 +517,7 @@ export class SimCluster implements AsyncDisposable {
   async #pump(): Promise<void> {
     this.#isPumping = true;
     try {
-      // The caller may go on to make further calls at the same virtual time.
+      // Let the caller run before time advances, so that it can make further calls at the same virtual time.
       if (this.#hasApplications) await settle();
       while (this.#waiters.size > 0) {
         let hasReturned = false;

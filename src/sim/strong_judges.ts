@@ -10,17 +10,20 @@ import { CLIENT_STRIDE, requestOf, withOwnClients } from "./clients/record.ts";
 import { isRole } from "./faults/roles.ts";
 import type { Scenario, Step } from "./scenario/scenario.ts";
 
-/** What the history of a strong keyspace does not record. */
+/** The facts that the checkers of a strong keyspace need, but that its history does not record. */
 export interface StrongLoad {
   /** The steps of the keyspace, which have the levels and the TTLs. */
   readonly steps: readonly Step[];
-  /** How early a value may expire. */
+  /** By how many milliseconds a value may expire before its TTL is over. */
   readonly earlyMsMax: number;
   /** See `Lifetimes.drift`. */
   readonly drift?: number;
 }
 
-/** `skewMaxMs` is the highest `clock_skew_max_ms` of the run. */
+/**
+ * Takes the `StrongLoad` of a keyspace from a scenario. `skewMaxMs` is the highest `clock_skew_max_ms` of the
+ * run.
+ */
 export function strongLoadOf(scenario: Scenario, keyspace: string, skewMaxMs: number): StrongLoad {
   return {
     steps: scenario.steps.filter((step) => step.keyspace === keyspace),
@@ -28,7 +31,10 @@ export function strongLoadOf(scenario: Scenario, keyspace: string, skewMaxMs: nu
   };
 }
 
-/** Linearizability implies the guarantees of sessions, unless there are gets at `ONE`. */
+/**
+ * Selects the checkers for a strong keyspace. Sessions are checked only if there are gets at `ONE`, because
+ * linearizability implies the session guarantees for all other operations.
+ */
 export function strongJudgesOf({ clients, steps }: Scenario, keyspace: string): JudgeName[] {
   const hasGetsAtOne = steps.some((step) => step.keyspace === keyspace && isGetAtOne(step));
   return clients.sessions && hasGetsAtOne ? ["linearizability", "sessions"] : ["linearizability"];
@@ -38,10 +44,14 @@ function isGetAtOne({ op, level }: Step): boolean {
   return op === "get" && level === "ONE";
 }
 
-/** A get at `ONE` may miss any write, even one that is on every disk. */
+/**
+ * Removes the gets at `ONE` from a history, because such a get may miss any write, even a write that is on
+ * every disk.
+ */
 export function withoutGetsAtOne(history: History, load: StrongLoad): History {
   const getsAtOne = groupBy(load.steps.filter(isGetAtOne), ({ key }) => String(key));
-  // `required` alone does not tell the level: it is also 1 for a linearizable get of a single copy.
+  // Find the level through the client's steps, because `required` is also 1 for a linearizable get in a
+  // keyspace with a single copy.
   const isAtOne = ({ op, key, required, client }: Operation): boolean =>
     op === "get" && required === 1 &&
     (getsAtOne.get(key) ?? []).some((step) => step.client % CLIENT_STRIDE === client % CLIENT_STRIDE);
@@ -49,8 +59,9 @@ export function withoutGetsAtOne(history: History, load: StrongLoad): History {
 }
 
 /**
- * Checks that all operations but the gets at `ONE` are linearizable. As in `SimCluster.verdict`, an expiry is a delete
- * that may have happened. A violation may name such deletes, so the result has a history with them.
+ * Checks that all operations except the gets at `ONE` are linearizable. As in `SimCluster.verdict`, each expiry
+ * is modelled as a delete with an unknown outcome. A violation may name these deletes, so the result includes a
+ * history that contains them.
  */
 export function judgeStrongOrder(
   history: History,
@@ -71,7 +82,10 @@ export function judgeStrongSessions(history: History, load: StrongLoad): Judgeme
   return judgeSessions({ operations: untilLoss(history).operations.filter((each) => !mayShowExpiry(each)) });
 }
 
-/** Finds the step of each put by its key and value. If several steps fit, the shortest TTL counts. */
+/**
+ * Computes when each put may have expired. A history has no TTLs, so each put is matched with its step by key
+ * and value. If several steps match, the shortest TTL counts.
+ */
 function expiriesOf(
   operations: readonly Operation[],
   { steps, earlyMsMax, drift = 0 }: StrongLoad,
@@ -91,8 +105,9 @@ function expiriesOf(
 }
 
 /**
- * The skew that drift adds in each millisecond, among the clocks and true time. It is 0 if at least half of the clocks
- * stay right, because the guarantee then holds in full.
+ * How fast drift moves the clocks apart from each other or from true time, in milliseconds per millisecond.
+ * Returns 0 if at least half of the clocks stay right, because values then may not expire any earlier than
+ * without drift.
  */
 export function driftOf(scenario: Scenario, skewMaxMs: number): number {
   const clocks = scenario.clocks.map((clock) =>
@@ -103,7 +118,11 @@ export function driftOf(scenario: Scenario, skewMaxMs: number): number {
   return Math.max(...rates) - Math.min(...rates);
 }
 
-/** Two right clocks differ by at most `skewMaxMs`. Each use of a role may strike other replicas. */
+/**
+ * Whether more than half of the clocks may be wrong. A clock is right if it is within half of `skewMaxMs` of
+ * true time, so that two right clocks differ by at most `skewMaxMs`. Each role in a fault counts as a further
+ * replica, because a role may mean another replica each time.
+ */
 export function mayMostClocksBeWrong({ cluster, clocks, faults }: Scenario, skewMaxMs: number): boolean {
   const isWrong = ({ skewMs }: { readonly skewMs: number }): boolean => 2 * Math.abs(skewMs) > skewMaxMs;
   const wrong = [
