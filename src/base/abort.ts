@@ -1,6 +1,9 @@
 /** Listens to abort signals. @module */
 
-/** The listener that all calls with one signal share. Why: Node warns of more than ten. */
+/**
+ * The single listener that all `onAbort` calls for a signal share. Why: Node warns if a signal has more than
+ * ten listeners.
+ */
 class Listener {
   readonly runs = new Set<() => void>();
 
@@ -11,7 +14,10 @@ class Listener {
 
 const LISTENERS = new WeakMap<AbortSignal, Listener>();
 
-/** Calls `run` when the signal is aborted, or at once if it is. Returns a function that cancels this. */
+/**
+ * Calls `run` when the signal is aborted, or at once if it is aborted already. Returns a function that stops
+ * listening.
+ */
 export function onAbort(signal: AbortSignal | undefined, run: () => void): () => void {
   if (signal?.aborted) run();
   if (signal === undefined || signal.aborted) return () => {};

@@ -8,7 +8,10 @@ export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** Throws `InvariantError` unless `condition` is true. A lazy message keeps the hot path fast. */
+/**
+ * Throws `InvariantError` unless `condition` is true. Pass `message` as a function on hot paths, so that the
+ * text is built only if the assertion fails.
+ */
 export function assert(condition: unknown, message: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantError(typeof message === "string" ? message : message());
 }

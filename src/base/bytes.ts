@@ -23,7 +23,10 @@ export function byteString(bytes: Uint8Array): ByteString {
   return Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length) as ByteString;
 }
 
-/** The same for a part of the bytes. A short one is not worth a call into the runtime. */
+/**
+ * The bytes from `begin` up to `end` as a byte string. Up to four bytes are converted in a loop, which costs
+ * less than a call into the runtime.
+ */
 export function byteStringAt(bytes: Uint8Array, begin: number, end: number): ByteString {
   if (end - begin > 4) return byteString(bytes.subarray(begin, end));
   let text = "";

@@ -54,7 +54,11 @@ export class Cache<K, V> {
     this.#youngBytes += bytes;
   }
 
-  /** Changes the limit. The old generation goes first: it may have outdated values, which the young one hides. */
+  /**
+   * Changes the size limit, and drops whole generations until the cache fits. The old generation is dropped
+   * first. It may have outdated values for keys of the young generation, and `get` would return these values if
+   * only the young generation were dropped.
+   */
   resize(bytesMax: number): void {
     this.#bytesMax = bytesMax;
     if (this.bytes <= bytesMax) return;

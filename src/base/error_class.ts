@@ -1,8 +1,10 @@
 /** Recognizes our errors in an application that has loaded two copies of the package. @module */
 
 /**
- * The result of `value instanceof asked`, where `asked` is the class `ours` or a subclass. The errors of any copy of
- * `ours` have this name and this field.
+ * Implements `value instanceof asked`, where `asked` is our error class `ours` or a subclass of it.
+ *
+ * An error from another copy of the package fails the ordinary prototype check. So if `asked` is `ours` itself,
+ * any error with the given `name` and a property called `field` counts as an instance too.
  */
 export function isErrorOf(
   asked: object,

@@ -1,6 +1,6 @@
-/** `Map.groupBy` for the code of the npm package, which also runs on Node 20. @module */
+/** A replacement for `Map.groupBy`, because the npm package also runs on Node 20, which lacks it. @module */
 
-/** The items by key. Keys and items keep their order. */
+/** Groups the items by `keyOf`. Keys and items keep their order. */
 export function groupBy<K, T>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
   const groups = new Map<K, T[]>();
   for (const item of items) {

@@ -22,7 +22,8 @@ export function fnv1a64(bytes: ByteString): Hash64 {
   let { high, low } = BASIS;
   for (let i = 0; i < bytes.length; i++) {
     low = (low ^ bytes.charCodeAt(i)) >>> 0;
-    // The carry into the upper half is below 2^9. The products of 16-bit numbers stay below 2^32.
+    // Compute the carry of `low * PRIME_LOW` into the upper half, which is below 2^9. `low` is split into two
+    // 16-bit parts, so that each product stays below 2^32.
     const carry = (low >>> 16) * PRIME_LOW + ((low & 0xffff) * PRIME_LOW >>> 16) >>> 16;
     high = Math.imul(high, PRIME_LOW) + carry + (low << 8) >>> 0;
     low = Math.imul(low, PRIME_LOW) >>> 0;
@@ -58,7 +59,8 @@ function multiply(a: number, b: number, c: number, d: number): Hash64 {
   const b0 = b & 0xffff;
   const d1 = d >>> 16;
   const d0 = d & 0xffff;
-  // Each of these sums stays below 2^32.
+  // Long multiplication of `b` and `d` in 16-bit parts: `upper` is the upper half of their product. Each of the
+  // three sums stays below 2^32, so `>>>` loses no bits.
   const middle = b1 * d0 + (b0 * d0 >>> 16);
   const other = b0 * d1 + (middle & 0xffff);
   const upper = b1 * d1 + (middle >>> 16) + (other >>> 16);

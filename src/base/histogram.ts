@@ -4,7 +4,10 @@
 export class Histogram {
   /** The upper bounds of the buckets, in ascending order. */
   readonly bounds: readonly number[];
-  /** `counts[i]` is the number of values above `bounds[i - 1]` and up to `bounds[i]`. The last is for all greater ones. */
+  /**
+   * `counts[i]` is the number of values above `bounds[i - 1]` and up to `bounds[i]`. The last element counts
+   * the values above the highest bound.
+   */
   readonly counts: number[];
   sum = 0;
 

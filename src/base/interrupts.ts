@@ -4,10 +4,13 @@
  * @module
  */
 
-/** A SIGINT within this time of the last one that counted is its echo. */
+/**
+ * A SIGINT that arrives within this time after the last handled SIGINT is an echo: a duplicate from the same
+ * Ctrl-C.
+ */
 export const ECHO_MS = 300;
 
-/** Returns a listener for SIGINT that ignores echoes. */
+/** Returns a listener for SIGINT that calls `onInterrupt`, but ignores duplicates within `ECHO_MS`. */
 export function withoutEchoes(clock: { now(): number }, onInterrupt: () => void): () => void {
   let countedMs = -Infinity;
   return () => {

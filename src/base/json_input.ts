@@ -20,12 +20,13 @@ export interface JsonProblem {
   readonly column: number;
 }
 
-/** The default limit on the number of arrays and objects around a value. */
+/** The default limit on the nesting depth of arrays and objects. */
 const DEPTH_MAX = 256;
 
 /**
  * Parses JSON with unique field names and at most `depthMax` levels. The outermost `envelope` levels are not
- * counted, so that a value has the same limit in any request.
+ * counted: they are the part of a request that wraps a value, and a value should have the same depth limit in
+ * every kind of request.
  */
 export function parseJsonInput(
   text: string,
@@ -50,8 +51,11 @@ const OBJECT_BEGIN = 0x7b;
 const OBJECT_END = 0x7d;
 
 /**
- * The limit on the number of arrays and objects in a text, since thousands of values just below the depth
- * limit cost as much as one deep value. Ordinary data is less dense: even `[1,2],` takes six characters.
+ * The limit on the total number of arrays and objects in a text. The depth limit alone is not enough, because
+ * thousands of values that are nested just below that limit are as slow to parse as one very deep value.
+ *
+ * A long text may have one array or object per six characters. Ordinary data stays within that limit: even in a
+ * list of pairs, each `[1,2],` takes six characters.
  */
 function bracketsMax(text: string): number {
   return Math.max(1_000_000, Math.floor(text.length / 6));
@@ -83,7 +87,10 @@ function closingQuote(text: string, begin: number): number {
 }
 
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-/** A part of a string. Each match is bounded, because the engine needs stack space for every repetition. */
+/**
+ * Matches a part of a JSON string, with at most 1,000 escapes. The number is limited because the regular
+ * expression engine needs stack space for every repetition.
+ */
 // deno-lint-ignore no-control-regex -- Why: JSON does not allow these characters in a string.
 const STRING_PART = /[^"\\\x00-\x1f]*(?:\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})[^"\\\x00-\x1f]*){0,1000}/y;
 

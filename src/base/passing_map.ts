@@ -2,8 +2,8 @@
 
 /**
  * The minimum number of `set` calls before the entries are copied into a new `Map`. The number of calls must
- * also be at least four times the number of entries. The minimum is small, because one entry may be a request
- * for dozens of calls, and all of them stay in memory until the next copy.
+ * also be at least four times the number of entries. The minimum is small, because deleted entries may stay in
+ * memory until the next copy, and one entry may be large: a request that carries dozens of client calls.
  */
 const INSERTIONS_MIN = 16;
 

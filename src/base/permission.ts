@@ -1,4 +1,4 @@
-/** Uses what a program on Deno may not be permitted to use. @module */
+/** Runs actions that need a Deno permission, which the application may not have granted. @module */
 import { attempt } from "./attempt.ts";
 
 /**

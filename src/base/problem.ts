@@ -1,4 +1,8 @@
-/** A message that ends with advice, for readers that show the cause alone or give other advice. @module */
+/**
+ * An error message in two parts: the cause, and advice on what to do. The advice is also kept separately, so
+ * that a caller can show the cause alone, or give other advice.
+ * @module
+ */
 
 export interface Problem {
   /** The whole text for people: the cause, and then any advice. */
@@ -22,7 +26,7 @@ export function causeOf({ message, advice }: Problem): string {
   return advice !== undefined && message.endsWith(end) ? message.slice(0, -end.length) : message;
 }
 
-/** A problem that is thrown. */
+/** A `Problem` as an `Error`, so that it can be thrown. */
 export class ProblemError extends Error implements Problem {
   readonly advice: string | undefined;
 

@@ -1,6 +1,7 @@
 /**
- * The members of a cluster without a file have ids such as `127-000-000-001_08082`, which sort like their addresses.
- * People read and type `127.0.0.1:8082`. JSON, messages and files keep the ids.
+ * Converts replica ids to addresses for display. In a cluster without a cluster file, members have ids such as
+ * `127-000-000-001_08082`, which sort like their addresses. People read and type `127.0.0.1:8082` instead.
+ * JSON, messages between replicas and files keep the ids.
  * @module
  */
 
@@ -10,8 +11,9 @@ export function readableId(id: string): string {
 }
 
 /**
- * A sentence with readable names. Text in quotes, such as a key or a value, stays as it is. The dashboard's
- * script contains the source of this function, so it must use nothing else.
+ * Replaces each id such as `127-000-000-001_08082` in a text with its address. Text in quotes, such as a key or
+ * a value, stays as it is. The source of this function is copied into the dashboard's script, so the function
+ * must not refer to anything else in this module.
  */
 export function withReadableIds(text: string): string {
   if (!/_\d{5}/.test(text)) return text;

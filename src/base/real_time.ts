@@ -1,13 +1,17 @@
 /**
- * The real timers and clocks, for the code that applications load. Their tests may replace the globals of these names,
- * and even the exports of `node:timers`. A client or a test cluster would then wait forever.
+ * The real timers and clocks, for code that runs inside applications. An application's tests may install fake
+ * timers, which replace the globals and even the exports of `node:timers`. A client or a test cluster that used
+ * the fake timers would wait forever.
  * @module
  */
 import { performance as loadedPerformance } from "node:perf_hooks";
 import process from "node:process";
 import timers from "node:timers";
 
-/** If fake timers are on already, those of jest, vitest and sinon keep what they have replaced in their clock. */
+/**
+ * Returns the original of `loaded`, which may already be a fake when this module is loaded. The fakes of jest,
+ * vitest and sinon have a `clock` property, which keeps each original under `_name`.
+ */
 function real<T>(name: string, loaded: T): T {
   return (loaded as { clock?: Record<string, T> }).clock?.[`_${name}`] ?? loaded;
 }

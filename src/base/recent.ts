@@ -1,6 +1,6 @@
-/** Counts and sums what has happened lately. @module */
+/** Keeps the count and the mean of the values that were added in the last few seconds. @module */
 
-/** Values count for one to two windows. */
+/** The length of a time window. The current and the previous window are kept, so a value counts for 5 to 10 s. */
 const WINDOW_MS = 5000;
 
 export class Recent {
@@ -20,7 +20,7 @@ export class Recent {
     return this.#present.count + this.#previous.count;
   }
 
-  /** Undefined without recent values. */
+  /** The mean of the recent values; undefined if there are none. */
   mean(nowMs: number): number | undefined {
     const count = this.count(nowMs);
     return count === 0 ? undefined : (this.#present.sum + this.#previous.sum) / count;

@@ -25,7 +25,8 @@ export function parseTextInput(bytes: Uint8Array): Result<string, TextProblem> {
   try {
     text = encoding === "utf-8" ? decodeText(bytes) : strictDecoder(encoding).decode(bytes);
   } catch (cause) {
-    // Under jest, the errors of Node are no instances of the global classes.
+    // Compare the name instead of using `instanceof`: under jest, Node's errors are not instances of the global
+    // classes.
     if ((cause as Error).name !== "TypeError") throw cause;
     return fail({ reason: `is not ${encodingName(encoding)}`, line: wrongLine(bytes, encoding) });
   }
@@ -60,7 +61,7 @@ function strictDecoder(encoding: Encoding): TextDecoder {
 /** The number of the first invalid line. Requires: the bytes are not valid in this encoding. */
 function wrongLine(bytes: Uint8Array, encoding: Encoding): number {
   const decoder = strictDecoder(encoding);
-  // In UTF-16LE a line break is the byte 0x0a and then a zero.
+  // Cut each line after its whole line break, which in UTF-16LE is the byte 0x0a and then a zero.
   const tail = encoding === "utf-16le" ? 2 : 1;
   let line = 1;
   try {

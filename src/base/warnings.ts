@@ -1,6 +1,9 @@
 /** Warnings for the operator of a replica, each shown while its cause lasts. @module */
 
-/** What a replica can report. `view/problem_kinds.ts` has the rank and the effect of each kind. Wire format: only append. */
+/**
+ * The kinds of warnings that a replica can report. `view/problem_kinds.ts` has the rank and the effect of each
+ * kind. Wire format: only append new kinds.
+ */
 export type WarningKind =
   | "certificate"
   | "clock"
@@ -35,7 +38,7 @@ export type WarningName = WarningKind | `${WarningKind}:${string}`;
 
 /** What programs need to know about a warning, so that they need not read its text. */
 export interface WarningFacts {
-  /** Needed only if the kind is more precise than the name. */
+  /** Overrides the kind, which by default is the part of the warning's name before the colon. */
   readonly kind?: WarningKind;
   /** The replicas that the warning is about. */
   readonly replicas?: readonly string[];
@@ -49,7 +52,7 @@ export interface Warning extends WarningFacts {
   readonly kind: WarningKind;
 }
 
-/** `text` describes the problem and the remedy. */
+/** Builds a warning. `text` describes the problem and the remedy. */
 export function warningOf(name: WarningName, text: string, facts: WarningFacts = {}): Warning {
   return { name, text, kind: name.split(":")[0] as WarningKind, ...facts };
 }
