@@ -1,10 +1,14 @@
 /**
- * Repeats renames and removals. Windows refuses them while another program, such as a virus scanner or the search
- * indexer, has the file open. A missing permission causes the same error, so the attempts are limited.
+ * Retries renames and removals of files. Windows refuses them while another program, such as a virus scanner or
+ * the search indexer, has the file open. A missing permission causes the same error but never goes away, so the
+ * retries have a time limit.
  * @module
  */
 
-/** Access denied, sharing violation, lock violation, directory not empty, and file mapped into memory. */
+/**
+ * The Windows errors that are retried: access denied, sharing violation, lock violation, directory not empty,
+ * and file mapped into memory.
+ */
 const BUSY = /\(os error (5|32|33|145|1224)\)/;
 
 const PAUSE_MS = 20;
@@ -22,7 +26,7 @@ export async function retryIfBusy(action: () => Promise<void>): Promise<void> {
   }
 }
 
-/** Blocks the process while it waits, so it is not for replicas. */
+/** Like `retryIfBusy`, but blocks the process between attempts, so a replica must not use it. */
 export function retryIfBusySync(action: () => void): void {
   for (let waitedMs = 0;; waitedMs += PAUSE_MS) {
     try {

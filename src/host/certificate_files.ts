@@ -1,4 +1,4 @@
-/** Reads the operator's certificate files, and tries them as clients will. @module */
+/** Reads the operator's certificate files, and checks them with the TLS handshakes that clients will make. @module */
 import { advised, prefixed, type Problem, ProblemError } from "../base/problem.ts";
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { createSecureContext } from "node:tls";
@@ -12,16 +12,16 @@ const NAMED_MAX = 3;
 const FIT =
   "issue it with CA:FALSE, only names that its authorities allow, and keys of P-256, P-384, Ed25519, or RSA with at least 2048 bits";
 
-/** What a replica shows, as PEM. */
+/** A replica's TLS credentials: its certificate chain, private key and certificate authorities, each as PEM. */
 export interface Papers {
-  /** Begins with the replica's own certificate. */
+  /** The certificates that the replica presents in a handshake, beginning with its own. */
   readonly chain: readonly string[];
   readonly key: string;
-  /** Begins with the root of `chain`. */
+  /** The certificates of the authorities, beginning with the root that `chain` leads to. */
   readonly authorities: readonly string[];
   /** The names of the roots among the operator's authorities. */
   readonly roots?: readonly string[];
-  /** When the first certificate between the replica's and that root expires. */
+  /** The earliest expiry time of the certificates on the path from the replica's certificate to its root. */
   readonly untilMs: number;
 }
 
@@ -32,7 +32,10 @@ interface File {
 
 type Files = Readonly<Record<keyof TlsFiles, File>>;
 
-/** Throws an error for the operator. */
+/**
+ * Reads the certificate, key and authority files, with the replica's id in place of `{id}` in their paths.
+ * Throws an error with a message for the operator if a file cannot be read.
+ */
 export function readFiles(paths: TlsFiles, id: string): Files {
   const read = (name: keyof TlsFiles): File => {
     const path = paths[name].replaceAll("{id}", id);
@@ -41,7 +44,11 @@ export function readFiles(paths: TlsFiles, id: string): Files {
   return { certificate: read("certificate"), key: read("key"), authority: read("authority") };
 }
 
-/** Throws an error for the operator, unless clients can connect to `host` with the authority's file and with a token. */
+/**
+ * Parses the files, and checks that two kinds of clients could connect to `host`: a client that trusts the
+ * authority file, and a client with a token, which pins the root certificate. Otherwise throws an error with a
+ * message for the operator.
+ */
 export async function checkFiles(files: Files, host: string): Promise<Papers> {
   const parse = <T>(name: keyof TlsFiles, read: (text: string) => T): T =>
     reading(name, files[name].path, () => read(files[name].text));
@@ -57,7 +64,8 @@ export async function checkFiles(files: Files, host: string): Promise<Papers> {
   if (!verified.ok) throw problem(verified.failure);
   const { path } = verified.value;
   const root = path.at(-1)!;
-  // A token knows only the root, so the replica also shows the intermediate certificates of the authority's file.
+  // Add the intermediate certificates from the authority file to the chain. A client with a token knows only
+  // the root, and could not verify the replica's certificate without them.
   const chain = distinct([given[0]!, ...path.slice(0, -1), ...given]);
   for (const trust of [{ authorities, pinned: [] }, { authorities: [], pinned: [root] }]) {
     await shakeHands(pemsOf(chain), key, { ...trust, host }).catch((error) => {
@@ -79,7 +87,10 @@ export async function checkFiles(files: Files, host: string): Promise<Papers> {
   };
 }
 
-/** A handshake in memory. */
+/**
+ * Runs a TLS handshake in memory, between a server with `chain` and `key` and a client with `trust`. Rejects if
+ * it fails.
+ */
 async function shakeHands(chain: readonly string[], key: string, trust: Trust): Promise<void> {
   const streams: TlsStream[] = [];
   try {
@@ -99,7 +110,10 @@ async function shakeHands(chain: readonly string[], key: string, trust: Trust): 
   }
 }
 
-/** Two roots may have one name, and a system's bundle has a hundred. */
+/**
+ * Names the root certificates for display. Each name gets the start of its fingerprint, because two roots may
+ * have the same name. Only `NAMED_MAX` roots are listed, because a system's CA bundle has about a hundred.
+ */
 function namesOf(roots: readonly Certificate[]): string[] {
   const names = roots.slice(0, NAMED_MAX).map(({ name, fingerprint }) =>
     `${name} (${fingerprint.slice(0, 8)})`
@@ -122,7 +136,7 @@ function parseAll(text: string): Certificate[] {
   return all as Certificate[];
 }
 
-/** The file may have other blocks too, such as the certificate. */
+/** Parses the private key in a PEM file. Other blocks in the file, such as the certificate, are ignored. */
 function parseKey(text: string): ReturnType<typeof createPrivateKey> {
   const [block] = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----[^]+?-----END \1-----/.exec(text) ?? [];
   if (block === undefined) throw new Error("it has no private key");

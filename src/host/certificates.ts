@@ -19,7 +19,7 @@ const RENEW_MS = 86_400_000;
 const WARN_MS = 7 * 86_400_000;
 
 export class Certificates {
-  /** Why this replica has no certificate, or has not taken a newer one. */
+  /** Why this replica has no certificate, or why the last attempt to replace its certificate failed. */
   problem: Problem | undefined;
   readonly #config: ClusterConfig;
   readonly #id: string;
@@ -34,14 +34,20 @@ export class Certificates {
     this.#id = id;
   }
 
-  /** Never throws; see `problem`. `config` may change later. */
+  /**
+   * Issues or reads the first certificate. Never throws: a failure is kept in `problem`. `config` may later
+   * change in place.
+   */
   static async open(config: ClusterConfig, id: string): Promise<Certificates> {
     const certificates = new Certificates(config, id);
     await certificates.refresh();
     return certificates;
   }
 
-  /** What new connections are offered; undefined while TLS is off, or without a certificate. */
+  /**
+   * The TLS context for new connections, and the TLS details for their hello message; undefined while TLS is
+   * off, or without a certificate.
+   */
   get offer(): { readonly context: SecureContext; readonly hello: TlsOffer } | undefined {
     const { tls } = this.#config.settings;
     if (tls === "off" || this.#current === undefined) return undefined;
@@ -56,22 +62,28 @@ export class Certificates {
     };
   }
 
-  /** The authorities in the operator's file, as last read. */
+  /** The authorities in the operator's file as last read, as PEM; undefined if no certificate files are configured. */
   get authority(): string | undefined {
     return this.#config.tlsFiles && this.#current?.authorities.join("");
   }
 
-  /** The names of the roots among them, first the one that has signed this replica's certificate. */
+  /**
+   * The names of the root certificates in the operator's authority file. The first is the root of this
+   * replica's certificate chain.
+   */
   get roots(): readonly string[] | undefined {
     return this.#current?.roots;
   }
 
-  /** When the first certificate on the way to the authority expires; undefined while TLS is off. */
+  /**
+   * The earliest expiry time of this replica's certificate and its chain; undefined while TLS is off, or
+   * without a certificate.
+   */
   get untilMs(): number | undefined {
     return this.offer?.hello.until_ms;
   }
 
-  /** What the operator must know while TLS is on. */
+  /** The text of the certificate warning for the operator; undefined if there is nothing to warn of, or TLS is off. */
   get warning(): string | undefined {
     if (this.#config.settings.tls === "off") return undefined;
     if (this.#isUnsigned) {
@@ -83,12 +95,15 @@ export class Certificates {
     return `the certificate of ${this.#id} expires on ${date}, or one of its authorities does; renew it`;
   }
 
-  /** Refreshes now and then, and calls `onChecked` each time. Returns the function that stops this. */
+  /** Calls `refresh` every `CHECK_MS`, and `onChecked` after each refresh. Returns a function that stops the checks. */
   watch(repeat: Repeat, onChecked: () => void): () => void {
     return repeat(CHECK_MS, () => this.refresh().then(onChecked));
   }
 
-  /** Takes a new certificate if one is due. After a problem, the old one stays. Never rejects. */
+  /**
+   * Issues or reads a new certificate if one is due. A failure sets `problem`, and the old certificate stays in
+   * use. Never rejects.
+   */
   refresh(): Promise<void> {
     return this.#refreshing = this.#refreshing.then(() => this.#take()).then(
       () => void (this.problem = undefined),
@@ -119,12 +134,13 @@ export class Certificates {
     };
   }
 
-  /** Undefined if the current certificate is still good. */
+  /** Issues a certificate from the secret. Returns undefined if the current certificate needs no renewal. */
   async #issue(secret: string): Promise<Papers | undefined> {
     const { members } = this.#config;
     const { host, http } = members.find(({ id }) => id === this.#id)!;
     const listening = [host, http?.host ?? host];
-    // A name in front of one member usually leads to all of them, also to those that are added later.
+    // Include the HTTP host names of all members. Such a name, for example of a load balancer, usually leads to
+    // every member, even to members that are added later.
     const shared = members.flatMap(({ httpHosts = [] }) => httpHosts);
     const hosts = [...listening, ...shared, ...listening.some(isLoopback) ? ["localhost"] : []];
     const earlier = this.#config.agreement?.certificates ?? [];
@@ -132,7 +148,9 @@ export class Certificates {
     if (issued === this.#source) return undefined;
     const authority = await authorityCertificate(secret);
     const { oldSecret = "" } = this.#config;
-    // This replica may have been down when the cluster agreed on the signature.
+    // After a change of the secret, the old authority must sign the new one, so that tokens stay valid. If this
+    // replica's configuration lacks that signature, create it here from `old_secret`: the replica may have been
+    // down when the cluster agreed on the signature.
     this.#isUnsigned = isGenerated(oldSecret) && ancestorsOf(authority, earlier).length === 0;
     const own = this.#isUnsigned
       ? [await authorityCertificate(oldSecret), await authorityCertificate(secret, oldSecret)]
@@ -148,7 +166,10 @@ export class Certificates {
     };
   }
 
-  /** Undefined if the files are those of the current certificate, and it has not expired. */
+  /**
+   * Reads and checks the operator's files. Returns undefined if the current certificate was read from the same
+   * content and has not expired.
+   */
   async #read(paths: TlsFiles): Promise<Papers | undefined> {
     const { host } = this.#config.members.find(({ id }) => id === this.#id)!;
     const files = readFiles(paths, this.#id);

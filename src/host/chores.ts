@@ -1,6 +1,6 @@
 /**
- * Periodic work that runs with the ticks of the replica. Waking up costs an idle process more than such work does,
- * so the work gets no timers of its own.
+ * Runs periodic tasks (chores) during the ticks of the replica. The tasks get no timers of their own, because
+ * waking an idle process costs more than the tasks themselves.
  * @module
  */
 import type { Repeat } from "../transport/repeat.ts";
@@ -15,7 +15,10 @@ export class Chores {
     return () => this.#chores.delete(chore);
   };
 
-  /** Runs the chores that would be overdue at the next tick, if that is as far away as the last one. */
+  /**
+   * Runs each chore that would be overdue by the next tick. Assumes that the time until the next tick equals
+   * the time since the previous tick.
+   */
   tick(nowMs: number): void {
     const passedMs = nowMs - (this.#tickedMs ?? nowMs);
     this.#tickedMs = nowMs;

@@ -6,7 +6,10 @@ declare const QUARTET_COMMIT: string | null;
 
 let known: { readonly commit: string | undefined } | undefined;
 
-/** The commit of the bundle, or else of the sources at the first call; undefined if it is unknown. */
+/**
+ * The commit from which the bundle was built. When running from the sources, the commit that was checked out at
+ * the first call. Undefined if the commit is unknown.
+ */
 export function runningCommit(): string | undefined {
   if (typeof QUARTET_COMMIT !== "undefined") return QUARTET_COMMIT ?? undefined;
   const root = new URL("../..", import.meta.url);
@@ -23,7 +26,8 @@ export function commitOf(root: string, except: readonly string[] = []): string |
     new Deno.Command("git", { args: ["--no-optional-locks", ...args], cwd: root, stderr: "null" })
       .outputSync();
   try {
-    // Git would otherwise answer for another project that has a copy of these sources.
+    // Require `.git` in `root` itself. If these sources were copied into another project, git would otherwise
+    // report that project's commit.
     Deno.statSync(join(root, ".git"));
     const head = git("rev-parse", "--short=8", "HEAD");
     if (!head.success) return undefined;

@@ -51,7 +51,7 @@ export function watchDirectory(
   let isStopped = false;
   let mayCheck = true;
   const stop = repeat(CHECK_MS, async () => {
-    // Checks must not pile up when the disk hangs.
+    // Skip this check if the previous one has not ended, so that checks do not pile up when the disk hangs.
     if (!mayCheck) return;
     mayCheck = false;
     const loss = await disk.findLoss();

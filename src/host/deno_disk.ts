@@ -21,10 +21,10 @@ const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
 const LONG_WAIT_ATTEMPTS = 500;
 const OPEN_PAUSE_MS = 20;
 
-/** Steps of background work follow each other for this long before the sockets are sure to be read. */
+/** For this long after polling the sockets, `pause` lets steps of background work continue without polling again. */
 const BURST_MS = 2;
 
-/** From a fast SSD to a disk that hangs. */
+/** The bucket bounds of the histogram of sync durations. They range from a fast SSD to a disk that hangs. */
 const SYNC_BOUNDS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000];
 
 /** Called every 10 s while no file descriptor is free. */
@@ -39,12 +39,12 @@ export class DirectoryLostError extends Error {
 export class DenoDisk implements Disk {
   readonly directory: string;
   /**
-   * See `Disk`. Linux caches a large write in large pages (folios), and then charges the process for a whole
-   * one, up to 2 MiB, at each commit.
+   * See `Disk`. Linux caches a large write in large pages (folios) of up to 2 MiB. Each commit that later
+   * changes a few bytes of such a page would be accounted to the process as a write of the whole page.
    */
   readonly pieceBytes = 16 * 1024;
   readonly pace = new SyncPace();
-  /** The durations of the syncs of files: the recent ones, and all since the start. */
+  /** The durations of file syncs: `syncsMs` has the recent syncs, and `syncTimesMs` all syncs since startup. */
   readonly syncsMs = new Recent();
   readonly syncTimesMs = new Histogram(SYNC_BOUNDS_MS);
   /** If set, calls wait for a free file descriptor without a time limit. */
@@ -53,7 +53,10 @@ export class DenoDisk implements Disk {
   #lock: { readonly name: string; readonly file: Deno.FsFile; readonly inode: string } | undefined;
   /** The inode of the directory at the time of locking. */
   #inode = "";
-  /** Invariant: these files exist, unless another program removed them. */
+  /**
+   * The files that were opened or renamed through this disk. Invariant: they exist, unless another program
+   * removed them.
+   */
   readonly #names = new Set<string>();
   #loss: DirectoryLostError | undefined;
   #burstEndMs = 0;
@@ -105,7 +108,7 @@ export class DenoDisk implements Disk {
 
   freeBytes(): number {
     const room = diskRoom(this.directory);
-    // Some network and FUSE file systems report a size of 0.
+    // Treat a size of 0 as unknown, because some network and FUSE file systems report that size.
     return room === undefined || room.bytes === 0 ? Infinity : room.freeBytes;
   }
 
@@ -130,7 +133,9 @@ export class DenoDisk implements Disk {
   }
 
   async pause(ms = 0): Promise<void> {
-    // Polling the sockets takes longer than a short step, so doing it for each would slow down an idle replica's work.
+    // Within `BURST_MS` of the last poll, yield only once and do not wait for the sockets to be polled. A poll
+    // takes longer than a short step of background work, so a poll for each step would slow down that work even
+    // on an idle replica.
     if (ms === 0 && performance.now() < this.#burstEndMs) {
       return new Promise((resolve) => setImmediate(resolve));
     }
@@ -150,7 +155,7 @@ export class DenoDisk implements Disk {
     try {
       const found = await inodeAt(join(this.directory, name));
       if (found !== inode) return this.#lose(await this.#describeLoss(name));
-      // A stop waits for this check, so the check must not wait for a file descriptor.
+      // Use `#list`, which does not wait for a free file descriptor, because a shutdown waits for this check.
       const present = new Set(await this.#list());
       // Files that seem to be missing are checked again. Why: files may have been created or renamed while
       // the list was read.
@@ -215,7 +220,10 @@ export class DenoDisk implements Disk {
     }
   }
 
-  /** Removes or renames a file. The absence of its old name then does not count as a loss. */
+  /**
+   * Removes or renames a file. Stops tracking the old name first, so that `findLoss` does not report the file
+   * as missing.
+   */
   async #takeAway(name: string, action: (path: string) => Promise<void>): Promise<void> {
     const wasKnown = this.#names.delete(name);
     try {
@@ -349,7 +357,7 @@ class DenoDiskFile implements DiskFile {
 export async function makeDirectory(directory: string, sync = syncDirectory): Promise<void> {
   const missing: string[] = [];
   for (let path = directory; !await isDirectory(path); path = dirname(path)) {
-    // On Windows even the root may be missing: it is a drive or a share.
+    // Stop at the root. On Windows the root is a drive or a network share, and may be missing too.
     if (dirname(path) === path) throw Object.assign(new Error(`${path} does not exist`), { code: "ENODEV" });
     missing.push(path);
   }
@@ -376,9 +384,11 @@ export async function syncDirectory(directory: string, onShortage?: OnShortage):
 }
 
 /**
- * Opens something, and waits for a free file descriptor if necessary. Why: the HTTP listener accepts all waiting
- * connections before it can close those beyond its limit, so a flood takes all descriptors for a moment.
- * Without `onShortage`, a long wait fails.
+ * Calls `open`, and retries while no file descriptor is free. Why: the HTTP listener accepts all waiting
+ * connections before it can close those beyond its limit, so a flood of connections takes all descriptors for a
+ * moment.
+ *
+ * Calls `onShortage` after every 10 s of waiting. Without `onShortage`, throws after the first 10 s.
  */
 async function withDescriptor<T>(open: () => Promise<T>, onShortage?: OnShortage): Promise<T> {
   for (let attempt = 1;; attempt++) {
@@ -411,7 +421,7 @@ async function inodeAt(path: string): Promise<string | undefined> {
 }
 
 function isNotFound(cause: unknown): boolean {
-  // NFS reports a stale handle for what another machine has removed.
+  // `ESTALE` counts too, because NFS reports a stale handle for a file that another machine has removed.
   return cause instanceof Deno.errors.NotFound || cause instanceof Deno.errors.NotADirectory ||
     codeOf(cause) === "ESTALE";
 }

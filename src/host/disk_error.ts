@@ -1,6 +1,6 @@
 /** Errors of the file system, with advice for the operator. @module */
 
-/** The numbers of errors for which Deno has no code. */
+/** Maps the operating system's error numbers to codes, for the errors to which Deno gives no `code`. */
 const LINUX_CODES = { 12: "ENOMEM", 23: "ENFILE", 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
 const BSD_CODES = { 12: "ENOMEM", 23: "ENFILE", 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
 const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows"
@@ -83,7 +83,7 @@ export function reasonOf(cause: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split(": ")[0]!;
 }
 
-/** Advice for the operator if `isWriteRefused` is true. */
+/** Advice for the operator on an error for which `isWriteRefused` is true. */
 export function writeRefusedMend(cause: unknown): string {
   if (isOfNetworkDisk(cause)) return NETWORK_FIXES[codeOf(cause)!]!;
   return codeOf(cause) === "EROFS"

@@ -97,7 +97,10 @@ export class Faults implements LineFaults {
     }));
   }
 
-  /** The time since a fault that disturbed links has last ended; undefined if none has. */
+  /**
+   * The time since the last end of a fault that affects links, which is any kind but `skew`; undefined if no
+   * such fault has ended.
+   */
   get healedMsAgo(): number | undefined {
     return this.#healedMs === undefined ? undefined : Math.round(this.nowMs() - this.#healedMs);
   }

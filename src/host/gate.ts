@@ -1,4 +1,8 @@
-/** Checks the requests of token holders, from the wire and from HTTP, before the replica sees them. @module */
+/**
+ * Enforces the rights of access tokens. Checks each request that comes with a token, over the wire protocol or
+ * HTTP, before the replica sees it.
+ * @module
+ */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Backend } from "../http/routes/route.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -19,7 +23,7 @@ type ReplyResult = Result<Reply, Failure>;
 
 export class Gate {
   readonly #rules: Rules;
-  /** The watches that wait, and how to end them. */
+  /** The pending watch requests, each with its token and the callback that answers it. */
   readonly #watches = new Set<{ readonly bearer: Bearer; readonly done: (answer: ReplyResult) => void }>();
 
   /** `rules` is the running configuration, which changes in place. */
@@ -52,7 +56,7 @@ export class Gate {
     }
   }
 
-  /** The replica as the HTTP routes may use it for one token. */
+  /** Wraps the `backend` of the HTTP routes, so that it allows and shows only what the token of `bearer` permits. */
   backendFor(bearer: Bearer, backend: Backend): Backend {
     const pass = (request: Request, send: () => Promise<ReplyResult>): Promise<ReplyResult> =>
       new Promise((resolve, reject) =>

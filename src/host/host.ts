@@ -54,7 +54,10 @@ import { OpenStore, TICK_MS } from "./open_store.ts";
 import { storageStatus } from "./storage_status.ts";
 import { TickTimer } from "./tick_timer.ts";
 
-/** After a start, an HTTP request that is refused for a lack of peers is repeated for at most this long. */
+/**
+ * For at most this long after startup, the host retries an HTTP request that the replica refuses for a lack of
+ * peers.
+ */
 const START_WAIT_MS = 2000;
 
 /** Maximum time that a shutdown waits for another replica to take over leadership. */
@@ -69,8 +72,9 @@ const CLOSE_MS = 500;
 /** A running replica. */
 export class Host {
   /**
-   * Resolves when the replica has read its directory, is listening, and has tried to connect to each peer; without
-   * peers, when it serves. Never resolves if a peer has rejected this replica by then.
+   * Resolves when the replica has read its directory, is listening, and has tried to connect to each peer. For
+   * a replica without peers, resolves when it serves requests. Never resolves if a peer has rejected this
+   * replica by then.
    */
   readonly ready: Promise<void>;
   readonly #options: HostOptions & { readonly listening: Listening };
@@ -98,7 +102,7 @@ export class Host {
   readonly #members: MemberClient;
   readonly #certificates: Certificates;
   readonly #gate: Gate;
-  /** The requests of token holders from the wire that have no reply yet. */
+  /** For each unanswered wire request that came with a token, the callback that passes its reply through `#gate`. */
   readonly #gated = new PassingMap<RequestId, (result: Result<Reply, Failure>) => void>();
   readonly #oldSecretUsers = new OldSecretUsers();
   /** The functions that stop the timers. */
@@ -108,7 +112,7 @@ export class Host {
   #api: HttpApi | undefined;
   /** Resolves when the last write of the configuration has ended. */
   #kept: Promise<void> = Promise.resolve();
-  /** Until when refused HTTP requests are repeated; 0 once the replica is ready. */
+  /** The time until which refused HTTP requests are retried (see `START_WAIT_MS`); 0 once the replica is ready. */
   #startWaitEndMs = performance.now() + START_WAIT_MS;
   #isDialling = true;
   readonly #ended = new AbortController();
@@ -132,7 +136,9 @@ export class Host {
     this.#gate = new Gate(options.config);
     this.#memory = new MemoryGauge(options.config.settings.memoryBytesMax);
     this.#members = new MemberClient(options.config);
-    // `QUARTET_FAULTS` takes effect again when the last member beyond loopback has left.
+    // Create `Faults` even if `QUARTET_FAULTS` is set but not in effect now. Without a secret, it is in effect
+    // only while all members are on loopback. So it takes effect again, without a restart, when the last member
+    // with a non-loopback address has left.
     this.#faults = options.config.faults || options.start?.file.faults ? this.#newFaults() : undefined;
     this.#replica = this.#newReplica();
     this.#runner = this.#newRunner();
@@ -206,7 +212,10 @@ export class Host {
     return this.#replica.pendingFlags;
   }
 
-  /** The injected faults that outlast a restart. A paused replica could not start. */
+  /**
+   * The injected faults that carry over to a restart within the process. A `pause` is left out, because a
+   * paused replica could not start.
+   */
   get lastingFaults(): readonly ActiveFault[] {
     return this.#faults?.list().filter(({ kind }) => kind !== "pause") ?? [];
   }
@@ -288,12 +297,14 @@ export class Host {
 
   #newRunner(): Runner {
     return new Runner(this.#replica, this.#store.engine, {
-      // Each event gets its own reading. A lease must not be checked at a time before its request arrived.
+      // Read the clock anew for each event. With an earlier reading, a lease could be checked against a time
+      // before the request arrived, and seem valid although it has expired.
       now: () => this.#clock.now(),
       send: (envelope) => this.#transport.send(envelope),
       reply: (id, result) => this.#local.onReply(id, result) || this.#reply(id, result),
       flush: () => this.#transport.flush(),
-      // Reads that ended together resume before the second microtask, so all of them are handled before the flush.
+      // Delay the flush by two microtasks. Socket reads that completed together all resume before the second
+      // microtask, so their events are handled first and share one flush.
       wake: () => queueMicrotask(() => queueMicrotask(this.#flush)),
       keep: (bytes, done) => {
         this.#kept = keepConfiguration(this.#store.disk, bytes)
@@ -323,7 +334,10 @@ export class Host {
     });
   }
 
-  /** Serves HTTP if the replica has such an address. With `failure`, that is the answer to every permitted request. */
+  /**
+   * Starts the HTTP server, if the replica has an HTTP address. If `failure` is given, the server answers with
+   * that failure every request that passes the access checks.
+   */
   async #startHttp(failure?: Failure): Promise<void> {
     const { config, id, log, halt } = this.#options;
     const place = config.members.find((member) => member.id === id)?.http;
@@ -336,7 +350,7 @@ export class Host {
     this.#http = await HttpServer.start({
       place: local,
       ...{ refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
-      // A replica that has stopped serving gets no more ticks.
+      // Chores run with the ticks, so do not use them once the replica has stopped serving and gets no more ticks.
       ...(!this.#isOver && { repeat: this.#chores.repeat }),
       get valueBytesMax() {
         return config.settings.valueBytesMax;
@@ -363,7 +377,9 @@ export class Host {
   #newApi(): HttpApi {
     const { config, id, listening } = this.#options;
     const place = config.members.find((member) => member.id === id)!.http!;
-    // Without a secret, a port that is published on loopback needs the check of `Host` too.
+    // The API checks the `Host` header, against DNS rebinding, only if it is given a loopback address. Without
+    // a secret, that check is also needed if the replica listens elsewhere and its port is forwarded from
+    // loopback, as in a container. So in that case pass the published address, not the listening one.
     const isUnguarded = config.secret === undefined && isLoopback(place.host);
     return new HttpApi(this.#backend(), isUnguarded ? place : listening.http ?? place);
   }
@@ -402,7 +418,10 @@ export class Host {
     };
   }
 
-  /** An exception in the replica must stop the replica, and not only fail one request. */
+  /**
+   * Runs `action`, and halts if it throws: an exception in the replica must stop the replica, not just fail one
+   * request.
+   */
   #guard(action: () => void): void {
     try {
       action();
@@ -433,7 +452,8 @@ export class Host {
   #onRequest(id: RequestId, request: Request): void {
     this.#tickTimer.onInput();
     if (request.op === "status" && request.of !== undefined) return this.#relayStatus(id, request.of);
-    // A paused replica must still accept the request that ends the pause.
+    // Answer fault requests here in the host, because a paused replica could not handle the request that ends
+    // the pause.
     const answer = request.op === "fault" ? this.#answerFault(request) : undefined;
     if (answer === undefined) return this.#runner.feed({ kind: "request", id, request });
     this.#transport.reply(id, answer);
@@ -458,7 +478,8 @@ export class Host {
       this.#onRequest(id, request);
     }, (result) => {
       this.#transport.reply(id, result);
-      // A refusal comes from no turn of the replica, whose end would send it.
+      // Flush a failure now. Replies are normally flushed at the end of the replica's turn, but a refusal by
+      // the gate does not come from a turn.
       if (!result.ok) this.#transport.flush();
     });
   }
@@ -501,7 +522,7 @@ export class Host {
     }
     this.#transport.configure();
     this.#members.configure();
-    // Some routes depend on the keyspaces and members.
+    // Rebuild the HTTP API, because some routes depend on the keyspaces and members.
     this.#api &&= this.#newApi();
   }
 
@@ -579,7 +600,8 @@ export class Host {
     this.#stopTicking();
     this.#faults?.heal();
     await this.#closeConnections(0);
-    // A removed file uses disk space until it is closed. The last write of the engine fails with the same error.
+    // Close the engine, because a removed file uses disk space until it is closed. The engine's last write
+    // fails with `loss` again, so ignore that error.
     await this.#store.engine.close().catch((cause) => cause === loss || Promise.reject(cause));
     onLost?.(refusal.message);
     const ignore = (): void => {};
@@ -605,8 +627,8 @@ export class Host {
   }
 
   /**
-   * Stops at once after a halt. The outcome of requests in flight is unknown. HTTP clients are told so, and their
-   * later requests are refused.
+   * Stops at once after a halt. The outcome of requests in flight is unknown. HTTP clients get an error that
+   * says so, and their later requests are refused.
    */
   async abandon(): Promise<void> {
     this.#isStopping = true;
@@ -621,16 +643,17 @@ export class Host {
     const loss = await this.#store.disk.findLoss();
     if (loss !== undefined) await this.#stopServing(loss);
     this.#isStopping = true;
-    // A paused replica cannot complete its requests.
+    // End all faults first, because a paused replica cannot complete its requests.
     this.#faults?.heal();
     await this.#handOver();
-    // The store must be closed cleanly even if a connection does not close.
+    // Limit the wait for the connections, because the store must be closed cleanly even if a connection does
+    // not close.
     const late = Promise.withResolvers<void>();
     const timer = setTimeout(late.resolve, DRAIN_MS + CLOSE_MS);
     await Promise.race([this.#closeConnections(DRAIN_MS), late.promise]);
     clearTimeout(timer);
     this.#stopTicking();
-    // A fault that was set during the drain has a timer.
+    // Heal again, to cancel the timer of any fault that was set during the drain.
     this.#faults?.heal();
     await this.#kept;
     const { disk } = this.#store;

@@ -9,7 +9,7 @@ import type { HostNews } from "../replica/core/event.ts";
 
 /** Options of `Host.start`. */
 export interface HostOptions {
-  /** See `ReplicaOptions`. */
+  /** For `config`, `start` and `command`, see `ReplicaOptions`. */
   readonly config: ClusterConfig;
   readonly start?: ConfigurationStart;
   readonly command?: string | undefined;
@@ -19,7 +19,7 @@ export interface HostOptions {
   readonly log: Log & { readonly droppedCount?: number };
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
-  /** Whether the directory is a copy from a backup, like those of all other replicas. */
+  /** Whether the whole cluster is being restored: this directory and those of all other replicas come from a backup. */
   readonly isRestored?: boolean;
   /** Tables that are known to be damaged. These tables are replaced at startup. */
   readonly damaged?: readonly string[];

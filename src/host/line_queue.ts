@@ -1,9 +1,13 @@
-/** Writes lines to a pipe or a terminal without waiting for it, because its reader may stall. @module */
+/**
+ * Queues lines for a pipe or a terminal and writes them asynchronously, so that a stalled reader cannot block
+ * the process.
+ * @module
+ */
 import { encodeText } from "../base/bytes.ts";
 
-/** Lines are dropped while this much waits. */
+/** New lines are dropped while at least this many characters are queued. */
 const CHARS_MAX = 1024 * 1024;
-/** A process that ends waits at most this long for the reader. */
+/** On exit, the process waits at most this long for the reader to take the queued lines. */
 const STALL_MS = 1000;
 
 type Sink = Pick<Deno.FsFile, "write" | "writeSync">;
@@ -15,7 +19,7 @@ export class LineQueue {
   #reportedCount = 0;
   #text = "";
   #writing: Promise<void> | undefined;
-  /** When the pending write began. */
+  /** When the pending write began; `Infinity` if no write is pending. */
   #sinceMs = Infinity;
 
   /** `onResumed` is called when there is room again after lines were dropped. */
@@ -27,7 +31,8 @@ export class LineQueue {
   write(line: string): void {
     if (this.#text.length >= CHARS_MAX) this.droppedCount++;
     else this.#text += `${line}\n`;
-    // The write begins after this turn, so that `flushSync` still finds the last words of a process that halts.
+    // Start the write in a microtask, not at once. If the process halts right after logging, its last lines are
+    // then still in `#text`, where `flushSync` finds them.
     this.#writing ??= Promise.resolve().then(() => this.#writeAll());
   }
 
@@ -39,7 +44,10 @@ export class LineQueue {
     clearTimeout(timer);
   }
 
-  /** The same for a process that must end in this turn. */
+  /**
+   * Writes the queued lines synchronously, for a process that must exit at once. Drops them instead if the
+   * pending write has been stalled for `STALL_MS`.
+   */
   flushSync(): void {
     if (performance.now() - this.#sinceMs < STALL_MS) writeOrDrop(this.#sink, this.#text);
     this.#text = "";
@@ -52,7 +60,8 @@ export class LineQueue {
       if (this.droppedCount > this.#reportedCount) this.#onResumed?.(this.droppedCount - this.#reportedCount);
       this.#reportedCount = this.droppedCount;
       this.#sinceMs = performance.now();
-      // A closed pipe must not stop the replica, and cannot be reported.
+      // After a write error, drop the rest of the bytes. A closed pipe must not stop the replica, and there is
+      // nowhere to report the error.
       for (let at = 0; at < bytes.length;) {
         at += await this.#sink.write(bytes.subarray(at)).catch(() => Infinity);
       }
@@ -67,6 +76,6 @@ export function writeOrDrop(sink: Sink, text: string): void {
   try {
     for (let at = 0; at < bytes.length;) at += sink.writeSync(bytes.subarray(at));
   } catch {
-    // A full disk must not stop the replica, and cannot be reported.
+    // Drop the text. A full disk must not stop the replica, and there is nowhere to report the error.
   }
 }

@@ -1,4 +1,8 @@
-/** Where a replica listens. Behind address translation, that differs from the addresses that others dial. @module */
+/**
+ * Determines the local addresses on which a replica listens. Behind address translation (NAT), they differ from
+ * the addresses to which peers and clients connect.
+ * @module
+ */
 import { isIpAddress } from "../base/address.ts";
 import { type HostAndPort, isLoopback, type Listen, type Member } from "../config/cluster.ts";
 import { addressesOf } from "../transport/connection/tcp_connect.ts";
@@ -8,12 +12,19 @@ export interface Listening {
   readonly http?: HostAndPort | undefined;
 }
 
-/** The address last chosen for each name. A replica restarts itself for some settings, also while DNS is down. */
+/**
+ * The IP address last chosen for each host name, which is used again if the name does not resolve. Why: a
+ * replica restarts within its process to apply some settings, and must be able to do so while DNS is down.
+ */
 const CHOSEN = new Map<string, string>();
 
-/** The places to listen on. A name that resolves is replaced by one of its addresses. */
+/**
+ * The addresses to listen on: those of `member`, unless `wire` or `http` overrides them. A host name that
+ * resolves is replaced by one of its IP addresses.
+ */
 export async function findListening(member: Member, { wire, http }: Listen = {}): Promise<Listening> {
-  // An HTTP address on another host, such as loopback, was chosen to be reached differently.
+  // By default, HTTP listens on the host of the `wire` override too, but only if the member has the same host
+  // for both protocols. A different HTTP host, such as loopback, was chosen on purpose, and must stay.
   const shared = wire !== undefined && member.http?.host === member.host ? { host: wire.host } : undefined;
   return {
     wire: await resolved({ ...member, ...wire }),
@@ -21,7 +32,10 @@ export async function findListening(member: Member, { wire, http }: Listen = {})
   };
 }
 
-/** Prefers an address that this machine has, and that other machines can reach. */
+/**
+ * Resolves a host name to one IP address. Prefers an address that belongs to this machine and is not loopback,
+ * so that other machines can reach it.
+ */
 async function resolved({ host, port }: HostAndPort): Promise<HostAndPort> {
   if (isIpAddress(host) || isLoopback(host)) return { host, port };
   const all = await addressesOf(host);

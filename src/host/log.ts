@@ -19,10 +19,10 @@ export function formatLogLine(
   return withReadableIds(line);
 }
 
-/** The same as one JSON object. */
+/** Formats a log entry as one line of JSON. */
 function formatJsonLine(...[at, level, message, fields]: Parameters<typeof formatLogLine>): string {
   const own = { time: at.toISOString(), level, message };
-  // The three own fields come first, and no other replaces them.
+  // Spread `own` twice, so that `time`, `level` and `message` come first and `fields` cannot overwrite them.
   return JSON.stringify({ ...own, ...fields, ...own });
 }
 
@@ -33,7 +33,10 @@ export class HostLog implements Log {
   readonly #path: string | undefined;
   readonly #format: typeof formatLogLine;
   #file: Deno.FsFile | undefined;
-  /** Undefined for a regular file, which has no reader to wait for. */
+  /**
+   * Queues the lines for stderr or a pipe, whose reader may stall. Undefined for a regular file, which is
+   * written directly.
+   */
   readonly #queue: LineQueue | undefined;
 
   /**

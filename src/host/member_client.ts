@@ -45,7 +45,7 @@ export class MemberClient {
     return (await this.#caller.ask(member, request, timeoutMs)).result;
   }
 
-  /** Follows a change of the members. */
+  /** Passes the current members to the client. Called after the configuration has changed. */
   configure(): void {
     this.#caller?.link.learn(this.#config.members);
   }
@@ -63,7 +63,7 @@ export class MemberClient {
   }
 }
 
-/** The client with which a replica asks the members of `config`. */
+/** Creates the client through which a replica sends requests to the members in `config`. */
 export function memberCaller(config: ClusterConfig): Caller {
   const { cluster, members, settings } = config;
   return new Caller({
@@ -74,7 +74,7 @@ export function memberCaller(config: ClusterConfig): Caller {
   });
 }
 
-/** The configuration in an answer to `config`. */
+/** The configuration in the reply to a `config` request; undefined for a failure or any other reply. */
 export function configIn(reply: Result<Reply, Failure>): ConfigStatus | undefined {
   return reply.ok && reply.value.kind === "config" ? reply.value.config : undefined;
 }

@@ -16,12 +16,18 @@ import { memoryLimit } from "./memory_limits.ts";
 /** Minimum interval between two reads of the memory limit, which other processes can change. */
 const LIMIT_MS = 500;
 
-/** The same interval for a process that has not grown, and has at most a quarter of its limit. */
+/**
+ * Replaces `LIMIT_MS` while the process has not grown since the last read of its limit, and uses less than a
+ * quarter of that limit.
+ */
 const STEADY_LIMIT_MS = 5000;
 
 const MIB = 2 ** 20;
 
-/** The young generation's part of V8's heap limit. V8 ends the process when the old generation is full. */
+/**
+ * The young generation's part of V8's heap limit. It is subtracted from that limit, because V8 ends the process
+ * as soon as the old generation is full.
+ */
 const YOUNG_BYTES = 96 * MIB;
 
 /** The baseline memory use of a process that holds no data: code, threads and buffers. */
@@ -33,7 +39,7 @@ const BASE_BYTES = 50 * MIB;
  */
 const PER_HEAP_BYTE = 1.9;
 
-/** Memory per byte of a typed array. */
+/** Bytes of process memory per byte of a typed array. */
 const PER_ARRAY_BYTE = 1.05;
 
 /**
@@ -49,8 +55,8 @@ const COLLECT_GROWTH = 0.04;
 const COLLECT_MS = 30_000;
 
 /**
- * Allocating an `ArrayBuffer` of this size makes V8 start an incremental collection. Its pages are never
- * touched.
+ * Allocating an `ArrayBuffer` of this size makes V8 start an incremental collection. The buffer's pages are
+ * never touched, so it takes no physical memory.
  */
 const PRESSURE_BYTES = 256 * MIB;
 
@@ -63,10 +69,13 @@ const GROWTH_MAX = 1.3;
 /** Additional growth that is allowed, so that a small heap is not collected all the time. */
 const GARBAGE_BYTES = 16 * MIB;
 
-/** V8 has this function only with the flag `--expose-gc`. */
+/** V8's function for a full garbage collection, which exists only with the flag `--expose-gc`. */
 let v8Gc = (globalThis as { readonly gc?: () => void }).gc;
 
-/** Collects all garbage at once. Without the flag at startup, only a new context gets the function. */
+/**
+ * Runs a full garbage collection. If the process was started without `--expose-gc`, sets that flag now, and
+ * takes `gc` from a new context, because existing contexts do not get the function.
+ */
 function collectAll(): void {
   if (v8Gc === undefined) {
     setFlagsFromString("--expose-gc");
@@ -101,7 +110,8 @@ export class MemoryGauge {
     this.#collectGarbage = collectGarbage;
     const { rss } = Deno.memoryUsage();
     const limit = Math.min(this.#bytesMax, memoryLimit(rss));
-    // With a higher limit V8 reaches its own limit first, and then collects more often.
+    // A higher limit needs no forced collections: V8 approaches its own heap limit first, and then collects
+    // more often by itself.
     this.#isLow = limit < this.#heapLimitBytes / 2;
   }
 

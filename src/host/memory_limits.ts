@@ -28,13 +28,18 @@ export function memoryLimit(usedBytes: number, read: ReadText = readFile): numbe
 /** The part of the memory limit that the store may take by default. */
 const STORE_SHARE = 1 / 8;
 
-/** Less memory would make the store slow, and save little beside the 100 MiB that a replica needs anyway. */
+/**
+ * The least memory that the store gets by default. Less would make the store slow, and would save little
+ * compared with the 100 MiB that a replica needs anyway.
+ */
 const STORE_BYTES_MIN = 16 * 2 ** 20;
 
 /**
- * The memory for the newest entries and the caches. They fill up with whatever is written, even with
- * tombstones, so with a low limit the default of `store_memory_bytes` would leave no room for puts. A value
- * in the configuration applies as it is.
+ * The store's memory budget for memtables and caches. If the configuration sets `store_memory_bytes`, that
+ * value applies unchanged. Otherwise the default is lowered to fit the memory limit of the process.
+ *
+ * Why: any writes fill the memtables and caches, even deletes. Under a low limit, the default budget would take
+ * so much of the memory that the replica would refuse puts.
  */
 export function storeMemoryBytes(
   { settings, content }: Pick<ClusterConfig, "settings" | "content">,
@@ -88,8 +93,8 @@ function groupDirectories(read: ReadText): string[] {
     });
     if (mount === undefined) continue;
     const [root, top] = [mount[3]!, mount[4]!];
-    // In a container the mount may start at the process's own cgroup, while the path starts at the host's
-    // root.
+    // Make the path relative to the root of the mount. In a container, the mount may start at the process's own
+    // cgroup, while the path starts at the host's root cgroup.
     const inside = root === "/" ? path : path.startsWith(root) ? path.slice(root.length) : "";
     const names = inside.split("/").filter((name) => name !== "" && name !== "..");
     for (let count = names.length; count >= 0; count--) {

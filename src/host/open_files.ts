@@ -10,7 +10,7 @@ import {
 /** Minimum number of client connections over the wire protocol. The same minimum holds for HTTP. */
 const CLIENTS_MIN = 4;
 
-/** Limit on sockets, including lingering sockets, which take a few KB each. */
+/** Limit on sockets, including closed sockets that linger until the other side closes them too. Each takes a few KB. */
 const SOCKETS_MAX = 4 * CONNECTIONS_MAX;
 
 /**
@@ -84,8 +84,8 @@ function beyondMax(places: number): number {
 }
 
 /**
- * The limit on open files; infinite if it is unknown. `deno` raises the limit to the maximum, but a compiled binary
- * keeps that of its shell, which is 256 on macOS.
+ * The limit on open files; infinite if it is unknown. `deno` raises the limit to the maximum, but a compiled
+ * binary keeps the limit of the shell that started it, which is 256 on macOS.
  */
 function readFilesMax(): number {
   if (Deno.build.os === "windows") return Infinity;
@@ -96,7 +96,7 @@ function limitInProc(): string | undefined {
   return /^Max open files\s+(\S+)/m.exec(Deno.readTextFileSync("/proc/self/limits"))?.[1];
 }
 
-/** A child inherits the limit of this process. */
+/** Reads the limit by running `ulimit -n` in a child shell, which inherits the limit of this process. */
 function limitOfShell(): string {
   const { stdout } = new Deno.Command("/bin/sh", { args: ["-c", "ulimit -n"], stderr: "null" }).outputSync();
   return new TextDecoder().decode(stdout);

@@ -72,7 +72,8 @@ export class OpenStore {
         entropy,
         halt: options.halt,
       });
-      // Only from now on: during a start there are no connections whose end would free a descriptor.
+      // From now on, wait for a free file descriptor without a time limit. During startup such a wait could
+      // last forever, because there are no connections yet that could close and free a descriptor.
       disk.onShortage = (cause) =>
         log.write("warn", "the store is waiting to open a file; raise the limit on open files (ulimit -n)", {
           reason: reasonOf(cause),

@@ -27,7 +27,10 @@ export interface ProcessOptions extends
   readonly start: ConfigurationStart;
   /** Reads the stored configuration again, for a restart within the process. */
   readonly reread: () => Promise<ConfigurationStart>;
-  /** What a replica starts with after the cluster has removed it. Without this function, the process ends. */
+  /**
+   * Returns the configuration with which the replica restarts after the cluster has removed it. Without this
+   * function, the process ends instead.
+   */
   readonly afterLeaving?: () => Promise<ConfigurationStart>;
   readonly log: HostLog;
   /** Print a line to stdout or stderr, for the person or program that started the process. */
@@ -67,7 +70,10 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   return process.exitCode;
 }
 
-/** One host after the other: a new one replaces a damaged table, or reads settings that apply only at a start. */
+/**
+ * Runs one `Host` at a time, and restarts the replica within the process by creating a new `Host`. A restart
+ * replaces a damaged table, or applies settings that are read only at startup.
+ */
 class ReplicaProcess {
   exitCode = 0;
   readonly #options: ProcessOptions;
@@ -75,12 +81,18 @@ class ReplicaProcess {
   readonly #removed = Promise.withResolvers<string>();
   /** Tables that were found damaged. */
   readonly #damaged: string[] = [];
-  /** What the next host takes over. A restart must not force a recovery again, but goes on with a restore. */
+  /**
+   * The options that carry over to the next host: the injected faults, and the flags that have not taken effect
+   * yet. So a restart continues an unfinished restore, but does not repeat a forced recovery that is done.
+   */
   #carried: Pick<HostOptions, "acceptLoss" | "isRestored" | "faults">;
   #host: Host | undefined;
   /** Resolves when the last start or restart has ended. */
   #settled: Promise<unknown> = Promise.resolve();
-  /** Whether the host has halted, and may report the same damage again until it is closed. */
+  /**
+   * Whether the host has halted on a damaged table. Further halts are then ignored, because the host may report
+   * the same damage again until it is closed.
+   */
   #isAbandoned = false;
   #isEnding = false;
 
@@ -125,7 +137,7 @@ class ReplicaProcess {
     if (cause instanceof Error && cause.stack) log.write("error", cause.stack);
     if (log.isFile) printError(`error: ${id} halted: ${text}`);
     log.flushSync();
-    // The replica must send no acknowledgement after the error.
+    // Exit at once, without a clean stop, so that the replica acknowledges nothing after the error.
     Deno.exit(exitCode);
   };
 
@@ -166,12 +178,13 @@ class ReplicaProcess {
   #restart(read: () => Promise<ConfigurationStart>): void {
     this.#settled = this.#settled.then(async () => {
       const host = this.#host!;
-      // A replica that has lost its directory refuses all requests until the process is restarted.
+      // Do not restart if the process is ending, or if the replica has lost its directory. After such a loss,
+      // the replica refuses all requests until the whole process is restarted.
       if (this.#isEnding || this.exitCode === EXIT.corrupt) return;
       const faults = host.lastingFaults;
       this.#host = undefined;
       await (this.#isAbandoned ? host.abandon() : host.stop());
-      // A flag may still act while the host stops.
+      // Read the pending flags only now, because a flag may still take effect while the host stops.
       this.#carried = { ...host.pendingFlags, faults };
       this.#isAbandoned = false;
       const start = await read();
@@ -182,7 +195,11 @@ class ReplicaProcess {
     });
   }
 
-  /** Keeps the settings and the address with which the replica ran, because the same error would end every replica. */
+  /**
+   * Handles a failed restart. If the new configuration caused the failure, starts again with the replica's
+   * previous address and startup settings; otherwise rethrows `cause`. Why: all replicas get the same
+   * configuration, so exiting on this error would stop the whole cluster.
+   */
   #startAsBefore(start: ConfigurationStart, before: ClusterConfig, cause: unknown): Promise<Host> {
     const isOfConfig = [DirectoryError, HttpAddressError, TooFewFilesError].some((kind) =>
       cause instanceof kind
@@ -196,7 +213,7 @@ class ReplicaProcess {
     const { id, dataDirectory, log, print, printError } = this.#options;
     this.exitCode = EXIT.corrupt;
     log.write("error", text);
-    // The log file may have been in the lost directory.
+    // Print the error to stderr too, because the log file may have been in the lost directory.
     if (log.isFile) printError(`error: ${text}`);
     print(`lost ${id} data=${dataDirectory}`);
   }
@@ -226,7 +243,7 @@ export function describeHalt(cause: unknown): { text: string; exitCode: number }
 function firstSignal(onSecond: () => void): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
   let count = 0;
-  // Windows has no SIGTERM.
+  // Windows has no SIGTERM, so listen for SIGBREAK there.
   const names: Deno.Signal[] = Deno.build.os === "windows" ? ["SIGINT", "SIGBREAK"] : ["SIGINT", "SIGTERM"];
   for (const name of names) {
     const onSignal = (): void => {
@@ -239,8 +256,11 @@ function firstSignal(onSecond: () => void): Promise<string> {
 }
 
 /**
- * For the stack of an error, Deno reads a source map from its cache, and without a free file descriptor compiles the
- * source again. The compiler's first run needs a descriptor itself, and would abort the process. Bundles have no maps.
+ * Runs Deno's TypeScript compiler once, while file descriptors are still free.
+ *
+ * To format the stack of an error, Deno reads a source map from its cache. If no descriptor is free, Deno
+ * compiles the source again instead. But the compiler's first run needs a descriptor too, and would abort the
+ * process. Bundles have no source maps, so they need no warm-up.
  */
 function warmUpCompiler(): void {
   if (!Deno.mainModule.endsWith(".ts")) return;

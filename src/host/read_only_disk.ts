@@ -48,7 +48,10 @@ class ReadOnlyFile implements DiskFile {
     return (await this.#file.stat()).size;
   }
 
-  /** Converts a read error to a `CorruptionError` with that `cause`, so that the other files are still checked. */
+  /**
+   * Converts a read error to a `CorruptionError` whose `cause` is the system's error, so that an inspection
+   * reports this file and still checks the other files.
+   */
   read(buffer: Uint8Array, offset: number): number {
     try {
       this.#file.seekSync(offset, Deno.SeekMode.Start);

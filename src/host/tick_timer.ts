@@ -1,11 +1,15 @@
 /**
- * The timer of a replica's ticks. If the work of each tick lasts until the next one is due, the event loop is never idle,
- * and leaves its sockets unread. Such a tick waits until they have been polled.
+ * The timer of a replica's ticks. If the work of each tick lasts until the next tick is due, the event loop is
+ * never idle, and leaves its sockets unread. So a tick that directly follows other work first waits until the
+ * sockets have been polled, unless input has arrived since the previous tick.
  * @module
  */
 import { pollSockets } from "./time_slice.ts";
 
-/** After this time without work, the event loop has been idle. */
+/**
+ * If a tick is due at least this long after the last turn ended, the event loop was idle and has polled its
+ * sockets.
+ */
 const IDLE_MS = 1;
 
 export class TickTimer {
