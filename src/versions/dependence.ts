@@ -25,7 +25,10 @@ export function nameOf({ origin, after }: Dependence): string {
   return after === 0 ? origin : `${origin}@${after.toString(36)}`;
 }
 
-/** Splits a valid name into `origin` and `after`. A replica of version 0.2.0 may have put the origin of a start there. */
+/**
+ * Splits a valid entry name into `origin` and `after`. A replica of version 0.2.0 may have written a
+ * `startOrigin` into the name, so the origin is reduced to that of its directory.
+ */
 export function partsOf(name: string): Dependence {
   const at = name.indexOf("@");
   if (at < 0) return { origin: directoryOrigin(name), after: 0 };

@@ -1,9 +1,10 @@
 /**
  * Treats versions whose values have expired as deletes.
  *
- * A coordinator that has heard too few clocks cannot know when a TTL ends (HAZARD H34). It writes its best
- * guess as a *provisional* deadline, together with the TTL. Such a value does not expire. When the guess has
- * passed, each replica that knows the time starts the TTL again, which gives the final deadline.
+ * A coordinator that has heard the clock readings of too few replicas cannot trust its own clock, and so cannot
+ * know when a TTL ends (HAZARD H34). It writes its best guess as a *provisional* deadline, together with the
+ * TTL. A value with a provisional deadline does not expire. When that deadline has passed, each replica that
+ * can trust its clock starts the TTL again, which gives the final deadline.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
@@ -33,8 +34,11 @@ export function isProvisional(version: Version): boolean {
 }
 
 /**
- * Replaces a provisional deadline with the end of a TTL that starts at `startMs`. The `ttl` field stays, as 0.
- * The record thus keeps its length, and the later deadline wins every merge (`resolve.ts`).
+ * Replaces a provisional deadline with the final one. The TTL starts again at `startMs`, or at the provisional
+ * deadline if that is later.
+ *
+ * The `ttl` field is set to 0 instead of being removed, so that the record keeps its length. Merges compare two
+ * forms of a version by their bytes (`resolve.ts`), and with equal lengths the later deadline always wins.
  */
 export function withFinalDeadline(version: Version, startMs: number): Version {
   const field = ttlField(0);
@@ -46,7 +50,8 @@ export function withFinalDeadline(version: Version, startMs: number): Version {
 }
 
 /**
- * Returns the version without its value. A replica that receives both forms keeps the one without a value.
+ * Returns the version without its value. A replica that receives a version both with and without its value
+ * keeps the form without the value.
  */
 export function asDelete({ value: _, ...version }: Version): Version {
   return version;

@@ -1,5 +1,5 @@
 /**
- * The stored form of the versions of one key. Disk format: only append.
+ * The stored form of the versions of one key. Disk format: only append new fields.
  *
  * ```
  * record   u8 format = 1 | u8 count, 0 for more than 255 | version*
@@ -208,7 +208,7 @@ export function soonestExpiry(record: Uint8Array): number | undefined {
   return soonest;
 }
 
-/** The `extra` of a version with this `ttl` field. */
+/** Encodes a `ttl` field, for use as the `extra` of a version. */
 export function ttlField(ttlMs: number): ByteString {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setFloat64(0, ttlMs);
@@ -225,7 +225,7 @@ export function ttlOf({ extra }: Version): number | undefined {
 /** Compares two single-version records like `compareVersions`, then by bytes, without decoding. */
 export function compareSingles(a: Uint8Array, b: Uint8Array): number {
   for (let i = FIRST_STAMP; i < FIRST_ORIGIN; i++) {
-    // Positive doubles sort like their big-endian bytes.
+    // Compare the stamps byte by byte, because positive doubles sort like their big-endian bytes.
     if (a[i] !== b[i]) return a[i]! - b[i]!;
   }
   const byOrigin = compareBytes(origin(a), origin(b));
@@ -249,7 +249,7 @@ export function hasOtherTwin(a: Uint8Array, b: Uint8Array): boolean {
   return decodeRecord(a).some((version) => {
     const twin = others.find((other) => compareVersions(version, other) === 0);
     if (twin === undefined || equalBytes(encodeRecord([version]), encodeRecord([twin]))) return false;
-    // The versions may differ only because one replica has already removed the expired value, or has
+    // Two differences are harmless and do not count: one replica has already removed the expired value, or has
     // replaced a provisional deadline.
     const isRemoved = version.value === undefined || twin.value === undefined;
     if (ttlOf(version) !== undefined && ttlOf(twin) !== undefined) {

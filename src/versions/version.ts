@@ -16,7 +16,7 @@ export type Origin = string;
 /** A vector clock: each entry covers writes of one origin up to a stamp. */
 export type Vector = Readonly<Record<Origin, Stamp>>;
 
-/** One write. Wire format: only append. */
+/** One write of a key. Wire format: only append new fields. */
 export interface Version {
   /** The origin and the stamp form the dot, which uniquely identifies this write of the key. */
   readonly stamp: Stamp;
@@ -57,18 +57,25 @@ export function originOf(replicaId: string, epoch: string): Origin {
   return origin;
 }
 
-/** The length of an epoch, and of the number of a start. */
+/** The number of hex digits in an epoch, and in the `token` that `startOrigin` appends. */
 const EPOCH_DIGITS = 8;
 
 /**
- * An origin that only one start of a directory uses. A context that names a write covers all earlier ones of its
- * origin, so a directory that may have forgotten some of them must not write under that origin (HAZARD H32).
+ * An origin that a replica uses only until its next restart: the origin of its directory, followed by `token`,
+ * the random number of this start.
+ *
+ * A directory that may have forgotten some of its writes must not write under its usual origin (HAZARD H32). A
+ * causal context that names a write also covers all earlier writes of the same origin. So a context with a new
+ * write would cover the forgotten writes too, and replace them although the client has never seen them.
  */
 export function startOrigin(directory: Origin, token: number): Origin {
   return directory + token.toString(16).padStart(EPOCH_DIGITS, "0");
 }
 
-/** The origin of the directory that has made a write. All its writes are in one feed. */
+/**
+ * The origin of the directory that made a write: `origin` without the suffix of `startOrigin`, if it has one.
+ * All writes of a directory are in one feed, with or without a suffix.
+ */
 export function directoryOrigin(origin: Origin): Origin {
   return origin.length - origin.lastIndexOf(".") - 1 > EPOCH_DIGITS ? origin.slice(0, -EPOCH_DIGITS) : origin;
 }
