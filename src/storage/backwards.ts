@@ -12,7 +12,7 @@ import type { Descending } from "./cursor.ts";
 import { DELETED } from "./deleted.ts";
 import { type Gaps, ReverseGapScan } from "./gaps.ts";
 
-/** `open` returns the sources of all keys below `end`, newest first. */
+/** Reads a page of entries with descending keys. `open` returns the sources of all keys below `end`, newest first. */
 export function readPageBackwards(
   open: (end: ByteString) => readonly Descending[],
   { begin, end, countMax, bytesMax, passedMax, mayShare }: EntryRange,
@@ -42,7 +42,7 @@ export function readPageBackwards(
   return { entries, more: false };
 }
 
-/** If several sources have the same key, the first source wins. */
+/** Merges descending sources into one. If several sources have the same key, the first source wins. */
 function* merged(sources: readonly Descending[]): Descending {
   const heads = sources.map((source) => source.next().value);
   for (;;) {

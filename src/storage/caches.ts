@@ -1,6 +1,9 @@
 /**
- * The memory of a store for what it has read. Every get needs the filters and an index of the tables, and rereading one
- * costs many times as much as a data block. So tables pin them, and the caches of blocks and values share what is left.
+ * The read caches of a store, which share one memory budget.
+ *
+ * Every get needs bloom filters and the index of a table, and reading a filter or an index again costs many
+ * times as much as reading a data block. So tables pin their filters and indexes in memory, and the caches of
+ * blocks and values share the rest of the budget.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -11,8 +14,9 @@ import type { Block } from "./table/block.ts";
 import type { BlockCache } from "./table/table.ts";
 
 /**
- * Further indexes and filters pass through the cache of blocks, which makes random gets much slower. This limit is
- * 7/16 of `store_memory_bytes`. Indexes and filters take about 12 bytes for a record of 1 kB, and 3 for a tiny one.
+ * The fraction of the caches' budget that pinned indexes and filters may take, which is 7/16 of
+ * `store_memory_bytes`. Indexes and filters that do not fit go through the block cache, which makes random gets
+ * much slower. They take about 12 bytes for each record of 1 kB, and 3 bytes for each tiny record.
  */
 const PINNED_PART_MAX = 7 / 8;
 

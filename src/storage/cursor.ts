@@ -13,7 +13,10 @@ export interface Cursor {
   next(): void;
 }
 
-/** Entries with descending keys, including removed keys. Requires: their source does not change meanwhile. */
+/**
+ * Entries with descending keys, including removed keys. Requires: their source does not change while the
+ * generator is in use.
+ */
 export type Descending = Generator<StoreWrite, undefined>;
 
 /**
@@ -60,11 +63,12 @@ export function skipDeleted(cursor: Cursor): void {
   while (cursor.key !== undefined && cursor.value === DELETED) cursor.next();
 }
 
-/** How a scan gets past removed keys. */
+/** A scan's strategy for skipping removed keys: one by one, or a whole range at once (`gaps.ts`). */
 export interface RemovedKeys {
   /**
-   * Returns a cursor that is past the removed key at `cursor`, and past no key with a value. `foundCount` is the
-   * number of values that the scan has found so far.
+   * Skips the removed key at `cursor`, and perhaps further removed keys, but never a key with a value. Returns
+   * the cursor with which the scan continues. `foundCount` is the number of values that the scan has found so
+   * far.
    */
   pass(cursor: Cursor, foundCount: number): Cursor;
 }

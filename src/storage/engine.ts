@@ -153,7 +153,10 @@ export class Engine implements Store {
     return sizeOf(this.#entries, this.#maintenance, this.#counters.loggedBytes);
   }
 
-  /** The room for more data. The engine itself accepts every write that fits on the disk. */
+  /**
+   * The room for more data. The caller enforces this limit; the engine itself accepts every write that fits on
+   * the disk.
+   */
   get space(): DiskSpace {
     return this.#maintenance.space;
   }
@@ -228,7 +231,7 @@ export class Engine implements Store {
       try {
         await this.#maintenance.seal(this.#sequence);
       } catch (error) {
-        // The next startup replays the log and searches for its end, as after a crash.
+        // Ignore a full disk. The next startup then replays the log and searches for its end, as after a crash.
         if (!(error instanceof DiskFullError)) throw error;
         mark("engine: no room for the last table");
       }
@@ -250,7 +253,8 @@ export class Engine implements Store {
     try {
       while (this.#state !== "halted" && this.#hasWork()) {
         this.#isCommitting = true;
-        // The answer to a write may queue the next one. Such a chain must not keep sockets and timers waiting.
+        // Yield to the event loop from time to time. The `done` callback of a write may queue the next write,
+        // and such a chain of commits would otherwise keep sockets and timers waiting.
         const yielded = this.#options.disk.yieldIfDue?.();
         if (yielded === undefined) await this.#runOnce();
         else await yielded;
@@ -308,7 +312,8 @@ export class Engine implements Store {
       await this.#sync();
       return this.#refuse(batch);
     }
-    // The next segment is begun during the sync, because the very next commit may need it.
+    // Start to create the next segment during the sync, not after it, because the very next commit may need
+    // that segment.
     const synced = this.#sync();
     if (this.#wal.isHalfFull) this.#prepareAhead();
     await synced;
@@ -381,7 +386,7 @@ export class Engine implements Store {
 
   /** Refuses the queued writes: the memtable is full, and cannot be written to a table now. */
   #refuseAll(): void {
-    // Failed background work may have halted the engine.
+    // Answer nothing if failed background work has halted the engine in the meantime.
     if (this.#state === "halted") return;
     mark("engine: writes refused with two full memtables");
     this.#setShortage("table");
@@ -389,7 +394,7 @@ export class Engine implements Store {
   }
 
   #answer(batch: readonly Pending[], results: readonly StoreResult[]): void {
-    // Failed background work may have halted the engine during this commit.
+    // Answer nothing if failed background work has halted the engine during this commit.
     if (this.#state === "halted") return;
     // The flag is cleared first. Why: `Store.isCommitting` must be false while the callbacks run.
     this.#isCommitting = false;
@@ -431,7 +436,7 @@ export class Engine implements Store {
       if (!(error instanceof DiskFullError)) throw error;
       if (await this.#wal.dropFree()) {
         mark("engine: free segments removed to make room for the next one");
-        // `#prepareAhead` may have waited for the same attempt.
+        // Allow the retry. `#prepareAhead` may have waited for the same failed attempt, and cleared `#mayPrepare`.
         this.#mayPrepare = true;
         return await this.#prepare();
       }
@@ -469,7 +474,8 @@ export class Engine implements Store {
    */
   async #sealIdleLog(): Promise<void> {
     if (this.#wal.position === undefined || (this.#isSealed && this.#shortage !== "write")) return;
-    // Each frame with writes leaves room for an empty frame. Only a retry after a full disk may find no room.
+    // Give up if even an empty frame does not fit. Each frame with writes leaves room for an empty frame, so
+    // this happens only in a retry after a full disk, when the log is sealed already.
     if (this.#wal.roomBytes < 0) return;
     this.#encoder.begin();
     const appended = this.#append();

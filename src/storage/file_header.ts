@@ -1,5 +1,6 @@
 /**
- * The first eight bytes of every binary file: its kind and format version. Disk format: only append.
+ * The first eight bytes of every binary file: its kind and format version. Disk format: only append new kinds
+ * and versions.
  * @module
  */
 import { CorruptionError } from "./corruption.ts";

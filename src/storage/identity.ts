@@ -18,11 +18,17 @@ import { logNumbers } from "./log/wal.ts";
 /** The process that locks this file owns the directory. */
 export const LOCK_FILE = "LOCK";
 
-/** The replica's cache of recent changes, which the engine leaves alone. Releases up to 0.11.0 remove it, like any `*.tmp`. */
+/**
+ * The file in which a replica saves recent changes for watches at a clean stop. The engine leaves it alone.
+ * Releases up to 0.11.0 remove it, like any `*.tmp`.
+ */
 export const HISTORY_FILE = "changes.tmp";
 /** The two copies of the identity. Why: a store that loses its only copy cannot be used (HAZARD H17). */
 export const IDENTITY_FILES = ["identity", "identity.copy"] as const;
-/** Format 2 has the same content as format 1. It only keeps version 0.1.0 out; see `closeWayBack`. */
+/**
+ * Format 2 has the same content as format 1. Its only purpose is that version 0.1.0 refuses the directory; see
+ * `closeWayBack`.
+ */
 export const IDENTITY_FORMAT = 2;
 
 const FORMER_EPOCHS_MAX = 32;
@@ -42,7 +48,10 @@ export interface IdentityOptions {
   /** Recognises derived data, which even the checkpoint of an empty store may contain. */
   readonly derive?: Pick<Derivation, "isOwn">;
   readonly log?: Log;
-  /** Whether a directory with a store takes a new epoch, because it is a copy that has forgotten its later writes. */
+  /**
+   * Set if the directory was restored from a backup. It then gets a new epoch, because it lacks the writes that
+   * were made under its old epoch after the backup.
+   */
   readonly isRestored?: boolean | undefined;
 }
 
@@ -50,7 +59,7 @@ export interface IdentityOptions {
 export interface Identity {
   /** The epoch of the directory: eight hex digits. */
   readonly epoch: string;
-  /** Its epochs before it was restored, by which peers may know it. */
+  /** The epochs that the directory had before it was restored. Peers may still know the directory by one of them. */
   readonly formerEpochs: readonly string[];
   /** Whether the directory has no store yet, or has lost it. */
   readonly isNew: boolean;
@@ -124,14 +133,21 @@ export async function openIdentity(
   return { epoch: found.epoch, formerEpochs: found.former ?? [], isNew };
 }
 
-/** After a power failure between the writes of a new identity, an old and a new copy would contradict each other. */
+/**
+ * Prepares for writing a new identity: makes sure that the first copy is intact, and removes the second copy.
+ * Otherwise a power failure between the writes of the two new copies would leave an old and a new copy that
+ * contradict each other.
+ */
 async function keepFirstCopy(disk: Disk, owner: Owner, isIntact: boolean): Promise<void> {
   if (!isIntact) await writeSealed(disk, IDENTITY_FILES[0], "identity", { ...owner });
   await removeIfThere(disk, IDENTITY_FILES[1]);
   await disk.syncDirectory();
 }
 
-/** Makes releases that know only data format 4 refuse the directory. Throws `DiskFullError`. */
+/**
+ * Prevents a downgrade: rewrites the identity in format 2, so that releases that know only data format 4 refuse
+ * the directory. Throws `DiskFullError`.
+ */
 export async function closeWayBack(disk: Disk): Promise<void> {
   for (const file of IDENTITY_FILES) {
     const owner = await readSealed(disk, file, "identity");

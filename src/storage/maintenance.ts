@@ -47,10 +47,13 @@ const SLOW_MS = 4;
 /** Size limit of the base level (`picker.ts`), as a multiple of the size of a full memtable. */
 const BASE_MEMTABLES = 16;
 
-/** The free space of the disk is measured at this interval. */
+/** The number of ticks between two measurements of the disk's free space. */
 const MEASURE_TICKS = 5;
 
-/** An idle log keeps this many free segments. A start can use their space if the disk has filled up. */
+/**
+ * The number of free WAL segments that are kept at the end of a reclaim pass (`reclaimer.ts`). If the disk
+ * fills up later, the next startup can remove them to make room.
+ */
 const FREE_SEGMENTS_KEPT = 1;
 
 /**
@@ -69,11 +72,12 @@ const STEP_BYTES = 128 * 1024;
 const STEP_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Under a light load, background work rests for this long between steps. At full speed it would take the CPU
- * and the disk from their commits, and replicas that get the same writes flush and compact at the same time.
+ * Under a light write load, background work sleeps for this long between steps. At full speed, it would take
+ * the CPU and the disk away from commits. Other replicas cannot make up for the delay: they get the same
+ * writes, and so flush and compact at the same time.
  */
 const REST_MS = 4;
-/** After this many rests without a write, the work continues at full speed. */
+/** After this many sleeps of `REST_MS` without a write, background work continues at full speed. */
 const RESTS_PER_WRITE = 4;
 
 /** Options of `Maintenance`. */
@@ -275,7 +279,7 @@ export class Maintenance {
       this.#reclaimer.pass !== undefined && this.#readyPass === undefined;
   }
 
-  /** The running pass, unless it waits for a flush. */
+  /** The running reclaim pass (`reclaimer.ts`); undefined if there is none, or if it still waits for a flush. */
   get #readyPass(): Pass | undefined {
     const { pass } = this.#reclaimer;
     return pass !== undefined && pass.sequence <= this.#flushedUntil ? pass : undefined;
@@ -303,7 +307,8 @@ export class Maintenance {
     try {
       await this.#switch((manifest) => manifest);
     } catch (error) {
-      // The position can wait for the next save, so a full disk need not pause flushes and compactions.
+      // Ignore a full disk, because the position can wait for the next save. If the error reached `#run`, it
+      // would pause flushes and compactions.
       if (!(error instanceof DiskFullError)) throw error;
     }
   }
@@ -327,7 +332,8 @@ export class Maintenance {
   #measure(): void {
     const { entries } = this.#options;
     const flushBytes = this.#flushing === undefined ? 0 : entries.frozen?.tableBytes ?? 0;
-    // A snapshot may keep its tables for long, so their space is not counted on.
+    // Leave out the obsolete tables that a snapshot reads. A snapshot may last long, so their space will not be
+    // free soon.
     const removable = this.#obsolete.filter((table) => !entries.isInSnapshot(table));
     this.space.measure(flushBytes + this.#inputBytes + sizeOf(removable));
   }
@@ -409,8 +415,8 @@ export class Maintenance {
   async #flush(): Promise<void> {
     const { disk, entries, wal } = this.#options;
     const { applied, position } = this.#frozen!;
-    // Why: a segment that is being created takes space that the table may need. If the disk fills up, the
-    // unfinished segment is removed.
+    // On a full disk, first wait for any segment that is being created, because it takes space that the table
+    // may need. If that segment fills the disk, it is removed, and the space is free again.
     if (this.#needsRoom) await wal.settle();
     const options = { ...this.#writing, sequence: applied };
     const change = await entries.flush(disk, options, this.#steps(FLUSH_PACE));
@@ -424,16 +430,20 @@ export class Maintenance {
     if (position !== undefined) await wal.release(position.segment);
   }
 
-  /** Visits one table of the running pass, and carries out one compaction, so that neither starves. */
+  /**
+   * Processes one table of the running reclaim pass, and then runs one compaction, so that neither kind of work
+   * starves.
+   */
   async #reclaimAndCompact(): Promise<void> {
     const pass = this.#readyPass;
     if (pass !== undefined) await this.#reclaimNext(pass);
-    // On a full disk the pass goes first, because it makes room for the compaction.
+    // On a full disk, postpone the compaction until the pass has made room for it, unless level 0 is so large
+    // that commits are being delayed.
     const isPostponed = pass !== undefined && this.space.isFull && this.delayMs === 0;
     if (!isPostponed && !this.#isStopped) await this.#compact();
   }
 
-  /** Rewrites the next table of a pass if the table has enough garbage, or ends the pass. */
+  /** Rewrites the next table of a reclaim pass if the table has enough garbage. Ends the pass if no table is left. */
   async #reclaimNext(pass: Pass): Promise<void> {
     const { entries, wal, disk } = this.#options;
     const table = this.#reclaimer.next();
@@ -500,8 +510,8 @@ export class Maintenance {
     const merged: Table[] = [];
     let begin = "" as ByteString;
     for (const part of parts) {
-      // The upper tables stay until the last part is merged. Until then they hide the copies of their entries,
-      // so the compaction can stop after any part.
+      // Remove the upper tables only with the last part. Until then, their merged entries exist in both levels,
+      // and reads find them in the upper tables first. So the compaction can safely stop after any part.
       const last = part === parts.at(-1) ? undefined : part.at(-1)!.last;
       const added = await this.#merge({ upper, lower: part, level }, { begin, last });
       if (added === undefined) return;
@@ -561,8 +571,8 @@ export class Maintenance {
       for (;;) {
         const index = this.#obsolete.findIndex((table) => !entries.isInSnapshot(table));
         if (index < 0) break;
-        // Close first. The later of the two calls frees the file's blocks, which is slow, and only `remove`
-        // runs on another thread.
+        // Close the file before removing it. Whichever call comes last frees the file's blocks, which is slow.
+        // `remove` runs on another thread, whereas `close` would block the replica.
         this.#obsolete[index]!.close();
         await disk.remove(this.#obsolete[index]!.name);
         this.#obsolete.splice(index, 1);
@@ -575,16 +585,20 @@ export class Maintenance {
   }
 
   /**
-   * Yields to the event loop before each step. Within limits, a step processes `pace` bytes for each byte
-   * written to the WAL during the pause, so that background work keeps up with writes. It rests only while the
-   * smallest step is enough for that, so that a heavy load loses no speed.
+   * Returns the `NextStep` of a background task, which yields to the event loop before each step. Within
+   * limits, a step processes `pace` bytes for each byte written to the WAL during the pause, so that background
+   * work keeps up with writes.
+   *
+   * The task sleeps for `REST_MS` between steps only under a light load, when steps of the minimum size are
+   * enough to keep up. So a heavy load is not slowed down by the sleeps.
    */
   #steps(pace: number): NextStep {
     const { disk, entries, loggedBytes } = this.#options;
     let restsLeft = 0;
     return async () => {
       const logged = loggedBytes();
-      // An operator or a full disk waits for a pass, and writes are delayed if level 0 keeps growing.
+      // Do not sleep if the work is urgent. During a reclaim pass, an operator may be waiting, or the disk may
+      // be full. And if level 0 keeps growing, writes will be delayed.
       const isBehind = entries.levels.levels[0]!.length > NEWEST_TABLES_MAX;
       const isAwaited = this.#reclaimer.pass !== undefined || isBehind;
       await disk.pause(restsLeft > 0 && !isAwaited ? REST_MS : 0);
@@ -598,7 +612,7 @@ export class Maintenance {
 
   async #onNoRoom(): Promise<void> {
     const { log, wal, entries } = this.#options;
-    // The space of the free segments may be enough, so the next attempt does not wait.
+    // If free segments could be removed, retry without waiting for `RETRY_TICKS`, because their space may be enough.
     if (await wal.dropFree()) return mark("maintenance: free segments removed to make room");
     mark("maintenance: disk full");
     this.#retryTick = this.#tickCount + RETRY_TICKS;

@@ -1,6 +1,6 @@
 /**
  * The manifest names the tables of the store and the part of the log to replay, and is replaced atomically.
- * Disk format: only append.
+ * Disk format: only append new fields.
  * @module
  */
 import { mark } from "../base/mark.ts";
@@ -45,7 +45,10 @@ export interface Manifest {
   readonly end?: number;
   /** The checkpoint of a directory in format 1, which has no tables. */
   readonly checkpoint?: number;
-  /** Absent before the first scrub, and after a start of a release that does not know the field. */
+  /**
+   * The saved position of the scrub. Absent before the first scrub, and after a release that does not know the
+   * field has opened the directory.
+   */
   readonly scrub?: ScrubPosition;
 }
 
@@ -90,7 +93,10 @@ export async function writeManifest(disk: Disk, manifest: Manifest): Promise<voi
   await writeSealed(disk, MANIFEST, "manifest", { ...manifest }, FORMAT);
 }
 
-/** An invalid position is ignored, because no data depends on it. */
+/**
+ * Parses the scrub position. An invalid position gives undefined instead of an error, because no data depends
+ * on it.
+ */
 function parseScrubPosition(value: unknown): ScrubPosition | undefined {
   const { table, offset, last, bytes }: Record<string, unknown> = Object(value);
   const isValid = isCount(table) && isCount(offset) && isCount(last) && isCount(bytes);

@@ -1,11 +1,11 @@
 /**
- * Decides when to give back the disk space of replaced and removed values.
+ * Decides when to free the disk space of replaced and removed values.
  *
- * Compactions do this only as a side effect of further writes, and need room for several tables. A pass needs
- * neither: it visits each table once, and rewrites the table on its own if enough of it is garbage
- * (`levels/garbage.ts`). The oldest tables come first, because the marker of a removed key can go only after
- * the older values of that key. Passes run when the store is idle, when the disk is nearly full, and on
- * request.
+ * Compactions free this space only as a side effect of further writes, and need room for several tables. A
+ * reclaim pass needs neither writes nor that much room: it visits each table once, and rewrites the table on
+ * its own if enough of it is garbage (`levels/garbage.ts`). The oldest tables come first, because the marker of
+ * a removed key can be dropped only when no older table has a value for that key. Passes run when the store is
+ * idle, when the disk is nearly full, and on request.
  * @module
  */
 import type { Entries } from "./entries.ts";
@@ -14,14 +14,14 @@ import type { Wal } from "./log/wal.ts";
 import type { Space } from "./space.ts";
 import type { Table } from "./table/table.ts";
 
-/** The store is idle if it logs fewer than `IDLE_BYTES` in `IDLE_TICKS`, which take three seconds. */
+/** The store is idle if it writes fewer than `IDLE_BYTES` to the WAL within `IDLE_TICKS` (three seconds). */
 const IDLE_TICKS = 150;
 const IDLE_BYTES = 64 * 1024;
 
-/** On a nearly full disk, a pass may start at this interval. */
+/** On a nearly full disk, a pass may start every `TIGHT_TICKS` ticks, even if the store is not idle. */
 const TIGHT_TICKS = 10;
 
-/** How much garbage is worth the work. */
+/** How thorough a pass is: how closely it measures garbage, and how much garbage justifies a rewrite or a flush. */
 interface Effort {
   /** The number of blocks from which the garbage of a table is estimated. */
   readonly samples: number;
@@ -40,7 +40,7 @@ const ON_REQUEST: Effort = { samples: Infinity, tableShare: 0, hiddenShare: 0, i
 /** Called when a requested pass has ended. `isComplete` is false if the disk had no room for a table. */
 export type OnReclaimed = (end: { readonly isComplete: boolean }) => void;
 
-/** One visit of all tables. */
+/** A reclaim pass, which visits each table once and rewrites the tables that have enough garbage. */
 export interface Pass {
   /** The pass covers the frames up to this sequence number, and waits until they are in tables. */
   readonly sequence: number;
@@ -65,9 +65,15 @@ export interface ReclaimerOptions {
 export class Reclaimer {
   readonly #options: ReclaimerOptions;
   #pass: Pass | undefined;
-  /** The requests for the next pass. The running pass may not cover the writes before them. */
+  /**
+   * The callbacks of the requests that wait for the next pass. They cannot join the running pass, because it
+   * may not cover all writes that were made before the request.
+   */
   #requests: OnReclaimed[] = [];
-  /** How the last pass began. Another pass over the same tables would find nothing. */
+  /**
+   * The tables and the effort with which the last pass began. If both are unchanged, another pass would find
+   * nothing.
+   */
   #last: { readonly levels: Levels; readonly effort: Effort } | undefined;
   #tickCount = 0;
   #loggedBytes = 0;
@@ -122,7 +128,10 @@ export class Reclaimer {
     for (const listener of listeners) listener({ isComplete });
   }
 
-  /** Lets a pass that waits for a flush go on without it, because the disk has no room for the table. */
+  /**
+   * Called when the disk has no room for a new table. If the running pass waits for a flush, it continues with
+   * only the existing tables, and is marked as incomplete.
+   */
   skipFlush(): void {
     const sequence = this.#options.flushed();
     if (this.#pass === undefined || this.#pass.sequence <= sequence) return;

@@ -1,8 +1,8 @@
 /**
- * Small files that are replaced atomically, so that a crash leaves either the old or the new content. Each
- * file has a line with kind, format and checksum, then one line of JSON.
+ * Sealed files: small files with a checksum that are replaced atomically, so that a crash leaves either the old
+ * or the new content. Each file has a line with kind, format and checksum, then one line of JSON.
  *
- * Disk format: only append.
+ * Disk format: only append new fields.
  * @module
  */
 import { byteString, decodeText, encodeText } from "../base/bytes.ts";

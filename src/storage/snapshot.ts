@@ -47,7 +47,10 @@ export class Snapshot implements StoreSnapshot {
     this.#changed.add(key, value ?? ABSENT, IS_NEW);
   }
 
-  /** Called when `memtable` drops a key. Why: otherwise each short-lived key would leave an `ABSENT` mark. */
+  /**
+   * Called when `memtable` drops a key. Removes the key's `ABSENT` marker, if any. Why: otherwise each
+   * short-lived key would leave a marker in memory until the snapshot ends.
+   */
   forget(memtable: Memtable, key: ByteString): void {
     if (memtable === this.#sources.memtable && this.#changed.get(key) === ABSENT) this.#changed.drop(key);
   }

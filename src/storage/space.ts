@@ -2,7 +2,8 @@
  * Divides the disk between data and a reserve.
  *
  * A log-structured store needs free space to free space: a delete is a write, and the deleted value stays in
- * its table until that table is rewritten. So the replica refuses puts while there is still room for all this.
+ * its table until that table is rewritten. So the replica starts to refuse puts while the disk still has room
+ * for deletes and rewrites.
  *
  * ```
  * ├── tables, memtables ──┼── spare ──┼─ margin ─┼── two tables ──┼── three log segments ──┤
@@ -19,13 +20,19 @@ import type { Disk, DiskSpace, Log } from "../ports.ts";
 import type { Entries } from "./entries.ts";
 import type { Wal } from "./log/wal.ts";
 
-/** The log can always continue with an old, a current and a next segment. */
+/** The number of WAL segments for which space is always reserved: an old, a current and a next segment. */
 const SEGMENTS_RESERVED = 3;
 
-/** With fewer spare segments than this, the log must not grow, because it could take the reserve. */
+/**
+ * The disk is nearly full (`isTight`) if the spare space is less than this many segments. Old segments are then
+ * freed early, because a growing log could use up the reserve.
+ */
 const TIGHT_SEGMENTS = 4;
 
-/** A small disk gets tables of this fraction of its size, which keeps the reserve small too. */
+/**
+ * On a small disk, tables are limited to about this fraction of the capacity. The reserve includes two tables,
+ * so it stays small too.
+ */
 const TABLE_SHARE = 1 / 16;
 
 /** Approximate limit on the number of tables outside level 0, because each table is an open file. */
@@ -45,7 +52,10 @@ export class Space implements DiskSpace {
   /** The size of the tables and the log, plus the free space of the disk. */
   #capacityBytes = Infinity;
   #isWarned = false;
-  /** Bytes that an unfinished compaction has stored twice. These bytes are part of the reserve. */
+  /**
+   * Bytes that an unfinished compaction has stored twice, in its input and its output tables. They are charged
+   * to the reserve, so they do not reduce `spareBytes`.
+   */
   doubledBytes = 0;
 
   constructor(options: SpaceOptions) {
@@ -78,12 +88,18 @@ export class Space implements DiskSpace {
     return Math.max(this.flushBytes, this.tableBytesMin);
   }
 
-  /** Smaller tables are merged even if their keys do not overlap, to limit the number of files. */
+  /**
+   * The size below which a compaction merges tables even if their keys do not overlap, to limit the number of
+   * files.
+   */
   get tableBytesMin(): number {
     return this.#options.entries.levels.bytes / TABLES_MAX;
   }
 
-  /** The most that a compaction should write before it removes a table. Half the spare room is left to puts. */
+  /**
+   * The most that a compaction should write before it removes an input table: the two reserved tables, plus
+   * half of the spare space. The other half is left for puts.
+   */
   get compactionBytes(): number {
     return this.#stepBytes + Math.max(0, this.spareBytes) / 2;
   }
@@ -105,8 +121,9 @@ export class Space implements DiskSpace {
   }
 
   /**
-   * Asks the disk for its free space. Tables that are being written or removed take between 0 and
-   * `transientBytes` of it, so the previous result stands as long as it is within that range.
+   * Updates the capacity from the disk's free space. Tables that are being written or removed occupy an unknown
+   * amount of the disk, between 0 and `transientBytes`. So a measurement gives only a range for the capacity,
+   * and the previous value is kept as long as it lies within that range.
    */
   measure(transientBytes: number): void {
     const { entries, wal } = this.#options;
@@ -121,7 +138,10 @@ export class Space implements DiskSpace {
     return 2 * Math.max(this.tableBytes, levels.tableBytesMax, unflushedBytesMax);
   }
 
-  /** Logs when the disk becomes full, and when it has clearly room again. */
+  /**
+   * Logs when the disk becomes full, and when it has room again. The second message needs a quarter of the
+   * margin as spare space, so that the messages do not alternate at the limit.
+   */
   #report(): void {
     const { log, disk } = this.#options;
     const isFull = this.spareBytes <= (this.#isWarned ? this.marginBytes / 4 : 0);

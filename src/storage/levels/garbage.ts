@@ -2,8 +2,8 @@
  * Finds the entries of a table that no read can see: entries whose key is also in a newer table, and markers
  * of removed keys that no older table has.
  *
- * Entries that only the memtable replaces are not garbage. Replay merges the log with them again, and must
- * come to the same values and the same derived data.
+ * An entry that is replaced only in the memtable is not garbage yet. After a crash, replay merges the logged
+ * writes with that entry again, and must arrive at the same values and the same derived data.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -15,10 +15,13 @@ import { BLOCK_BYTES } from "../table/table_writer.ts";
 import type { Levels } from "./levels.ts";
 import type { NextStep } from "./write_tables.ts";
 
-/** An estimate pauses after this many blocks. */
+/** `Garbage.share` yields to other work each time it has sampled this many blocks. */
 const STEP_BLOCKS = 8;
 
-/** The multiples of this number are spread evenly between whole numbers, and follow no short pattern. */
+/**
+ * Varies the distance between samples. The fractional parts of its multiples are spread evenly from 0 to 1, and
+ * follow no short pattern.
+ */
 const GOLDEN_RATIO = 1.618033988749895;
 
 /** The garbage in one table. Requires: no table is removed from the store while this object is in use. */
@@ -52,7 +55,8 @@ export class Garbage {
     let bytes = 0;
     for (const { handle, last } of this.#table.handles()) {
       bytes += handle.length;
-      // The gaps between samples vary, because deletes may be regular too, such as every fourth key.
+      // Vary the distance between samples. Deletes may follow a regular pattern, such as every fourth key, and
+      // samples at a fixed distance could then always hit or always miss them.
       if (bytes < (0.5 + sampled.count * GOLDEN_RATIO % 1) * footer.index.offset / samples) continue;
       sampled.bytes += bytes;
       sampled.garbageBytes += bytes * this.#shareOf(handle, last);
@@ -64,7 +68,7 @@ export class Garbage {
 
   /** The fraction of a block that is garbage. */
   #shareOf(handle: BlockHandle, last: ByteString): number {
-    // Such a block has a single value, which need not be read.
+    // A block this large has a single entry, whose key is `last`. So look up that key without reading the block.
     if (handle.length > 2 * BLOCK_BYTES) return anyHas(this.#newer, last) ? 1 : 0;
     const total = { bytes: 0, garbageBytes: 0 };
     for (const cursor = this.#table.blockAt(handle); cursor.key !== undefined; cursor.next()) {

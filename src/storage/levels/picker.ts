@@ -67,7 +67,8 @@ export function pickJob<T extends TableSpan>(
 /**
  * Fits a job into `bytesMax` of free space. Returns the job, perhaps with fewer upper tables, and its lower
  * tables in parts. Each part is merged and replaced before the next one, so a step needs room only for the
- * upper tables and one part. Each of the two gets half of the space, but at least one table.
+ * upper tables and one part. The upper tables may take half of `bytesMax`, and a part the other half, but each
+ * has at least one table even if that table is larger.
  */
 export function fitJob<T extends TableSpan>(
   job: Job<T>,
@@ -80,7 +81,10 @@ export function fitJob<T extends TableSpan>(
   return { ...smaller, parts: partsOf(smaller.lower, bytesMax / 2) };
 }
 
-/** Divides tables into at least one run. A run with several tables has at most `bytesMax`. */
+/**
+ * Splits the tables into groups of consecutive tables, and returns at least one group. A group has at most
+ * `bytesMax` bytes, unless it is a single table.
+ */
 function partsOf<T extends TableSpan>(tables: readonly T[], bytesMax: number): T[][] {
   const parts: T[][] = [[]];
   for (const table of tables) {
@@ -145,7 +149,7 @@ function jobOf<T extends TableSpan>(
   };
 }
 
-/** Bytes that are rewritten for each byte that moves down or is freed. */
+/** The cost of a job: the bytes of lower tables that it rewrites for each byte that it moves down a level or frees. */
 function costOf({ upper, lower }: Job<TableSpan>): number {
   return sizeOf(lower) / weightOf(upper);
 }

@@ -5,19 +5,22 @@
  * so a tick usually takes little time. Tables that are added during a pass are read in the next pass, because
  * their blocks have just been written.
  *
- * The manifest stores the position, so a pass continues after a restart. The period is running time: the scrub
- * reads no clock, and does not catch up on downtime.
+ * The manifest stores the position, so a pass continues after a restart. A period counts only the time in which
+ * the replica runs: the scrub counts ticks, and does not catch up on downtime.
  * @module
  */
 import type { ScrubPosition } from "../manifest.ts";
 import type { Table } from "../table/table.ts";
 import { sizeOf } from "./picker.ts";
 
-/** The first save after a start is due after a minute, or after this fraction of the period if that is less. */
+/**
+ * After startup, the position is first saved after a minute (`FIRST_SAVE_TICKS`), or after `FIRST_SAVE_SHARE`
+ * of the period if that is sooner.
+ */
 const FIRST_SAVE_TICKS = 3000;
 const FIRST_SAVE_SHARE = 1 / 8;
 
-/** The longest interval between two saves: one hour. */
+/** The longest interval between two saves of the position: one hour. */
 const SAVE_TICKS_MAX = 180_000;
 
 /** A table, and its remaining blocks. */
@@ -52,16 +55,23 @@ export class Scrub {
     this.#perTick = Math.max(saved.bytes, bytes) / ticks;
   }
 
-  /** Undefined while there is no pass. The object is replaced whenever the position changes. */
+  /**
+   * The position of the current pass; undefined while there is no pass. Each change creates a new object, so
+   * callers can detect progress by comparing identities.
+   */
   get position(): ScrubPosition | undefined {
     return this.#position;
   }
 
-  /** Reads the blocks that are due, and returns whether a save is due. Throws `CorruptionError`. */
+  /**
+   * Reads the blocks that are due, and returns whether the position should now be saved in the manifest. Throws
+   * `CorruptionError`.
+   */
   tick(): boolean {
     this.#read();
     if (++this.#tickCount < this.#saveTick) return false;
-    // The interval doubles, so a crash loses at most half of the progress of a run, and long runs seldom write.
+    // Double the interval between saves, up to `SAVE_TICKS_MAX`. A crash then loses at most half of the
+    // progress since startup, and a replica that runs for long seldom writes the manifest for the scrub.
     this.#saveTick += Math.min(this.#saveTick, SAVE_TICKS_MAX);
     return true;
   }

@@ -6,7 +6,10 @@ import { DELETED } from "../deleted.ts";
 import { tableName, TableWriter } from "../table/table_writer.ts";
 import { removeIfThere } from "../transfer.ts";
 
-/** The fixed cost of writing an entry, expressed in bytes. */
+/**
+ * The fixed cost of writing an entry, expressed in bytes. Each entry counts this much extra towards the size of
+ * a step.
+ */
 const ENTRY_BYTES = 512;
 
 /**

@@ -2,7 +2,7 @@
  * Encodes and decodes frames, without I/O. A frame is a group of writes with one checksum, and is the unit of
  * WAL segments and checkpoints.
  *
- * FORMAT.md shows the byte layout. Disk format: only append.
+ * FORMAT.md shows the byte layout. Disk format: only append new fields.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -26,11 +26,14 @@ const LOG_PREFIX = "log-";
 /** Maximum number of free segments. Why: one flush can release several old segments at once. */
 const FREE_MAX = 5;
 /**
- * A new segment is filled and synced in chunks of this size. Smaller chunks take too many syncs where syncs are
- * slow. Larger ones delay a commit for too long where the bandwidth is low.
+ * A new segment is filled and synced in chunks of this size. Smaller chunks would need too many syncs on a disk
+ * with slow syncs. Larger chunks would delay a concurrent commit for too long on a disk with low bandwidth.
  */
 const FILL_BYTES = 4 * 1024 * 1024;
-/** While the WAL is in use, other work can run after this many pieces of a chunk (`Disk.pieceBytes`). */
+/**
+ * While the WAL is in use, the filling of a new segment yields to other work after this many writes of
+ * `Disk.pieceBytes`.
+ */
 const STEP_PIECES = 32;
 /**
  * If the disk fills up while a segment is being created, the next attempt waits one tick per `REST_BYTES`
@@ -143,7 +146,7 @@ export class Wal {
     return this.#free.length;
   }
 
-  /** Number of further segments that are being created or removed. */
+  /** Number of segments that are being created or removed. Neither `usedCount` nor `freeCount` includes them. */
   get transientCount(): number {
     return this.#removingCount + (this.#preparing ? 1 : 0);
   }
@@ -288,19 +291,22 @@ export class Wal {
     for (let free = this.#free.pop(); free !== undefined; free = this.#free.pop()) {
       const file = await this.#disk.open(logName(free));
       if (await file.size() === this.#segmentBytes) {
-        // Why: the directory may be a fresh copy that exists only in the page cache (HAZARD H5).
+        // Sync the segment before reusing it. Why: the directory may be a fresh copy that exists only in the
+        // page cache (HAZARD H5).
         await file.sync();
         try {
           await this.#disk.rename(logName(free), name);
         } catch (error) {
-          // A full disk may have no room for the new name.
+          // Keep the segment as a free segment. Even a rename can fail on a full disk, which may have no room
+          // for the new name.
           file.close();
           this.#free.push(free);
           throw error;
         }
         return file;
       }
-      // The segment has a different size, for example because `segment_bytes` was changed.
+      // Remove a segment of another size instead of reusing it. Its size differs if, for example,
+      // `segment_bytes` was changed.
       mark("wal: free segment of another size removed");
       file.close();
       this.#free.push(free);

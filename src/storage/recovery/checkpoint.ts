@@ -63,7 +63,7 @@ async function readFrames(
   let part = await readAll(file, PART_BYTES);
   checkFileHeader(name, part, "QCKP");
   let reader = new FrameReader(part, checkpoint);
-  /** Offset of the part in the file, and the current offset in the part. */
+  /** `begin` is the offset in the file of the chunk `part`, and `at` is the current offset in that chunk. */
   let begin = 0;
   let at = FILE_HEADER_BYTES;
   let count = 0;

@@ -133,7 +133,10 @@ async function tryDisk(disk: Disk): Promise<void> {
   }
 }
 
-/** Reads the data blocks. Without the index, nothing after the first damaged block can be found. */
+/**
+ * Reads the data blocks of a damaged table, to find the intact blocks and the lost key ranges. If the index is
+ * unreadable, no block after the first damaged block can be located.
+ */
 async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise<Intact> {
   const file = await disk.open(tableName(number));
   const size = await file.size();
@@ -165,7 +168,7 @@ async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise
       for (const { handle, last } of index.blocks) {
         const end = `${last}\0` as ByteString;
         if (read(handle) !== undefined) handles.push(handle);
-        // All keys of a block have the same first byte.
+        // Narrow the lost range if possible: all keys of a block have the same first byte as its last key.
         else lost.push({ begin: begin < last[0]! ? last[0] as ByteString : begin, end });
         begin = end;
       }
@@ -182,7 +185,8 @@ async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise
         lost.push({ begin, end: bounds.end });
         return found();
       }
-      // The scan has reached the index, which begins with the last key of the first data block.
+      // Stop at the index block, which follows the data blocks. It is recognised by a key that is out of order:
+      // its first key is the last key of the first data block.
       if (cursor.key === undefined || cursor.key < begin) return found();
       handles.push(handle);
       let last = cursor.key;

@@ -38,7 +38,10 @@ export interface OpeningOptions {
   readonly entropy: Entropy;
   /** Size of a WAL segment. Requires: a segment can hold the largest allowed value plus 16 KiB. */
   readonly segmentBytes: number;
-  /** Whether values may be written again under other keys, so that each entry must fit in a segment. */
+  /**
+   * Set if the caller may later write a stored value again under another key. Opening then fails unless every
+   * stored entry fits in a segment.
+   */
   readonly isRewritten?: boolean;
   /** Memory for memtables and caches. */
   readonly memoryBytes: number;
@@ -83,11 +86,12 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
       onFull: (applied) => spill.write(applied),
       openTables: (_, numbers) => openTables(entries, numbers, options, spill),
     });
-    // Runs after the log is replayed. Why: the log may have older values of the entries that are written
-    // here.
+    // Write the entries for lost keys only now, after the replay. Why: the log may have older values for the
+    // keys that are written here.
     if (recovered.damages.length > 0) replaceLost(entries, recovered, options);
     await spill.write(recovered.sequence - 1);
-    // Why: the directory may be a fresh copy that exists only in the page cache (HAZARD H5).
+    // Sync the existing tables too. Why: the directory may be a fresh copy that exists only in the page cache
+    // (HAZARD H5).
     for (const table of entries.levels.all) await table.sync();
     if (options.isRewritten) refuseSmallSegments(entries, segmentBytes);
     const { sequence, nextSegment: segment, segments, manifest: before } = recovered;
@@ -273,7 +277,8 @@ async function setAsideUnnamed(
 async function removeUnnamedTables(disk: Disk): Promise<void> {
   const names = await disk.list();
   const manifest = await readManifest(disk, names);
-  // Without a manifest, the tables may be all that is left of the data. `recover` rejects such a directory.
+  // Remove nothing if there is no manifest, because the tables may be all that is left of the data. `recover`
+  // rejects such a directory.
   if (manifest === undefined) return;
   const named = manifest.tables.flat();
   for (const table of tableNumbers(names)) {

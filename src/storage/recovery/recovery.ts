@@ -123,13 +123,14 @@ async function refuseTruncatedSegments(
   }
   const sizes = new Map<number, number>();
   for (const number of numbers) {
-    // Segments after `last` contain no frames that need to be replayed.
+    // Do not check the size of segments after `last`, because they contain no frames that need to be replayed.
     if (size !== undefined && number > last) continue;
     const file = await disk.open(logName(number));
     sizes.set(number, await file.size());
     file.close();
   }
-  // A manifest without `size` is from a version in which all segments had the same size.
+  // If the manifest has no `size`, expect the size of the largest segment. Such a manifest is from a release in
+  // which all segments had the same size.
   const expected = size ?? Math.max(...sizes.values());
   for (const [number, found] of sizes) {
     if (found >= expected) continue;
@@ -251,7 +252,8 @@ class Replay {
     // `tag`, a search could mistake values in recycled segments for later frames.
     if (this.sequence === this.#manifest.end) return;
     let isCut = last.reader.looksStarted(end, this.sequence);
-    // A missing frame that did not fit in `last` was the first frame of the next segment.
+    // Determine where the missing frame should be. If no frame was started at `end`, the frame may not have
+    // fitted in `last`, and would then be the first frame of the next segment.
     const [place, offset] = isCut || !next ? [last, end] : [next, FILE_HEADER_BYTES];
     isCut ||= place.reader.looksStarted(offset, this.sequence);
     let frameCount = 0;
@@ -332,7 +334,8 @@ function refuseLargeNumbers(names: readonly string[]): void {
 
 /**
  * Throws `CorruptionError` if a directory has lost its manifest. A new store writes its manifest before any
- * frame or table. In format 1, an interrupted first startup may leave a checkpoint with the derived data of
+ * frame or table, so any frame or table proves the loss. A checkpoint proves it only if it has entries other
+ * than derived data: in format 1, an interrupted first startup may leave a checkpoint with the derived data of
  * an empty store. Requires: the directory has no manifest.
  */
 export async function refuseOrphanFrames(
@@ -341,16 +344,18 @@ export async function refuseOrphanFrames(
   derive?: Pick<Derivation, "isOwn">,
 ): Promise<void> {
   for (const name of logNumbers(names).map(logName)) {
-    // A new segment has only zeros after its header. Without the manifest, frames cannot be recognised.
+    // Treat any byte other than zero as data, because a new segment has only zeros after its header. The frames
+    // themselves cannot be recognised without the `tag` in the manifest.
     const content = (await readFile(disk, name)).subarray(FILE_HEADER_BYTES);
     if (content.some((byte) => byte !== 0)) refuseOrphan(name);
   }
-  // The first table is written after the first manifest.
+  // Any table proves the loss, because the first table is written after the first manifest.
   for (const number of tableNumbers(names)) refuseOrphan(tableName(number));
   for (const number of checkpointNumbers(names)) {
     const name = checkpointName(number);
     const reader = new FrameReader(await readFile(disk, name), number);
-    // The trailer of a checkpoint is a frame without writes.
+    // Check the writes, not the frames: even the checkpoint of an empty store has a trailer, which is a frame
+    // without writes.
     for (const { at, frame } of reader.places(FILE_HEADER_BYTES)) {
       reader.eachWrite(at, frame, (key) => {
         if (derive?.isOwn(key) !== true) refuseOrphan(name);

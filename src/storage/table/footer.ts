@@ -2,7 +2,7 @@
  * The footer of a table: the number of entries, the range of keys, and the positions of index and filter. The
  * last eight bytes of the file contain the length of the footer.
  *
- * Disk format: only append.
+ * Disk format: only append new fields.
  * @module
  */
 import { bytesOf, type ByteString, byteString } from "../../base/bytes.ts";
