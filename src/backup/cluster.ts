@@ -1,4 +1,8 @@
-/** A cluster as long jobs use it: they wait for replicas that are away, instead of failing at once. @module */
+/**
+ * Access to a cluster for long jobs such as backups, which retry while replicas are down instead of failing at
+ * once.
+ * @module
+ */
 import { ok, type Result } from "../base/failure.ts";
 import { isTemporary } from "../client/library/retry_policy.ts";
 import { unlessAborted } from "../base/abort.ts";
@@ -10,22 +14,28 @@ import type { Request } from "../protocol/request.ts";
 
 /** A real or a simulated cluster. */
 export interface Cluster {
-  /** One attempt. After a temporary failure, the next one goes to another replica, unless `replica` names one. */
+  /**
+   * Sends a request once. After a temporary failure, the next request goes to another replica, unless `replica` is
+   * given.
+   */
   send(request: Request, replica?: string): Promise<Result<Reply, Failure>>;
   /** The replicas that answered when the job began. */
   readonly live: readonly string[];
   readonly client: KvClient;
   /** How long one request may keep failing. */
   readonly patienceMs: number;
-  /** Once aborted, nothing is repeated, and reads and work that has not begun throw the reason of the signal. */
+  /**
+   * Stops the job. Once the signal is aborted, nothing is retried. Reads, and work that has not begun, throw the
+   * signal's reason.
+   */
   readonly stop?: AbortSignal;
-  /** Monotonic. */
+  /** The time of a monotonic clock. */
   nowMs(): number;
   /** The time of the replicas, which may differ from that of this machine. */
   wallMs(): number;
   pause(ms: number): Promise<void>;
   uniqueName(): string;
-  /** Called before each repetition. */
+  /** Called before each retry. */
   onWait?(failure: Failure): void;
 }
 
@@ -64,7 +74,7 @@ export function sendPatiently(
   }, patienceMs);
 }
 
-/** Whether an error is a failure that may pass. */
+/** Whether an error is a temporary failure, so that a retry may succeed. */
 export function isPassing(error: unknown): error is QuartetError {
   return error instanceof QuartetError && isTemporary(error.failure);
 }

@@ -19,10 +19,13 @@ export interface Entry {
   readonly written_ms?: number | undefined;
 }
 
-/** Entries in the order of their keys, each key once. They come in batches, because a promise costs more than an entry. */
+/**
+ * A stream of entries in key order, with each key at most once. The entries come in batches, because awaiting a
+ * promise for each entry would cost more than processing the entry.
+ */
 export type Entries<Item = Entry> = AsyncIterable<readonly Item[]>;
 
-/** Siblings that are deletes are left out. Without values, as in a scan of keys, the value is empty. */
+/** Converts an entry of a scan, and drops siblings that are tombstones. A scan of keys only gives empty values. */
 export function entryOf({ key, value = "", version, siblings }: PageEntry): Entry {
   const values = siblings?.flatMap(({ value, expires_ms }) =>
     value === undefined ? [] : [{ value, expires_ms }]
@@ -61,7 +64,7 @@ function isValue(each: Partial<Value> | null): boolean {
 /** The items that two sequences have for one key. */
 export type Pair<Item = Entry> = readonly [Item, Item | undefined] | readonly [undefined, Item];
 
-/** Walks two sequences side by side. A key is yielded only when both have been read up to it. */
+/** Merge-joins two streams by key. Yields a key only when both streams have been read up to that key. */
 export async function* paired<Item extends Pick<Entry, "key">>(
   left: Entries<Item>,
   right: Entries<Item>,
@@ -91,7 +94,10 @@ class Cursor<Item> {
     this.#batches = entries[Symbol.asyncIterator]();
   }
 
-  /** Undefined at the end of a batch; after `fill`, only at the end of all. */
+  /**
+   * The next item; undefined if the current batch is used up. Right after `fill`, undefined means the end of the
+   * stream.
+   */
   get head(): Item | undefined {
     return this.#batch[this.#at];
   }
@@ -113,7 +119,7 @@ class Cursor<Item> {
   }
 }
 
-/** What an entry needs room for: its largest value and all values in bytes, and their number. */
+/** The sizes of an entry: the bytes of its largest value, the bytes of all its values, and the number of values. */
 export interface Sizes {
   readonly largest: number;
   readonly total: number;
@@ -130,7 +136,7 @@ export function sizesOf({ values }: Entry): Sizes {
   return { largest, total, count: values.length };
 }
 
-/** Ample room for what is stored beside a value. */
+/** A generous estimate of the metadata that is stored with each value. */
 const VERSION_BYTES = 1024;
 
 /** Why a keyspace cannot store an entry of these sizes; undefined if it can. */
@@ -157,7 +163,7 @@ export function sizeProblem(
   return `has ${total} bytes, and a key of ${name} has room for ${room}, which follows from value_bytes_max; ${raise} value_bytes_max ${needed}`;
 }
 
-/** A key for a message. */
+/** Formats a key for a message: quoted, and shortened if it is long. */
 export function keyText(key: WireKey): string {
   return JSON.stringify(typeof key === "string" && key.length > 60 ? `${key.slice(0, 60)}…` : key);
 }

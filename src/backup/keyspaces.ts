@@ -3,7 +3,10 @@ import type { ClusterTable } from "../config/agreed.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import { requiredCount } from "../protocol/level.ts";
 
-/** The table of a keyspace in `content`, with no more copies than members, and a default level that they can meet. */
+/**
+ * The TOML table of a keyspace in `content`, adapted to a cluster of `memberCount` members. Limits `replication` to
+ * the number of members, and changes the default level to `ALL` if it would need more copies than there are.
+ */
 export function fittedTable(
   content: ClusterTable,
   { name, defaultLevel }: KeyspaceConfig,

@@ -1,17 +1,26 @@
-/** Makes a backup or an export rest between its pages while other clients use the cluster. @module */
+/** Throttles a backup or an export: pauses between its pages while other clients use the cluster. @module */
 import type { Cluster } from "./cluster.ts";
 
-/** The time between two looks at the load. */
+/** The minimum time between two polls of the replicas' load. */
 const LOOK_MS = 250;
-/** From this many requests a second of other clients on, the job rests `REST_FACTOR` times as long as it works. */
+/**
+ * When other clients send at least this many requests a second, the job pauses for `REST_FACTOR` times as long as
+ * its last page took. At lower rates the pause is shorter in proportion.
+ */
 const BUSY_PER_SECOND = 500;
 const REST_FACTOR = 3;
-/** A page that has waited for a replica was no work, and an unread snapshot ends. */
+/**
+ * The longest pause. A page may have taken long only because it waited for a replica, which puts no load on the
+ * cluster. Also, a replica discards the snapshot of a scan that stays idle for too long.
+ */
 const REST_MS_MAX = 500;
 
 export class Pace {
   readonly #cluster: Pick<Cluster, "send" | "live" | "nowMs" | "pause">;
-  /** By replica: the requests that it had answered at the last look, and their rate before it. */
+  /**
+   * The last poll of each replica: its uptime, the number of requests that it had answered, the number of pages
+   * that this job had read, and the request rate of other clients since the poll before.
+   */
   readonly #loads = new Map<
     string,
     { readonly atMs: number; readonly count: number; readonly pages: number; readonly perSecond: number }
@@ -24,13 +33,13 @@ export class Pace {
     this.#cluster = cluster;
   }
 
-  /** Called before each page. */
+  /** Pauses according to the load from other clients. Call this before each page. */
   async rest(): Promise<void> {
     const cluster = this.#cluster;
     const nowMs = cluster.nowMs();
     if (this.#pages++ > 0 && nowMs - this.#lookedMs >= LOOK_MS) {
       this.#lookedMs = nowMs;
-      // A silent replica must not delay the job.
+      // Do not await the polls, so that a replica that does not answer cannot delay the job.
       for (const id of cluster.live) this.#look(id).catch(() => {});
     }
     const others = [...this.#loads.values()].reduce((sum, { perSecond }) => sum + perSecond, 0);

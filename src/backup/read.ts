@@ -1,8 +1,11 @@
 /**
  * Reads keyspaces of a running cluster. All functions throw `QuartetError`.
  *
- * A write at `ONE` may be on a single replica, so only a scan at `ALL` is sure to see every acknowledged write. A scan
- * of a strong keyspace could see one account before a transfer and another after it, so it reads a snapshot (HAZARD H22).
+ * Eventual keyspaces are scanned at `ALL` by default. A write at `ONE` may be on a single replica, so no lower
+ * level is sure to see every acknowledged write.
+ *
+ * Strong keyspaces are read from a snapshot (HAZARD H22). An ordinary scan could see one bank account before a
+ * transfer, and the other account after it.
  * @module
  */
 import type { Result } from "../base/failure.ts";
@@ -30,7 +33,7 @@ export interface Part {
   readonly isMissing?: boolean;
 }
 
-/** Takes the entries of a keyspace. After `begin` it forgets those of an attempt that has failed. */
+/** Receives the entries of a keyspace. `begin` starts an attempt, and discards the entries of any earlier attempt. */
 export interface Sink {
   begin(): void;
   /** `total` is the number of keys in a strong keyspace. */
@@ -45,10 +48,10 @@ export interface Reading {
   readonly doubt?: string | undefined;
 }
 
-/** How often a strong keyspace is read before its snapshots count as too short-lived. */
+/** The maximum number of attempts to read a strong keyspace. The read starts again whenever its snapshot is lost. */
 const READINGS_MAX = 20;
 
-/** The patience at each lower level, after the wait for the highest one. */
+/** How long a page is retried at each lower level, after the retries at the highest level have failed. */
 const LOWER_MS = 3000;
 
 /** The level that sees every acknowledged write. */
@@ -62,7 +65,10 @@ export async function* scanned(cluster: Cluster, scan: Scan): AsyncGenerator<Ent
   for await (const { entries } of pages) yield entries.map(entryOf);
 }
 
-/** Copies a part into a sink. With `acceptsDoubt`, which takes no prefix, goes on with fewer replicas when the patience has run out. */
+/**
+ * Copies a part into a sink. With `acceptsDoubt`, if the retries fail, falls back to lower levels, and finally to
+ * the local copies of the live replicas. `acceptsDoubt` must not be combined with a prefix.
+ */
 export async function copyPart(
   cluster: Cluster,
   part: Part & { readonly acceptsDoubt?: boolean },
@@ -90,7 +96,7 @@ export async function copyPart(
 class PartReader {
   readonly #cluster: Cluster;
   readonly #part: Part & { readonly acceptsDoubt?: boolean };
-  /** The level in use, and then those that may follow. */
+  /** The level in use, followed by the lower levels to fall back to. */
   readonly #levels: Level[];
   readonly #pace: Pace;
   #doubt: string | undefined;
@@ -150,14 +156,14 @@ function riskAt(level: Level, { mode, replication }: KeyspaceConfig): string {
   return `was read at ${level}, and may lack writes that only ${unread} of ${replication} copies have`;
 }
 
-/** Yields all pages. The next one is under way while the caller works. */
+/** Yields all pages of a scan, and prefetches the next page while the caller processes the current one. */
 async function* pagesAhead(send: Parameters<typeof scanPages>[0]): AsyncGenerator<Page> {
   const pages = scanPages(send);
   for (let next = pages.next();;) {
     const { done, value } = await next;
     if (done) return;
     next = pages.next();
-    // A failure is thrown by the `await` above, unless the caller has stopped.
+    // Avoid an unhandled rejection if the caller stops iterating. Otherwise the `await` above throws the error.
     next.catch(() => {});
     yield orThrow(value);
   }

@@ -1,6 +1,7 @@
 /**
- * Reads what is left of a keyspace whose keys cannot all be scanned, because some have no live replica. Each replica
- * shows its own copies, and the newest versions among them count.
+ * Reads what is left of a keyspace that cannot be scanned, because some keys have no live replica. Asks each live
+ * replica for its local copies, and merges them by key. The newest version wins, unless the keyspace keeps
+ * siblings.
  * @module
  */
 import { orThrow } from "../client/library/quartet_error.ts";

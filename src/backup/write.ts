@@ -23,7 +23,10 @@ export interface Written {
   expired: number;
 }
 
-/** The keys that only the entries have, that differ, that are equal, that only the keyspace has, and that have expired. */
+/**
+ * The result of comparing the entries of a file with a keyspace, as numbers of keys. `new` keys are only in the
+ * file, and `surplus` keys only in the keyspace. `expired` counts the entries of the file that have expired.
+ */
 export interface Comparison {
   new: number;
   changed: number;
@@ -32,22 +35,28 @@ export interface Comparison {
   expired: number;
 }
 
-/** Replicas that were apart may together have given a key more siblings than a client can write. */
+/**
+ * Handles entries with more siblings than a client is allowed to write. A backup can contain such entries, because
+ * each side of a partition may have added siblings to the same key.
+ */
 export interface Crowding {
   /** Why the siblings of an entry do not fit; undefined if they do. */
   problemOf(entry: Entry): string | undefined;
-  /** Called if such a key differs from its entry. The key stays as it is. */
+  /** Called if the siblings of an entry do not fit, and differ from the stored ones. The key is not written. */
   onSkipped(entry: Entry, problem: string): void;
 }
 
-/** The limits on keys, and on the length of their values, that are being written. */
+/** The limits on writes in flight: the number of keys, and the total length of their values. */
 const KEYS_MAX = 2048;
 const CHARS_MAX = 8 * 1024 * 1024;
 
-/** An expiry time is written as the time that is left, so it moves by the delay of the put. */
+/**
+ * Two expiry times that differ by at most this much count as equal. An expiry time is written as a TTL, so the
+ * stored time is later by however long the put took to arrive.
+ */
 const EXPIRY_SLACK_MS = 10_000;
 
-/** Whether the part has a key that a majority of the replicas knows. */
+/** Whether a scan of the part finds any key. The scan uses `writeLevel`, or is linearizable in a strong keyspace. */
 export async function hasKeys(cluster: Cluster, part: Part): Promise<boolean> {
   const scan = { ...scanOf(part), level: writeLevel(part) ?? "LINEARIZABLE", keys_only: true } as const;
   for await (const entries of scanned(cluster, scan)) if (entries.length > 0) return true;
@@ -69,7 +78,7 @@ export async function* compared(cluster: Cluster, part: Part, entries: Entries):
   yield counts;
 }
 
-/** Writes entries to a part, and with `replaces` deletes its other keys. `counts` grows meanwhile. */
+/** Writes entries to a part. With `replaces`, also deletes the part's other keys. Updates `counts` as it goes. */
 export async function writePart(
   cluster: Cluster,
   part: Part & { readonly replaces: boolean; readonly crowding?: Crowding },
@@ -99,7 +108,8 @@ export async function writePart(
       if (errors.length > 0) break;
     }
   } catch (error) {
-    // The failure of a write under way says more than the stop.
+    // If the job was aborted, throw that only below, after the writes in flight have ended. If one of them fails,
+    // its error is more useful to the user.
     if (error !== cluster.stop?.reason) throw error;
     isStopped = true;
   } finally {
@@ -109,7 +119,7 @@ export async function writePart(
   if (isStopped) throw cluster.stop?.reason;
 }
 
-/** Splits batches that have more than `CHARS_MAX`. */
+/** Splits each batch whose values are together longer than `CHARS_MAX`. */
 async function* portions(batches: Entries<Pair>): AsyncGenerator<{ pairs: Pair[]; chars: number }> {
   for await (const batch of batches) {
     let portion = { pairs: [] as Pair[], chars: 0 };
@@ -133,7 +143,7 @@ async function* storedKeys(cluster: Cluster, part: Part): AsyncGenerator<Entry[]
 
 async function* noEntries(): AsyncGenerator<Entry[]> {}
 
-/** Gives single keys their values, or deletes those without any. */
+/** Writes one entry at a time, with retries. An entry without values deletes its key. */
 class KeyWriter {
   readonly #cluster: Cluster;
   readonly #part: Part;
@@ -166,7 +176,8 @@ class KeyWriter {
   async #overwrite({ key, values: [value] }: Entry): Promise<void> {
     const { superseded_by: later } = await this.#send(this.#client, key, value, undefined);
     if (later === undefined) return;
-    // The key has a version from a clock that is ahead. A session that has seen it writes a later one.
+    // The write has lost to a version with a later stamp, from a clock that is ahead. Write again in a session that
+    // has seen this stamp, so that the new version gets a still later one.
     await this.#send(
       this.#client.session(encodeSession({ stamp: later.stamp, vector: {} })),
       key,
@@ -176,14 +187,18 @@ class KeyWriter {
   }
 
   /**
-   * Replaces all siblings. Each put has the same context, so none of them replaces another. A put that had timed out,
-   * or one of a second job, may arrive after the read, so the result is checked.
+   * Replaces all siblings of a key with the values of the entry. All puts have the same context, so none of them
+   * replaces another.
+   *
+   * Afterwards reads the key again, and starts over if a value appears too often. That happens if an earlier put
+   * that had timed out, or a put of a second job, arrives after the context was read.
    */
   async #replace(entry: Entry): Promise<void> {
     const { key, values } = entry;
     const { keyspace, level = fullLevel(keyspace) } = this.#part;
     const { context } = await this.#client.read(key, { level });
-    // The session keeps the order of the siblings, whichever replicas coordinate.
+    // Write the siblings in one session, oldest first, so that their stamps rise even if different replicas
+    // coordinate the puts.
     const client = values.length > 1 ? this.#client.session() : this.#client;
     for (const value of values.length === 0 ? [undefined] : values.toReversed()) {
       await this.#send(client, key, value, context);
@@ -225,7 +240,10 @@ function scanOf(
   return { keyspace: keyspace.name, prefix, level };
 }
 
-/** The chosen level, else the keyspace's own but at least `QUORUM`. Strong keyspaces have no choice. */
+/**
+ * The level for writes: the user's choice, or else the keyspace's default level, raised to at least `QUORUM`.
+ * Undefined for a strong keyspace, whose writes have only one level.
+ */
 export function writeLevel(
   { keyspace: { mode, defaultLevel, replication }, level }: Part,
 ): Level | undefined {

@@ -21,7 +21,7 @@ export const BACKUP_FORMAT = 1;
 const BLOCK_CHARS = 1024 * 1024;
 const GZIP_LEVEL = 3;
 
-/** The first line. */
+/** The first line of a backup. */
 export interface Head {
   readonly quartet_backup: number;
   readonly created: string;
@@ -63,7 +63,10 @@ export class BackupWriter {
     this.#block = `${JSON.stringify({ quartet_backup: BACKUP_FORMAT, ...head })}\n`;
   }
 
-  /** Adds a keyspace, which `copy` passes to its sink. With `hasTimes`, entries keep their `written_ms`. */
+  /**
+   * Adds a keyspace. `copy` must pass the keyspace's entries to the given sink. With `hasTimes`, entries keep their
+   * `written_ms`.
+   */
   async add(name: string, copy: (sink: Sink) => Promise<Reading>, { hasTimes = false } = {}): Promise<void> {
     this.#flush();
     const [size, hash] = [this.#draft.size, this.#hash];
@@ -124,7 +127,7 @@ export class BackupReader implements AsyncDisposable {
     this.#batches = backupLines(file);
   }
 
-  /** Requires: the keyspaces are asked for in the order of the file. */
+  /** Yields the entries of a keyspace. Requires: the keyspaces are asked for in the order of the file. */
   async *entries(name: string, prefix = ""): Entries {
     const at = this.#keyspaces.findIndex((each) => each.name === name);
     const begin = this.#keyspaces.slice(0, at).reduce((sum, { keys }) => sum + keys, 1);
@@ -158,7 +161,7 @@ export async function listedHead(file: Deno.FsFile): Promise<Readonly<Record<str
   return isFields(fields) ? fields : undefined;
 }
 
-/** Empty if the content is no text. */
+/** The first line of a file, which may be compressed; empty if the content is not valid text. */
 async function firstLine(file: Deno.FsFile): Promise<string> {
   try {
     for await (const [first] of backupLines(file)) return first!;
@@ -268,7 +271,7 @@ function entryIn(fields: unknown, keyspace: string): Entry | undefined {
   return values && (typeof written_ms === "number" ? { key, values, written_ms } : { key, values });
 }
 
-/** The lines of a backup, which may also have been unpacked. */
+/** Yields the lines of a backup in batches. The file may be compressed with gzip, or plain text. */
 async function* backupLines(file: Deno.FsFile, onRead?: (bytes: number) => void): AsyncGenerator<string[]> {
   let bytes = 0;
   async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -301,7 +304,7 @@ async function* readChunks(file: Deno.FsFile, end?: number): AsyncGenerator<Uint
 
 async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const source = Readable.from(chunks, { highWaterMark: 1 });
-  // An error of the pipeline also ends the loop below.
+  // The callback can ignore errors, because the iteration below throws them too.
   const gunzip = pipeline(source, createGunzip({ chunkSize: 64 * 1024 }), () => {});
   try {
     yield* gunzip;
@@ -309,7 +312,7 @@ async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
     if (cause instanceof ReadError) throw cause;
     throw damaged(cause instanceof Error ? cause.message : String(cause));
   } finally {
-    // Nothing may read the file after its owner has closed it.
+    // Wait until the source has stopped. Otherwise it could still read the file after the caller has closed it.
     if (!source.closed) await new Promise((resolve) => source.destroy().once("close", resolve));
   }
 }

@@ -4,10 +4,17 @@ import { encodeFields, type Entries, type Entry, paired } from "../entry.ts";
 import { BackupReader, type Contents, type Head, type Saved } from "./backup_file.ts";
 import { InputError } from "./text.ts";
 
-/** A keyspace may lose this many keys without alarm if the backup as a whole keeps its size. Queues run empty. */
+/**
+ * A keyspace may lose this many keys between two backups without that counting as a loss, because a small keyspace
+ * such as a queue often runs empty. This applies only if the new backup has at least half as many keys in total as
+ * the old one.
+ */
 const FEW_KEYS = 10;
 
-/** Times that are closer than this give no order: clocks differ, and a backup takes its snapshots after it has begun. */
+/**
+ * If a write and the start of a backup are closer in time than this, their order is uncertain: clocks differ, and a
+ * backup takes its snapshots some time after it has begun.
+ */
 const CLOSE_MS = 10 * 60_000;
 
 /** The keyspaces of its configuration that a backup does not have. */
@@ -15,7 +22,10 @@ export function leftOut({ config, keyspaces }: Contents): string[] {
   return [...config.keyspaces.keys()].filter((name) => !keyspaces.some((saved) => saved.name === name));
 }
 
-/** Describes the keyspaces that even the configuration of a backup lacks; undefined if there are none. */
+/**
+ * Describes the keyspaces that the backup's token could not read, and that are therefore missing even from the
+ * saved configuration; undefined if there are none.
+ */
 export function hiddenText({ hidden_keyspaces: count }: Head): string | undefined {
   if (!count) return undefined;
   return `${
@@ -23,7 +33,7 @@ export function hiddenText({ hidden_keyspaces: count }: Head): string | undefine
   } that its token could not read`;
 }
 
-/** A line on all that is left out, or none. */
+/** One line of output that names all keyspaces that the backup leaves out; empty if the backup is complete. */
 export function leftOutLines(contents: Contents): string[] {
   const parts = leftOut(contents).concat(hiddenText(contents.head) ?? []);
   return parts.length === 0 ? [] : [`left out: ${parts.join(", ")}`];
@@ -34,7 +44,10 @@ export function leftOutBetween(old: readonly Saved[], next: readonly Saved[]): S
   return old.find(({ name, keys }) => keys > 0 && !next.some((saved) => saved.name === name));
 }
 
-/** What an old backup has that makes it much better than the next one, if anything. Keys that expire do not count. */
+/**
+ * Describes what would be lost if the backup `next` replaced the backup `old`; undefined if the loss is small. Keys
+ * of `old` that have an expiry time do not count towards the number of lost keys.
+ */
 export function lossBetween(old: readonly Saved[], next: readonly Saved[]): string | undefined {
   const missing = leftOutBetween(old, next);
   if (missing) return `${counted(missing.keys, "key")} of ${missing.name}, which the new backup leaves out`;
@@ -63,8 +76,9 @@ interface OpenFile {
 }
 
 /**
- * The entries of a keyspace that are newer than what the backup `last` has. They come from `saved` in the backup `own`.
- * Throws `InputError` if the files cannot tell.
+ * Implements `restore --since`: yields those of `entries` that are newer than the base backup `last`. `entries`
+ * come from the keyspace `saved` in `own`, the backup that is being restored. Throws `InputError` if the files do
+ * not record enough to decide.
  */
 export async function* newerThan(
   last: OpenFile,
@@ -80,14 +94,16 @@ export async function* newerThan(
   const times = await writeTimes(own, last, saved.name);
   const mine = { ...saved, beganMs: Date.parse(own.contents.head.created) };
   const theirs = { ...known, beganMs };
-  // A backup with a doubt may be the copy of a replica that stopped long before.
+  // A base backup normally has all writes up to its start. If it has a doubt, use the time of its newest write
+  // instead, because it may have been read from a replica that had stopped receiving writes long before.
   const endMs = known.doubt === undefined ? beganMs : times.lastEndMs || beganMs;
   const untilMs = mayPrecede(mine, theirs, times) ? beganMs + CLOSE_MS : endMs;
   const isLater = laterThan({ ...theirs, untilMs }, mine);
   await using reader = new BackupReader(last.file, last.contents);
   for await (const pairs of paired(entries, reader.entries(saved.name))) {
     yield pairs.flatMap(([entry, old]) => {
-      // A restore gives all keys new times, so only the values say which keys have changed.
+      // Skip a key that has the same values in both backups, whatever its write times are. A restore gives every
+      // key a new write time, so a later time does not prove a change.
       if (entry === undefined || (old !== undefined && encodeFields(old) === encodeFields(entry))) return [];
       return isLater(entry, old) ? [entry] : [];
     });
@@ -98,10 +114,12 @@ export async function* newerThan(
 type Snapshot = Saved & { readonly beganMs: number };
 
 /**
- * Whether an entry of `own` is newer than the base backup's entry, `old`, which may be missing.
+ * Returns a test of whether an entry of the backup `own` is newer than `old`, the entry for the same key in the
+ * base backup `last`. `old` is undefined if the base backup lacks the key.
  *
- * The base backup, `last`, has the writes up to `untilMs`. The log index decides only where the times do not, because
- * it falls with `--accept-loss`, and begins again in a new cluster.
+ * The base backup has the writes up to `untilMs`. The test uses times where they are conclusive, and compares the
+ * log indexes of the backups only otherwise. Indexes are less reliable: `--accept-loss` can lower the index, and a
+ * new cluster starts counting again.
  */
 function laterThan(
   last: Snapshot & { readonly untilMs: number },
@@ -112,7 +130,8 @@ function laterThan(
     if (written_ms !== undefined && written_ms >= last.untilMs) return written_ms >= (old?.written_ms ?? 0);
     if (last.doubt === undefined && (written_ms ?? own.beganMs) < last.beganMs - CLOSE_MS) return false;
     if (isLonger || written_ms !== undefined || own.beganMs <= last.beganMs) return isLonger;
-    // The date of a backup proves nothing: after `--accept-loss`, a later one may have older values.
+    // Refuse to guess. `own` was made later, but its log is no longer, and the entry has no write time. The later
+    // date proves nothing, because after `--accept-loss` a later backup may have older values.
     throw new InputError(
       `the two backups come from different logs of ${own.name}, and this file does not record when its keys were ` +
         "written; make it again with --allow-doubt, which records that, or leave out --since to write all its keys",
@@ -120,20 +139,28 @@ function laterThan(
   };
 }
 
-/** Whether `own` may be an earlier state of the log of `last`. Then a key that only `own` has was deleted. */
+/**
+ * Whether the backup `own` may show an earlier state of the same log as the backup `last`. If so, a key that only
+ * `own` has is not new: it was deleted before `last` was made.
+ */
 function mayPrecede(own: Snapshot, last: Snapshot, times: WriteTimes): boolean {
   if (own.index! >= last.index!) return false;
   if (times.lastEndMs > 0) return times.missedMs > times.ownEndMs;
-  // A later backup without doubt would have the whole log, and a restore gives all keys new times.
+  // `last` has no write times, so rule out two cases in which `own` must come from another log. If `own` was made
+  // later and has no doubt, it would have all of the log of `last`, yet its index is lower. If all its keys were
+  // written after `last` began, they may come from a restore, which gives every key a new write time.
   return (own.doubt !== undefined || own.beganMs <= last.beganMs) && times.ownBeginMs < last.beganMs;
 }
 
-/** The times of the writes to a keyspace in two backups. An end is 0 if the backup has no times. */
+/**
+ * The times of the oldest (`Begin`) and newest (`End`) writes to a keyspace in the backups `own` and `last`. An end
+ * is 0 if the backup records no write times.
+ */
 interface WriteTimes {
   ownBeginMs: number;
   ownEndMs: number;
   lastEndMs: number;
-  /** The first write in `last` that `own` does not have. */
+  /** The time of the earliest write in `last` that `own` does not have. */
   missedMs: number;
 }
 

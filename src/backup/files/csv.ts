@@ -14,10 +14,13 @@ import { breaksIn, type InputError, lineError, peek, tooLong } from "./text.ts";
 
 const MARK = " (escaped by quartet)";
 
-/** Without the byte-order mark, Excel does not read the file as UTF-8. */
+/** The header line of an export. It begins with a byte-order mark, without which Excel does not read UTF-8. */
 export const CSV_HEAD = `\ufeffkey${MARK},value${MARK}\r\n`;
 
-/** Also white space, behind which a formula can hide, and text that could be taken for the header. */
+/**
+ * Matches the cells that get a leading `'`. Besides formulas and cells that begin with `'`, these are cells that
+ * begin with white space, which could hide a formula, and cells that could be mistaken for the header.
+ */
 const ESCAPED = /^(?:[\s'=+\-@＝＋－＠]|key \(escaped)/;
 
 const DELIMITERS = [",", ";", "\t", "|"];
@@ -46,7 +49,8 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
   if (
     options.spaces === undefined && !options.hasNoHeader && isPadded(lines.find(hasText) ?? "", delimiter)
   ) {
-    // Keys that have spaces of their own would be deleted.
+    // With `--replace`, make the user decide. If trimming were the wrong guess, stored keys that really have spaces
+    // around them would match no row, and be deleted.
     if (options.replaces) {
       throw lineError(
         options.skipped + lines.findIndex(hasText) + 1,
@@ -83,7 +87,10 @@ function isPadded(line: string, delimiter: string): boolean {
   );
 }
 
-/** Whether the first quote of text with tabs is inside a cell, which shows that its writer does not quote cells. */
+/**
+ * Whether the first quote in tab-separated text is in the middle of a cell. If so, the program that wrote the text
+ * does not quote cells.
+ */
 function hasBareQuote(text: string): boolean {
   let at = text.indexOf('"') - 1;
   while (text[at] === " ") at--;
@@ -116,7 +123,8 @@ const BACKSLASH_PROBLEM =
 
 /** Explains an error of the parser. `raw` is the text of the record, at least up to the error. */
 function parserProblem(code: string | undefined, raw: string): string {
-  // With --quotes none, such a cell would keep its quotes, and be split at its separators.
+  // Give special advice if a quoted cell contains `\"`. The usual advice, `--quotes none`, would keep the quotes of
+  // that cell, and split the cell at any separators inside it.
   const hasEscapedQuote = raw.indexOf('\\"') > raw.indexOf('"');
   return hasEscapedQuote
     ? BACKSLASH_PROBLEM
@@ -130,7 +138,8 @@ function quoteProblem(
   { delimiter, quotes, warn }: RowOptions,
 ): string | undefined {
   if (quotes === "csv") {
-    // Where text follows a closing quote, the relaxed parser puts the opening quote back.
+    // Detect text after a closing quote, as in `"a"b`. The relaxed parser accepts that, and returns the cell with
+    // its opening quote. So for each cell that begins with a quote, check that the quote was escaped in the input.
     let at = 0;
     for (const cell of cells.filter((cell) => cell.startsWith('"'))) {
       const quoted = `"${cell.replaceAll('"', '""')}"`;
@@ -208,16 +217,18 @@ async function* recordsOf(
       return null;
     },
   });
-  // The callbacks below get the same errors.
+  // Ignore the error event, because `step` gets the same errors through the callbacks of `write` and `end`.
   parser.on("error", () => {});
   async function* step(start: (done: (error?: Error | null) => void) => void): AsyncGenerator<CsvRecord[]> {
     const error = await new Promise<(Error & { code?: string }) | null | undefined>(start);
-    // An earlier line may have the real cause, such as a title.
+    // Yield the parsed records before throwing. The caller may find the real cause in an earlier line, such as a
+    // title above the header.
     yield records.splice(0);
     if (problem !== undefined) throw lineError(line, problem);
     if (error?.code === "CSV_MAX_RECORD_SIZE") throw tooLong(line);
     if (!error) return;
-    // `raw` slows the parser down, so only the record that has failed is parsed again with it.
+    // Parse the failed record again with the option `raw`, to get its text for the error message. That option is
+    // too slow to use for every file.
     const raw = await new Promise((done) =>
       parse(open.bytes, { ...syntax, raw: true }, (again) => done(again?.raw))
     );
@@ -227,13 +238,17 @@ async function* recordsOf(
   yield* step((done) => parser.end(done));
 }
 
-/** The delimiter of the first line. If it has several, the one that gives the wanted columns. */
+/**
+ * Guesses the delimiter from the first line with text. If that line contains several candidates, picks the one that
+ * splits it into a header with the key column. Throws `InputError` if the choice is ambiguous.
+ */
 function findDelimiter(lines: readonly string[], options: RowOptions): string {
   const at = lines.findIndex(hasText);
   const first = lines[at] ?? "";
   const bare = first.replaceAll(/"[^"]*"/g, "");
   const present = DELIMITERS.filter((each) => bare.includes(each));
-  // Text has commas much more often than tabs. The last line may be cut off.
+  // Without a header, prefer tabs if every line has one, because cells contain commas much more often than tabs.
+  // Ignore the last line of the sample, which may be cut off.
   const hasTabs = present.includes("\t") &&
     lines.slice(0, -1).filter(hasText).every((line) => line.includes("\t"));
   if (options.hasNoHeader && hasTabs) {
@@ -252,7 +267,9 @@ function findDelimiter(lines: readonly string[], options: RowOptions): string {
   );
 }
 
-/** Whether a line has the column of the key, and others. */
+/**
+ * Whether a line, split at `delimiter`, looks like the header: it names the key column, and has other columns too.
+ */
 function isHeader(line: string, delimiter: string, { keyColumn = "key" }: RowOptions): boolean {
   const names = line.split(delimiter).map((cell) => plainName(cell.trim().replace(/^"(.*)"$/, "$1")));
   const places = /^\d+$/.test(keyColumn) && Number(keyColumn) <= names.length
@@ -283,10 +300,10 @@ function plainName(name: string): string {
 class Table {
   readonly #options: RowOptions;
   readonly #header: CsvRecord;
-  /** Without the empty ones at the end. */
+  /** The names of the columns, without empty names at the end of the header. */
   readonly #names: readonly string[];
   readonly #key: number;
-  /** Undefined if the value is the whole row. */
+  /** The index of the value column; undefined if the value is the whole row. */
   readonly #value: number | undefined;
   readonly #isEscaped: readonly boolean[];
   /** Whether each row so far has one cell more than the header, as in R's `write.table` with row names. */
@@ -336,7 +353,9 @@ class Table {
     const names = this.#names;
     const { hasNoHeader, padsRows } = this.#options;
     this.#mayHaveRowNames &&= cells.length === this.#header.cells.length + 1;
-    // In a long row, any cell may be meant as the key. A short one may be the rest of the row before.
+    // Skip the checks for a row whose key is outside `--prefix`. If a row has too many cells, its key may have
+    // shifted, so skip the row only if none of its cells has the prefix. Never skip a short row, except with
+    // `--pad-rows`, because it may be the continuation of the previous row.
     const isPlaced = cells.length === names.length || (this.#key === 0 && !this.#mayHaveRowNames);
     const keys = isPlaced ? [cells[this.#key]!] : cells;
     const forms = (cell: string): string[] => [cell, cell.trim(), unescaped(cell)];
@@ -383,7 +402,10 @@ class Table {
     return lost < 0 ? undefined : this.#unnamedProblem(lost);
   }
 
-  /** pandas and R write their row names into a first column without a name. These may be data, so they are not dropped. */
+  /**
+   * The error message for data in a column without a name. pandas and R write their row names into such a first
+   * column. Row names may be real data, so the import does not drop them silently.
+   */
   #unnamedProblem(at: number): string {
     const ways = [
       ...this.#value === undefined

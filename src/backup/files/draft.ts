@@ -1,4 +1,4 @@
-/** A file that nobody sees before it is complete. @module */
+/** Writes a file under a temporary name, and renames it atomically when it is complete. @module */
 import { dirname } from "@std/path";
 import { retryIfBusySync } from "../../host/busy_file.ts";
 import { syncDirectory } from "../../host/deno_disk.ts";
@@ -17,7 +17,7 @@ export class Draft implements Disposable {
   /** The name that `publish` gives the file. */
   target: string;
   readonly #name: string;
-  /** Undefined once the file has lost this name. */
+  /** The temporary path of the file; undefined once the file has been renamed or unlinked. */
   #path: string | undefined;
   #size = 0;
 
@@ -27,7 +27,10 @@ export class Draft implements Disposable {
     this.#name = this.#path = path;
   }
 
-  /** A draft that will replace a file. It has a fixed name, so that one that a crash has left is used again. */
+  /**
+   * Creates and locks a draft that will replace `target`. Its name is always `TARGET.partial`, so a draft left by a
+   * crash is reused.
+   */
   static for(target: string): Draft {
     const path = resolved(target) + SUFFIX;
     const file = attempt(
@@ -35,7 +38,8 @@ export class Draft implements Disposable {
       () => Deno.openSync(path, { read: true, write: true, create: true, mode: 0o600 }),
       `create the directory ${dirname(path)}, or choose another one`,
     );
-    // The lock may be that of a file that its previous owner has just renamed.
+    // Compare the inodes after locking. Another process may have published the file between our open and our lock,
+    // and we would then overwrite its finished file.
     // deno-lint-ignore no-boolean-literal-for-arguments
     if (!attempt(path, () => file.tryLockSync(true)) || file.statSync().ino !== statOf(path)?.ino) {
       file.close();
@@ -75,14 +79,16 @@ export class Draft implements Disposable {
     this.#size = size;
   }
 
-  /** Durably gives the file that this draft will replace another name, which must be free. */
+  /** Durably keeps the file that this draft will replace under the name `path`, which must not exist yet. */
   async keepTargetAs(path: string): Promise<void> {
-    // A full disk may show only in the sync, and should leave all names as they are.
+    // Sync the draft first. A full disk may be reported only by the sync, and no file should have been renamed by
+    // then.
     attempt(this.#name, () => this.file.syncSync());
     try {
       Deno.linkSync(this.target, path);
     } catch {
-      // Some file systems have no hard links. There the target is missing until `publish`.
+      // Fall back to a rename, because some file systems have no hard links. The target is then missing until
+      // `publish`.
       attempt(path, () => retryIfBusySync(() => Deno.renameSync(this.target, path)));
     }
     await syncDirectory(dirname(path)).catch((cause) => fail(path, cause));
@@ -111,7 +117,10 @@ export class Draft implements Disposable {
   }
 }
 
-/** Follows links, so that the rename replaces no link. It must not replace a device or a pipe either. */
+/**
+ * Resolves symbolic links, so that `publish` replaces the file that a link points to, and not the link. Throws
+ * `InputError` if the target is not a regular file, because the rename must not replace a device or a pipe.
+ */
 function resolved(target: string): string {
   const found = statOf(target);
   if (found === undefined) return target;
@@ -121,7 +130,10 @@ function resolved(target: string): string {
   );
 }
 
-/** Undefined if the file is missing. Throws `DraftError`, because a file that cannot be seen must not be replaced. */
+/**
+ * The metadata of a file; undefined if the file is missing. Any other error throws `DraftError`, because the caller
+ * would otherwise overwrite a file that it could not check.
+ */
 export function statOf(path: string): Deno.FileInfo | undefined {
   try {
     return Deno.statSync(path);

@@ -1,4 +1,4 @@
-/** The formats of `export` and `import`, and how a file shows which one it has. @module */
+/** The formats of `export` and `import`, and the detection of a file's format. @module */
 import { Buffer } from "node:buffer";
 import { encodeText } from "../../base/bytes.ts";
 import { isFields, parseJson } from "../../protocol/fields.ts";
@@ -14,7 +14,7 @@ import { decoded, InputError, lineError, peek } from "./text.ts";
 
 interface Syntax {
   readonly head: string;
-  /** Between two entries. */
+  /** The separator between two entries. */
   readonly comma: string;
   readonly tail: string;
   readonly text: (entry: Entry) => string;
@@ -38,10 +38,10 @@ export function formatOfName(path: string): Format | undefined {
   return /\.(ndjson|jsonl)$/i.test(path) ? "ndjson" : /\.json$/i.test(path) ? "json" : undefined;
 }
 
-/** Writes entries to a draft. Throws `InputError` for siblings that the format has no place for. */
+/** Writes entries to a draft. Throws `InputError` if a key has siblings, and the format cannot represent them. */
 export class ExportWriter implements Sink {
   keys = 0;
-  /** The number of expiry times that the format has no place for. */
+  /** The number of expiry times that were dropped because the format cannot represent them. */
   droppedExpiries = 0;
   readonly #draft: Draft;
   readonly #format: Format;
@@ -82,7 +82,7 @@ export class ExportWriter implements Sink {
 export interface ImportOptions extends RowOptions {
   readonly format?: Format | undefined;
   readonly encoding?: string | undefined;
-  /** The name of the file, which helps where the content does not tell. */
+  /** The name of the file. Its extension helps to detect the format. */
   readonly path: string;
 }
 
@@ -120,7 +120,8 @@ export async function* rowsOf(
       options,
     );
   } catch (error) {
-    // The advice for CSV alone would lead to an import of comments as keys.
+    // Add advice if the file looks like a .env or TOML file. A user who followed only the advice for CSV would end
+    // up importing the file's comments as keys.
     throw error instanceof InputError && isOfSettings(head.join(""), options)
       ? new InputError(`${error.message}. ${CONVERT_SETTINGS}`)
       : error;
@@ -131,7 +132,10 @@ const CONVERT_SETTINGS =
   "But if this is a .env or TOML file, import cannot read it; convert it to a JSON object " +
   "of keys and values, or to CSV";
 
-/** Whether the text begins with `NAME=VALUE` or `[TABLE]`, apart from comments, and the user has not said what it is. */
+/**
+ * Whether the text looks like a .env or TOML file: apart from comments, it begins with `NAME=VALUE` or `[TABLE]`.
+ * False if the flags or the file's extension indicate a format.
+ */
 function isOfSettings(
   head: string,
   { path, format, delimiter, hasHeader, hasNoHeader }: ImportOptions,
@@ -143,7 +147,10 @@ function isOfSettings(
   return /^((export )?[a-z_][\w.-]*\s*=|\[\[?[a-z_][\w.-]*\]\]?$)/i.test(first ?? "");
 }
 
-/** `begin` is the first bytes in hex. A byte-order mark counts more than what the user has said. */
+/**
+ * The encoding of a file whose first bytes are `begin`, in hex. A byte-order mark overrides `given`, the value of
+ * `--encoding`. Throws `InputError` if the file is not text, or needs `--encoding`.
+ */
 function encodingOf(begin: string, given: string | undefined): string {
   const [, problem] = NOT_TEXT.find(([pattern]) => pattern.test(begin)) ?? [];
   if (problem !== undefined) throw new InputError(problem);
@@ -164,7 +171,7 @@ function formatOfText(head: string, { path, skipped, keyColumn = "key" }: Import
   }
   if (text.startsWith("[")) return "json";
   const isOneLine = /^[^\r\n]*\}\s*$/.test(text);
-  // Objects that follow each other, or one that begins like an entry and is too long to see its end.
+  // The file is NDJSON if its name says so, or if a second object follows the first.
   if (named === "ndjson" || /^[^\r\n]*\}[ \t]*[\r\n]\s*\{/.test(text)) return "ndjson";
   if (/^\s*\{/.test(firstObject(text).rest)) return "ndjson";
   const whole = parseJson(text);

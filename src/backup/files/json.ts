@@ -16,7 +16,7 @@ const NO_COLUMNS =
   "an object of keys and values has no columns; for one entry on each line, add --format ndjson";
 const NULL_VALUE = 'the value is null; remove the entry, or write "" or "null"';
 
-/** Numbers keep their digits as written, which `JSON.parse` alone would round. */
+/** Raw JSON values let numbers keep their digits as written. `JSON.parse` alone would round long numbers. */
 const { rawJSON, isRawJSON } = JSON as unknown as {
   rawJSON(text: string): unknown;
   isRawJSON(value: unknown): boolean;
@@ -52,7 +52,8 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
   const records = new Records(options, "array");
   const items = new Items(options.skipped + 1);
   const wrapper = new WrapperCheck();
-  // A field such as `"next":null` may precede the rows, which the warning is to name.
+  // Hold back the first error while the object may still turn out to wrap an array of rows. A field such as
+  // `"next":null` may come before that array, and failing at once would lose the warning that names the array.
   let refusal: Error | undefined;
   const rowsOf = ({ text, line }: Item): Row[] => {
     if (items.isArray) return records.rowsOf(parsed(text, line), line);
@@ -143,7 +144,8 @@ class Records {
   #keyTypeAdvice(keyColumn: string, key: unknown): string {
     const otherField = "choose another field with --key-column NAME";
     if (key === null) return `${otherField}, or give this entry a key`;
-    // Joining the parts of an array could turn two keys into one. `values` keeps a missing key from becoming "null".
+    // Suggest `tostring`, because joining the elements of an array could give two entries the same key. The filter
+    // `values` skips null, so that a missing key does not become the text "null".
     const filter = `(${this.#jqObjects}${jqField(keyColumn)} | values) |= tostring`;
     return `${otherField}, or use its JSON as the key: pass the input through jq -c '${filter}' first ` +
       "(jq 1.7 or later, since earlier ones round long numbers)";
@@ -194,7 +196,10 @@ function parsed(text: string, line: number, advice = ""): unknown {
   );
 }
 
-/** Cuts one object or array at its own commas. The parser checks the text between them. */
+/**
+ * Splits one JSON object or array at its top-level commas, so that each item can be parsed alone. This class does
+ * not validate the text of the items.
+ */
 class Items {
   isArray = false;
   readonly #nesting = new Nesting();

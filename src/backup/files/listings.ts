@@ -22,7 +22,7 @@ export function isListing(head: string, { keyColumn = "key" }: RowOptions): bool
 
 /** Warns if all values of a file look like text in base64, whatever its format and the names of its columns. */
 export class Base64Check {
-  /** Undefined until there is a value. */
+  /** Whether all non-empty values so far look like base64; undefined before the first one. */
   #seemsEncoded: boolean | undefined;
 
   add(value: unknown): void {
@@ -43,17 +43,23 @@ export class Base64Check {
 export class Listings {
   readonly #options: RowOptions;
   #hasMore = false;
-  /** Undefined until there is an entry of etcd. */
+  /**
+   * Whether any etcd entry so far had a value, or the user has chosen the value explicitly; undefined before the
+   * first etcd entry. It stays false for a listing that was made with `--keys-only`.
+   */
   #hasEtcdValue: boolean | undefined;
   readonly #base64: Base64Check;
 
-  /** `base64` gets the values that belong to no listing. */
+  /** Values of objects that do not come from a listing are passed to `base64` to be checked. */
   constructor(options: RowOptions, base64: Base64Check) {
     this.#base64 = base64;
     this.#options = options;
   }
 
-  /** The entries that an object stands for. What belongs to no listing stays as it is. */
+  /**
+   * Unwraps and converts the entries of a listing. An object that does not come from a listing is returned
+   * unchanged.
+   */
   entriesOf(object: unknown, line: number): unknown[] {
     if (!isFields(object)) return [object];
     if (Object.hasOwn(object, this.#options.keyColumn ?? "key")) return [this.#entryOf(object, line)];
@@ -89,7 +95,10 @@ export class Listings {
     return entry;
   }
 
-  /** Returns `fields` itself if it is no entry of a listing. */
+  /**
+   * Converts an entry of etcd, Consul or `scan` to the fields of `export`. Returns `fields` itself for other
+   * objects.
+   */
   #converted(fields: Fields, line: number): Fields {
     const { keyColumn = "key", valueColumn, isRowValue, warn } = this.#options;
     if (keyColumn !== "key") return fields;
@@ -112,7 +121,7 @@ export class Listings {
       return { expires_ms: fields.version.expires_ms, ...rest, value };
     }
     if (!Array.isArray(siblings) || !siblings.every(isFields)) return { ...rest, siblings };
-    // A sibling without a value is a delete.
+    // Drop the siblings without a value, which are tombstones.
     return {
       ...rest,
       siblings: siblings.flatMap(({ value, expires_ms }) =>
@@ -123,7 +132,7 @@ export class Listings {
 
   #ofEtcd(fields: Fields, line: number): Fields {
     const { valueColumn, isRowValue, warn } = this.#options;
-    // etcd leaves out a value that is empty.
+    // Default to an empty value, because etcd omits the field if the value is empty.
     const {
       create_revision: _created,
       mod_revision: _changed,

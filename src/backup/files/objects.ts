@@ -2,13 +2,13 @@
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import { breaksIn, lineError, tooLong } from "./text.ts";
 
-/** Follows the strings and brackets of JSON, character by character. */
+/** Tracks the depth of brackets in JSON text, character by character, and ignores brackets inside strings. */
 export class Nesting {
   depth = 0;
   #isInString = false;
   #isAfterBackslash = false;
 
-  /** Returns false for the characters of a string after its opening quote. */
+  /** Consumes one character. Returns false if it is inside a string, or is the string's closing quote. */
   step(character: string): boolean {
     if (this.#isInString) {
       this.#isInString = this.#isAfterBackslash || character !== '"';
@@ -22,7 +22,10 @@ export class Nesting {
   }
 }
 
-/** The object with which `head` begins, as far as it is there: its text, its field names, and what follows. */
+/**
+ * Finds the JSON object at the start of `head`. Returns its text, the names of its top-level fields, and the text
+ * after it. The object is incomplete if `head` ends inside it.
+ */
 export function firstObject(head: string): { text: string; names: string[]; rest: string } {
   const [text, nesting, names] = [head.trimStart(), new Nesting(), [] as string[]];
   let [at, quote] = [0, 0];
@@ -41,8 +44,9 @@ export interface Item {
 }
 
 /**
- * Yields the objects of a file. With `opensKvs`, the items of a field `kvs` come one by one, and then their object
- * without them: etcd lists a whole store in that field. Throws `InputError`.
+ * Yields the text of each top-level object in a file. With `opensKvs`, the elements of an array `kvs` are yielded
+ * one by one, followed by the enclosing object with that array empty. Why: etcd lists a whole store in `kvs`, which
+ * may be too large to parse at once. Throws `InputError`.
  */
 export async function* objectsOf(
   pieces: AsyncIterable<string>,

@@ -1,13 +1,17 @@
-/** Tells whether two backups are of one cluster. Its name is not enough: most local clusters have the same. @module */
+/**
+ * Tells whether two backups come from the same cluster. Comparing the clusters' names is not enough, because most
+ * local clusters have the same name.
+ * @module
+ */
 import { isFields } from "../../protocol/fields.ts";
 
 /** What a backup records about its cluster, beside the configuration. */
 export interface Provenance {
-  /** Absent until the first change of the configuration. */
+  /** The random id of the cluster. Absent until the first change of the configuration. */
   readonly identity?: string | undefined;
-  /** The data directories of the replicas that answered. */
+  /** The epochs of the replicas that answered. An epoch identifies one data directory. */
   readonly epochs: readonly string[];
-  /** The owner and the file of a local cluster, which survive a wipe of its data. */
+  /** For a local cluster: the account that owns it, and its cluster file. Both stay the same if the data is wiped. */
   readonly local?: { readonly account: string; readonly file: string } | undefined;
 }
 
@@ -20,7 +24,7 @@ interface Described {
 export function isSameCluster(older: Described, newer: Described): boolean {
   if (clusterNameIn(older) !== clusterNameIn(newer)) return false;
   const [a, b] = [provenanceIn(older), provenanceIn(newer)];
-  // Backups of 0.5.0 and earlier have only the configuration.
+  // Fall back to comparing the members, because backups of 0.5.0 and earlier record no provenance.
   if (a === undefined || b === undefined) return membersIn(older) === membersIn(newer);
   const sharesEpoch = a.epochs.some((epoch) => b.epochs.includes(epoch));
   if (a.local && b.local) {
@@ -31,7 +35,10 @@ export function isSameCluster(older: Described, newer: Described): boolean {
   return sharesEpoch;
 }
 
-/** Whether the old path is gone, or links to the new one. A copy has the same epochs, but leaves the original in place. */
+/**
+ * Whether a cluster file was moved: the old path is gone, or links to the new path. This tells a moved cluster from
+ * a copied one, which has the same epochs too, but leaves the original in place.
+ */
 function hasMoved(from: string, to: string): boolean {
   try {
     return Deno.realPathSync(from) === to;

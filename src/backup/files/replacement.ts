@@ -1,10 +1,12 @@
 /**
- * Keeps both files when a backup would replace one that has much more, or is of another cluster. One of them gets the
- * name FILE, and the other the next number of a series: `FILE.kept-N` for old backups, and `FILE.new-N` for new ones.
+ * Keeps both files when a new backup would replace one that has much more data, or comes from another cluster. One
+ * of the two gets the name FILE. The other gets the next number of a series: `FILE.kept-N` if it is the old backup,
+ * and `FILE.new-N` if it is the new one.
  *
- * A queue that is drained every week would add files without end. But a limit on their number would let that queue
- * push out the only backup from before an accident in another keyspace. So a numbered file is removed only for a later
- * one that could have replaced it anyway, and the first of a series always stays.
+ * A keyspace that is emptied regularly, such as a queue, would add numbered files without end. Keeping only the
+ * newest few would be unsafe, because the files caused by the queue could displace the only backup from before an
+ * accident in another keyspace. So a numbered file is removed only if the newest file of its series could have
+ * replaced it without loss, and the first file of a series always stays.
  *
  * A crash loses nothing: the old backup has its second name before it loses the first, and files are removed last.
  * @module
@@ -17,9 +19,9 @@ import { clusterNameIn, hasProvenance, isSameCluster } from "./provenance.ts";
 
 /** Why both files are kept, and where. */
 export interface SetAside {
-  /** What the old file has, as the end of a sentence. */
+  /** What the old file contains that would have been lost, as a phrase that completes a message. */
   readonly loss: string;
-  /** If true, the new backup is the one that was set aside. */
+  /** If true, the new backup gets the numbered name, and the command fails. Otherwise the old backup gets it. */
   readonly isAlarm: boolean;
   readonly isOfOtherCluster?: true;
   readonly path: string;
@@ -27,7 +29,10 @@ export interface SetAside {
   readonly earlier: readonly string[];
 }
 
-/** Makes sure that publishing `draft` does not destroy `old`, the file at its target, if that has much more. */
+/**
+ * Keeps both files if `old`, the file that `draft` would replace, has much more data. Returns undefined if `old`
+ * may simply be replaced.
+ */
 export async function setAside(
   old: Deno.FsFile,
   draft: Draft,
@@ -61,7 +66,9 @@ export async function setAsideIfOtherCluster(
   return await keepBoth(draft, { loss, isAlarm: true, isOfOtherCluster: true });
 }
 
-/** Keeps `old` under another name if it does not say which cluster it is of, as in 0.5.0 and earlier. */
+/**
+ * Keeps `old` under another name if it does not record its cluster's provenance, like backups of 0.5.0 and earlier.
+ */
 export async function setAsideIfUnknownCluster(
   old: Deno.FsFile,
   draft: Draft,
@@ -92,7 +99,7 @@ export async function removeSuperseded({ path, earlier }: SetAside): Promise<str
     const old = await intactContents(candidate);
     if (old === undefined || !isSameCluster(old.head, newest.head)) continue;
     if (!supersedes(newest.keyspaces, old.keyspaces)) continue;
-    // The backup has been made, even if an old file cannot be removed.
+    // Ignore a failure to remove the file, because the backup itself has succeeded.
     await Deno.remove(candidate).then(() => removed.push(candidate), () => {});
   }
   return removed;
@@ -100,7 +107,8 @@ export async function removeSuperseded({ path, earlier }: SetAside): Promise<str
 
 function supersedes(next: readonly Saved[], old: readonly Saved[]): boolean {
   if (hasDoubt(next) && !hasDoubt(old)) return false;
-  // Each keyspace is compared alone, or a full queue would hide the loss of a small keyspace.
+  // Compare each keyspace alone. `lossBetween` tolerates the loss of a few keys if the total stays large, so a
+  // large keyspace would otherwise hide that a small one has lost all its keys.
   return old.every((saved) =>
     lossBetween([saved], next.filter(({ name }) => name === saved.name)) === undefined
   );
@@ -124,7 +132,7 @@ async function intactContents(path: string): Promise<Contents | undefined> {
     using file = await Deno.open(path);
     return await verifyBackup(file);
   } catch {
-    // A file that is damaged or unreadable is left to the operator.
+    // The caller then keeps the file: only the operator should remove a damaged or unreadable backup.
     return undefined;
   }
 }

@@ -8,7 +8,10 @@ export interface Row extends Entry {
   readonly keyspace?: string | undefined;
 }
 
-/** How to read a file. What is undefined is found out, or asked for if the file is ambiguous. */
+/**
+ * How to read a file. Options that are undefined are detected from the content. If the content is ambiguous, the
+ * import fails with a message that names the flag to add.
+ */
 export interface RowOptions {
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
@@ -21,11 +24,11 @@ export interface RowOptions {
   readonly quotes?: "csv" | "none" | undefined;
   /** Whether cells that are missing at the end of a row count as empty. */
   readonly padsRows?: true | undefined;
-  /** A row whose key lacks it is not checked, and may come without values. */
+  /** The prefix of the keys to import. Rows with other keys are not validated, and may be yielded without values. */
   readonly prefix?: string | undefined;
   /** Whether keys that the file lacks will be deleted. */
   readonly replaces?: boolean | undefined;
-  /** May be called many times with the same text. */
+  /** Reports a warning. May be called many times with the same text. */
   readonly warn?: (text: string) => void;
   /** The number of lines that were skipped before the text. */
   readonly skipped: number;
@@ -35,7 +38,7 @@ export function isOutside(key: string, { prefix = "" }: RowOptions): boolean {
   return !key.startsWith(prefix);
 }
 
-/** The layout of a file is judged by this much of its text. */
+/** The format and layout of a file are detected from about this many characters at its start. */
 export const HEAD_CHARS = 256 * 1024;
 
 /** The names of columns or fields, for a message. */

@@ -6,7 +6,10 @@ import type { Draft } from "./draft.ts";
 import type { Row } from "./rows.ts";
 import { chunksOf, decoded, lineError, linesOf } from "./text.ts";
 
-/** The size of a run in memory, where each row takes about `ROW_CHARS` beside its text. */
+/**
+ * Rows are sorted and written as one run when they take this much memory. Each row counts as the length of its text
+ * plus `ROW_CHARS` of overhead.
+ */
 const RUN_CHARS = 16 * 1024 * 1024;
 const ROW_CHARS = 250;
 
@@ -21,7 +24,10 @@ export class SortedRows {
   #rows: Row[] = [];
   #chars = 0;
 
-  /** Two different values for one key throw `InputError`, unless the later one wins by `keepsLast`. */
+  /**
+   * If two rows have the same key and different values, `add` or `read` throws `InputError`. With `keepsLast`, the
+   * later row wins instead.
+   */
   constructor(
     draft: Draft,
     { keepsLast, runChars = RUN_CHARS }: { readonly keepsLast: boolean; readonly runChars?: number },
@@ -40,7 +46,7 @@ export class SortedRows {
     if (this.#chars >= this.#runChars) this.#writeRun();
   }
 
-  /** All rows in the order of their keys. Only a complete pass finds all keys that are repeated. */
+  /** Yields all rows in key order. A repeated key may be detected only when the iteration reaches it. */
   read(): Entries<Row> {
     if (this.#rows.length > 0 || this.#offsets.length === 1) this.#writeRun();
     return this.#merged(0, this.#offsets.length - 1);
@@ -72,7 +78,7 @@ export class SortedRows {
       const rows = pairs.map(([first, second]) =>
         first && second ? this.#later(first, second) : first ?? second
       );
-      // Each merge may double the size of a batch.
+      // Split the batch. Otherwise the size of batches could double at each level of the merge.
       for (let at = 0; at < rows.length; at += 512) yield rows.slice(at, at + 512);
     }
   }

@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers";
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 
-/** A file that cannot be used. The message lacks the name of the file, and follows it after a colon. */
+/** An input file cannot be used. The message does not name the file: the caller prints `FILE: message`. */
 export class InputError extends Error {
   override readonly name = "InputError";
 }
@@ -22,12 +22,15 @@ export async function* chunksOf(file: Deno.FsFile, begin = 0, end = Infinity): A
     if (count === null) return;
     at += count;
     yield buffer.subarray(0, count);
-    // Timers and signals get their turn.
+    // Yield to the event loop. The reads are synchronous, and would otherwise block timers and signal handlers.
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-/** Takes the first pieces of a sequence, until they are this long. Returns them, and the whole sequence. */
+/**
+ * Reads ahead until the pieces have a total length of at least `lengthMin`. Returns the pieces read, and an
+ * iterable of the whole sequence, which begins with these pieces again.
+ */
 export async function peek<Piece extends { readonly length: number }>(
   pieces: AsyncIterable<Piece>,
   lengthMin: number,
@@ -47,7 +50,7 @@ export async function peek<Piece extends { readonly length: number }>(
   return [head, whole()];
 }
 
-/** Decodes text, without its byte-order mark. `advice` ends the error for invalid bytes. */
+/** Decodes text, and drops its byte-order mark. Invalid bytes throw an `InputError` that ends with `advice`. */
 export async function* decoded(
   chunks: AsyncIterable<Uint8Array>,
   encoding = "utf-8",
@@ -59,7 +62,8 @@ export async function* decoded(
     try {
       return decoder.decode(chunk, { stream: chunk !== undefined });
     } catch {
-      // A character that the chunk before has begun looks invalid too.
+      // Decode the chunk leniently to find the line of the first invalid byte. Ignore replacement characters at the
+      // start, because they may be the rest of a valid character that began in the previous chunk.
       const text = new TextDecoder(encoding).decode(chunk).replace(/^\ufffd{1,3}/, "");
       const before = text.slice(0, Math.max(0, text.indexOf("\ufffd")));
       throw lineError(line + breaksIn(before), `this is not valid ${encoding.toUpperCase()}${advice}`);
@@ -68,7 +72,8 @@ export async function* decoded(
   let held = "";
   for await (const chunk of chunks) {
     const text = held + decode(chunk);
-    // No piece ends between CR and LF.
+    // Hold back a final CR for the next piece. Otherwise a CR LF that spans two pieces would count as two line
+    // ends.
     held = text.endsWith("\r") ? "\r" : "";
     const piece = held === "" ? text : text.slice(0, -1);
     line += breaksIn(piece);

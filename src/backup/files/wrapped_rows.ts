@@ -4,10 +4,16 @@ import { jqField, type RowOptions } from "./rows.ts";
 
 /** An object with more fields than this is taken to hold keys and values. */
 const FIELDS_MAX = 16;
-/** Elasticsearch has its rows in `hits.hits`, and GraphQL one or two fields below `data`. */
+/**
+ * How many levels deep to search for rows. Elasticsearch has its rows in `hits.hits`, and GraphQL has them one or
+ * two levels below `data`.
+ */
 const DEPTH_MAX = 3;
 const KEY_NAMES = ["id", "_id", "key", "name"];
-/** The usual names of rows. Such a list is preferred to a longer one, like `included` of JSON:API. */
+/**
+ * The usual names of a field with rows. An array with such a name is preferred even to a longer array, such as
+ * `included` in JSON:API.
+ */
 const ROW_NAMES = /^(data|rows|items|results)$/i;
 
 interface Rows {
@@ -66,7 +72,7 @@ function isBetter(one: Rows, other: Rows | undefined): boolean {
   return one.isUsual === other.isUsual ? one.rows.length > other.rows.length : one.isUsual;
 }
 
-/** Whether each row has a text or number of its own in this field. */
+/** Whether the field `name` can serve as the key: each row has a different string or number in it. */
 function isKey(name: string, rows: readonly Fields[]): boolean {
   const keys = new Set(rows.map(({ [name]: key }) => typeof key === "string" ? key : digitsOf(key)));
   return keys.size === rows.length && !keys.has(undefined);
@@ -84,7 +90,10 @@ function digitsOf(value: unknown): string | undefined {
   return isFields(value) && !isRow(value) ? String((value as Fields).rawJSON) : undefined;
 }
 
-/** A number that keeps its digits is an object too, but has no prototype. */
+/**
+ * Whether the value is a JSON object. Excludes numbers wrapped by `JSON.rawJSON`, which are objects without a
+ * prototype.
+ */
 function isRow(value: unknown): value is Fields {
   return isFields(value) && Object.getPrototypeOf(value) !== null;
 }
