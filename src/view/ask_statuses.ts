@@ -6,7 +6,10 @@ import type { ReplicaAddress } from "../client/tcp_link.ts";
 import { isLimited } from "../protocol/rights.ts";
 import type { StatusView } from "./statuses.ts";
 
-/** Asks each replica for its status. One that is out of reach is asked through the replica of `--connect`. */
+/**
+ * Asks each replica for its status. If a replica is unreachable, relays the request through the replica given with
+ * `--connect`.
+ */
 export function askStatuses(
   caller: Caller,
   replicas: readonly ReplicaAddress[],

@@ -1,9 +1,10 @@
 /**
  * Groups the problems of a cluster by their causes.
  *
- * A dead replica or a cut link is reported by many replicas, and in many ways. The causes are found first: injected
- * faults, sets of links that nothing else explains, and each problem that cannot follow from another one. Every other
- * problem becomes an effect of the cause that explains it, or else a cause of its own.
+ * Many replicas report the same dead replica or cut link, and in many ways. So the causes are found first: injected
+ * faults, problems that cannot result from another problem, and sets of links that nothing else explains. Each
+ * remaining problem becomes an effect of the cause that explains it. If no cause does, the problem becomes a cause
+ * itself.
  * @module
  */
 import { listed } from "../base/counted.ts";
@@ -13,7 +14,7 @@ import { boundariesOf, endsOf, joins, type Link, linksText, sorted } from "./lin
 import { kindsWith, traitsOf } from "./problem_kinds.ts";
 import type { Effect, Problem } from "./problem_text.ts";
 
-/** One thing that has failed. The texts come from other processes, and may contain anything. */
+/** A root cause, with its effects. The texts come from other processes, so escape them before showing them. */
 export interface Cause {
   readonly kind: Problem["kind"];
   /** The replica that has failed, or the ends of the links. */
@@ -22,7 +23,7 @@ export interface Cause {
   readonly text: string;
   /** What to do. */
   readonly remedy?: string;
-  /** The command that carries out the remedy, if the client knows all of it. */
+  /** The command that carries out the remedy, if the client knows all of its arguments. */
   readonly command?: string;
   /** The details of what no longer works. An effect of several causes is listed only with the last of them. */
   readonly effects: readonly string[];
@@ -105,16 +106,17 @@ function isSameReport(problem: Problem, root: Root): boolean {
 
 function follows({ kind, replicas, links = [] }: Problem, root: Root): boolean {
   const isSameReplica = replicas.length > 0 && replicas.every((id) => root.replicas.includes(id));
-  // Each member of a group reports the same damaged copy.
+  // Merge the reports about one damaged copy, because each member of the Raft group reports it.
   if (kind === "damaged_copy") return root.kind === kind && isSameReplica;
-  // Of two replicas that see no third one, each takes its own clock for the wrong one.
+  // Merge the clock warnings of two replicas that reach only each other. Without a third clock to compare with,
+  // each of them reports its own clock as wrong.
   if (kind === "clock") {
     return root.kind === kind && links.length === 1 && root.replicas.includes(links[0]!.to);
   }
   return isSameReplica && (traitsOf(kind).follows?.some((each) => each === root.kind) ?? false);
 }
 
-/** The cause for which a link is down. */
+/** The cause that best explains why a link is down; undefined if no cause does. */
 function cutterOf(roots: readonly Root[], link: Link): Root | undefined {
   const explains = ({ kind, fault, links, replicas }: Root): boolean => {
     const isConnecting = (kind === "starting" || kind === "recovering" || kind === "healing") &&
@@ -124,7 +126,8 @@ function cutterOf(roots: readonly Root[], link: Link): Root | undefined {
     return links?.some((each) => joins(each, link.from, link.to)) ??
       (replicas.includes(link.from) || replicas.includes(link.to));
   };
-  // A pause or a cut is certain to stop a link, while a loss or a delay only may.
+  // Prefer other causes to injected message loss or delay. A pause or a cut always stops a link, while loss or
+  // delay may not.
   const isDoubtful = ({ fault }: Root): boolean => ["drop", "delay"].includes(fault?.fault.kind ?? "");
   return roots.filter(explains)
     .sort((a, b) => Number(isDoubtful(a)) - Number(isDoubtful(b)) || rankOf(a) - rankOf(b))[0];
@@ -148,7 +151,10 @@ function addCutLinks(roots: Root[], problems: readonly Problem[]): void {
   }
 }
 
-/** Makes the links that still recover from an injected fault effects of one cause, and returns the others. */
+/**
+ * Attributes the links that are still recovering from an injected fault to one cause of the kind `healing`. Returns
+ * the other links.
+ */
 function withoutHealing(roots: Root[], all: readonly Link[], state: "down" | "slow"): Link[] {
   const links = all.filter(({ healed = [] }) => healed.length > 0);
   if (links.length === 0) return [...all];
@@ -204,7 +210,10 @@ function addSlowLinks(roots: Root[], problems: readonly Problem[]): void {
   }
 }
 
-/** The last of the causes for which a replica waits; undefined if one of them is unknown. */
+/**
+ * The cause of a problem that results from waiting for other replicas. If several causes keep these replicas away,
+ * returns the last one in `roots`. Undefined if any of the awaited replicas has no known cause.
+ */
 function awaitedRoot(roots: readonly Root[], { kind, links = [], lagging = [] }: Problem): Root | undefined {
   const awaited = [
     ...links.map((link) => cutterOf(roots, link)),
@@ -215,7 +224,8 @@ function awaitedRoot(roots: readonly Root[], { kind, links = [], lagging = [] }:
   if (kind !== "failing_requests" && kind !== "leaderless") return undefined;
   const isClock = ({ kind, fault }: Root): boolean =>
     kind === "clock" || kind === "clock_ahead" || fault?.fault.kind === "skew";
-  // Elections do not depend on wall clocks, and a clock makes requests fail only if it has effects.
+  // Never blame a clock for a missing leader, because elections do not use wall clocks. Blame a clock for failing
+  // requests only if it already has other effects.
   const disrupts = (root: Root): boolean =>
     traitsOf(root.kind).disrupts === true &&
     (!isClock(root) || (kind !== "leaderless" && root.effects.length > 0));

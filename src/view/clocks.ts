@@ -26,7 +26,8 @@ export function clockTables(
     on: same.map(({ id }) => id),
   }));
   const origins = new Set(versions.flatMap(({ origin, seen = {} }) => [origin, ...Object.keys(seen)]));
-  // The origins of a replica that has had several data directories differ only in their epochs.
+  // Name origins by their replica alone, unless a replica has had several data directories. Its origins then differ
+  // only in their epochs, so show all origins in full.
   const nameOf = new Set([...origins].map(replicaOf)).size < origins.size ? printable : replicaOf;
   const entryText = ([origin, stamp]: readonly [string, number]): string =>
     `${nameOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`;

@@ -12,7 +12,8 @@ export function disagreements(statuses: readonly Status[]): string[] {
 }
 
 export function differingFields(statuses: readonly Status[]): Problem[] {
-  // Once the cluster has an identity, a replica that differs only lags, and gets the configuration by itself.
+  // Report nothing once the cluster has an identity, and so an agreed configuration. A replica that differs then
+  // only lags, and will fetch the configuration by itself.
   if (statuses.some(({ identity }) => identity !== undefined)) return [];
   const known = statuses.filter(({ digest }) => digest !== undefined);
   const names = new Set(known.flatMap(({ digest }) => Object.keys(digest!)));
@@ -39,7 +40,7 @@ export function differingFields(statuses: readonly Status[]): Problem[] {
 export function brokenLinks(statuses: readonly Status[], injected: readonly Injected[]): Problem[] {
   return statuses.flatMap(({ id, peers, warnings = [] }) =>
     peers.filter((peer) => !peer.alive).flatMap((peer): Problem[] => {
-      // The replica's own warning is more detailed.
+      // Skip the link if the replica warns about it itself, because that warning is more detailed.
       if (warnings.some(({ name }) => name === `unreachable:${peer.id}`)) return [];
       const isReached = (other: PeerStatus): boolean => other.id === peer.id && other.alive;
       const witness = statuses.find((other) => other.peers.some(isReached));

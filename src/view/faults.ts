@@ -9,7 +9,7 @@ export interface FaultView {
   readonly faults?: readonly ActiveFault[];
 }
 
-/** Rows of the table, the header first; empty if there are no faults. */
+/** The rows of the table of faults, the header first; empty if there are no faults. */
 export function faultRows(views: readonly FaultView[]): string[][] {
   const rows = views.flatMap(({ id, faults = [] }) =>
     faults.map((fault) => [printable(id), faultText(fault), spanText(fault.left_ms)])

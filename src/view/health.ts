@@ -1,4 +1,4 @@
-/** The one verdict on the health of a cluster, for `status`, `top`, the dashboard and the metrics. @module */
+/** Computes the health of a cluster. `status`, `top`, the dashboard and the metrics all show this verdict. @module */
 import { counted, listed } from "../base/counted.ts";
 import { spanText } from "../base/span_text.ts";
 import type { Remedy } from "../protocol/remedy.ts";
@@ -10,15 +10,18 @@ import { problemsIn, type Silent } from "./problems.ts";
 import { remediesOf } from "./remedies.ts";
 import { isUnsupported, stateOf, statusesIn, type StatusView } from "./statuses.ts";
 
-/** `failing`: some requests that name no level fail. `degraded`: anything else is wrong. In the order of the metric. */
+/**
+ * The states of a cluster, in the order of their values in the metric. `failing`: some requests at the default
+ * level fail, or the replicas may contradict each other. `degraded`: anything else is wrong.
+ */
 export const HEALTH_STATES = ["healthy", "degraded", "failing"] as const;
 
 export interface Health {
-  /** `unknown`: nothing that the client may see is wrong, but it may not see everything. */
+  /** `unknown` means that no problem is visible, but the client's token lacks the right to see all problems. */
   readonly state: typeof HEALTH_STATES[number] | "unknown";
   /** Such as `degraded: 3 of 4 replicas are ready`. */
   readonly summary: string;
-  /** What is wrong, why, and what to do. The texts come from other processes, and may contain anything. */
+  /** What is wrong, why, and what to do. The texts come from other processes, so escape them before showing them. */
   readonly problems: readonly string[];
   /** The same problems, grouped by what has failed. Also has the injected faults that do no harm yet. */
   readonly causes: readonly Cause[];
@@ -48,7 +51,10 @@ export function healthIn(views: readonly StatusView[]): Health {
   };
 }
 
-/** `asked` has the ids of all replicas that were asked, `statuses` the answers, and `silent` what is known of the others. */
+/**
+ * The health of a cluster. `asked` has the ids of all replicas that were asked, and `statuses` has their answers.
+ * `silent` is what is known about the replicas that gave no status.
+ */
 export function healthOf(
   asked: readonly string[],
   statuses: readonly Status[],
@@ -71,7 +77,8 @@ export function healthOf(
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
-  // A replica of an unsupported version runs, and may have data that a remedy would give up.
+  // Suggest no remedies while a replica runs an unsupported version. It only seems to be down, and a remedy could
+  // give up its data.
   const remedies = silent.some(({ refusal }) => refusal) ? [] : remediesOf(asked, statuses);
   const aheadMs = Math.max(0, ...statuses.map(({ stamps_ahead_ms = 0 }) => stamps_ahead_ms));
   const noun = state === "healthy" ? "injected fault" : "problem";

@@ -5,12 +5,12 @@ import { sorted } from "./links.ts";
 import { traitsOf } from "./problem_kinds.ts";
 import type { Effect, Unserved } from "./problem_text.ts";
 
-/** More keyspaces are counted instead of named. */
+/** If more keyspaces than this are affected, the summary gives their number instead of their names. */
 const KEYSPACES_NAMED_MAX = 4;
 
 const LEVEL_ORDER: readonly string[] = [...EVENTUAL_LEVELS, ...STRONG_LEVELS];
 
-/** What no longer works: first the requests that name no level, then everything else. */
+/** Sums up what no longer works: one line for requests at the default level, and one line for everything else. */
 export function impactOf(effects: readonly Effect[]): string[] {
   const unserved = effects.flatMap((effect) => effect.unserved ?? []);
   const atDefault = unserved.filter((each) => each.default_level);
@@ -26,7 +26,10 @@ function levelsText(unserved: readonly Unserved[]): string {
   return listed(levels.sort((a, b) => LEVEL_ORDER.indexOf(a) - LEVEL_ORDER.indexOf(b)), "or");
 }
 
-/** Such as `requests at ALL fail in main through r1 and r2`, with `some` unless this holds for every combination. */
+/**
+ * A text such as `requests at ALL fail in main through r1 and r2`. It begins with `some` unless the requests fail
+ * for every key, and for every combination of the named levels, keyspaces and replicas.
+ */
 function failingText(unserved: readonly Unserved[], levels: string): string[] {
   if (unserved.length === 0) return [];
   const keyspaces = [...new Set(unserved.map(({ keyspace }) => keyspace))].sort();

@@ -1,4 +1,8 @@
-/** Joins the faults that the replicas report into those that the user has injected, and tells what they explain. @module */
+/**
+ * Reconstructs the `fault` commands that the user has run from the faults that each replica reports, and decides
+ * which broken or slow links they explain.
+ * @module
+ */
 import { listed } from "../base/counted.ts";
 import { spanText } from "../base/span_text.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
@@ -9,13 +13,13 @@ export const HEAL_ADVICE = "a fault is active; quartet client fault heal ends it
 
 export const HEALED_ADVICE = "an injected fault has just ended; wait a few seconds";
 
-/** One command reaches all its replicas within this time. */
+/** Faults on different replicas can come from one command if their remaining times differ by at most this much. */
 const SAME_COMMAND_MS = 500;
 
-/** From these values on, a fault may keep a link down. */
+/** A delay or a message loss of at least this size may keep a link down for as long as the fault lasts. */
 const CUTTING = { delayMs: 500, percent: 50 };
 
-/** A lighter loss of messages interrupts a link for less than this time. */
+/** A message loss below `CUTTING.percent` explains a link only if the link has been down for less than this time. */
 const INTERRUPTION_MS = 5000;
 
 const OTHER_END = { both: "both", to: "from", from: "to" } as const;
@@ -24,14 +28,14 @@ type Part = ActiveFault & { readonly id: string };
 
 /** The result of one `fault` command. */
 export interface Injected {
-  /** The part that ends last. */
+  /** Of the faults that the command has set on the replicas, the one that ends last. */
   readonly fault: ActiveFault;
   readonly replicas: readonly string[];
   /** Empty unless the fault is a cut. */
   readonly links: readonly Link[];
 }
 
-/** The fault that ends last comes first. */
+/** Groups the replicas' faults by the command that injected them. The fault that ends last comes first. */
 export function injectedIn(views: readonly FaultView[]): Injected[] {
   const all = views.flatMap(({ id, faults = [] }) => faults.map((fault): Part => ({ ...fault, id })));
   const left = new Set(all.toSorted((a, b) => b.left_ms - a.left_ms));
@@ -39,7 +43,7 @@ export function injectedIn(views: readonly FaultView[]): Injected[] {
   for (const first of left) {
     const parts = [first];
     left.delete(first);
-    // Also visits the parts that it adds.
+    // This loop also visits the parts that it appends, and so collects parts that match only indirectly.
     for (const part of parts) {
       for (const other of left) {
         if (parts.some(({ id }) => id === other.id) || !isSameCommand(part, other, all)) continue;
@@ -57,9 +61,12 @@ export function injectedIn(views: readonly FaultView[]): Injected[] {
 function isSameCommand(a: Part, b: Part, all: readonly Part[]): boolean {
   const isSimultaneous = Math.abs(a.left_ms - b.left_ms) <= SAME_COMMAND_MS;
   if (a.kind !== "cut" || b.kind !== "cut") return isSimultaneous && faultText(a) === faultText(b);
-  // The answer of one end may be late. Two `isolate` commands also mirror each other, but have peers in common.
+  // The two ends of a cut belong to one command even if their remaining times differ, because the status of one end
+  // may have arrived late. The exception is ends that have peers in common: two separate `isolate` commands also
+  // cut each other's replica off, so such ends must be simultaneous.
   if (areEndsOfCut(a, b)) return isSimultaneous || !a.peers.some((id) => b.peers.includes(id));
-  // A replica that is down or was restarted has forgotten its end of the cut.
+  // Two replicas on the same side of a cut are normally grouped through a peer on the other side. Group them
+  // directly if such a peer reports no cut, because it is down or was restarted.
   const hasForgotten = (id: string): boolean => !all.some((end) => end.id === id && areEndsOfCut(a, end));
   return isSimultaneous && a.way === b.way && a.peers.join() === b.peers.join() && a.peers.some(hasForgotten);
 }
@@ -102,7 +109,10 @@ function harmOf({ fault, replicas, links }: Injected): string {
   }
 }
 
-/** Whether the fault explains that a link is down. A cut in one direction also stops the answers of the other. */
+/**
+ * Whether the fault explains that a link is down. A one-way cut explains both directions, because it also drops the
+ * answers to messages that go the other way.
+ */
 export function cuts({ fault, replicas, links }: Injected, { from, to, peer }: Link): boolean {
   if (fault.kind === "cut") return links.some((link) => joins(link, from, to));
   if (!replicas.includes(from) && !replicas.includes(to)) return false;

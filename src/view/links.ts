@@ -1,4 +1,4 @@
-/** Names sets of links between replicas. @module */
+/** Groups links between replicas, and describes them in words. @module */
 import { listed } from "../base/counted.ts";
 import type { PeerStatus } from "../protocol/status.ts";
 
@@ -7,13 +7,13 @@ export interface Link {
   readonly to: string;
   /** What `from` reports about `to`. */
   readonly peer?: PeerStatus;
-  /** An end that has just started, and has not been connected to the other one yet. */
+  /** The replica at either end that has just started, and has not connected to the other end yet. */
   readonly starting?: string | undefined;
   /** The ends on which an injected fault has just ended. The link needs some seconds to recover. */
   readonly healed?: readonly string[];
 }
 
-/** The replicas with the most links come first. */
+/** The replicas at the ends of the links, sorted so that those with the most links come first. */
 export function endsOf(links: readonly Link[]): string[] {
   const peers = new Map<string, Set<string>>();
   for (const { from, to } of links) {
@@ -57,7 +57,7 @@ export function linksText(links: readonly Link[], state: "cut" | "down" | "slow"
   }).join(", and ");
 }
 
-/** Puts r2 before r10. */
+/** Sorts ids by length and then alphabetically, so that r2 comes before r10. */
 export function sorted(ids: readonly string[]): string[] {
   return ids.toSorted((a, b) => a.length - b.length || (a < b ? -1 : 1));
 }

@@ -154,7 +154,8 @@ async function merkle({ config, ask }: Subject, keyspace: Keyspace): Promise<Sho
   const pairs = new Map<string, RepairedPeer>();
   let failure: Failure | undefined;
   for (const { id } of config.members) {
-    // A comparison may take minutes, so a replica must first show that it answers.
+    // Ask for the status first. A comparison may take minutes, so a replica that does not answer would otherwise
+    // hold up the command for that long.
     const status = await ask(id, { op: "status" });
     const result = status.ok
       ? await ask(id, { op: "repair", keyspace: keyspace.name, dry_run: true })

@@ -20,7 +20,10 @@ export function agreementRows(views: readonly StatusView[]): string[][] {
   return isCompared ? pairRows("equal to", views, agreementText) : [];
 }
 
-/** The round trips between the replicas, and in the last column their recent syncs. Empty if none is known. */
+/**
+ * The table of round-trip times between the replicas. The last column has the recent duration of a disk sync on
+ * each replica. Empty if no time is known.
+ */
 export function timingRows(views: readonly StatusView[]): string[][] {
   const text = (ms: number | undefined): string =>
     ms === undefined ? "?" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;

@@ -1,7 +1,10 @@
 /** The kinds of problems, and the one table of their ranks and effects. @module */
 import type { WarningKind } from "../base/warnings.ts";
 
-/** What a replica reports, and what only the statuses of all replicas show. */
+/**
+ * The kinds of problems: the warnings of a single replica, and the problems that the client derives from the
+ * statuses.
+ */
 export type ProblemKind =
   | WarningKind
   | "address"
@@ -27,17 +30,20 @@ export type ProblemKind =
 export type LaterKind = string & { readonly __kind: "later" };
 
 interface Traits {
-  /** Causes are listed by rank, and those without one last. If several explain a link, the first one counts. */
+  /**
+   * The position in the list of causes; kinds without a rank come last. If several causes explain a broken link,
+   * the one with the lowest rank is blamed.
+   */
   readonly rank?: number;
-  /** It keeps replicas apart. */
+  /** The problem can explain why a link between replicas is down. */
   readonly separates?: true;
-  /** It can make requests fail or prevent an election. */
+  /** The problem can make requests fail, or prevent an election. */
   readonly disrupts?: true;
-  /** It may follow from a problem of these kinds on the same replica. */
+  /** The problem may be an effect of a problem of these kinds on the same replica. */
   readonly follows?: readonly ProblemKind[];
-  /** It may follow from the problems of other replicas. */
+  /** The problem may be an effect of waiting for other replicas that have problems. */
   readonly waits?: true;
-  /** It concerns the whole cluster, so several replicas report the same one. */
+  /** The problem concerns the whole cluster, so the reports of several replicas are merged into one. */
   readonly isShared?: true;
   /** What users notice, for the summary of the effects. */
   readonly effect?: string;
@@ -47,7 +53,7 @@ const SEPARATING = { separates: true, disrupts: true } as const;
 const SLOW = { disrupts: true, effect: "requests are slower" } as const;
 
 const TRAITS: Readonly<Record<ProblemKind, Traits>> = {
-  // These put data at risk. They come first, and are never the effect of another kind.
+  // The kinds in this block put data at risk. They are listed first, and never as the effect of another kind.
   split: { rank: 1, disrupts: true },
   fork: { rank: 2, disrupts: true },
   stray: { rank: 3, ...SEPARATING },

@@ -1,4 +1,4 @@
-/** One thing that is wrong in a cluster, and its sentence. @module */
+/** The type of a problem in a cluster, and its formatting as a sentence. @module */
 import type { UnservedStatus } from "../protocol/status.ts";
 import { HEAL_ADVICE, type Injected } from "./injected.ts";
 import type { Link } from "./links.ts";
@@ -10,7 +10,10 @@ export type Unserved = UnservedStatus & { readonly replica: string };
 /** A problem that a cause explains. */
 export type Effect = Pick<Problem, "kind" | "text" | "unserved">;
 
-/** Programs decide by the kind and the other facts. `text` and `remedy` are only shown. */
+/**
+ * One thing that is wrong in a cluster. `text` and `remedy` are only for display; code must use `kind` and the
+ * other fields.
+ */
 export interface Problem {
   readonly kind: ProblemKind | LaterKind;
   readonly replicas: readonly string[];
@@ -18,12 +21,12 @@ export interface Problem {
   readonly remedy?: string | undefined;
   /** The links that are down or slow. */
   readonly links?: readonly Link[] | undefined;
-  /** The replicas that must first catch up. */
+  /** The recovering replicas that must catch up before the problem can end. */
   readonly lagging?: readonly string[];
   readonly unserved?: readonly Unserved[];
   /** Equal for warnings that different replicas give about the same thing. */
   readonly subject?: string;
-  /** The injected fault that explains a measurement. */
+  /** The injected fault that has caused this problem, such as a delay that explains a slow link. */
   readonly fault?: Injected | undefined;
 }
 

@@ -32,7 +32,7 @@ const SENTENCES: Readonly<Record<TraceWord, (step: TraceStep) => string>> = {
   cut: () => "trace cut off: too many steps",
 };
 
-/** The sentence lacks its subject, the replica. */
+/** Describes a step, such as `asked r2 r3`. The caller adds the subject, which is the replica that took the step. */
 export function stepText(step: TraceStep): string {
   return Object.hasOwn(SENTENCES, step.what) ? SENTENCES[step.what as TraceWord](step) : printable(step.what);
 }

@@ -1,6 +1,6 @@
 /** A table that the command line and the dashboard can both show. @module */
 
-/** The texts may contain anything. */
+/** Rows of text, with notes. The texts are not escaped, and may contain control characters or markup. */
 export interface Table {
   /** The header comes first. */
   readonly rows: readonly (readonly string[])[];

@@ -9,18 +9,18 @@ export interface DrawnReplica {
   readonly id: string;
   /** Undefined while the replica is down. */
   readonly status: Status | undefined;
-  /** Faults that the status does not tell, such as `paused`. */
+  /** Injected faults that the status does not show, such as `paused`. */
   readonly faults?: readonly string[];
-  /** The replica's copy of a key, or a word in its place. */
+  /** The values in the replica's copy of a key, or a text to show instead of values. */
   readonly copy?: readonly string[] | string;
-  /** Set if the replica can be chosen. */
+  /** Whether the replica is selected; undefined if the user cannot select it. */
   readonly isChosen?: boolean;
   /** The current term, if the picture is of one Raft group. */
   readonly term?: number | undefined;
   readonly election?: DrawnElection | undefined;
 }
 
-/** See `ElectionView`. */
+/** A replica's election timer, its vote, and the answers to its campaign; see `ElectionView`. */
 interface DrawnElection {
   readonly timerPart: number | undefined;
   readonly vote: string | undefined;
@@ -28,11 +28,11 @@ interface DrawnElection {
 }
 
 export interface DrawnMessage {
-  /** A click picks `message` and this number. */
+  /** Identifies the message when the user clicks it: its `data-pick` is `message SERIAL`. */
   readonly serial: number;
   readonly from: string;
   readonly to: string;
-  /** The part of the way that lies behind it. */
+  /** The fraction of its path that the message has travelled, from 0 to 1. */
   readonly part: number;
   readonly kind: string;
   readonly isAnswer: boolean;
@@ -43,10 +43,10 @@ interface Point {
   readonly y: number;
 }
 
-/** Larger clusters get a larger picture, with only the broken links. */
+/** In a cluster with more replicas than this, only the broken links are drawn. */
 const ROOMY_MAX = 7;
 
-/** Long names widen all cards. */
+/** The minimum width of a replica's card. One long name makes all cards wider. */
 const CARD_WIDTH = 106;
 
 function nameOf(id: string): string {
@@ -70,7 +70,8 @@ export function clusterPicture(
       const state = isCut(a.id, b.id) ? "cut" : sees(a, b) && sees(b, a) ? "up" : "silent";
       if (state === "up" && replicas.length > ROOMY_MAX) return undefined;
       const [from, to] = [points.get(a.id)!, points.get(b.id)!];
-      // The middles of all diagonals are one point.
+      // Put the handle of a link between opposite replicas off center. These links all cross in the center, where
+      // their handles would cover each other.
       const { x, y } = between(
         from,
         to,
@@ -141,7 +142,8 @@ function card(
   const hintCount = status?.peers.reduce((sum, { hints }) => sum + hints, 0) ?? 0;
   const hints = hintCount > 0 && counted(hintCount, "hint");
   const shown = copy ?? troubles[0] ?? "ready";
-  // The visible text is the name of the button. The description has what that text cuts short.
+  // Screen readers use the visible text as the name of the button. The description adds the texts that are
+  // shortened on the card.
   const description = [readableId(id), badge?.title ?? badge?.text, hints, shown, ...troubles].flat().filter(
     Boolean,
   ).join(", ");
@@ -191,7 +193,8 @@ function badgeOf(
   namesKeyspaces: boolean,
   term: number | undefined,
 ): Badge | undefined {
-  // An election is brief, so it comes before the leadership of another keyspace.
+  // If the replica campaigns in one keyspace and leads another, show the campaign, because an election is visible
+  // only briefly.
   const role = ["candidate", "pre_candidate", "leader"].find((each) =>
     groups.some(({ role }) => role === each)
   );
@@ -205,9 +208,12 @@ function badgeOf(
   return { text: `${head} ${shortened(names[0]!, 10)}${more}`, title: `${head} ${listed(names)}`, look };
 }
 
-/** The timer runs around the card. The answers to a campaign are left of the name, and the own vote is right of it. */
+/**
+ * Draws the state of an election on a card: the timer as an outline, the answers to the replica's campaign left of
+ * its name, and its own vote right of the name.
+ */
 function electionMarks({ timerPart, vote, answers }: DrawnElection): Markup {
-  // Turned, so that the badge does not hide the last part of the wait.
+  // Rotate the outline, so that the badge does not hide the last part of the timer.
   const outline = { x: -58, y: -39, width: 116, height: 78, rx: 19, pathLength: 1, transform: "rotate(180)" };
   return h(
     "g.vote",
@@ -258,7 +264,10 @@ function layOut(
   return { points: new Map(points), size: [width, Math.max(...ys) - top + 112] };
 }
 
-/** Messages pass beside the handle of their link, so that both can be clicked. */
+/**
+ * The position of a message on its path. The path curves around the handle of the link, so that both can be
+ * clicked.
+ */
 function onArc(from: Point, to: Point, part: number): Point {
   const { x, y } = between(from, to, 0.12 + 0.76 * part);
   const aside = 21 * Math.sin(Math.PI * part) / Math.hypot(to.x - from.x, to.y - from.y);

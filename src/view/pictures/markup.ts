@@ -1,6 +1,6 @@
 /** Elements of HTML and SVG as plain data, which `draw.js` puts on a page. Text is never parsed as markup. @module */
 
-/** What handlers use of an event. `key` is set for the keyboard. */
+/** The part of a DOM event that handlers use. `key` is set only for keyboard events. */
 export interface PageEvent {
   readonly target: { readonly value: string };
   readonly key?: string;
@@ -9,7 +9,10 @@ export interface PageEvent {
   preventDefault(): void;
 }
 
-/** A function is a handler, such as `onclick`. False and undefined leave the attribute out. */
+/**
+ * The value of an attribute. A function is an event handler, as for `onclick`. False and undefined omit the
+ * attribute.
+ */
 type Attribute =
   | string
   | number
@@ -26,8 +29,12 @@ export interface Markup {
 export type Child = Markup | string | false | undefined;
 
 /**
- * `name` is a tag with its classes, such as `g.replica.down`. An absent child keeps its place, so its siblings
- * keep the focus. The dashboard's script contains the source of this function, so it must use nothing else.
+ * Creates an element. `name` is a tag with its classes, such as `g.replica.down`. A child that is false or
+ * undefined becomes empty text, so that the other children keep their positions, and the keyboard focus, in a
+ * redraw.
+ *
+ * The source of this function is copied into the dashboard's script, so it must not refer to anything outside
+ * itself.
  */
 export function h(
   name: string,
@@ -55,7 +62,7 @@ export function picture(
   );
 }
 
-/** The names of the classes `tint0` to `tint7`. */
+/** The colors of the CSS classes `tint0` to `tint7`. */
 export const COLORS = ["blue", "orange", "green", "purple", "pink", "teal", "gold", "red"];
 
 /** The class that colors a number or a value. A value that names a color gets that color. */
@@ -65,7 +72,7 @@ export function tint(of: number | string): string {
   return tint(named >= 0 ? named : [...of].reduce((sum, each) => sum + each.codePointAt(0)!, 0));
 }
 
-/** Keeps the end, in which generated names differ. */
+/** Shortens text to `max` characters by cutting off its start, because generated names differ at the end. */
 export function shortened(text: string, max: number): string {
   const all = [...text];
   return all.length <= max ? text : `…${all.slice(1 - max).join("")}`;

@@ -13,7 +13,7 @@ export interface DrawnEntry {
 export interface DrawnLog {
   readonly id: string;
   readonly group: GroupStatus | undefined;
-  /** By index. A status does not have them. */
+  /** The entries of the log by index. Absent if the picture is drawn from statuses, which contain no entries. */
   readonly entries?: ReadonlyMap<number, DrawnEntry>;
 }
 

@@ -8,7 +8,10 @@ import { h, type Markup, picture, shortened, tint } from "./markup.ts";
 const CENTER = 130;
 const RADIUS = 116;
 
-/** `stored` has the cells of the keys on a replica's disk, and `chosen` is one key. */
+/**
+ * Draws the ring of a keyspace. A member's `stored` has the cell of each key on its disk. `chosen` is a key to
+ * highlight.
+ */
 export function ringPicture(
   keyspace: Keyspace,
   members: readonly { readonly id: string; readonly stored?: readonly number[] | undefined }[],
@@ -64,7 +67,7 @@ export function ringPicture(
 
 const RUNS = new WeakMap<Keyspace, Map<string, number[]>>();
 
-/** The lengths of the ranges that a replica holds and does not hold, in turns. */
+/** The lengths of the ranges of cells that a replica alternately holds and does not hold, for `stroke-dasharray`. */
 function runsOf(keyspace: Keyspace, id: string): number[] {
   const known = RUNS.get(keyspace) ?? new Map<string, number[]>();
   if (known.has(id)) return known.get(id)!;
