@@ -22,9 +22,9 @@ export interface Change {
   readonly purge?: readonly string[] | undefined;
   /** Dropped keyspaces that are created again although they may have lost writes. */
   readonly accept_loss?: readonly string[] | undefined;
-  /** Restores that begin, or with null end. */
+  /** By keyspace: the name of a restore that begins, or null for a restore that ends. */
   readonly restores?: Readonly<Record<string, string | null>> | undefined;
-  /** Tokens that are created, or with null revoked. */
+  /** By name: the rights of a token to create, or null to revoke the token. */
   readonly tokens?: Readonly<Record<string, Grant | null>> | undefined;
   readonly certificates?: readonly string[] | undefined;
 }
@@ -38,8 +38,9 @@ interface Numbered {
 /**
  * The configuration after a change. During the step `copy`, a change replaces the target of the move.
  *
- * During `hand over` the moved keys move again only if a member is gone, since that step may then never end. Former
- * replicas lose the chance to give away writes that were never acknowledged.
+ * During the step `hand over`, a change that moves keys again is refused, unless it declares a member gone. The
+ * step might otherwise wait for that member forever. The price is that the former replicas can no longer hand over
+ * writes that were never acknowledged.
  */
 export function afterChange(agreed: Agreed, change: Change): Result<Agreed, string> {
   const { purge = [] } = change;
@@ -67,7 +68,8 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
   const moves = movesKeys(old, next) ||
     Object.keys(dropped).some((name) => isAgain(name) && dropped[name]!.stray);
   if (step === undefined && !moves && purge.length === 0) {
-    // A dropped keyspace leaves `moved`: if it is created again, some of its keys may be only on former replicas.
+    // Remove dropped keyspaces from `moved`, which allows former replicas to delete their keys. If such a keyspace
+    // is created again, some of its keys may exist only on former replicas.
     const still = moved && { moved: moved.filter((name) => next.keyspaces.has(name)) };
     return ok({ content, ...still, ...stillDropped(dropped, content), ...lasting });
   }
@@ -89,7 +91,8 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
     );
   }
   const leaving = leavingOf(agreed, isHandingOver ? memberTables(former) : []);
-  // A step follows even if no keys move, because keys that a cancelled move has copied are deleted after it.
+  // Go through `hand over` even if no keys move. Keys that a cancelled move has already copied are deleted only
+  // after that step.
   if (!moves) return ok({ ...movingFrom(before), step: "hand over", ...leaving });
   return ok({ ...movingFrom(withCreated(before, next, dropped)), step: "copy", ...leaving });
 }
@@ -97,7 +100,10 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
 /** The configuration remembers this many purged names. */
 const PURGES_MAX = 256;
 
-/** The configuration after the current step of a move. The step did not wait for `silent`, as of `wallMs`. */
+/**
+ * The configuration after the current step of a move. `silent` are the replicas that did not answer, and that the
+ * step did not wait for. Those of them that were removed are recorded as absent since `wallMs`.
+ */
 export function afterStep(
   { number, value }: Numbered,
   { silent = [], wallMs = 0 }: { readonly silent?: readonly ReplicaId[]; readonly wallMs?: number } = {},
@@ -134,7 +140,10 @@ export function afterStep(
   };
 }
 
-/** The step in which a removed member that has come back hands over its writes, as a former replica of all keys. */
+/**
+ * The configuration that lets a removed member hand over its writes when it comes back: a step `hand over`, in
+ * which this member is a former replica of all keys.
+ */
 export function afterReturn(agreed: Agreed, member: ClusterTable): Agreed {
   const { content, moved: _moved, ...rest } = agreed;
   const keyspaces = Object.entries(content.keyspace as Record<string, ClusterTable>)
@@ -153,12 +162,17 @@ export function beforeJoint({ joint: _joint, ...agreed }: Agreed): Agreed {
   return agreed;
 }
 
-/** More numbers than a branch uses before it meets another one. */
+/**
+ * The gap between the configuration numbers that different members choose for a forced change. It should exceed the
+ * number of changes that one side of a partition makes before the sides meet again.
+ */
 const BRANCH_NUMBERS = 32;
 
 /**
- * A change that one replica makes alone. Its number is the time. If the clock is behind the last number, each member
- * skips another distance, because two configurations with one number would never replace each other.
+ * Numbers a forced change, which one replica makes without a majority. The number is normally the wall-clock time.
+ * If the clock is behind `after`, the last number, each member adds a different multiple of `BRANCH_NUMBERS` to
+ * `after`. Otherwise two members could force different configurations with the same number, and neither would
+ * replace the other.
  */
 export function afterForce(
   after: number,
@@ -169,7 +183,10 @@ export function afterForce(
   return { number, value: { ...value, forced: { number, after, by } } };
 }
 
-/** Why a request cannot make this change. A replica that runs could not follow to an address of another machine. */
+/**
+ * Why a request must not make this change; undefined if it may. Refuses to rename the cluster, and to change the
+ * address of a running replica, which could not listen on the new address if that belongs to another machine.
+ */
 export function addressProblem(
   before: Agreed,
   after: Agreed,
@@ -192,7 +209,10 @@ export function addressProblem(
   return undefined;
 }
 
-/** What the cluster agrees on beside the content of the file, after a change. */
+/**
+ * The restores, tokens and certificates after a change. They are agreed on too, but are not part of the cluster
+ * file.
+ */
 function besideContent(
   agreed: Agreed,
   change: Change,
@@ -235,8 +255,8 @@ function leavingOf(agreed: Agreed, more: readonly ClusterTable[] = []): Pick<Agr
 }
 
 /**
- * Adds the keyspaces that are created during a move to the former content. They begin on the former members, which
- * alone are sure to stay if the move is cancelled, and then move like all others.
+ * Adds the keyspaces that are created during a move to the former content. Such a keyspace starts on the former
+ * members, because only they remain if the move is cancelled. It then moves like all other keyspaces.
  */
 function withCreated(former: ClusterTable, next: ClusterConfig, dropped: object): ClusterTable {
   const count = memberTables(former).length;

@@ -107,7 +107,10 @@ export function droppedProblem(
   return undefined;
 }
 
-/** So many replicas of a dropped keyspace have left that the others may lack acknowledged writes. */
+/**
+ * Describes a dropped keyspace that may have lost acknowledged writes, because too many of its replicas have left
+ * the cluster.
+ */
 export interface Loss {
   readonly cause: string;
   readonly left: readonly string[];
@@ -133,7 +136,10 @@ export function lossOf({ dropped = {} }: Agreed, keyspace: KeyspaceConfig): Loss
   return { cause, left, isTotal: left.length === holders.length };
 }
 
-/** Warns of the copies that leave with their replicas in a change to `next`, because dropped keyspaces do not move. */
+/**
+ * Warnings about the copies of dropped keyspaces that the change to the given configuration would lose. Dropped
+ * keyspaces do not move, so their copies are lost with any replica that is removed.
+ */
 export function abandonedCopies({ dropped = {} }: Agreed, { keyspaces, members }: ClusterConfig): string[] {
   const [any] = keyspaces.values();
   return Object.entries(dropped).flatMap(([name, place]) => {
@@ -146,7 +152,10 @@ export function abandonedCopies({ dropped = {} }: Agreed, { keyspaces, members }
   });
 }
 
-/** The replicas that had keys at the drop. The other `options` do not affect the placement. */
+/**
+ * The replicas that stored keys of a keyspace when it was dropped. `options` only fills in the settings that do not
+ * affect the placement.
+ */
 function holdersOf({ partitioner, replication, on, kind }: Dropped, options: KeyspaceConfig): string[] {
   const mode = kind.includes("strong") ? "strong" : "eventual";
   const keys = kind.includes("byte") ? "byte" : "text";
@@ -154,7 +163,10 @@ function holdersOf({ partitioner, replication, on, kind }: Dropped, options: Key
   return on.filter((id) => placed.isCountedOn(id));
 }
 
-/** A Raft group that keeps its members hands nothing over, even if the cluster gets other members. */
+/**
+ * Whether former replicas are still handing the keyspace over. False for a strong keyspace whose Raft group keeps
+ * its members, even if the members of the cluster change.
+ */
 function isHandedOver(keyspace: Keyspace): boolean {
   const { config, formerReplicas } = keyspace;
   return config.former !== undefined &&

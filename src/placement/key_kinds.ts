@@ -59,23 +59,30 @@ export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig)
   return { key: KEYS_KEY, value: encodeText(JSON.stringify(kinds)) };
 }
 
-/** The write that forgets the kind of a keyspace whose data is deleted; undefined if it is forgotten. */
+/**
+ * The write that removes the stored kind of a keyspace whose data is deleted; undefined if no kind is stored for
+ * it.
+ */
 export function kindRemoval(stored: Uint8Array | undefined, name: string): StoreWrite | undefined {
   const { [name]: kind, ...kinds } = decodeKinds(stored);
   return typeof kind === "string" ? { key: KEYS_KEY, value: encodeText(JSON.stringify(kinds)) } : undefined;
 }
 
 /**
- * The keyspaces, with their kinds, that were purged after this directory had last run. Their data must be deleted
- * before the directory serves, because the name may belong to a new keyspace. In a directory that has never been
- * complete, an empty keyspace also counts as purged if the configuration gives it another kind.
+ * The keyspaces, with their kinds, that were purged while this directory was not running. Their data must be
+ * deleted before the replica serves, because a new keyspace may have the same name.
+ *
+ * In a directory that has never had all its data, an empty keyspace also counts as purged if the configuration
+ * gives it another kind.
  */
 export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterConfig): Kinds {
-  // The first configuration is the file itself.
+  // Nothing can have been purged in configuration 0, which is just the cluster file.
   if (agreement === undefined || agreement.number === 0) return {};
   const { purged = {} } = agreement;
   const layout = store.get(FILLED_KEY);
-  // A directory that has never been complete has got its keys from the members, but its kinds perhaps from an old file.
+  // A stored layout shows whether the directory last ran before the purge. A directory that has never had all its
+  // data has no layout, so compare the kinds instead. Its keys came from the current members, but it may have
+  // recorded its kinds from an outdated cluster file.
   const isOld = ([name, kind]: [string, string]): boolean => {
     if (layout !== undefined) {
       return Object.hasOwn(purged, name) && highestRun(decodeLayout(layout)) < purged[name]!;
@@ -83,7 +90,9 @@ export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterCo
     const keyspace = keyspaces.get(name);
     if (keyspace === undefined || kind === kindOf(keyspace)) return false;
     if (Object.hasOwn(purged, name)) return true;
-    // That file may have a keyspace that was never agreed, and so never purged. Nobody has consented to losing its keys.
+    // The kind differs although the name was never purged, so the outdated file declared a keyspace that the
+    // cluster never agreed on. Discard that keyspace only if it is empty, because nobody has consented to losing
+    // its keys.
     return !hasOldKind(kind, keyspace) && !hasData(store, name);
   };
   return Object.fromEntries(Object.entries(decodeKinds(store.get(KEYS_KEY))).filter(isOld));
@@ -134,7 +143,10 @@ function hasOldKind(held: string, { mode, keys }: KeyspaceConfig): boolean {
   return mode === "eventual" && held === keys;
 }
 
-/** Formats a kind as the corresponding settings in `cluster.toml`. A default is named only if `other` differs in it. */
+/**
+ * Formats a kind as the corresponding settings in `cluster.toml`. The defaults of `mode` and `siblings` are spelled
+ * out only if the kind `other` has a different value for them.
+ */
 export function settingsOf(kind: string, other: string = kind): string {
   const words = kind.split(" ");
   const keys = `keys = "${words.includes("byte") ? "byte" : "text"}"`;

@@ -15,7 +15,7 @@ import { dataKey } from "./store_keys.ts";
 
 const keyspacesByConfig = new WeakMap<ClusterConfig["keyspaces"], ReadonlyMap<string, Keyspace>>();
 
-/** The placements of recent configurations, most of which the next one has too. */
+/** A cache of the placements of recent configurations. A new configuration usually shares most of them. */
 const recentPlacements = new Map<string, Placement>();
 const RECENT_MAX = 64;
 
@@ -35,7 +35,7 @@ export function keyspacesOf(config: ClusterConfig): ReadonlyMap<string, Keyspace
   return keyspaces;
 }
 
-/** Both bounds are exclusive, and open if absent. */
+/** A range of keys. Both bounds are exclusive, and an absent bound means no limit. */
 interface KeyBounds {
   readonly after?: ByteString | undefined;
   readonly before?: ByteString | undefined;
@@ -65,11 +65,17 @@ export class Keyspace {
   readonly #next: Placement | undefined;
   /** The former replicas of an eventual keyspace, during the last step of a move. */
   readonly #former: Placement | undefined;
-  /** The lists of replicas to which the keys of an eventual keyspace move; empty if they are handed over. */
+  /**
+   * The replica lists to which the keys of an eventual keyspace are moving; empty except in the step `copy` of a
+   * move.
+   */
   readonly nextLists: readonly (readonly ReplicaId[])[];
-  /** Equal for two keyspaces whose keys have the same replicas that count. */
+  /**
+   * Identifies the placement that counts towards consistency levels. If two keyspaces have the same `countingName`,
+   * the same replicas count for each key.
+   */
   readonly countingName: string;
-  /** Equal for two keyspaces whose keys have the same replicas, in the same step of a move. */
+  /** A hash of `countingName` and, during a move, of the second placement and whether the step is joint. */
   readonly placementHash: string;
   /**
    * The replicas that a strong keyspace had before the current move, excluding permanently lost replicas;
@@ -81,7 +87,7 @@ export class Keyspace {
   /** Precomputed store keys for all byte keys. Why: `Map` would have to hash each newly built string. */
   readonly #byteStoreKeys: readonly ByteString[];
 
-  /** `placements` is a cache that keyspaces may share. */
+  /** `placements` is a cache of placements, which several keyspaces may share. */
   constructor(
     config: KeyspaceConfig,
     members: readonly Pick<Member, "id">[],
@@ -91,7 +97,8 @@ export class Keyspace {
     const isStrong = config.mode === "strong";
     const second = isStrong ? undefined : secondPlacementOf(config);
     const ids = members.map(({ id }) => id);
-    // A placement may name replicas that are gone.
+    // Include the replicas that the placements name, because a replica that was declared gone is no longer a
+    // member.
     const named = [...new Set([...ids, ...config.on ?? [], ...second?.on ?? []])].sort();
     const isMixed = second !== undefined && cellCountOf({ ...config, ...second }) !== cellCountOf(config);
     this.cellCount = isMixed ? BYTE_CELLS : cellCountOf(config);
@@ -129,7 +136,10 @@ export class Keyspace {
       : [];
   }
 
-  /** Checks what quorums rely on, in each cell in which the replicas change. */
+  /**
+   * Asserts that the replica lists are complete and sorted, and that each replica that counts for a key also stores
+   * it. Checks one cell of each range of cells with the same replicas.
+   */
   invariants(): void {
     const placements = [this.#placement, this.#stored, this.#next ?? this.#placement];
     for (const cell of new Set(placements.flatMap((placement) => placement.lastCells()))) {
@@ -218,7 +228,10 @@ export class Keyspace {
     return this.preferenceOfCell(this.cellOf(key));
   }
 
-  /** Equal lists are the same array. */
+  /**
+   * The preference list of a cell. Cells with equal lists return the same array, so lists can be compared with
+   * `===`.
+   */
   preferenceOfCell(cell: number): readonly ReplicaId[] {
     return this.#placement.lists[this.#placement.indexOf(cell)]!;
   }
@@ -245,7 +258,10 @@ export class Keyspace {
     return placement.replicas[placement.indexOf(this.cellOf(key))]!;
   }
 
-  /** The quorum of the next replicas that a request needs too during the joint step of a move (HAZARD H26). */
+  /**
+   * During the joint step of a move, a request needs a quorum of the key's next replicas as well as of its current
+   * ones (HAZARD H26). Returns that second quorum; undefined outside the joint step.
+   */
   nextQuorumOf(key: ByteString, level: Level): Quorum | undefined {
     return this.#next && quorumIn(this.#listIn(this.#next, key), level);
   }
@@ -257,7 +273,7 @@ export class Keyspace {
       : this.#listsIn(this.#next, bounds).map((list) => quorumIn(list, level));
   }
 
-  /** Whether requests need the replica as one of the next replicas. */
+  /** Whether a move is in its joint step, and the replica is among the next replicas of any key. */
   isNextHolder(id: ReplicaId): boolean {
     return this.#next?.replicas.some((list) => list.includes(id)) ?? false;
   }

@@ -1,9 +1,9 @@
 /**
- * The layout (members and placement of keyspaces) for which a data directory has all its keys, and what is left of
- * that under another configuration.
+ * Records the layout (the members, and the placement of each keyspace) for which a data directory has all its keys.
+ * Computes which keyspaces are still complete when the configuration changes.
  *
- * A move gives a directory its new keys before the placement changes. A directory that finds another placement in any
- * other way fetches the whole keyspace again.
+ * In a move, a directory receives its new keys before the placement changes, and so stays complete. If the
+ * placement has changed in any other way, the replica fetches the whole keyspace again.
  * @module
  */
 import { decodeText, encodeText } from "../base/bytes.ts";
@@ -21,11 +21,17 @@ export interface Layout {
   readonly keyspaces: Readonly<Record<string, Placed>>;
   /** Set on the layout with which the cluster was bootstrapped. */
   readonly founding?: true;
-  /** Set from the time when the directory went back until it is complete: it may lack keyspaces that it does not know. */
+  /**
+   * Set from when the directory is found to be an older copy of itself until it is complete again. Meanwhile it may
+   * lack keyspaces that this layout does not list.
+   */
   readonly partial?: true;
   /** The number of the last configuration that the directory has run. */
   readonly number?: number;
-  /** The highest such number, if the directory has since lost its configuration and runs an earlier one. */
+  /**
+   * The highest configuration number that the directory has ever run. Set if the directory has since lost its
+   * configuration, and runs an earlier one.
+   */
   readonly highest?: number | undefined;
 }
 
@@ -66,11 +72,16 @@ export function leftOf(before: Layout, now: Layout): Layout {
 }
 
 /**
- * What a directory that is complete for `before` has under an agreed configuration with the layout `now`.
+ * The layout to store for a directory that is complete for `before`, when it adopts an agreed configuration with
+ * the layout `now`. Keyspaces for which the directory may lack keys are marked as outdated.
  *
- * A move completes a replica's keys in its joint step, so a directory that ran that step has the new placement. One
- * that missed it, or ran a configuration that a forced change has undone, is outdated. A new keyspace is empty, unless
- * it is revived, or was created in a time that the directory has lost (`isWhole` is false).
+ * A replica has all its new keys by the end of a move's joint step, so a directory that ran that step is complete
+ * for the new placement. A directory is outdated if it missed that step, or ran a configuration that a forced
+ * change has undone.
+ *
+ * A keyspace that the directory does not know yet counts as complete, because new keyspaces are empty. There are
+ * two exceptions: the keyspace was recreated with its old data (`revived`), or the directory may have lost data,
+ * and with it the keyspace (for example if `isWhole` is false).
  */
 export function followed(
   before: Layout,
@@ -111,13 +122,18 @@ export function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
   return { ...layout, keyspaces: Object.fromEntries(placed) };
 }
 
-/** Whether a directory with the layout `before` is complete for `now`, which has the same members. */
+/**
+ * Whether `before` and `now` have the same members, and a directory with the layout `before` is complete for `now`.
+ */
 export function isLaidOutSo(before: Layout, now: Layout): boolean {
   return !before.partial && isSameList(before.members, now.members) &&
     Object.keys(now.keyspaces).every((name) => hasKeysOf(name, before, now));
 }
 
-/** Whether a directory with all keys of `before` has those that `now` gives it in a keyspace. */
+/**
+ * Whether the keyspace `name` has the same placement in both layouts, so that a directory that is complete for
+ * `before` also has all keys of that keyspace for `now`.
+ */
 export function hasKeysOf(name: string, before: Layout, now: Layout): boolean {
   return Object.hasOwn(before.keyspaces, name) && Object.hasOwn(now.keyspaces, name) &&
     isPlacedSo(placedIn(before, before.keyspaces[name]!), placedIn(now, now.keyspaces[name]!));

@@ -49,10 +49,11 @@ export function writesForLost(
     }
   }
   const stored = store.get(FILLED_KEY);
-  // A replica with an incomplete directory fetches all keys anyway.
+  // Mark the keyspaces as outdated in the stored layout. A directory without a layout needs no mark, because it is
+  // incomplete and fetches all keys anyway.
   if (outdated.size > 0 && stored !== undefined) {
     const layout = decodeLayout(stored);
-    // Old directories have a list of key ranges here.
+    // Give up on a directory of an old release, which stores a list of key ranges instead of a layout.
     if (!("keyspaces" in layout)) return undefined;
     writes.set(FILLED_KEY, encodeLayout(outdate(layout, outdated)));
     const floors = store.get(FLOORS_KEY);

@@ -12,7 +12,11 @@ export function endOf({ entries, more, next }: EntryPage, end: ByteString): Byte
   return next ?? `${entries.at(-1)!.key}\0` as ByteString;
 }
 
-/** The first items, up to the one whose record fills a batch. Changing or removing a record reads it too. */
+/**
+ * The leading items whose records make up one batch of background work: up to the item at which their sizes reach
+ * `BATCH_READ_BYTES`. Batches of changes and removals need this limit too, because changing or removing a record
+ * reads it.
+ */
 export function firstBatchOf<T>(
   items: readonly T[],
   recordOf: (item: T) => Uint8Array | undefined,
