@@ -1,6 +1,7 @@
 /**
- * The flags that accept a loss act once. They are easily left in a unit file, and the next start may come months
- * later, unattended. So the directory keeps those of its last start, and a flag that is among them is ignored.
+ * Makes `--rebuild` and `--accept-loss` act only once. These flags are easily left in a systemd unit file, where
+ * they would discard data again at an unattended restart months later. So the data directory stores the flags of
+ * its last start, and a flag that was already given then is ignored.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -17,7 +18,10 @@ export interface Consents {
   readonly acceptLoss: readonly string[];
 }
 
-/** The flags that act at this start, all that were given, and those that are ignored. */
+/**
+ * The flags of a start. The fields of `Consents` say which flags take effect. `given` lists all flags on the
+ * command line, and `spent` lists those that are ignored because the last start had them too.
+ */
 export interface Sifted extends Consents {
   readonly given: readonly string[];
   readonly spent: readonly string[];
@@ -43,7 +47,8 @@ export async function siftConsents(
     : [];
   if (isRebuilt && stored === undefined) known.push(...await keyspacesInStore(site));
   const spent = given.filter((flag) => stored?.consents?.includes(flag));
-  // A directory with which the replica cannot start could never forget the flag.
+  // Let a repeated `--rebuild` act if the replica cannot start with this directory, because it was removed from the
+  // cluster or the directory is damaged. No start without the flag could then clear the stored flag.
   const isUseless = spent.includes(REBUILD) &&
     (isWithout(stored!.vote.chosen.value, id) || !await isIntact(site));
   const ignored = isUseless ? spent.filter((flag) => flag !== REBUILD) : spent;
@@ -54,7 +59,10 @@ export async function siftConsents(
   };
 }
 
-/** Forgets the other flags before the store is opened, so that a start that fails renews them too. */
+/**
+ * Removes the stored flags that are not in `given`, so that they act again the next time. This runs before the
+ * store is opened, so that even a start that fails has this effect.
+ */
 export async function keepOnly(given: readonly string[], locked: Disk): Promise<void> {
   const stored = await readConfiguration(locked);
   const consents = stored.consents?.filter((flag) => given.includes(flag));

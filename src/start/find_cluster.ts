@@ -1,4 +1,4 @@
-/** Finds out what a replica starts with. @module */
+/** Finds the configuration with which a replica starts. @module */
 import { advised, type Problem, ProblemError } from "../base/problem.ts";
 import { join } from "@std/path";
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -50,7 +50,7 @@ export interface Starting {
   readonly id: ReplicaId;
   readonly file: ClusterConfig;
   readonly site: Site;
-  /** Whether the directory will be new. */
+  /** Whether `--rebuild` will replace the data directory with an empty one. */
   readonly isRebuilt: boolean;
   /** Called when the replica begins to wait for `member add`. */
   readonly onWait: (forMs: number) => void;
@@ -73,7 +73,7 @@ export async function readStored(site: Site): Promise<StoredConfiguration | unde
   }
 }
 
-/** The same for `--rebuild`, which also does without a file that is damaged, or on a failing disk. */
+/** Like `readStored`, but for `--rebuild`: also returns undefined if the file is damaged, or its disk is failing. */
 export function readStoredUnlessLost(site: Site): Promise<StoredConfiguration | undefined> {
   return readStored(site).catch((cause) =>
     cause instanceof DamagedConfigurationError ? undefined : requireLost(site, cause)
@@ -92,7 +92,7 @@ export async function findStart(
   { id, file, site, isRebuilt, onWait, oldView }: Starting,
 ): Promise<Result<ConfigurationStart, StartProblem>> {
   const stored = isRebuilt ? undefined : await readStored(site);
-  // Without a store, what else lies in the directory means nothing.
+  // A directory without the store's manifest counts as new, whatever other files it contains.
   const isNew = isRebuilt || !await hasFile(site, MANIFEST);
   if (file.isFromEnvironment) {
     // After a downgrade to 0.1.0, prefer `view.json` to configuration 0.
@@ -111,8 +111,9 @@ export async function findStart(
 }
 
 /**
- * The newest changed configuration with this replica that the members in the file report; undefined if there is none,
- * and the file lists the replica. Otherwise waits a limited time for `member add`.
+ * Asks the other members in the file for their configurations, and returns the newest one if it includes this
+ * replica and is later than number 0. Otherwise returns undefined if the file lists this replica. If the file does
+ * not list it either, waits a limited time for `member add`.
  */
 async function findCluster(
   id: ReplicaId,
@@ -134,7 +135,8 @@ async function findCluster(
       if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) {
         return ok({ joined: newest, isReaddressed: await isReaddressed(id, file, newest, members) });
       }
-      // The files of the others may be edited next; the replica is then told when that is agreed.
+      // Start with the file if it lists this replica, even if the cluster does not. The operator may be about to
+      // edit the other members' files, and this replica learns of the change once it is agreed.
       if (isListed) return ok(undefined);
       if (newest === undefined) {
         for (const reply of replies) {
@@ -180,7 +182,10 @@ function newestIn(replies: readonly Result<Reply, Failure>[]): Known | undefined
   )[0];
 }
 
-/** Whether the file has another address for this replica than the configuration, and the files of members have it too. */
+/**
+ * Whether the operator has changed this replica's address: its file has another address than the agreed
+ * configuration, and at least one other member already uses the address from the file.
+ */
 async function isReaddressed(
   id: ReplicaId,
   file: ClusterConfig,

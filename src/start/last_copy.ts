@@ -33,13 +33,15 @@ export async function lastCopyProblem(
   },
   acceptLoss: readonly string[],
 ): Promise<StartProblem | undefined> {
-  // What counts is whose keys these are, also if --data names the wrong directory.
+  // Check the keys of the replica that owns the directory. That is not the starting replica if `--data` names the
+  // wrong directory.
   const owner = await ownerAt(site);
   const id = owner?.cluster === found.cluster ? owner.id : starting;
-  // The cluster does without the copies of a replica that it has removed.
+  // Allow the rebuild of a removed replica, because the cluster no longer relies on its copies.
   const stored = await readStoredUnlessLost(site);
   if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
-  // The file may lack keyspaces and members that commands have added.
+  // Prefer the stored configuration unless it is older, because the cluster file may lack keyspaces and members
+  // that were added by commands.
   const isKnown = stored !== undefined && stored.vote.chosen.number >= (found.agreement?.number ?? 0);
   const config = isKnown ? runningConfig({ stored, file: found }) : found;
   const peers = config.members.filter((member) => member.id !== id);
@@ -50,11 +52,13 @@ export async function lastCopyProblem(
     );
   const bare = [...keyspacesOf(config).values()]
     .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
-  // Nobody copies a dropped keyspace back, so rebuilding one replica after the other would lose it.
+  // Protect dropped keyspaces too. A rebuilt replica does not fetch them, so rebuilding one replica after the other
+  // would lose all their copies.
   const dropped = Object.keys(config.dropped ?? {}).filter((name) =>
     !acceptLoss.includes(name) && !config.purging?.includes(name)
   );
-  // Without the stored configuration and without a peer, only the store knows what commands have created.
+  // If the stored configuration is lost and no peer answers, take the keyspaces from the store. Nothing else
+  // records the keyspaces that were created by commands.
   const unlisted = (stored === undefined && statuses.length === 0 ? await keyspacesInStore(site) : [])
     .filter((name) =>
       !acceptLoss.includes(name) && !config.keyspaces.has(name) && !Object.hasOwn(config.dropped ?? {}, name)
@@ -71,18 +75,23 @@ export async function lastCopyProblem(
   );
   const remedy = giveUpLastCopy(id, names, acceptLoss);
   const absent = peers.map((peer) => peer.id).filter((peer) => !statuses.some((each) => each.id === peer));
-  // Only a running replica learns that it has missed deletes. That takes a peer, and a directory that it can start with.
+  // Offer a way to keep the keys in case the replica has missed deletes. Only a running replica finds that out, so
+  // the advice applies only if the replica has a peer, and a directory with which it can start.
   const keeping = peers.length > 0 && await isIntact(site)
     ? `If ${id} has missed deletes, and you want to keep these keys, ${keepingAdvice(absent)}. `
     : "";
-  // The new replicas may be up, and still need this one to get their copies.
+  // During a move, advise letting the move end. The new replicas may be up, but still need to copy the keys from
+  // this one.
   const moving = bare.some(({ name, config }) => names.includes(name) && config.former !== undefined)
     ? `These keys are moving; if ${id} can still start, start it without --rebuild, and let the move end. `
     : "";
   return { message: refusal(names, { needed, dropped }, moving + keeping), remedy };
 }
 
-/** `needed` are the peers that share these keyspaces, and have shown no copy. `keeping` offers another way. */
+/**
+ * The message that refuses `--rebuild`. `needed` are the peers that should have copies of these keyspaces, but have
+ * not reported any. `keeping` is advice on how to keep the keys, and may be empty.
+ */
 function refusal(
   keyspaces: readonly string[],
   { needed, dropped }: Record<"needed" | "dropped", readonly string[]>,
@@ -99,12 +108,12 @@ function refusal(
     `${why}. ${keeping}To give up this copy anyway, add --accept-loss ${keyspaces.join(",")}`;
 }
 
-/** Whether each key of this replica is also on a replica that has its copy. */
+/** Whether each key that replica `id` stores is also on another replica that is up and has a complete copy. */
 function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]): boolean {
   const whole = statuses.filter((status) => hasCopy(keyspace, status)).map((status) => status.id);
   for (let place = 0; place < keyspace.placeCount; place++) {
     const counting = keyspace.replicasOfPlace(place);
-    // A former replica may have the only copy until it has handed its keys over.
+    // During a hand-over, check the former replicas too, because one of them may still have the only copy of a key.
     const mayBeFormer = keyspace.config.former !== undefined && !counting.includes(id);
     const replicas = mayBeFormer ? [...keyspace.holdersOfPlace(place), ...keyspace.formerReplicas] : counting;
     if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;
@@ -112,7 +121,10 @@ function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]):
   return true;
 }
 
-/** The former replicas of a strong keyspace share its keys with the present ones. */
+/**
+ * Whether two replicas store any keys in common. A former replica of a strong keyspace shares all keys with the
+ * current ones.
+ */
 function shareKeys(keyspace: Keyspace, id: string, peer: string): boolean {
   return keyspace.isSharedBy(id, peer) || (keyspace.formerReplicas.includes(id) && keyspace.isHeldBy(peer));
 }
@@ -131,7 +143,7 @@ export async function withData({ disk }: Site, keyspaces: readonly string[]): Pr
     if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
     return await inStore(disk, (store) => keyspaces.filter((name) => hasData(store, name)));
   } catch {
-    // Damaged files may still be the best copy that there is.
+    // Assume that all keyspaces have data, because damaged files may still be the best copy that exists.
     return keyspaces;
   }
 }
@@ -143,7 +155,10 @@ export async function keyspacesInStore(site: Site): Promise<string[]> {
     .catch((cause) => requireLost(site, cause) ?? []);
 }
 
-/** Whether the identity and the store can be read. Throws `UnreadableError` if there is no telling. */
+/**
+ * Whether the directory's identity file and its store can be read. Throws `UnreadableError` if a read fails for a
+ * reason that says nothing about the files, such as denied access.
+ */
 export async function isIntact(site: Site): Promise<boolean> {
   if (await ownerAt(site) === undefined) return false;
   return await inStore(site.disk, () => true).catch((cause) => requireLost(site, cause) ?? false);

@@ -30,7 +30,7 @@ type Changed = Result<ChangedView, Failure>;
 
 /** What the environment says about this server. */
 export interface ViewOptions {
-  /** Its HTTP address. */
+  /** The HTTP address of this server. */
   readonly self: string;
   /** The value of `K`. */
   readonly copies: number | undefined;
@@ -83,8 +83,8 @@ export class LiveMembers implements LiveView {
       const server = seen.value;
       if (server.address === self) return ok(this.#report(server.member.id));
       const isFree = server.isEmpty && (server.memberCount === 1 || server.isUnjoined);
-      // An empty server without other members joins the other server, whichever received the request. If both
-      // are like that, the one with the higher id joins.
+      // Decide which server joins the other, whichever of them received the request. An empty server without other
+      // members is the one that joins. If both servers are empty and alone, the one with the higher id joins.
       const joins = this.#backend.config.members.length === 1 && await this.#isEmpty() &&
         !server.isUnjoined && (!isFree || server.member.id < this.#backend.selfId);
       const result = joins
@@ -92,7 +92,7 @@ export class LiveMembers implements LiveView {
         : await this.#admit(server);
       const isFinal = result.ok || !joins && !isFree && result.failure.code === "conflict";
       if (isFinal || this.#clock.nowMs() > endMs) return result;
-      // The other server may be about to join a third server.
+      // Retry, because the other server may be about to join a third server.
       await pause(this.#clock, RETRY_MS);
     }
   }
@@ -112,7 +112,8 @@ export class LiveMembers implements LiveView {
     const result = await this.#change((members) => members.filter((member) => member.id !== id)) ??
       await this.#settled(id);
     if (!result.ok || !wasAlive || result.value.warning !== undefined) return result;
-    // The removed server starts again alone, and the next request may be for it.
+    // Wait until the removed server has restarted as a cluster of its own, because the client's next request may go
+    // to that server, or add it again.
     await until(this.#polling(MEET_MS), async () => {
       const seen = await this.#requests.look(address);
       return seen.ok && seen.value.number === 0;
@@ -125,7 +126,8 @@ export class LiveMembers implements LiveView {
   ): Promise<Changed> {
     const { content, agreement } = this.#backend.config;
     const isMember = !isWithout({ content }, member.id);
-    // A former member that has gone on without this one brings its writes along.
+    // Accept a server with this cluster's identity even if it has data. It is a former member that has continued
+    // separately, and it brings its writes along.
     const isOtherHalf = identity !== undefined && identity === agreement!.identity;
     if (!isMember && !isOtherHalf && (memberCount > 1 && !isUnjoined || !isEmpty)) {
       return fail({
@@ -149,7 +151,10 @@ export class LiveMembers implements LiveView {
     );
   }
 
-  /** Asks for other members, again and again while other changes are in the way. Returns the failure, if any. */
+  /**
+   * Changes the list of members with `edit`, and retries while other changes are in progress. Returns the failure,
+   * if any.
+   */
   async #change(
     edit: (members: readonly ClusterTable[]) => readonly ClusterTable[],
     { force = false } = {},
@@ -180,7 +185,8 @@ export class LiveMembers implements LiveView {
     let last: ConfigStatus | undefined;
     const isOver = await until(this.#polling(CHANGE_MS), async () => {
       const current = await this.#configuration();
-      // This server may be the removed one, which starts again alone.
+      // Stop waiting if the configuration is unavailable or its number has fallen. This server may be the removed
+      // one, which restarts as a cluster of its own.
       if (current === undefined || current.number < (last?.number ?? 0)) return true;
       last = current;
       return current.step === undefined &&

@@ -1,4 +1,4 @@
-/** To which replica a data directory belongs, before it is opened. @module */
+/** Finds out which replica owns a data directory, without opening its store. @module */
 import { prefixed } from "../base/problem.ts";
 import { startWith } from "../protocol/remedy.ts";
 import { IDENTITY_FILES, IDENTITY_FORMAT, type Owner, parseOwner, wrongOwner } from "../storage/identity.ts";
@@ -6,7 +6,10 @@ import { readSealed } from "../storage/sealed_file.ts";
 import type { StartProblem } from "./find_cluster.ts";
 import { namesAt, requireLost, type Site } from "./site.ts";
 
-/** Undefined if each copy of the identity is missing or lost, which the store reports. Throws `UnreadableError`. */
+/**
+ * The owner that the directory's identity files name. Undefined if all these files are missing or damaged; opening
+ * the store reports that later. Throws `UnreadableError`.
+ */
 export async function ownerAt(site: Site): Promise<Owner | undefined> {
   const names = await namesAt(site) ?? [];
   for (const file of IDENTITY_FILES.filter((name) => names.includes(name))) {

@@ -1,6 +1,8 @@
 /**
- * Keeps a replica of a private local cluster from serving without its secret. That secret counts only beside a record
- * that can be read. A client without it is merely refused, but a replica without it lets everybody in.
+ * Keeps a replica of a private local cluster from serving without its secret.
+ *
+ * The secret file is loaded only if the cluster's record (`local.json`) in the same directory can be read. A client
+ * that misses the secret is merely refused. A replica that misses it would let everybody in, and so must not start.
  * @module
  */
 import { join } from "@std/path";
@@ -22,14 +24,18 @@ const WAY_OUT = "stop the cluster, and start it with quartet replica --local, wh
 
 export class DamagedRecordError extends ProblemError {}
 
-/** `config` was loaded from `path`. Throws `DamagedRecordError` or `UnreadableError`. */
+/**
+ * Throws `DamagedRecordError` or `UnreadableError` if the cluster has a secret file that could not be loaded.
+ * `path` is the cluster file from which `config` was loaded.
+ */
 export function requirePrivateSecret(config: ClusterConfig, path: string): void {
   if (config.secret !== undefined || !isOnLoopback(config)) return;
   const { home, beside } = recordDirectories(path);
   const used = findRecord(path)?.directory;
   for (const directory of home === undefined ? [beside] : [home, beside]) {
     const isUsed = directory === used;
-    // Most homes have no record, so one that cannot be read stops nobody.
+    // Ignore errors in looking for the secret in the home directory, unless the record in use is there. Most home
+    // directories have no record, so an unreadable one should not prevent a start.
     const mayFail = directory === home && !isUsed;
     const problem = ifReadable(directory, () => problemIn(directory, { isUsed, mayFail }));
     if (problem !== undefined) throw problem;
@@ -37,7 +43,10 @@ export function requirePrivateSecret(config: ClusterConfig, path: string): void 
   }
 }
 
-/** Why a secret of this account in the directory was not loaded; undefined if there is none, or no record. */
+/**
+ * Why the secret file in the directory was not loaded. Undefined if this account has no secret file there, or if
+ * the directory has no record.
+ */
 function problemIn(
   directory: string,
   { isUsed, mayFail }: { readonly isUsed: boolean; readonly mayFail: boolean },
@@ -45,7 +54,7 @@ function problemIn(
   const [secret, record] = [join(directory, SECRET_FILE), join(directory, RECORD_FILE)];
   try {
     const { uid } = Deno.statSync(secret);
-    // Windows does not tell the owner.
+    // Ignore the secret of another account. Skip this check on Windows, which does not report the owner of a file.
     if (Deno.build.os !== "windows" && String(uid) !== ownAccount()) return undefined;
   } catch (cause) {
     if (isMissing(cause) || isDenied(cause) || mayFail) return undefined;

@@ -7,12 +7,12 @@ import { LOCK_FILE } from "../storage/identity.ts";
 
 /** Prefix of the subdirectories that keep old content. */
 export const OLD = "old-";
-/** The name of such a subdirectory while files are being moved into it. */
+/** The name of the subdirectory for old content while files are still being moved into it. */
 const INCOMPLETE = `${OLD}incomplete`;
 
 /**
- * Renames the directory, and returns the new name. A mount point cannot be renamed, and a new directory in place of a
- * link would be on another disk, so these are emptied instead.
+ * Renames the directory, and returns the new path. A mount point or a symbolic link is emptied into a subdirectory
+ * instead. A mount point cannot be renamed, and a new directory in place of a link could be on another disk.
  */
 export async function setAside(directory: string): Promise<string> {
   if ((await Deno.lstat(directory)).isSymlink) return await emptyOut(directory);
@@ -40,7 +40,7 @@ export async function emptyOut(directory: string, kept: readonly string[] = []):
   return old;
 }
 
-/** Moves the other files too if a process ended within `emptyOut`: a replica cannot start with a part of them. */
+/** Completes an `emptyOut` that was interrupted, because a replica cannot start with only some of its files. */
 export async function finishEmptying(directory: string, kept: readonly string[] = []): Promise<void> {
   const moved = await unlessMissing(Array.fromAsync(Deno.readDir(join(directory, INCOMPLETE))), directory) ??
     [];

@@ -1,4 +1,7 @@
-/** What the checks before the start of a replica see of its machine: a real one, or a simulated one. @module */
+/**
+ * The interface through which the startup checks access a replica's machine, which may be real or simulated.
+ * @module
+ */
 import { join } from "@std/path";
 import type { Caller } from "../client/caller.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
@@ -11,9 +14,9 @@ import { CorruptionError } from "../storage/corruption.ts";
 export interface Site {
   /** The path of the data directory, for messages. */
   readonly directory: string;
-  /** Only read. `list` throws if the directory is missing. */
+  /** The data directory, for reading only. `list` throws if the directory is missing. */
   readonly disk: Disk;
-  /** A client of these members, which the caller closes. */
+  /** Creates a client for the members of `config`. Close it after use. */
   callerOf(config: ClusterConfig): Caller;
 }
 
@@ -26,7 +29,10 @@ export function namesAt({ directory, disk }: Site): Promise<string[] | undefined
   return unlessMissing(disk.list(), directory);
 }
 
-/** The refusal for what reading a file has thrown; undefined if the file was read, and is damaged. */
+/**
+ * Converts an error from reading a file to an `UnreadableError`. Returns undefined if the file could be read, but
+ * its content is damaged.
+ */
 export function unreadableAt(
   { directory }: Site,
   thrown: unknown,
@@ -41,8 +47,9 @@ export function unreadableAt(
 }
 
 /**
- * For the checks of `--rebuild`, which is the way out for damage and for a failing disk. Throws `UnreadableError` if
- * reading has failed for another reason, such as denied access, because the file may then be intact.
+ * Returns normally if `thrown` means that the file is lost, through damage or a failing disk. `--rebuild` exists
+ * for these cases, and may go on. Throws `UnreadableError` if the read has failed for another reason, such as
+ * denied access, because the file may then be intact.
  */
 export function requireLost(site: Site, thrown: unknown, file?: string): undefined {
   const unreadable = unreadableAt(site, thrown, file);

@@ -1,4 +1,7 @@
-/** The steps before a replica opens its store, in their order, for real and simulated machines. @module */
+/**
+ * Runs the startup steps that come before a replica opens its store. Real and simulated machines share this code.
+ * @module
+ */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { Disk } from "../ports.ts";
@@ -9,7 +12,7 @@ import { lastCopyProblem } from "./last_copy.ts";
 import { foreignProblem } from "./owner.ts";
 import { namesAt } from "./site.ts";
 
-/** The steps that differ between machines. Each may also end the start by throwing. */
+/** The steps that differ between real and simulated machines. Each may also abort the start by throwing. */
 export interface StartPorts {
   /** Called when the configuration is known, before anything is changed. */
   onFound?(start: ConfigurationStart): Promise<void>;
@@ -33,7 +36,8 @@ export async function prepareStart(
   const { isRebuilt, acceptLoss, given, earlier } = consents;
   const found = await findStart({ ...starting, isRebuilt });
   const foreign = await foreignProblem(site, { cluster: file.cluster, id });
-  // Another replica's directory may hold a configuration that does not list this replica.
+  // Report a foreign directory first, because it may be the real cause: another replica's directory may hold a
+  // configuration that does not list this replica.
   if (!found.ok) return fail(foreign ?? found.failure);
   const start = withConsents(found.value, consents);
   if (!start.ok) return start;
@@ -42,11 +46,13 @@ export async function prepareStart(
   // A missing directory is created when the store is opened.
   if (await namesAt(site) === undefined) return prepared;
   const problem = await ports.whileLocked(async (disk) => {
-    // The flags in a foreign directory may still be on the command line of its owner.
+    // Forget the stored flags that are no longer given, but not in another replica's directory. Its owner may still
+    // have these flags on its command line, and they would then act again.
     if (foreign === undefined && earlier.some((flag) => !given.includes(flag))) await keepOnly(given, disk);
     if (!isRebuilt) return foreign;
     const config = runningConfig(start.value);
-    // If the port is in use, the start fails, and the data must stay in place.
+    // Try the addresses before setting the data aside. If a port is in use, the start will fail, and the data must
+    // stay in place.
     const refusal = ports.tryAddresses(config) ?? await lastCopyProblem({ config, id, site }, acceptLoss);
     if (refusal === undefined) await ports.setAside();
     return refusal;

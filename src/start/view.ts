@@ -1,4 +1,4 @@
-/** What a replica starts with when the environment takes the place of the cluster file. @module */
+/** Prepares the start of a replica that is configured by environment variables instead of a cluster file. @module */
 import { join } from "@std/path";
 import { attempt } from "../base/attempt.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -16,12 +16,15 @@ import { findView } from "./view_directory.ts";
 import { parseView, SPELLINGS } from "./view_start.ts";
 import { overHttp, ViewRequests } from "./view_requests.ts";
 
-/** The file in which version 0.1.0 kept the members. It counts until the directory has a configuration. */
+/**
+ * The file in which version 0.1.0 kept the members. It is used until the directory has an agreed configuration
+ * after number 0.
+ */
 export const VIEW_FILE = "view.json";
 
-/** The content of that file. */
+/** The content of `VIEW_FILE`. */
 interface StoredView {
-  /** The members and `K` from the environment, as JSON. The file is void if they have changed. */
+  /** The members and `K` from the environment, as JSON. The file is ignored if the environment has changed since. */
   readonly configured: string;
   readonly view: { readonly at_ms: number; readonly members: readonly string[]; readonly copies?: number };
 }
@@ -38,7 +41,7 @@ export async function openView(
     readonly data: string | undefined;
     readonly secret: string | undefined;
     readonly oldSecret?: string | undefined;
-    /** Called with the directory that has the data of a removed member. */
+    /** Called after this member was removed, with the directory to which its old data has been moved. */
     readonly onLeft: (aside: string) => void;
   },
 ): Promise<Result<Launch, string>> {
@@ -53,7 +56,7 @@ export async function openView(
   const addresses = config.members.map(({ http }) => placeText(http!));
   const self = addresses[config.members.findIndex((member) => member.id === id)]!;
   const copies = Number(env.get("K")) || undefined;
-  /** A first configuration with other members than those in the environment. */
+  /** Builds configuration 0 with the given members, instead of those in the environment. */
   const firstWith = (members: readonly string[]): Result<Known, string> => {
     const changed = new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]);
     const views = SPELLINGS.map((spell) => parseView(changed, spell));
@@ -81,7 +84,7 @@ export async function openView(
   });
 }
 
-/** Throws `UnreadableError`. */
+/** The content of `VIEW_FILE`; undefined if the file is missing. Throws `UnreadableError`. */
 async function readView(directory: string): Promise<Result<StoredView | undefined, string>> {
   const path = join(directory, VIEW_FILE);
   const wayOut = "remove it to start with the members in VIEW";

@@ -49,7 +49,8 @@ async function mayBelongTo(directory: string, { config, id }: ViewStart): Promis
 async function namesBeside(path: string): Promise<string[]> {
   const parent = dirname(path);
   const listing = Array.fromAsync(Deno.readDir(parent)).catch((cause) => {
-    // A user may own a directory in a parent that only others may list.
+    // Treat the parent as empty if listing it is denied, because a user may own a directory in a parent that only
+    // others may list. Do the same if `path` itself may exist, because no other spelling is needed then.
     if (isDenied(cause) || !isAbsent(path)) return [];
     throw cause;
   });

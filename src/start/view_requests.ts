@@ -22,11 +22,11 @@ export interface SeenServer {
   /** Whether the server is known to hold no keys. */
   readonly isEmpty: boolean;
   readonly memberCount: number;
-  /** Whether its `VIEW` names other servers, which have not taken it for a member. */
+  /** Whether the server's `VIEW` names other servers, but these have not accepted it as a member. */
   readonly isUnjoined: boolean;
-  /** Its table for the configuration. */
+  /** The server's `[[replica]]` table, to be added to the configuration. */
   readonly member: ClusterTable & { readonly id: string };
-  /** The number of its configuration, and the identity of its cluster. */
+  /** The number of the server's configuration. `identity` is that of its cluster. */
   readonly number: number;
   readonly identity: string | undefined;
 }

@@ -69,7 +69,8 @@ export function parseView(
     cluster: CLUSTER,
     default_keyspace: KEYSPACE,
     http_keyspace: KEYSPACE,
-    // Equal views have equal contents, so that another order or case is no edit.
+    // Sort the members and lower-case their addresses, so that a `VIEW` in another order or letter case does not
+    // count as an edit of the configuration.
     replica: places.map((place) => ({
       id: memberId(place),
       address: nameOf({ ...place, port: place.port + WIRE_PORT_OFFSET }),
@@ -149,7 +150,7 @@ function aloneAt(
 }
 
 function parsePlace(name: string, text: string): Result<HostAndPort, string> {
-  // `placeAt` checks the port, which has a smaller range here.
+  // Validate only the host here. `placeAt` checks the port, whose range is smaller than that of other addresses.
   const [, host = "", port = ""] = /^(.*):([^:]*)$/.exec(text) ?? [];
   if (!isAddress(`${host}:1`)) {
     return fail(
