@@ -1,6 +1,7 @@
 /**
- * Finds the changes of a watch in a history. Usually it reads all changes after the cursor. If many watches are far
- * behind, as after a failover, each would pass the same changes of other keys. They then share an index.
+ * Finds the changes that a watch wants in a history, usually by scanning all changes after its cursor. If many
+ * watches are far behind, as after a failover, each would scan the same changes of other keys. The finder then
+ * builds an index that these watches share.
  * @module
  */
 import { groupBy } from "../../base/group_by.ts";
@@ -8,7 +9,10 @@ import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 import type { KeptChange, WatchHistory } from "./history.ts";
 import { type Wanted, wants } from "./waiting.ts";
 
-/** Passing so many changes of other keys costs about as much as building an index. */
+/**
+ * An index is built after scans have skipped this many changes of other keys, which costs about as much as building
+ * it.
+ */
 const PASSED_MAX = 8 * WATCH_CHANGES_MAX;
 
 /** The changes up to a revision, grouped by the first bytes of their keys. */
@@ -19,7 +23,7 @@ interface Index {
 
 export class ChangeFinder {
   readonly #history: WatchHistory;
-  /** An index for each length of a prefix, and one for whole keys. */
+  /** The indexes by prefix length. The index for whole keys has the length `Infinity`. */
   readonly #indexes = new Map<number, Index>();
   readonly #passedMax: number;
   #passedCount = 0;
@@ -41,7 +45,10 @@ export class ChangeFinder {
     }
   }
 
-  /** Call this when the history is reset, and at each tick, because an index keeps dropped changes in memory. */
+  /**
+   * Discards the indexes. Call this when the history is reset. Also call it at each tick, because an index keeps
+   * changes in memory that the history has dropped.
+   */
   clear(): void {
     if (this.#indexes.size > 0) this.#indexes.clear();
     this.#passedCount = 0;

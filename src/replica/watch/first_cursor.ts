@@ -37,7 +37,7 @@ export function askLatestCursor(
     if (--waitingCount === 0) then(latest);
   };
   questions.ask(members, { type: "forward", life: 0, request: { op: "watch", keyspace } }, {
-    // Half of the time is left for the reply to reach the client.
+    // Wait for only half of the request timeout, so that the reply still reaches the client in time.
     deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs / 2,
     onAnswer: (_from, { reply }) => {
       if (reply.ok && reply.value.kind === "changes") latest = advanced(latest, reply.value.changes);
@@ -47,7 +47,9 @@ export function askLatestCursor(
   });
 }
 
-/** `known`, with the revision of `other` if that is a later one of the same history. */
+/**
+ * Returns `known`, with its cursor advanced to that of `other` if `other` has a later revision of the same history.
+ */
 function advanced(known: Changes | undefined, other: Changes): Changes {
   if (known === undefined) return other;
   const [ours, theirs] = [parseCursor(known.next), parseCursor(other.next)];

@@ -104,7 +104,8 @@ export class Following {
       onAnswer: (_from, { reply }) => this.#onReply(followed, reply),
       onFailure: (_from, why) => {
         if (why.kind !== "late") return this.#lose();
-        // Perhaps a message was lost. The followed replica usually still has the changes.
+        // After a timeout, ask again from the same cursor. A message may have been lost, and the followed replica
+        // usually still has the changes.
         if (followed.next !== undefined) return this.#ask(followed);
         this.#fail(`${replica} does not answer`);
         this.#onReady();

@@ -22,7 +22,10 @@ export interface KeptChange {
   readonly state: ChangedState | undefined;
 }
 
-/** A history at a clean stop. It has all changes after `since`, up to `revision`. Disk format: only append. */
+/**
+ * A history as saved at a clean shutdown. It has all changes after `since`, up to `revision`. Disk format: only
+ * append.
+ */
 export interface SavedHistory {
   readonly name: string;
   readonly since: number;
@@ -42,7 +45,10 @@ export class HistoryMemory {
     this.bytesMax = this.#usualBytesMax = bytesMax;
   }
 
-  /** Takes no more than the memory that is still free for puts, so that histories shrink before a put is refused. */
+  /**
+   * Limits the histories to `freeBytes`, the memory that is still free for puts, so that the histories shrink
+   * before a put is refused. The limit never falls below `LEAST_PART` of the usual one.
+   */
   fitInto(freeBytes: number): void {
     const usual = this.#usualBytesMax;
     this.bytesMax = Math.min(usual, Math.max(LEAST_PART * usual, freeBytes));
@@ -54,7 +60,10 @@ export class HistoryMemory {
 /** The part of their usual memory that the histories keep even if the replica has none left. */
 const LEAST_PART = 1 / 8;
 
-/** The part of a full memory that is freed at a time, so that few changes need a search for the largest history. */
+/**
+ * When the memory is full, this fraction of it is freed at once, so that the search for the largest history is not
+ * repeated for every change.
+ */
 const FREED_PART = 1 / 1024;
 
 /** The approximate memory that a change takes besides its key and value. */
@@ -96,9 +105,12 @@ export class WatchHistory {
   }
 
   /**
-   * Takes back the saved changes up to the present revision, which is the index of the stored state. The log delivers
-   * the later ones again. A saved history that ends earlier would leave a gap, and one with another name numbers other
-   * changes, so both are ignored. Requires: no change has been added since the start.
+   * Restores the saved changes up to the current revision, which is the log index of the stored state. Later
+   * changes are added again when the Raft log is applied.
+   *
+   * Ignores a saved history that ends before the current revision, because it would leave a gap. Also ignores a
+   * history with another name, because its revisions refer to other changes. Requires: no change has been added
+   * since the start.
    */
   restore(histories: ReadonlyMap<string, SavedHistory>): void {
     const stored = this.#revision;
@@ -160,7 +172,10 @@ export class WatchHistory {
     this.#memory.bytesInUse += bytes;
   }
 
-  /** Drops the oldest changes of the largest histories while the memory is full. This one keeps its newest. */
+  /**
+   * Drops the oldest changes of the largest histories while the memory is over its limit. This history always keeps
+   * its newest change.
+   */
   makeRoom(): void {
     const memory = this.#memory;
     while (memory.bytesInUse > memory.bytesMax) {

@@ -3,10 +3,16 @@ import { utf8Length } from "../../base/bytes.ts";
 import { WATCH_SAVED_BYTES_MAX } from "../../protocol/limits.ts";
 import { bytesOf, type KeptChange, type SavedHistory, type WatchHistory } from "./history.ts";
 
-/** Room for the name and the bounds of a history, and for the first line of the file. */
+/**
+ * The bytes reserved in the file for each history, to cover its name, its range of revisions, and the file's first
+ * line.
+ */
 const BOUNDS_BYTES = 200;
 
-/** The newest changes of each history. All get an equal share, and a small one leaves the rest of its share to the others. */
+/**
+ * The newest changes of each history that together fit into `bytesMax`. Each history gets an equal share of the
+ * bytes, and what a small history does not use goes to the larger ones.
+ */
 export function newestOf(
   histories: readonly WatchHistory[],
   bytesMax: number = WATCH_SAVED_BYTES_MAX,
@@ -36,7 +42,10 @@ function newestWithin(history: WatchHistory, bytesMax: number): { saved: SavedHi
   return { saved: { name: history.name, since, revision: history.revision, changes }, bytes };
 }
 
-/** The size in memory or in the file, whichever is greater. In the file a character can take six bytes. */
+/**
+ * The size of a change in memory or in the file, whichever is greater. The file is JSON, where an escaped character
+ * takes up to six bytes.
+ */
 function sizeOf(change: KeptChange): number {
   return Math.max(bytesOf(change), utf8Length(JSON.stringify(change)) + 1);
 }

@@ -23,7 +23,11 @@ import { Following } from "./following.ts";
 import { type ChangedState, type HistoryMemory, type KeptChange, WatchHistory } from "./history.ts";
 import type { ChangeSource } from "./source.ts";
 
-/** A shorter separation is not reported, because a watch that moves must read all its keys again. */
+/**
+ * Watchers are told that this replica may be stale after it has been cut off from most members for this long. A
+ * shorter partition is not reported, because a watcher that switches to another replica must read all its keys
+ * again.
+ */
 const APART_MS = 2000;
 
 /** Reports the changes of one eventual keyspace. */
@@ -40,7 +44,7 @@ export class StoredChanges implements ChangeSource {
    * The history name in client cursors. Invariant: the name changes whenever changes may have been missed.
    */
   #clientName = "";
-  /** When this replica last reached half of the cluster. */
+  /** The last time at which this replica reached at least half of the members, counting itself. */
   #joinedMs: number | undefined;
 
   constructor(core: Core, keyspace: Keyspace, memory: HistoryMemory) {
@@ -65,7 +69,10 @@ export class StoredChanges implements ChangeSource {
     return this.#following?.problem;
   }
 
-  /** Takes the keyspace of another configuration. False if the history does not cover the keys of that one. */
+  /**
+   * Switches to the keyspace of a new configuration. Returns whether the history stays valid: the placement is
+   * unchanged, or this replica counts for all keys both before and after the change.
+   */
   goesOnIn(keyspace: Keyspace): boolean {
     const hasAll = (each: Keyspace): boolean =>
       each.cellsCountedOn(this.#core.selfId).length === each.cellCount;
@@ -74,7 +81,10 @@ export class StoredChanges implements ChangeSource {
     return keyspace.countingName === before.countingName || hasAll(before) && hasAll(keyspace);
   }
 
-  /** See `ChangeSource`. The members that this replica has lost may be a majority that takes writes without it. */
+  /**
+   * See `ChangeSource`. True if a majority of the members has been unreachable for `APART_MS`, because that
+   * majority may be accepting writes that this replica does not see.
+   */
   isStale(nowMs: number): boolean {
     const { peers } = this.#core;
     const others = peers.ids();

@@ -46,7 +46,10 @@ import { Waiting, type Wanted } from "./waiting.ts";
  */
 const IDLE_MS = 2 * WATCH_MS_MAX;
 
-/** With many watches, not every tick looks for those that have timed out: each 100 watches add a millisecond. */
+/**
+ * Limits how often `tick` scans all watches for timeouts. The minimum interval grows by one millisecond for this
+ * many open watches.
+ */
 const WATCHES_SWEPT_PER_MS = 100;
 
 interface Watch extends Wanted {
@@ -206,7 +209,10 @@ export class Watches {
     }
   }
 
-  /** Follows another configuration. Watches go on unless the copies whose changes they count have moved. */
+  /**
+   * Applies a new configuration. Ends the watches of each keyspace whose history is no longer valid, because the
+   * keyspace was dropped or its copies have moved. All other watches continue.
+   */
   configure(): void {
     const keyspaces = keyspacesOf(this.#core.config);
     for (const [name, { source }] of this.#watched) {
@@ -390,13 +396,13 @@ export class Watches {
     let last = 0;
     for (const kept of finder.after(checked, watch)) {
       if (!source.isFor(from, kept)) continue;
-      // The store has only the latest state, which is reported once.
+      // Report a key only once if its state is read from the store, because the store has only the latest state.
       if (kept.state === undefined && latest.has(kept.storeKey)) continue;
       const key = keyspace.wireKey(keyOfDataKey(kept.storeKey));
       const change = withCause({ key, ...source.stateOf(kept) });
       const size = sizeOf(change);
       const isFull = changes.length >= bounds.countMax || bytes + size > bounds.bytesMax;
-      // Changes that happened together are reported together.
+      // End a full page only between two revisions, so that the changes of one revision are reported together.
       if (changes.length > 0 && isFull && kept.revision !== last) {
         return { changes, revision: kept.revision - 1 };
       }
@@ -484,7 +490,10 @@ function sizeOf({ key, value, siblings = [] }: Change): number {
   return String(key).length + values;
 }
 
-/** Says why a key has no value. Only the version of an expired value has an expiry time. */
+/**
+ * Adds the field `removed` to a change without a value. The value has expired if its version has an expiry time,
+ * and was deleted otherwise.
+ */
 function withCause(change: Change): Change {
   if (change.value !== undefined || change.version === undefined) return change;
   return { ...change, removed: change.version.expires_ms === undefined ? "deleted" : "expired" };
