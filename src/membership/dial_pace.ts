@@ -1,14 +1,17 @@
 /**
- * Decides how long a dial may be silent before the next one begins. Real and simulated links share this rule.
+ * Decides how long a dial (a connection attempt) may go unanswered before another dial begins. Real and simulated
+ * links share this rule. A dial waits for two lines from the peer: first its hello, and then its welcome.
  *
- * A dial that has lost a packet takes far longer than a new one. So a link has some spare dials, which do not wait for
- * the timeout of the one before. They run out, so that a peer that stays silent is not flooded.
+ * A dial that has lost a packet takes far longer than a new dial. So a link may start spare dials, which begin
+ * before the previous dial has timed out. Their number is limited, so that a peer that stays silent is not flooded.
  *
- * A peer that was linked and has fallen silent is probably frozen or cut off, and more dials would not help. Its link
- * keeps most spare dials until the peer answers one. A new link may use them all, because the first election waits for it.
+ * A peer that was linked and has fallen silent is probably frozen or cut off, and more dials would not help. So its
+ * link may use only `SPARE_DIALS_UNANSWERED` spare dials until the peer answers. A new link may use all spare dials
+ * at once, because the first election waits for that link.
  *
- * A slow hello does not delay later dials, because the peer may only have been starting. Spare dials cost a slow link no
- * time: the earlier dial goes on until a spare one has shown that the peer can answer much faster.
+ * A slow hello does not delay later dials, because the peer may only have been starting. Spare dials do not slow
+ * down a link with high latency: the earlier dial continues until a spare dial has shown that the peer can answer
+ * much faster.
  * @module
  */
 
@@ -22,19 +25,22 @@ const SILENCE_MIN_MS = 500;
 const CAP_PARTS = 12;
 const PATIENCE_MS_MIN = 80;
 
-/** With more peers than this the patience grows, so that all links together dial no faster. */
+/**
+ * With more peers than this, the wait before a spare dial grows in proportion, so that the total rate of dials
+ * stays the same.
+ */
 const PEERS_MAX = 4;
 
 /** A welcome counts as lost when it has taken this many times as long as the hello of a later dial. */
 const HELLOS_PER_WELCOME = 3;
 
-/** What the pace depends on. Both may change at run time. */
+/** The settings that determine when a spare dial begins. Both may change at run time. */
 export interface DialTerms {
   readonly redialCapMs: number;
   readonly peerCount: number;
 }
 
-/** The two lines that a dial waits for. */
+/** The two lines of the handshake that a dial waits for: first the peer's hello, and then its welcome. */
 export type HandshakeLine = "hello" | "welcome";
 
 /** The time after which one step of a dial has failed. */
@@ -67,7 +73,10 @@ export class DialPace {
     return HELLOS_PER_WELCOME * (this.#helloMs ?? 0);
   }
 
-  /** The silence after which a spare dial begins; undefined if the dial waits for its timeout. */
+  /**
+   * How long a dial waits for the line `awaited` before a spare dial begins; undefined if no spare dial begins
+   * before the timeout.
+   */
   patienceMs({ redialCapMs, peerCount }: DialTerms, awaited: HandshakeLine = "hello"): number | undefined {
     const leastMs = Math.max(PATIENCE_MS_MIN, redialCapMs / CAP_PARTS) * Math.max(1, peerCount / PEERS_MAX);
     const patienceMs = awaited === "hello" ? leastMs : Math.max(leastMs, 2 * this.#welcomeMs);
@@ -79,14 +88,20 @@ export class DialPace {
     this.#usedCount++;
   }
 
-  /** Records how long the answer to a dial, the hello, took. The first restores the dials spent on waiting for it. */
+  /**
+   * Records how long the peer took to answer a dial with its hello. The first hello also gives back the spare dials
+   * that were spent waiting for it, except for `SPARE_DIALS_UNANSWERED`.
+   */
   onAnswer(tookMs: number): void {
     if (this.#helloMs === undefined) this.#usedCount = Math.min(this.#usedCount, SPARE_DIALS_UNANSWERED);
     this.#allowedCount = SPARE_DIALS;
     this.#helloMs = tookMs;
   }
 
-  /** Records how long a welcome took, even a late one. A slow peer thus gets more time for the next. */
+  /**
+   * Records how long a welcome took, even if it came too late. A slow peer thus gets more time for its next
+   * welcome.
+   */
   onWelcome(tookMs: number): void {
     this.#welcomeMs = tookMs;
   }

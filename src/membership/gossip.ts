@@ -52,7 +52,10 @@ export class Gossip {
   #round: ReplicaId[] = [];
   #turnMs = -Infinity;
 
-  /** `draw` returns a random integer from 0 to 2^32 − 1. `before` is what was known under other members. */
+  /**
+   * `draw` returns a random integer from 0 to 2^32 − 1. `before` is the instance from before a change of the
+   * members, whose counts are kept.
+   */
   constructor(
     options: {
       readonly selfId: ReplicaId;
@@ -72,8 +75,9 @@ export class Gossip {
   }
 
   /**
-   * The gossip for a heartbeat. The local count is at least `wallMs`, rounded down. Why: after a restart the
-   * count must be greater than before. With `isBrief`, it has only the local member.
+   * Increments the local count, and returns the gossip for a heartbeat. The local count is at least `wallMs`,
+   * rounded down, because it must be greater after a restart than before. With `isBrief`, the gossip has only the
+   * local member's count.
    */
   tell(nowMs: number, wallMs: number, { isBrief = false } = {}): HeartbeatCounts {
     this.#counts[this.#self] = Math.max(this.#counts[this.#self]! + 1, Math.floor(wallMs));
@@ -91,8 +95,8 @@ export class Gossip {
     for (let i = 0; i < ids.length; i++) {
       // Tries the same index first. Why: the sender nearly always has the same members, in the same order.
       const index = ids[i] === this.#ids[i] ? i : this.#indexes.get(ids[i]!);
-      // A greater count for the local member predates its restart. Adopt it, so that the next count is
-      // higher.
+      // Adopt any greater count, even for the local member. Such a count is from before this member's restart, and
+      // its next count must be higher still.
       if (index === undefined || counts[i]! <= this.#counts[index]!) continue;
       this.#counts[index] = counts[i]!;
       this.#lastHeartbeatMs[index] = nowMs - ages[i]!;
@@ -133,12 +137,15 @@ export class Gossip {
     return partners;
   }
 
-  /** The time of the next turn. */
+  /** The time at which `partners` selects the next peer. */
   get turnMs(): number {
     return this.#turnMs + this.#settings.intervalMs / PARTNERS;
   }
 
-  /** Leaves out the turns up to now, except one. */
+  /**
+   * Skips the selections of peers that were due up to now, except one, so that no burst follows when gossip
+   * resumes.
+   */
   skip(nowMs: number): void {
     this.#turnMs = Math.max(this.#turnMs, nowMs - this.#settings.intervalMs / PARTNERS);
   }

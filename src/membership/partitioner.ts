@@ -63,7 +63,7 @@ export class Placement {
   /** Whether all cells have the same replicas. */
   readonly isUniform: boolean;
   readonly #lists: readonly (readonly string[])[];
-  /** Invariant: the same lists as in `#lists`, but each in id order. Equal ones share one array too. */
+  /** Invariant: the same lists as in `#lists`, but each in id order. Equal lists share one array here too. */
   readonly #replicas: readonly (readonly string[])[];
   /** For each cell, the index of its list in `#lists`. */
   readonly #listOf: Uint16Array;
@@ -206,7 +206,7 @@ function ringSpans(members: readonly string[], replication: number, cellCount: n
   const spans: RingRange[] = [];
   for (let index = 0; index < tokens.length; index++) {
     const { cell } = tokens[index]!;
-    // If several tokens have the same cell, the walk starts at the first one.
+    // Skip all but the first token of a cell: the walk for that cell starts at its first token.
     if (index > 0 && tokens[index - 1]!.cell === cell) continue;
     spans.push({ end: cell + 1, list: walk(tokens, index, replication) });
   }

@@ -1,13 +1,14 @@
 /**
- * Measures the round trip to a peer with the heartbeats that go there anyway, as RTCP does. Each has its sender's
- * time, and returns the other side's last time plus how long the sender has kept it. The clocks need not agree.
+ * Measures the round-trip time to a peer with the ordinary heartbeats, as RTCP does. Each heartbeat has its
+ * sender's time. It also echoes the last time received from the other side, plus how long ago that time was
+ * received. Subtracting the echo from the local time gives the round trip, so the two clocks need not agree.
  * @module
  */
 
-/** The shortest of this many trips counts, so that one pause of a process does not. */
+/** The round-trip time is the minimum of this many samples, so that one pause of a process does not distort it. */
 const TRIPS = 3;
 
-/** Times are monotonic milliseconds. */
+/** The round-trip time to one peer. Times are monotonic milliseconds. */
 export class RoundTrip {
   /** The peer's clock in its last heartbeat, minus the time at which that arrived. */
   #offsetMs: number | undefined;
@@ -32,7 +33,7 @@ export class RoundTrip {
 
   hear([sentMs, returnedMs]: readonly number[], nowMs: number): void {
     this.#offsetMs = sentMs === undefined ? undefined : sentMs - nowMs;
-    // A time in the future is from before a restart.
+    // Ignore an echo that lies in the future: it refers to this process's monotonic clock before a restart.
     if (returnedMs === undefined || returnedMs > nowMs + 1) return;
     if (this.#tripsMs.push(Math.max(0, nowMs - returnedMs)) > TRIPS) this.#tripsMs.shift();
   }
