@@ -37,14 +37,16 @@ export interface WriteRequest {
   readonly ttlMs?: number | undefined;
   /** The version from which the value was read, if the put only changes the expiry time. */
   readonly renews?: Pick<Version, "stamp" | "origin"> | undefined;
-  /** The greatest stamp that the write may get. */
+  /**
+   * The greatest stamp that the write may get. The write is refused if the clock has passed it (HAZARD H35).
+   */
   readonly deadlineStamp?: Stamp | undefined;
   readonly level: Level;
   readonly trace: Trace | undefined;
   readonly causal: CausalTokens;
   /** Whether another replica has chosen this one as the coordinator. */
   readonly isForwarded?: boolean;
-  /** Set if the answer goes to a `put_many`, whose request has the `id`. */
+  /** Set if the put is an entry of a `put_many`. `id` then identifies the whole `put_many`. */
   readonly entry?: BatchEntry;
 }
 
@@ -56,7 +58,10 @@ export interface PendingWrite {
   readonly record: Uint8Array;
   /** The number of acknowledgements that the level needs. */
   readonly required: number;
-  /** During a move, the replicas among which the level is needed, if they are not just those of the batch. */
+  /**
+   * During a move, the replica sets that must each reach the level. Undefined if `required` acknowledgements
+   * from any replicas of the batch are enough.
+   */
   readonly quorums: readonly Quorum[] | undefined;
   isReplied: boolean;
   /** The siblings of the version in the local copy; empty until the version is stored. */
@@ -111,15 +116,18 @@ export class WriteBatch {
   /** Whether the batch was sent to any other replica. */
   isSent = false;
   /**
-   * The batch contains every write of this coordinator with a stamp in (`after`, `lastStamp`]. Undefined if
-   * no such stamp is known.
+   * A stamp such that the batch contains every write of this coordinator with a stamp in (`after`,
+   * `lastStamp`]. Undefined if no such stamp is known.
    */
   after: Stamp | undefined;
   /** Whether the batch was passed to the local store. */
   isClosed = false;
   /** Whether the batch no longer waits for other replicas, because its deadline has passed. */
   isTimedOut = false;
-  /** Whether the batch has waited for room on the local disk. Its traces have then ended. */
+  /**
+   * Whether the batch was put aside because the local disk was full. The traces of its writes end at that
+   * point.
+   */
   isDelayed = false;
   /** The number of writes whose clients have no answer yet. */
   unansweredCount = 0;
@@ -149,12 +157,10 @@ export class WriteBatch {
     return this.writes[0]!.request.keyspace.othersThan(this.replicas, this.self);
   }
 
-  /** The stamp of the first write. */
   get firstStamp(): Stamp {
     return this.writes[0]!.version.stamp;
   }
 
-  /** The stamp of the last write. */
   get lastStamp(): Stamp {
     return this.writes.at(-1)!.version.stamp;
   }
@@ -189,7 +195,7 @@ export class WriteBatch {
     }
   }
 
-  /** The state of a write. */
+  /** Decides from the acknowledgements so far whether a write is done, has failed, or must still wait. */
   verdictOf({ required, quorums, refusedBy }: PendingWrite): WriteVerdict {
     const own = this.#stateOf(this.self);
     if (own === "failed") return "failed";
@@ -295,8 +301,8 @@ export function hasRoom(batch: WriteBatch, bytes: number, bytesMax: number): boo
 }
 
 /**
- * Appends the store writes of a batch to `storeWrites`, and returns these: the versions, and then the batch's record
- * in the log of the feed (HAZARD H8).
+ * Appends the store writes of a batch to `storeWrites`, and returns that array. The versions come first. If
+ * the batch may need hints, its record for the log of the feed follows (HAZARD H8).
  */
 export function withWritesOf(batch: WriteBatch, storeWrites: StoreWrite[]): readonly StoreWrite[] {
   for (const { request: { keyspace, key }, record } of batch.writes) {

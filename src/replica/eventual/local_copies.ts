@@ -55,8 +55,8 @@ interface Incoming {
 }
 
 /**
- * The remaining byte budget for the answers to one line of requests from a peer. Small values are always
- * sent.
+ * The remaining byte budget for the answers to the requests that a peer has sent in one line of the wire
+ * protocol. Small values are always sent.
  *
  * Why: a coordinator that does not store a key does not know the size of its value. Without a budget, a few
  * lines could block this replica for so long that its peers consider it dead.
@@ -118,11 +118,14 @@ export class LocalCopies {
     const incoming: Incoming[] = [];
     const refused: RefusedEntry[] = [];
     const { entries, cause, epoch } = message;
-    // The feed of a replaced directory has ended (`replica/feed/floors.ts`).
+    // Ignore a late write from a data directory that the peer has since replaced. The floors assume that the
+    // feed of a replaced directory delivers no more writes (`replica/feed/floors.ts`).
     if (epoch !== undefined && peers.hasReplaced(from, epoch)) {
       return mark("copies: write of a replaced directory ignored");
     }
-    // Small hints may replace large records, which the commit reads. The sender repeats the hints that are refused.
+    // Limit the bytes that one batch of hints makes the store read. Storing a hint reads the key's old
+    // record, which may be large even if the hint is small. Hints beyond the limit are refused, and the
+    // sender repeats them.
     let readBytes = 0;
     for (let index = 0; index < entries.length; index++) {
       const found = readBytes < BATCH_READ_BYTES
@@ -155,7 +158,10 @@ export class LocalCopies {
     }
   }
 
-  /** The record to store for an entry, or the reason to refuse it; `known` if there is nothing to store. */
+  /**
+   * Checks one entry of a peer's write. Returns the record to store, the reason to refuse the entry, or
+   * `known` if the entry can be acknowledged without storing anything.
+   */
   #examine(
     entry: NamedEntry,
     cause: WriteMessage["cause"],
@@ -164,7 +170,7 @@ export class LocalCopies {
     const { keptFloors, selfId } = this.#core;
     const keyspace = this.#keyspaces.get(entry.keyspace);
     const key = keyspace?.parseKey(entry.key);
-    // This replica may not have learned of a new keyspace yet.
+    // Refuse with a temporary error, because this replica may not have learned of a new keyspace yet.
     if (keyspace === undefined) {
       return { code: "unavailable", message: `unknown keyspace "${entry.keyspace}"` };
     }
@@ -253,7 +259,7 @@ export class LocalCopies {
     });
   }
 
-  /** Sends a peer those local copies that differ from its own. */
+  /** Answers a `read_many`: sends the local copies that differ from the digests of the peer's copies. */
   onReadMany(from: ReplicaId, message: ReadManyMessage, allowance: LineAllowance): void {
     const { queue, store, config, collecting, isLeftOut, isRecovering } = this.#core;
     const { round, keyspace, keys, digests, leaves } = message;
@@ -266,7 +272,8 @@ export class LocalCopies {
         copies[i] = true;
         continue;
       }
-      // Large records are not sent here, but reading them takes time too.
+      // Stop reading when the budget is used up; `false` makes the peer ask for the key separately. Records
+      // that are too large to be sent here count towards the budget too, because reading them takes time.
       if (allowance.bytes <= 0) {
         copies[i] = false;
         continue;

@@ -52,12 +52,14 @@ export class NewVersions {
     };
   }
 
-  /** The deadline of a value. The TTL never starts before the latest expiry that the session has seen. */
+  /** The expiry time of a value. The TTL never starts before the latest expiry that the session has seen. */
   #deadlineOf(ttlMs: number, { session }: CausalTokens, stamp: Stamp): Pick<Version, "expires" | "extra"> {
     const { wallMs, isCertain } = this.#core.peers.clocks.ttlStart();
     const startMs = Math.max(wallMs, session?.expiredMs ?? 0);
     if (isCertain) return { expires: startMs + ttlMs };
-    // After startup the wall clock may be behind. Stamps never decrease, so their time improves the guess.
+    // Too few clocks are known, so write a provisional expiry time together with the TTL
+    // (`versions/expiry.ts`). The wall clock may be behind after startup. Stamps never decrease, so use the
+    // stamp's time if that is later.
     return { expires: Math.max(startMs, wallMsOf(stamp)) + ttlMs, extra: ttlField(ttlMs) };
   }
 

@@ -18,7 +18,7 @@ export interface ReadRequest {
   readonly level: Level;
   readonly trace: Trace | undefined;
   readonly causal: CausalTokens;
-  /** A write that the answer should not miss; see `recent_writes.ts`. */
+  /** A recent write that the answer should include, or supersede; see `recent_writes.ts`. */
   readonly after?: Dot | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface PendingRead {
   refusal: string | undefined;
   /** The size of the local record, which stays in memory until the other replicas answer. */
   bufferedBytes: number;
-  /** The request numbers of the repeated reads sent to replicas. */
+  /** The request numbers of the reads that were repeated because of `ReadRound.askAgain`. */
   readonly again: number[];
 }
 
@@ -77,8 +77,8 @@ export function blockingFor(
 }
 
 /**
- * Whether enough replicas can still store `versions`. Repaired replicas whose answers do not count towards levels
- * are not included.
+ * Whether blocking read repair can still get `versions` onto enough replicas for the level. A repaired
+ * replica is not counted if it is recovering.
  */
 export function canReachLevel(
   { round }: PendingRead,

@@ -1,4 +1,4 @@
-/** The answers of one `put_many`, until its last put has ended. @module */
+/** Collects the answers to the puts of one `put_many`, and replies when the last put has ended. @module */
 import { ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -20,7 +20,10 @@ export class PutBatch {
   readonly #id: RequestId;
   readonly #answers: PutAnswer[];
   #openCount: number;
-  /** The entry whose receipt may be just a stamp, if it has these acknowledgements, this `isNew` and this expiry time. */
+  /**
+   * The index that follows the last successful put. If the put at this index succeeds next, with the same
+   * `#acked`, `#isNew` and `#expires`, its answer is only its stamp instead of a whole receipt.
+   */
   #nextAt = -1;
   #acked: readonly ReplicaId[] | undefined;
   #isNew = false;
@@ -33,7 +36,9 @@ export class PutBatch {
     this.#openCount = count;
   }
 
-  /** The id of a request of its own, whose answer is that of this entry. */
+  /**
+   * Creates a request id for running the put at index `at` separately. The answer to that id fills the entry.
+   */
   idOf(at: number): RequestId {
     return this.#queue.internalId((answer) => this.#set(at, answer));
   }
@@ -66,7 +71,7 @@ export class PutBatch {
   }
 }
 
-/** The place of a put in a `put_many`. */
+/** Identifies one put within a `put_many`. */
 export interface BatchEntry {
   readonly putMany: PutBatch;
   readonly at: number;

@@ -1,16 +1,22 @@
-/** The digests and the size of a `read_many`, on which both of its sides agree. @module */
+/**
+ * The digests and the size limit of a `read_many`, which the sender and the receiver must compute alike.
+ * @module
+ */
 import type { ByteString } from "../../base/bytes.ts";
 import type { Settings } from "../../config/cluster.ts";
 import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
 import { digestOf, type KeyspaceLeaves } from "../merkle/leaves.ts";
 
-/** Enough for the digests, indexes, floors and punctuation of one message. */
+/** The bytes that a message reserves for its digests, indexes, floors and punctuation. */
 const SLACK_BYTES = 16 * 1024;
 
 /** Records are compared key by key, so the digest need not cover the key. */
 const NO_KEY = "" as ByteString;
 
-/** 53 bits, so that JSON carries it as a number; 0 only if there is no record. Wire format. */
+/**
+ * The digest of a record. It has 53 bits, so that JSON carries it as a number, and is 0 only if there is no
+ * record. Wire format.
+ */
 export function readDigest(record: Uint8Array | undefined): number {
   if (record === undefined) return 0;
   const { high, low } = digestOf(NO_KEY, record);
@@ -18,8 +24,9 @@ export function readDigest(record: Uint8Array | undefined): number {
 }
 
 /**
- * The digest of the Merkle leaf of a key. Two replicas with equal leaves have the same records in that cell, so a peer
- * need not read its copy. This says nothing about a key without a record, whose answer needs the peer's floor. Wire format.
+ * The digest of the Merkle leaf of a key. Two replicas with equal leaves have the same records in that cell,
+ * so a peer with the same digest need not read its copy. The coordinator sends this digest only for keys that
+ * it has a record of: for a missing key, the answer must carry the peer's floor. Wire format.
  */
 export function leafDigest(leaves: KeyspaceLeaves, key: ByteString): number {
   const cell = leaves.space.cellOf(key);

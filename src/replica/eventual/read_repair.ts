@@ -19,14 +19,17 @@ export interface RepairPlan {
   readonly versions: Versions;
 }
 
-/** The maximum number of keys whose last comparison is remembered. */
+/** The maximum number of keys for which `ComparisonLimit` remembers the time of the last comparison. */
 const KEYS_MAX = 65_536;
 
-/** The rate limit for comparisons. Why: each comparison costs as much as a read at `ALL`. */
+/**
+ * The rate limit for comparisons of all copies of a key. Why: each comparison costs as much as a read at
+ * `ALL`.
+ */
 const COMPARISONS_PER_S = 200;
 const COMPARISONS_BURST = 256;
 
-/** Learns how each repair has ended, because a reply may wait for that. */
+/** Receives the result of each repair, because a reply may be waiting for it (`read_repair = "blocking"`). */
 interface RepairListener {
   onRepaired(pending: Pending, id: ReplicaId, copy: { readonly counts: boolean }): void;
   onFailure(pending: Pending, id: ReplicaId, why: QuestionFailure): void;
@@ -45,7 +48,7 @@ export function planRepair(round: ReadRound): RepairPlan | undefined {
 export class ReadRepair {
   readonly #core: CollectingCore;
   readonly #listener: RepairListener;
-  /** Has the keyspaces in which read repair is on. */
+  /** The rate limit of each keyspace in which read repair is on. Other keyspaces have no entry. */
   readonly #limits = new Map<string, ComparisonLimit>();
 
   constructor(core: CollectingCore, listener: RepairListener) {
@@ -53,7 +56,9 @@ export class ReadRepair {
     this.#listener = listener;
   }
 
-  /** Follows another configuration. */
+  /**
+   * Applies a new configuration. A keyspace in which read repair stays on keeps the state of its rate limit.
+   */
   configure(keyspaces: ReadonlyMap<string, Keyspace>): void {
     const repaired = [...keyspaces.values()].filter(({ config }) => config.readRepair !== "off");
     const before = new Map(this.#limits);
@@ -154,14 +159,14 @@ export class ReadRepair {
     );
   }
 
-  /** Notes that the local copy needs no repair. The caller continues an unfinished read. */
+  /** Notes that the local copy needs no repair. Does not advance the read; the caller does that. */
   #noteKnown({ blocking }: Pending): void {
     const { selfId } = this.#core;
     blocking?.repaired.add(selfId);
     if (!this.#core.isRecovering()) blocking?.counted.add(selfId);
   }
 
-  /** Notes that the local copy cannot be repaired. The caller continues an unfinished read. */
+  /** Notes that the local copy cannot be repaired. Does not advance the read; the caller does that. */
   #noteRefused(pending: Pending, { message }: Failure): void {
     const { selfId } = this.#core;
     pending.refusal = `${selfId} refused: ${message}`;

@@ -30,7 +30,10 @@ export interface ReadRoundOptions {
    * answers are known to include these writes, the read waits for all reachable replicas (HAZARD H12).
    */
   readonly needsFresh?: boolean;
-  /** The read also waits for all reachable replicas until an answer has this write, or a later one. */
+  /**
+   * A write that the read should see. Until an answer has this write or a later one, the read waits for all
+   * reachable replicas, even if the level is met.
+   */
   readonly after?: Dot | undefined;
   /** The number of entries in the session's vector; absent if the replicas do not receive the vector. */
   readonly entryCount?: number;
@@ -38,9 +41,15 @@ export interface ReadRoundOptions {
   readonly self?: string;
   /** How concurrent versions are resolved. */
   readonly resolution?: Resolution;
-  /** Whether other replicas may have versions that all replicas in `asked` lack. */
+  /**
+   * Whether keys are being handed over after a move, so that former replicas may have versions that all
+   * replicas in `asked` lack.
+   */
   readonly isHandedOver?: boolean | undefined;
-  /** The next replicas of a moving key, among which the level is needed too. */
+  /**
+   * In the joint step of a move, the replicas to which the key is moving. The read must reach its level among
+   * these replicas too.
+   */
   readonly next?: Quorum | undefined;
 }
 
@@ -53,7 +62,7 @@ interface CopyAnswer {
 
 /** The answers to one read. Invariant: each replica in `all` has answered, has failed or is pending. */
 export class ReadRound {
-  /** The replicas in `asked`, followed by the other next replicas. */
+  /** The replicas in `asked`, followed by the replicas of `next` that are not in `asked`. */
   readonly all: readonly string[];
   readonly #options: ReadRoundOptions;
   readonly #answers = new Map<string, CopyAnswer>();
@@ -122,11 +131,10 @@ export class ReadRound {
    * Returns the replicas that must be asked again. Their answers lack a version that was written in a
    * session, and so may also lack versions that the writer had seen.
    *
-   * The other replicas are not asked again. Why: an answer that includes the version or a descendant is
-   * recent enough. So is the answer of a replica that was asked when the version was already known. At that
-   * time each version that the writer had seen was already on the disk of some replica. Without siblings
-   * there is no need to ask again, since the winning version is newer than all versions that its writer had
-   * seen.
+   * The other replicas are not asked again. An answer that includes the version or a descendant is recent
+   * enough. An answer is also recent enough if it was requested when the version was already known, because
+   * by then each version that the writer had seen was on the disk of some replica. Without siblings there is
+   * no need to ask again, since the winning version is newer than all versions that its writer had seen.
    */
   askAgain(): string[] {
     const isIn = (versions: Versions, version: Version): boolean =>
@@ -170,7 +178,7 @@ export class ReadRound {
     return { kind: "answered", versions: this.#merged, answered };
   }
 
-  /** Whether enough answers count towards the level, including the answers of next replicas if required. */
+  /** Whether enough answers count towards the level, both in `asked` and, during a move, in `next`. */
   isMet(): boolean {
     const { required, next } = this.#options;
     return this.answered().length >= required &&
@@ -213,7 +221,7 @@ export class ReadRound {
     return this.#merged;
   }
 
-  /** The replicas whose answers differ from the merged versions, in id order. */
+  /** The replicas whose answers differ from the merged versions, in the order of `all`. */
   stale(): string[] {
     return this.all.filter((id) => {
       const answer = this.#answers.get(id);
@@ -221,7 +229,10 @@ export class ReadRound {
     });
   }
 
-  /** The replicas whose answers count towards the level and include or supersede `versions`, in id order. */
+  /**
+   * The replicas whose answers count towards the level and include or supersede `versions`, in the order of
+   * `all`.
+   */
   holders(versions: Versions): string[] {
     return this.all.filter((id) => {
       const answer = this.#answers.get(id);

@@ -33,7 +33,11 @@ import { type Dot, reaches, ReadRound } from "./read_round.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
-/** With the wait for the next tick, a comparison is at most 100 ms late. */
+/**
+ * A get that the local copy has answered may cause a comparison of all copies, for read repair. Comparisons
+ * wait this long, so that they are sent together. With the wait for the next tick, the delay is at most 100
+ * ms.
+ */
 const COMPARISON_WAIT_MS = 75;
 
 /** All coordinated reads of one replica. */
@@ -45,7 +49,9 @@ export class Reads {
   readonly #self: readonly ReplicaId[];
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #readRepair: ReadRepair;
-  /** The keys that wait to be compared, and the time when they leave. */
+  /**
+   * The keys whose copies are to be compared for read repair. The comparisons start together at `#compareMs`.
+   */
   readonly #comparisons: { readonly name: string; readonly key: ByteString }[] = [];
   #compareMs = 0;
   #unansweredCount = 0;
@@ -74,7 +80,7 @@ export class Reads {
     this.configure();
   }
 
-  /** Follows another configuration. */
+  /** Applies a new configuration, which may turn read repair on or off for a keyspace. */
   configure(): void {
     this.#readRepair.configure(this.#keyspaces);
   }
@@ -84,7 +90,6 @@ export class Reads {
     return this.#unansweredCount;
   }
 
-  /** Starts a read. */
   start(request: ReadRequest): void {
     const { keyspace, key, level, trace } = request;
     const needsFresh = !this.#isLocalFresh(request);
@@ -99,7 +104,10 @@ export class Reads {
     this.#ask(request, { needsFresh, isLocalEnough });
   }
 
-  /** The `after` of a get, unless the local copy counts and has reached it. */
+  /**
+   * The write that a get must wait for (`after`). Undefined if there is none, or if the local copy counts and
+   * already has that write or a later one.
+   */
   #lackedWrite({ keyspace, key, level, after }: ReadRequest): Dot | undefined {
     if (after === undefined) return undefined;
     const record = this.#hasEveryWrite(keyspace, key, level)
@@ -111,8 +119,9 @@ export class Reads {
   }
 
   /**
-   * The fast path: the local versions of a key, if a get needs no others. A comparison for read repair that is due
-   * leaves later, together with others.
+   * The fast path of a get: returns the local versions of a key, or undefined if the get must ask other
+   * replicas. If read repair is due to compare the copies of the key, the comparison is queued for a later
+   * tick.
    */
   readLocal(keyspace: Keyspace, key: ByteString, level: Level): Versions | undefined {
     const { queue, store, config } = this.#core;
@@ -128,24 +137,33 @@ export class Reads {
     return this.show(value ? decodeRecord(value) : []);
   }
 
-  /** Notes that a client reads these versions, and returns them without expired values. */
+  /**
+   * Prepares versions for a client: advances the clock past their stamps, and turns expired values into
+   * deletes.
+   */
   show(versions: Versions): Versions {
     this.#observe(versions);
     return withoutExpired(versions, this.#core.peers.clocks.agreedWallMs);
   }
 
-  /** Whether the keys still have the replicas that they have in `keyspace`. */
+  /** Whether the placement in `keyspace` is still that of the current configuration. */
   isCurrent(keyspace: Keyspace): boolean {
     return this.#keyspaces.get(keyspace.name)?.placementHash === keyspace.placementHash;
   }
 
-  /** Counts the unanswered gets of `JoinedReads` and `TurnGets`, and their local copies, towards the limits. */
+  /**
+   * Adds unanswered gets of `JoinedReads` or `TurnGets`, and the size of their local copies, to the load that
+   * is checked against the limits. Negative numbers remove them again.
+   */
   addLoad(count: number, bytes: number): void {
     this.#unansweredCount += count;
     this.#bufferedBytes += bytes;
   }
 
-  /** Continues a get that `JoinedReads` has counted and sent to `peers`. Returns the handlers for their answers. */
+  /**
+   * Takes over a get that `JoinedReads` has already sent to `peers` and added to the load. Returns the
+   * handlers for the answers of those peers.
+   */
   adopt(request: ReadRequest, { local, peers, isReplied, deadlineMs }: {
     readonly local: Versions | undefined;
     readonly peers: readonly ReplicaId[];
@@ -178,7 +196,7 @@ export class Reads {
     });
   }
 
-  /** Starts the comparisons that have waited. */
+  /** Starts the queued comparisons for read repair, once their wait has ended. */
   tick(): void {
     const { queue } = this.#core;
     if (this.#comparisons.length === 0 || queue.now.monotonicMs < this.#compareMs) return;
@@ -197,8 +215,9 @@ export class Reads {
   }
 
   /**
-   * Whether the local copy counts, and is sent every write of the key. In the joint step no single copy is, because
-   * some coordinators may have the next placement already.
+   * Whether the local copy counts towards levels, and every write of the key is sent to it. In the joint step
+   * of a move this is true of no replica, because some coordinators may already write only to the new
+   * replicas.
    */
   #hasEveryWrite(keyspace: Keyspace, key: ByteString, level: Level): boolean {
     return keyspace.replicasOf(key).includes(this.#core.selfId) && !this.#core.isRecovering() &&
@@ -296,19 +315,25 @@ export class Reads {
     request.trace?.answered(selfId, versions, { counts });
   }
 
-  /** How long a read waits for more answers than its level needs; undefined if until its deadline. */
+  /**
+   * How long a read waits for more answers than its level needs. Undefined means until the read's deadline.
+   */
   #patienceMs(
     { config }: Keyspace,
     { needsFresh, after }: { readonly needsFresh: boolean; readonly after: Dot | undefined },
   ): number | undefined {
     const { requestTimeoutMs, heartbeatIntervalMs } = this.#core.config.settings;
-    // The reply may still have to wait for a repair.
+    // With blocking read repair, wait only half of the timeout, to leave time for the repair.
     if (needsFresh) return config.readRepair === "blocking" ? requestTimeoutMs / 2 : undefined;
-    // The client has not asked for this wait, so it ends when the holder of the write would count as silent.
+    // Keep the wait for a recent write short, because the client has not asked for it. After two heartbeat
+    // intervals, the replica that has the write would count as silent anyway.
     return after === undefined ? undefined : Math.min(requestTimeoutMs / 2, 2 * heartbeatIntervalMs);
   }
 
-  /** Creates the handlers for the answers to a read. After `patienceMs` it stops waiting if the level is met. */
+  /**
+   * Creates the handlers for the answers to a read. After `patienceMs`, the read stops waiting for further
+   * answers if its level is met; otherwise it waits until its deadline.
+   */
   #askerFor(pending: Pending, patienceMs?: number): QuestionCallbacks<Copy> {
     const asker = {
       deadlineMs: patienceMs === undefined
@@ -478,7 +503,7 @@ export class Reads {
   }
 
   #replyIfRepaired(pending: Pending, { versions, answered, repaired, counted }: Blocking): void {
-    // Replicas that answered late may already have the versions.
+    // Count the replicas that needed no repair too, including those that answered late.
     const holders = new Set([...counted, ...pending.round.holders(versions)]);
     if (pending.round.areEnough(holders)) this.#reply(pending, versions, answered, [...repaired].sort());
   }
@@ -516,8 +541,11 @@ export class Reads {
   }
 
   /**
-   * A session that has seen nothing is served by any copy, unless that has a sibling whose writer had seen others.
-   * Returns the tokens with which to read again in this case.
+   * Returns the tokens with which a get must be repeated, or undefined if `versions` can be returned.
+   *
+   * Any single copy can normally serve a session that has seen nothing yet. But in a keyspace with siblings,
+   * the copy may have a version whose writer had seen other versions (`deps`), and the session must see those
+   * too. So the get is repeated as if the session had already seen that version.
    */
   #withWritersOf(versions: Versions, { causal, keyspace }: ReadRequest): CausalTokens | undefined {
     const { session } = causal;

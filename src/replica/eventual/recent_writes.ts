@@ -1,12 +1,15 @@
 /**
- * Lets a client that keeps to one replica read its own writes, although different replicas coordinate its requests.
+ * Lets a client that always talks to the same replica read its own writes, even if different replicas
+ * coordinate its requests.
  *
- * The replica remembers the writes that it has just acknowledged, unless it coordinates every request for their key
- * itself. The next request for such a key carries the write's stamp as `after_stamp`. A write then gets a greater
- * stamp. A get keeps its coordinator, which asks the other replicas only if its own copy is older.
+ * That replica remembers the writes that it has just acknowledged, unless it coordinates every request for
+ * their key itself. It adds the stamp of the remembered write to the next request for the key, as
+ * `after_stamp`. A write with an `after_stamp` gets a greater stamp. A get goes to its usual coordinator,
+ * which waits for the other replicas only if its own copy is older than the stamp.
  *
- * While keys move it remembers every write, because it may lose the key, and the next get may ask other replicas.
- * Writes from before the move reach all new replicas before those count alone (`configuration/mover.ts`).
+ * While keys move, the replica also remembers the writes that it coordinates itself, because it may lose the
+ * key, and the next get may then ask other replicas. Writes from before the move need not be remembered: they
+ * reach all new replicas before reads rely on the new replicas alone (`configuration/mover.ts`).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -23,7 +26,10 @@ import type { Stamp } from "../../versions/stamp.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 
-/** A write is remembered for one to two generations. A generation ends after this time, or with this many keys. */
+/**
+ * Writes are remembered in two generations, `#young` and `#old`. When `#young` reaches this age or this
+ * number of keys, it replaces `#old`, whose writes are forgotten.
+ */
 const GENERATION_MS = 5000;
 const GENERATION_KEYS_MAX = 8192;
 
@@ -31,23 +37,33 @@ interface RecentWrite {
   readonly stamp: Stamp;
   readonly origin: string;
   readonly acked: readonly ReplicaId[];
-  /** How many replicas of the key are sure to have it. 0 during a move, when `acked` mixes former and new replicas. */
+  /**
+   * How many replicas of the key are known to have the write. It is 0 during a move, because `acked` then
+   * mixes former and new replicas.
+   */
   readonly sureCount: number;
 }
 
-/** Whether a get through this replica may do without its copy, although it has just coordinated a write of the key. */
+/**
+ * Whether a get that arrives at this replica may be answered without the local copy, even if this replica has
+ * just coordinated a write of the key. If so, that write must be remembered too.
+ */
 export function mayBeReadElsewhere({ config }: Keyspace): boolean {
   return config.coordination === "spread" || isMoving(config);
 }
 
 export class RecentWrites {
   readonly #core: Core;
-  /** By store key. */
+  /** The remembered writes, by store key. */
   #young = new Map<ByteString, RecentWrite>();
   #old = new Map<ByteString, RecentWrite>();
   #begunMs = 0;
   #askedNames: readonly string[];
-  /** When keyspaces changed to `spread`. For a generation, the local copies stand in for the writes before that. */
+  /**
+   * The time at which each keyspace changed its `coordination` to `spread`. Writes that this replica
+   * coordinated before the change were not remembered. So for one generation, the local copy of a key counts
+   * as a recent write.
+   */
   readonly #spreadSinceMs = new Map<string, number>();
 
   constructor(core: Core) {
@@ -55,7 +71,7 @@ export class RecentWrites {
     this.#askedNames = askedNamesOf(core);
   }
 
-  /** Follows another configuration. */
+  /** Applies a new configuration: notes the keyspaces that have changed to `spread`. */
   configure(): void {
     const { config: { keyspaces }, queue: { now } } = this.#core;
     for (const name of this.#askedNames) {
@@ -74,7 +90,7 @@ export class RecentWrites {
     this.#beginGeneration();
   }
 
-  /** Notes the answer to a client's put or delete. */
+  /** Remembers a client's put or delete if it succeeded and some replica of the key may still lack it. */
   onAnswer(keyspace: Keyspace, key: ByteString, answer: Result<Reply, Failure>): void {
     if (!answer.ok || answer.value.kind !== "written") return;
     const { version, acked } = answer.value.receipt;
@@ -82,7 +98,7 @@ export class RecentWrites {
     if (version === undefined || sureCount >= keyspace.copies) return;
     if (this.#isEmpty || this.#young.size >= GENERATION_KEYS_MAX) this.#beginGeneration();
     const storeKey = keyspace.storeKey(key);
-    // The answers to concurrent writes arrive in any order.
+    // Keep the later of two writes, because the answers to concurrent writes arrive in any order.
     const known = this.#find(storeKey);
     if (known !== undefined && compareVersions(version, known) < 0) return;
     this.#young.set(storeKey, { stamp: version.stamp, origin: version.origin, acked, sureCount });
@@ -97,7 +113,10 @@ export class RecentWrites {
     return { ...request, after_stamp: write.stamp, ...(isGet && { after_origin: write.origin }) };
   }
 
-  /** The write that a get must wait for. It does not wait for one that only silent replicas may have. */
+  /**
+   * The recent write that a get at this level could miss, and so must wait for. Undefined if the get's quorum
+   * must overlap the replicas that have the write, or if all those replicas are dead or silent.
+   */
   missableBy(keyspace: Keyspace, key: ByteString, level: Level): RecentWrite | undefined {
     const write = this.#isEmpty ? undefined : this.#latest(keyspace, key);
     if (write === undefined) return undefined;

@@ -1,12 +1,16 @@
 /**
- * Checks a renewal: the put with which `expire` writes a value again that it has read (`client/expire.ts`).
+ * Checks a *renewal*: the put with which `expire` writes back a value that it has read, with a new expiry
+ * time (`client/expire.ts`).
  *
- * A renewal gets a new stamp like any put, so it would undo the writes since that read. The coordinator refuses it
- * if it knows such a write. It cannot know a write that is still on its way from another coordinator.
+ * A renewal gets a new stamp like any put, so it would overwrite any write that was made since the read. The
+ * coordinator therefore refuses the renewal if it knows of such a write. It cannot know of a write that is
+ * still on its way from another coordinator.
  *
- * A stamp right after that of the renewed version would lose to those writes too, but is not possible. A replica
- * promises its peers that it issues no more stamps up to its position. They refuse such stamps, remove the
- * tombstones that would beat them, and tell sessions that they have all those writes (`feed/positions.ts`).
+ * A stamp just above that of the renewed version would avoid this risk, because the renewal would then lose
+ * to all later writes. But a replica cannot issue old stamps: it has promised its peers to issue none up to
+ * the position that it has reported in its feed (`feed/positions.ts`). The peers rely on that promise. They
+ * refuse older stamps, remove the tombstones that would supersede them, and tell sessions that they have all
+ * writes up to the position.
  * @module
  */
 import { hasExpiredValue } from "../../versions/expiry.ts";
@@ -26,7 +30,8 @@ export function isOutdatedRenewal(
   if (renews === undefined) return false;
   const storeKey = keyspace.storeKey(key);
   const stored = core.store.get(storeKey);
-  // A missing copy may just be late, unless its tombstone can have been removed (HAZARD H14).
+  // A missing local copy usually means that the renewed write has not arrived yet, so the renewal may
+  // proceed. But refuse it if the key may have been deleted and its tombstone already removed (HAZARD H14).
   if (stored === undefined && renews.stamp <= core.collecting.deletedUntil(keyspace, key)) return true;
   const records = [...stored ? [stored] : [], ...core.queue.unstoredCopiesOf(storeKey)];
   const versions = [
@@ -37,8 +42,8 @@ export function isOutdatedRenewal(
   return versions.some((version) => {
     const order = compareVersions(version, renews);
     if (order < 0) return false;
-    // A later version with the same value is no obstacle, so renewals do not fail each other. With siblings,
-    // however, both versions would stay.
+    // Accept a later version with the same value, so that concurrent renewals do not fail each other. In a
+    // keyspace with siblings, refuse in that case too, because both versions would be kept.
     return version.value !== value || hasExpiredValue(version, nowMs) ||
       order > 0 && keyspace.config.siblings;
   });

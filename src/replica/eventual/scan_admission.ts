@@ -1,26 +1,38 @@
 /**
- * Decides how many scans a replica coordinates at a time. Each holds a page of every peer in memory, and a page may have a
- * few bytes or the largest value. So a scan reserves what it expects, and tells the peers. A peer with a larger page sends
- * none, and the scan starts again with room for any page.
+ * Limits the scans that a replica coordinates at a time, by the memory that they need.
+ *
+ * A scan keeps one page from every peer in memory, and a page may be as small as a few bytes or as large as
+ * the largest value. So a scan reserves the size that it expects, and sends this size to the peers as a
+ * limit. A peer whose page exceeds the limit sends no entries. The scan then starts again, and reserves
+ * enough for the largest possible page.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import { READ_BYTES_IN_FLIGHT_MAX, SCAN_COUNT_MAX, SCANS_MAX } from "../../protocol/limits.ts";
 import { type PageBounds, pageBounds, type StoredEntry } from "../core/pages.ts";
 
-/** Every scan gets this much beyond what it expects. */
+/** The margin that every scan reserves on top of the page size that it expects. */
 const SPARE_BYTES = 16 * 1024;
 
-/** The approximate memory of a decoded version, without its texts. */
+/** The approximate memory of a decoded version, without its value and origin. */
 const VERSION_BYTES = 100;
 
-/** The room suffices for the pages of this many peers. A scan that asks more of them reserves more. */
+/**
+ * One reservation covers the pages of this many peers. A scan that asks more peers reserves proportionally
+ * more.
+ */
 const USUAL_PEERS = 3;
 
-/** A scan starts only with this many times its usual duration left. */
+/**
+ * A scan that has to wait is refused unless this many times the usual duration of a scan will be left when it
+ * starts.
+ */
 const TIME_FACTOR = 2;
 
-/** The weight of a slower scan in the usual duration. A faster one sets it, so that one stall refuses nothing. */
+/**
+ * The weight with which a slower scan raises the moving average `#usualMs`. A faster scan replaces the
+ * average at once, so that a single stall does not cause later scans to be refused.
+ */
 const WEIGHT = 1 / 8;
 
 export class ScanAdmission {
@@ -43,7 +55,10 @@ export class ScanAdmission {
     return this.#bytes < this.#bytesMax;
   }
 
-  /** Returns the bytes to release, and the limit for the page of each peer, unless any page fits. */
+  /**
+   * Reserves memory for a scan. Returns the reserved `bytes`, to be passed to `release`, and the size `limit`
+   * for each peer's page. `limit` is undefined if the reservation is enough for the largest possible page.
+   */
   reserve(
     expectedBytes: number,
     peerCount: number,
@@ -69,7 +84,10 @@ export class ScanAdmission {
     this.#usualMs = Math.min(tookMs, usualMs + WEIGHT * (tookMs - usualMs));
   }
 
-  /** Whether a scan cannot finish in this time, if it must wait until this many running scans have ended. */
+  /**
+   * Whether a scan that has `leftMs` until its deadline would probably time out, given that it can start only
+   * after `endCount` other scans have ended. Always false while there is room to start a scan.
+   */
   isTooLate(leftMs: number, endCount: number): boolean {
     return !this.hasRoom && leftMs <= (endCount / this.#count + TIME_FACTOR) * (this.#usualMs ?? 0);
   }
@@ -80,7 +98,10 @@ export function bytesOfFullPage({ countMax, bytesMax }: PageBounds): number {
   return bytesMax + VERSION_BYTES * countMax;
 }
 
-/** The memory of a page, as both sides count it. Wire format. */
+/**
+ * The approximate memory that a page takes. The coordinator and its peers must compute the same size, so the
+ * formula is part of the wire format.
+ */
 export function bytesOfPage(entries: readonly StoredEntry[]): number {
   let bytes = 0;
   for (const { key, versions } of entries) {

@@ -98,7 +98,10 @@ export function seenOf(
   { entriesMax, isCurrent, stored = () => [] }: {
     readonly entriesMax: number;
     readonly isCurrent: (origin: Origin) => boolean;
-    /** The local versions of the key. Their origins are kept first, or no write could ever replace them. */
+    /**
+     * Returns the local versions of the key. Entries for their origins are dropped last, because a write can
+     * replace a sibling only if its `seen` covers that sibling.
+     */
     readonly stored?: () => Versions;
   },
 ): Pick<Version, "seen"> {

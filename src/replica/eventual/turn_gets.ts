@@ -1,6 +1,6 @@
 /**
- * Lets the single gets of one turn share a message to each peer, as those of a `get_many` do. Messages leave only at
- * the end of a turn, so this delays no get.
+ * Groups the single gets of one turn, so that they share one message to each peer, like the gets of a
+ * `get_many`. Messages are sent only at the end of a turn anyway, so no get is delayed.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -22,14 +22,14 @@ interface TurnGetsOptions {
 
 export class TurnGets {
   readonly #options: TurnGetsOptions;
-  /** The gets of each group have the same keyspace and level. They count towards the load of `Reads`. */
+  /** The gets that wait for `send`, grouped by keyspace and level. They count towards the load of `Reads`. */
   readonly #groups: ReadRequest[][] = [];
 
   constructor(options: TurnGetsOptions) {
     this.#options = options;
   }
 
-  /** Starts a get, or keeps it until `send` if it may share its messages. */
+  /** Starts a get at once, or queues it until `send` if it can share messages with other gets. */
   start(request: ReadRequest): void {
     const { reads } = this.#options;
     if (!this.#mayJoin(request)) return reads.start(request);
@@ -42,8 +42,8 @@ export class TurnGets {
   }
 
   /**
-   * Starts the gets that were kept. Call it at the end of each turn, before the configuration changes, and before
-   * write batches are closed, so that no write overtakes an earlier get.
+   * Starts the queued gets. Call this method at the end of each turn, and before the configuration changes.
+   * Also call it before write batches are closed, so that no write overtakes an earlier get.
    */
   send(): void {
     if (this.#groups.length === 0) return;
@@ -59,7 +59,8 @@ export class TurnGets {
     const isPlain = trace === undefined && causal === WITHOUT_TOKENS && after === undefined;
     if (!isPlain || requiredCount(level, keyspace.copies) === 1) return false;
     const { config } = keyspace;
-    // Without a local copy the size of the value is unknown, and a large one would take a second round trip.
+    // Join only gets of keys that this replica stores. Without a local copy the size of the value is unknown,
+    // and a large value would need a second round trip.
     return !config.siblings && !isMoving(config) &&
       keyspace.replicasOf(key).includes(this.#options.core.selfId);
   }

@@ -70,7 +70,8 @@ export class WriteBatches {
     this.#feedLog = options.log;
     this.#positions = options.positions;
     this.#addSeen = options.addSeen;
-    // With small limits, a segment or a line has no room for a full batch.
+    // Make batches smaller if the settings are so low that a full batch would not fit into a log segment or a
+    // line of the wire protocol.
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, writeBytesMax(options.core.config.settings));
   }
 
@@ -82,7 +83,7 @@ export class WriteBatches {
     return Infinity;
   }
 
-  /** Whether a batch is unfinished that was begun before this round. */
+  /** Whether any batch with a request number below `round`, and so begun earlier, is still unfinished. */
   hasBatchBefore(round: number): boolean {
     return (this.#batches.keys().next().value ?? Infinity) < round;
   }
@@ -138,7 +139,7 @@ export class WriteBatches {
     const { siblings: isStoredFirst, hintedHandoff } = keyspace.config;
     const hasHints = hintedHandoff && replicas.length > 1;
     let bytes = bytesOf(write);
-    // The batch also sends the other siblings of the key.
+    // With siblings, count the stored record too, because the batch sends all siblings of the key.
     if (isStoredFirst) bytes += store.get(keyspace.storeKey(key))?.length ?? 0;
     const nowMs = queue.now.monotonicMs;
     const deadlineMs = nowMs + settings.requestTimeoutMs;
@@ -148,7 +149,8 @@ export class WriteBatches {
     );
     if (
       batch === undefined || !hasRoom(batch, bytes, this.#bytesMax) ||
-      // With siblings, a key appears once. Why: each write carries all siblings, so growth is quadratic.
+      // With siblings, start a new batch if this one already has the key. Each write carries all siblings of
+      // its key, so the size of the batch would grow quadratically.
       isStoredFirst &&
         batch.writes.some(({ request }) => request.key === key && request.keyspace.name === keyspace.name) ||
       batch.deadlineMs < deadlineMs - JOIN_MS_MAX
@@ -319,7 +321,10 @@ export class WriteBatches {
     for (const batch of this.#batches.values()) batch.onLost(id);
   }
 
-  /** Handles batches past their deadline, stores those that a full disk delayed, and tidies the log. */
+  /**
+   * Handles batches past their deadline, stores the batches that a full disk delayed, and tidies the feed's
+   * log.
+   */
   tick(): void {
     const { queue } = this.#core;
     // Checks all batches. Why: after `request_timeout_ms` is lowered, newer batches may have earlier deadlines.
@@ -449,7 +454,10 @@ export class WriteBatches {
     if (!batch.isDelayed) { for (const { request } of batch.writes) request.trace?.release(); }
   }
 
-  /** Leaves a batch unfinished until the local disk has room. Meanwhile the batch holds the cursors back. */
+  /**
+   * Leaves a batch unfinished until the local disk has room for it. Meanwhile, the cursors of the replicas
+   * that lack the batch cannot pass it (`feed/positions.ts`).
+   */
   #delay(batch: WriteBatch): void {
     batch.isDelayed = true;
     this.#delayed.push(batch);

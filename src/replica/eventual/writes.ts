@@ -43,8 +43,9 @@ export class Writes {
   #parked: { readonly request: WriteRequest; readonly deadlineMs: number }[] = [];
   #parkedBytes = 0;
   /**
-   * Renewals that the next tick refuses. The client then reads again, and a get shows the other write only after
-   * its sync. Without this pause, a client could use up its attempts during one sync.
+   * Outdated renewals (`renewal.ts`), which are refused only at the next tick. After a refusal the client
+   * reads the key again, but a get shows the conflicting write only once that write is synced. Without the
+   * delay, a client could use up all its attempts during one sync.
    */
   readonly #outdated: RequestId[] = [];
   #hasWritten = false;
@@ -91,7 +92,7 @@ export class Writes {
    * are checked again on resuming.
    */
   #admit(given: WriteRequest, parkedUntilMs: number): void {
-    // The configuration may have changed while the request was parked.
+    // Look up the keyspace again, because the configuration may have changed while the request was parked.
     const keyspace = this.#keyspaces.get(given.keyspace.name) ?? given.keyspace;
     const request = keyspace === given.keyspace ? given : { ...given, keyspace, isForwarded: true };
     if (isOutdatedRenewal(request, this.#core, this.#writeBatches)) {
@@ -125,9 +126,12 @@ export class Writes {
   }
 
   /**
-   * Returns a function that starts a put of a batch whose values have this total length, or returns false if the put
-   * would be refused or must wait. Puts with the same replicas are checked once. Requires: the puts have one level
-   * and one keyspace, without siblings or a move, and are all started in this step.
+   * The fast path of `put_many`. Returns a function that starts one put and returns true. That function
+   * returns false, and does not start the put, if the put would be refused or would have to wait. `chars` is
+   * the total length of all values. Puts with the same replicas are checked only once.
+   *
+   * Requires: all puts have the same level and the same keyspace, which has no siblings and is not moving,
+   * and all are started in this step.
    */
   starter(chars: number): (request: WriteRequest) => boolean {
     const plans = new Map<readonly ReplicaId[], WritePlan | Failure>();
@@ -153,7 +157,10 @@ export class Writes {
     return deadlineStamp !== undefined && this.#clock.isPast(deadlineStamp, this.#core.queue.now.wallMs);
   }
 
-  /** Where a write goes, or why it is refused. The disk needs room for values of this length. */
+  /**
+   * Returns the replicas that a write goes to, or the reason to refuse the write. `chars` is the length of
+   * the values for which the disk must have room.
+   */
   #planOf(request: WriteRequest, chars: number): WritePlan | Failure {
     const { selfId, keptFloors } = this.#core;
     const { keyspace, level } = request;
@@ -236,8 +243,12 @@ export class Writes {
   }
 
   /**
-   * The quorums of a write that goes to the old and the new replicas of a moving key; undefined if it goes only to
-   * those that count. Around the end of the joint step, a peer may have chosen a coordinator from the other set.
+   * The replica sets that must each reach the level for a write that goes to both the old and the new
+   * replicas of a moving key. Undefined if the write goes only to the `current` replicas.
+   *
+   * In the joint step, both sets must reach the level. Just after that step, a peer that is still in it may
+   * forward a write to a former replica. The former replica coordinates the write, but only the current
+   * replicas count.
    */
   #quorumsOf(
     { keyspace, key, level, isForwarded }: WriteRequest,
@@ -261,8 +272,8 @@ export class Writes {
   }
 
   /**
-   * Stores the first clock ceiling, so that the first write need not wait for it, and refuses requests that
-   * have waited too long for a higher ceiling, and outdated renewals.
+   * Refuses outdated renewals, and requests that have waited too long for a higher clock ceiling. Also stores
+   * the first ceiling after startup, so that the first write need not wait for it.
    */
   tick(): void {
     for (const id of this.#outdated.splice(0)) this.#core.queue.refuse(id, failures.OUTDATED_RENEWAL);
