@@ -53,7 +53,10 @@ export interface LogRecord {
   readonly storeKey: ByteString;
   /** The first stamp of the write batch. */
   readonly stamp: Stamp;
-  /** The wall time from which the age of the record counts. A restart resets it, except for old hints. */
+  /**
+   * The wall time from which the age of the record counts. A restart resets this time, except for the hints
+   * of earlier releases, which have it on disk.
+   */
   readonly sinceMs: number;
   /** Whether the record has versions of its own; see `Logged.record`. */
   readonly hasVersions: boolean;
@@ -88,9 +91,12 @@ export class FeedLog {
   readonly #onGap: (id: ReplicaId) => void;
   readonly #peerIds: readonly ReplicaId[];
   readonly #readers = new Map<ReplicaId, FeedReader>();
-  /** Deletions of records that no reader has missed. */
+  /** Pending deletions of log records whose write batches every reader has received. */
   readonly #removals: StoreWrite[] = [];
-  /** Records that are no longer needed, or that list many keys or a reader needlessly. */
+  /**
+   * The records that `tidy` must shorten or remove. Either the backlogs need at most half of a record's keys,
+   * or the record lists a reader that does not need it.
+   */
   readonly #sparse = new Set<LogRecord>();
   /** The sum of `memoryBytesOf` over all readers. */
   #memoryBytes = 0;
@@ -115,7 +121,7 @@ export class FeedLog {
     this.configure();
   }
 
-  /** Follows a change of `peerIds`. Readers that leave lose their backlogs. */
+  /** Adds and removes readers after a change of `peerIds`. The backlog of a removed reader is discarded. */
   configure(): void {
     const ids = this.#peerIds;
     for (const [id, { backlog }] of this.#readers) {
@@ -128,7 +134,7 @@ export class FeedLog {
     }
   }
 
-  /** The checks cost as much as the backlogs are long, so they are repeated only after a change. */
+  /** Checks the byte counts. This visits every backlog entry, so it is skipped if no backlog has changed. */
   invariants(): void {
     assert(this.#readers.size === this.#peerIds.length, "the log has other readers than the peers");
     if (this.#checkedCount === this.#changeCount) return;
@@ -148,7 +154,7 @@ export class FeedLog {
     assert(memoryBytes === this.#memoryBytes, "the memory of the backlogs is miscounted");
     const removed = new Set(this.#removals.map(({ key }) => key));
     for (const [{ storeKey, neededBytes }, bytes] of needed) {
-      // A record that counts too little is removed while a reader still needs it.
+      // If `neededBytes` were too low, the record would be removed while a reader still needs it.
       assert(neededBytes === bytes, "a record of the log miscounts the backlogs that need it");
       assert(!removed.has(storeKey), "a record that a backlog needs is about to be removed");
     }
@@ -244,8 +250,9 @@ export class FeedLog {
     const dropped = new Map<ReplicaId, readonly ByteString[]>();
     for (const [id, own] of missed) {
       if (!this.#readers.has(id)) continue;
-      // The record must not list a reader whose cursor stands still. Why: after a restart, that reader would
-      // get hints for keys that it has.
+      // This reader has the whole batch, but an older backlog keeps its cursor from passing the record. So
+      // let `tidy` take the reader off the record. Otherwise a restart would give the reader hints for keys
+      // that it already has.
       if (own.length === 0 && this.backlogOf(id).size > 0) this.#sparse.add(record);
       const left = own.filter((name) => !this.#add(id, name, record));
       if (left.length < own.length) this.#counters.add("hints_kept", own.length - left.length);
@@ -266,7 +273,9 @@ export class FeedLog {
     this.#unneed(record, name);
   }
 
-  /** Removes a key from a backlog although the reader may lack the write; see `remove`. */
+  /**
+   * Like `remove`, but gives up on a write that the reader may still lack, and so opens a gap for the reader.
+   */
   drop(id: ReplicaId, name: ByteString, record: LogRecord): void {
     if (this.backlogOf(id).get(name) !== record) return;
     this.#noteDropped(id);
@@ -291,7 +300,10 @@ export class FeedLog {
     this.#removals.push(...removals);
   }
 
-  /** Shortens and removes records. With `isIdle`, no write batch will take the deletions soon. */
+  /**
+   * Shortens or removes the records in `#sparse`, and stores pending deletions. Up to `REMOVALS_MAX`
+   * deletions are left for the next write batch to store, unless `isIdle` says that no batch is waiting.
+   */
   tidy({ isIdle }: { readonly isIdle: boolean }): void {
     if (this.#queue.isDiskFull) return;
     let count = 0;
@@ -312,7 +324,7 @@ export class FeedLog {
   #add(id: ReplicaId, name: ByteString, record: LogRecord): boolean {
     const reader = this.#readers.get(id)!;
     const before = reader.backlog.get(name);
-    // Write batches may finish out of order.
+    // Keep the entry if it points to a later record, because write batches may finish out of order.
     if (before !== undefined && before.stamp > record.stamp) return true;
     if (before === undefined) {
       if (!this.#hasRoom(reader, record)) {
@@ -330,18 +342,20 @@ export class FeedLog {
   }
 
   #hasRoom(reader: FeedReader, { storeKey, hasVersions }: LogRecord): boolean {
-    // These versions may exist nowhere else.
+    // Always accept a record that has versions of its own, because these versions may exist nowhere else.
     if (hasVersions) return true;
     const { hintCountMax, hintBytesMax } = this.#settings;
     const memoryMax = Math.min(
       Math.max(BACKLOG_MEMORY_BYTES, hintBytesMax / 2),
       BACKLOG_MEMORY_SHARE * this.#queue.memory.limitBytes,
     );
-    // Each reader gets at least its share. Why: one dead member must not take the hints of all others.
+    // When the memory for backlogs is used up, refuse only readers that already have an equal share of it.
+    // Otherwise the backlog of one dead member could leave no room for the hints of all others.
     if (this.#memoryBytes >= memoryMax && memoryBytesOf(reader) >= memoryMax / this.#readers.size) {
       return false;
     }
-    // Old hints were admitted when their size was counted differently.
+    // Exempt the hints of earlier releases (`old_hint.ts`) from these two limits. They were accepted under
+    // limits that measured their size differently.
     return isOldHint(storeKey) || reader.backlog.size < hintCountMax && diskBytesOf(reader) < hintBytesMax;
   }
 
@@ -376,7 +390,8 @@ export class FeedLog {
         writes: [...distinct.values()],
         targets: targets.filter((id) => needed.some((write) => needs(id, write))),
       });
-      // The record may date from a time when the segments were larger.
+      // Leave the record as it is if even the shortened form does not fit into a segment. This can happen if
+      // the segment size was lowered after the record was written.
       if (value.length > recordBytesMax(this.#settings)) return;
       mark("feed log: record shortened");
     }
@@ -398,7 +413,10 @@ function memoryBytesOf({ backlog, keyBytes }: FeedReader): number {
   return ENTRY_BYTES * backlog.size + keyBytes;
 }
 
-/** The keys count twice. Why: a record is shortened only when half of it is obsolete. */
+/**
+ * The approximate disk space that a reader's backlog may take. The keys count twice, because a record is
+ * shortened only when half of it is obsolete.
+ */
 function diskBytesOf({ backlog, keyBytes }: FeedReader): number {
   return RECORD_BYTES * backlog.size + 2 * keyBytes;
 }

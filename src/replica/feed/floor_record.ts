@@ -20,8 +20,9 @@ export interface KeyspaceFloors {
   /** The lowest of the floors of all members. */
   readonly commonFloor: Stamp;
   /**
-   * The common floor when this replica last had tombstones to remove. It rises no further.
-   * Why: a higher floor would leave out more replicas that were not members at the time.
+   * The stamp up to which this replica removes tombstones: the common floor at the last time that it had
+   * tombstones to remove. It does not follow the common floor in between, because a higher kept floor would
+   * leave out more of the replicas that were not members at the time (`tombstones/collecting.ts`).
    */
   readonly keptFloor: Stamp;
   /** The greatest kept floor that this directory has had or heard of. */
@@ -37,7 +38,7 @@ export type StoredFloors =
     readonly layout?: string;
   };
 
-/** The stored floors. */
+/** The whole record on disk: the lowest position, and the floors of each keyspace. */
 export interface FloorRecord {
   readonly lowestPosition: Stamp;
   readonly keyspaces: Readonly<Record<string, StoredFloors>>;
@@ -54,7 +55,6 @@ const STORED_NAMES: Record<keyof KeyspaceFloors, string> = {
 const TO_DISK = new Map(Object.entries(STORED_NAMES));
 const FROM_DISK = new Map(Array.from(TO_DISK, ([name, stored]) => [stored, name]));
 
-/** Encodes the floors. */
 export function encodeFloors({ lowestPosition, keyspaces }: FloorRecord): Uint8Array {
   return encodeText(JSON.stringify({ promise: lowestPosition, keyspaces: withNames(keyspaces, TO_DISK) }));
 }

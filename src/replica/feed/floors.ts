@@ -1,12 +1,13 @@
 /**
  * Computes floors from the positions in the feeds (`positions.ts`). The *local floor* of a replica in a keyspace is
  * a stamp up to which the replica has every write to its keys, or a newer version. Members report their
- * local floors in heartbeats. The *common floor* is the lowest of them: every replica has a tombstone up to the
- * common floor, and no older version can still arrive unnoticed. So the tombstone can be removed (HAZARD
- * H14).
+ * local floors in heartbeats. The *common floor* is the lowest local floor of all members. A tombstone whose
+ * stamp is at most the common floor has reached every replica, and no older version of its key can still
+ * arrive unnoticed. So the tombstone can be removed (HAZARD H14).
  *
- * A floor never exceeds the replica's *lowest position* on disk, and the replica refuses write batches up to that
- * position. Below this limit, the floor rises in two ways:
+ * The *lowest position* of a replica is the lowest of its positions in all feeds. The replica stores this
+ * stamp, or a lower one, on disk, and from then on refuses write batches up to the stored stamp. A floor
+ * never exceeds the stored lowest position. Below this limit, the floor rises in two ways:
  * - **Along the feeds**, up to the first gap in the feed of any replica that shares keys with this one.
  * - **Over the gaps**, after an anti-entropy pass with each of these replicas. A pass counts up to the lowest
  *   position that both sides had when it began. Why: a write up to that position is either on one of the two
@@ -18,10 +19,10 @@
  * feed of r3   ────────────────────────────▶ 95
  * ```
  *
- * The feed of a lost data directory or a former member has no known end. So floors rise only while all
- * members have the same *view*: the same members, directories and placement. When its view changes, each
- * member reports the stamp of its clock, which is above every write that the member has received from the
- * ended feed. Only passes raise a floor over these stamps.
+ * Nobody knows the last write in the feed of a lost data directory or a former member. So floors rise only
+ * while all members have the same *view*: the same members, directories and placement. When its view changes,
+ * each member reports the stamp of its clock, which is above every write that the member has received from
+ * the ended feed. A floor cannot follow the feeds past these stamps; only passes raise it over them.
  *
  * Floors rise only while a tombstone or a gap waits for them. Why: each step costs a sync, and an idle
  * cluster needs none.
@@ -48,12 +49,12 @@ import type { KeptFloors } from "./kept_floors.ts";
 import type { Positions } from "./positions.ts";
 
 /**
- * After the floors of all keyspaces were computed, they rest this long for each keyspace. So 1000 keyspaces are
- * visited twice a second, and not after each heartbeat.
+ * The pause after the floors of all keyspaces were computed, per keyspace. With 1000 keyspaces, the floors
+ * are thus computed at most twice a second, and not after each heartbeat.
  */
 const REST_MS_PER_KEYSPACE = 0.5;
 
-/** The local part of a keyspace that has floors. */
+/** What `Floors` needs to know of a keyspace that collects tombstones, and of this replica's part in it. */
 export interface FloorSpace {
   readonly keyspace: Keyspace;
   readonly name: string;
@@ -65,16 +66,19 @@ export interface FloorSpace {
   hasForeignKeys(): boolean;
 }
 
-/** How far a member has come in a keyspace, as far as this replica knows. */
+/** What this replica knows of a member's progress towards removing the tombstones of a keyspace. */
 export interface MemberProgress {
   readonly id: ReplicaId;
   readonly wallMs: number;
-  /** Its lowest position. */
+  /** The member's lowest position. */
   readonly lowest: Stamp;
-  /** The position of this replica in its feed. */
+  /** The position of this replica in the member's feed. */
   readonly fed: Stamp;
   readonly localFloor: Stamp;
-  /** The stamp up to which passes with it have closed the gaps of this replica; `Infinity` if none is needed. */
+  /**
+   * The stamp up to which passes with the member have closed the gaps of this replica. `Infinity` if no pass
+   * is needed, because the member is this replica or shares no keys with it.
+   */
   readonly compared: Stamp;
 }
 
@@ -112,7 +116,10 @@ export class Floors {
   /** By peer: the stamp up to which passes in the current view have closed the gaps. */
   readonly #compared = new Map<ReplicaId, Stamp>();
   #view = "";
-  /** The layout with which the view began, and the clock then. On the wire that stamp is called `doubt`. */
+  /**
+   * The layout of the current view, and in `#viewBegan` the stamp of the clock when the view began.
+   * Heartbeats carry that stamp in the field `doubt`.
+   */
   #layout = "";
   #viewBegan: Stamp = 0;
   /** The keyspaces in which this replica has keys that now belong to other replicas. */
@@ -121,7 +128,10 @@ export class Floors {
   /** Whether a floor may have changed since the last tick. */
   #hasNews = true;
   #restEndMs = -Infinity;
-  /** A full member misses writes, and no floor passes those. Higher positions then only cost syncs. */
+  /**
+   * Slows down raising the lowest position while any member is out of disk space or memory. That member
+   * misses writes, and no floor can pass those writes, so a higher position would only cost a sync.
+   */
   readonly #roomWait = new RoomWait(() => {
     const { queue, peerIds, isFull } = this.#options;
     return queue.isFull || peerIds.some(isFull);
@@ -150,7 +160,7 @@ export class Floors {
     this.#findForeign();
   }
 
-  /** Follows another configuration. */
+  /** Applies a new configuration. Begins a new view if the members or the placement have changed. */
   configure(): void {
     for (const id of this.#heard.keys()) if (!this.#options.peerIds.includes(id)) this.#heard.delete(id);
     if (this.#layout !== this.#options.layout()) this.#changeView();
@@ -165,7 +175,10 @@ export class Floors {
     this.#hasNews = true;
   }
 
-  /** The report for heartbeats; undefined if no keyspace has ever collected tombstones, or the directory is too new. */
+  /**
+   * The floors to report in heartbeats. Undefined if no keyspace has ever collected tombstones, or if this
+   * directory is new and has not adopted the floors of its peers yet.
+   */
   report(): FloorReport | undefined {
     const { keptFloors, spaces, isRecovering } = this.#options;
     if (spaces.length === 0 && keptFloors.lowest === 0 || !keptFloors.isKnown) return undefined;
@@ -186,7 +199,10 @@ export class Floors {
     return this.#options.isRecovering() ? 0 : this.#options.keptFloors.of(keyspace).localFloor;
   }
 
-  /** The part of the gaps that a pass can close if it begins now, as far as this replica is concerned. */
+  /**
+   * The view and the stamp up to which a pass that begins now can close gaps. The pass lowers the stamp to
+   * the peer's lowest position if that is lower.
+   */
   get closableGaps(): ClosableGaps {
     return { view: this.#view, until: this.#options.isRecovering() ? 0 : this.#options.keptFloors.lowest };
   }
@@ -198,12 +214,15 @@ export class Floors {
     this.#hasNews = true;
   }
 
-  /** Whether a peer has this data directory in the current view. */
+  /** Whether `epoch` names the data directory that the peer has in the current view. */
   isCurrent(peer: ReplicaId, epoch: string): boolean {
     return this.#heard.get(peer)?.heartbeat.epoch === epoch;
   }
 
-  /** The members that stop the floors of a keyspace, even if they are live. */
+  /**
+   * The members that keep the floors of a keyspace from rising even if they are live: members that are
+   * recovering, report no floors, still have keys that have moved away, or have another view.
+   */
   heldBackBy(keyspace: string): readonly ReplicaId[] {
     const { peerIds, selfId, isRecovering } = this.#options;
     const isHolding = isRecovering() || this.#foreign.includes(keyspace);
@@ -212,12 +231,13 @@ export class Floors {
       return recovering || collection === undefined || collection.foreign?.includes(keyspace);
     });
     if (isHolding) return [selfId, ...holding];
-    // Other views come last. Why: one member that this replica has not heard makes all views differ.
+    // Name the members with another view only if there is no other cause. If this replica has not heard from
+    // just one member, its view differs from the views of all the others.
     if (holding.length > 0) return holding;
     return peerIds.filter((id) => this.#heard.get(id)!.heartbeat.collection!.layout !== this.#view);
   }
 
-  /** The progress of this replica, and of each peer that it has heard. */
+  /** The progress of this replica, and of each peer from which it has received a heartbeat. */
   progressIn({ name, sharers }: FloorSpace): MemberProgress[] {
     const { selfId, keptFloors, positions, queue: { now } } = this.#options;
     const peers = Array.from(this.#heard, ([id, { heartbeat: { wall_ms, collection }, heardMs }]) => ({
@@ -247,7 +267,8 @@ export class Floors {
     if (spaces.length === 0 || !keptFloors.isKnown || !isDue && !this.#hasNews || nowMs < this.#restEndMs) {
       return;
     }
-    // After a move, keys that now belong to other replicas are deleted (`replica/configuration/surplus.ts`).
+    // Check again for keys that belong to other replicas, because they are deleted some time after a move
+    // (`replica/configuration/surplus.ts`).
     if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
     this.#hasNews = false;
     const reports = isRecovering() || !this.#isWanted() ? undefined : this.#reportsInView();
@@ -263,13 +284,17 @@ export class Floors {
     }
     this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
-      // While keys move, their new replicas get no write batches, and may need versions of any age.
+      // Do not raise the floors of a keyspace whose keys are moving. The new replicas do not get the write
+      // batches at first, and may need versions of any age.
       const { config } = space.keyspace;
       if (!isMoving(config) && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }
   }
 
-  /** Whether some tombstones wait only for higher positions, because their floor has reached the present ones. */
+  /**
+   * Whether the common floor of a keyspace with tombstones has reached the lowest position of some member.
+   * The floor can then rise further only if the lowest positions rise.
+   */
   #hasCaughtUp(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
     const { keptFloors, withTombstones } = this.#options;
     const lowest = Math.min(
@@ -280,8 +305,10 @@ export class Floors {
   }
 
   /**
-   * Whether this directory has keys of other replicas from before a collection that it has missed. Its lowest position
-   * is the only evidence of that (`Collecting.missedUntil`), and so stays until these keys are gone.
+   * Whether this directory has missed a tombstone collection in a keyspace in which it still has keys of
+   * other replicas. Those keys may have been deleted meanwhile. The only evidence is that the lowest position
+   * is below a peer's kept floor (`Collecting.missedUntil`), so the position must not rise until the keys are
+   * gone.
    */
   #hasOutdatedKeys(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
     const { lowest } = this.#options.keptFloors;
@@ -290,7 +317,10 @@ export class Floors {
     );
   }
 
-  /** Whether a removed member may still come back with writes, which higher floors would reject. */
+  /**
+   * Whether the floors must wait for a member that was removed while it was absent. For `hintAgeMaxMs`, that
+   * member may still come back with writes, which higher floors would reject.
+   */
   awaitsAbsent(): boolean {
     const { config: { agreement, settings }, queue } = this.#options;
     return !!agreement?.absentMs && queue.now.wallMs < agreement.absentMs + settings.hintAgeMaxMs;
@@ -310,13 +340,14 @@ export class Floors {
   }
 
   /**
-   * Stores the lowest position, but no stamp within the grace period before the time on the slowest clock.
+   * Raises and stores the lowest position. It stays at least the grace period (`tombstoneGraceMs`) behind the
+   * slowest wall clock of all members.
    */
   #raiseLowest(): void {
     const { config, clock, positions, keptFloors, onObserved } = this.#options;
     const limit = Math.max(0, stampOf(Math.floor(this.#slowestWallMs - config.settings.tombstoneGraceMs)));
-    // The clock advances even without writes. Why: the positions in an idle feed must pass the tombstones
-    // too.
+    // Advance the clock even without writes. Otherwise the positions in an idle feed would never pass the
+    // tombstones.
     clock.observe(limit);
     onObserved();
     keptFloors.raiseLowest(Math.min(limit, positions.lowest), () => this.#hasNews = true);
@@ -359,7 +390,8 @@ export class Floors {
   /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
   #wants(): boolean {
     const { spaces, withTombstones, keptFloors, positions: { gapsUntil } } = this.#options;
-    // After a clock was set back, stamps may lie far ahead of it. No floor reaches them before the slowest clock does.
+    // Ignore tombstones and gaps whose stamps are ahead of the slowest wall clock, as happens after a clock
+    // was set back. No floor can reach these stamps before that clock does.
     const reachable = stampOf(Math.max(0, Math.floor(this.#slowestWallMs)) + 1);
     const isWaiting = (space: FloorSpace): boolean =>
       !this.#hasForeign(space.name) && space.hasTombstone(reachable);

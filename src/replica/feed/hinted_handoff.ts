@@ -46,17 +46,20 @@ type Hint = readonly [storeKey: ByteString, logRecord: LogRecord];
 
 /** The state of the delivery to one reader. */
 interface Delivery {
-  /** The number of keys that may be sent now. */
+  /**
+   * The token bucket of the rate limit: the number of keys that may be sent, as computed at `allowanceMs`.
+   */
   allowance: number;
   allowanceMs: number;
   /** The batches in flight. */
   readonly transfer: Transfer<readonly Hint[]>;
   pauseUntilMs: number;
   readonly roomWait: RoomWait;
-  /** The time until which the backlog waits for a pass; undefined until it begins to wait. */
+  /** The time until which the backlog waits for an anti-entropy pass; undefined until it begins to wait. */
   comparedByMs: number | undefined;
   /**
-   * Whether the reader has refused writes as too old. Earlier quartet versions take these only from a pass.
+   * Whether the reader has refused hints as too old. The backlog then needs an anti-entropy pass, because a
+   * reader that runs an earlier release accepts such old versions only from a pass.
    */
   hasOldWrites: boolean;
 }
@@ -101,8 +104,9 @@ export class HintedHandoff {
   }
 
   /**
-   * Removes the keys that an anti-entropy pass has made equal on this replica and `id`. When the pass began,
-   * none of this replica's writes up to `until` was still waiting for the local disk.
+   * Removes the hints that a successful anti-entropy pass with `id` has made unnecessary. These are the hints
+   * up to the stamp `until`: all of this replica's writes up to it were on the local disk when the pass
+   * began.
    */
   onCompared(id: ReplicaId, until: Stamp): void {
     const delivery = this.#deliveryTo(id);
@@ -148,14 +152,15 @@ export class HintedHandoff {
       return;
     }
     delivery.allowance -= entries.length;
-    // A small batch counts as a page too, which limits the number of keys in flight.
+    // Count even a small batch as `BATCH_BYTES_MAX` in the send window. This limits the number of batches,
+    // and so of keys, in flight.
     transfer.add(sent, Math.max(bytes, BATCH_BYTES_MAX), now.monotonicMs);
     questions.ask([id], { type: "write", cause: "hint", entries, epoch }, {
       deadlineMs: now.monotonicMs + config.settings.requestTimeoutMs,
       onAnswer: (_from, answer) => this.#onDelivered(id, delivery, sent, answer),
       onFailure: (_from, why) => this.#onFailure(id, delivery, sent, why),
     });
-    // A backlog that fits into one batch has nothing to pace.
+    // Skip the probe if this batch is the whole backlog. The probe only serves to time the next batches.
     if (this.#feedLog.backlogOf(id).size === sent.length) return;
     probeLink(this.#core, { peer: id, keyspace: entries[0]!.keyspace, transfer, page: sent });
   }
@@ -168,7 +173,8 @@ export class HintedHandoff {
     const { config: { settings }, peers, queue: { now } } = this.#core;
     // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
     const bytesMax = Math.min(BATCH_BYTES_MAX, settings.valueBytesMax + PAGE_SLACK_BYTES);
-    // The age is based on two clocks. Why: the local clock may be wrong now.
+    // Measure the age of hints by the earlier of the local time and the time that most members agree on,
+    // because the local clock may be wrong. Until the time is confirmed, no hint counts as old.
     const wallMs = peers.clocks.isTimeConfirmed ? Math.min(now.wallMs, peers.clocks.agreedWallMs()) : 0;
     const entries: NamedEntry[] = [];
     const sent: Hint[] = [];
@@ -197,7 +203,10 @@ export class HintedHandoff {
     return { entries, sent, bytes };
   }
 
-  /** The versions to send for an entry of a backlog, or the reason why there are none. */
+  /**
+   * Finds the versions to send for a hint. Otherwise returns `known` if the reader needs nothing, `dropped`
+   * if this replica can no longer deliver the write, or `later` if the hint must be tried again.
+   */
   #lookUp(
     id: ReplicaId,
     [storeKey, logRecord]: Hint,
@@ -208,14 +217,15 @@ export class HintedHandoff {
     const keyspace = this.#keyspaces.get(logged?.keyspace ?? keyspaceOfDataKey(storeKey));
     const key = logged?.key ?? keyOfDataKey(storeKey);
     if (keyspace === undefined) return "dropped";
-    // The key may have moved to other replicas.
+    // The reader needs nothing if the key has moved to other replicas.
     if (!keyspace.isStoredBy(id, key)) return "known";
     const copy = this.#core.store.get(keyspace.storeKey(key));
     if (copy === undefined && hinted === undefined && !keyspace.isStoredBy(this.#core.selfId, key)) {
       return "dropped";
     }
-    // Without a copy, the key was deleted everywhere. But a recovering replica may have lost the copy with a
-    // damaged table, and then fetches it again.
+    // A missing local copy means that the key was deleted everywhere, so there is nothing to send. But keep
+    // the hint while this replica is recovering: it may have lost the copy with a damaged table, and will
+    // then fetch it again.
     if (copy === undefined && hinted === undefined) return this.#core.isRecovering() ? "later" : "known";
     const stored = copy === undefined ? [] : decodeRecord(copy);
     const versions = hinted === undefined ? stored : resolve(stored, decodeRecord(hinted), keyspace.config);
@@ -241,7 +251,8 @@ export class HintedHandoff {
     delivery.transfer.onArrived(sent, monotonicMs);
     delivery.transfer.onConfirmed(sent, monotonicMs);
     for (const { index, code } of refused) {
-      // The reader has taken as many keys as it can read at once. The others follow without a pause.
+      // `overloaded` means that the reader has reached its limit of bytes to read for one batch. Do not
+      // pause, and give the key back to the rate limit, so that the next batch can repeat it.
       if (code === "overloaded") delivery.allowance++;
       else this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
     }
@@ -264,8 +275,9 @@ export class HintedHandoff {
   }
 
   /**
-   * Pauses the delivery if the reason is temporary. Otherwise the refused keys become a gap. Why: one write
-   * must not stop the cursor, and with it the floors of all keyspaces.
+   * Pauses the delivery if the reason for the refusal is temporary. Otherwise drops the refused hints, which
+   * opens a gap. If they were kept, one undeliverable write would stop the reader's cursor, and with it the
+   * floors of all keyspaces.
    */
   #onRefused(id: ReplicaId, delivery: Delivery, sent: readonly Hint[], code: ErrorCode): void {
     if (code === "clock_skew") delivery.hasOldWrites = true;

@@ -2,7 +2,8 @@
  * Stores the lowest position and the floors of this replica (`floors.ts`), and decides which
  * received versions are too old to be stored (HAZARD H14).
  *
- * The lowest position is on disk before it is reported, and the kept floor before a tombstone is removed.
+ * The lowest position is stored on disk before it is reported to peers. The kept floor is stored before any
+ * tombstone up to it is removed.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -55,9 +56,12 @@ export class KeptFloors {
   #floors = new Map<string, KeyspaceFloors & StoredFloors>();
   #changeCount = 0;
   #storedFloors: ByKeyspace = new Map();
-  /** Whether there are floors that no pending or finished write stores. */
+  /** Whether the floors have changed since the last write of them began, so that `tick` must store them. */
   #isChanged = false;
-  /** Rises when floors are reset, so that a write from before does not bring them back. */
+  /**
+   * Incremented when floors are reset. A store write that began before the reset then does not put the old
+   * floors back into `#storedFloors`.
+   */
   #generation = 0;
 
   constructor(options: {
@@ -93,7 +97,8 @@ export class KeptFloors {
     this.#reset(new Map(Object.entries(keyspaces)) as ByKeyspace);
     this.configure();
     if (!this.#isRestored) return;
-    // Copies from different times have different floors, and each may have keys that the others lack.
+    // Discard the floors after a restore. The directories may have been copied at different times, so their
+    // floors differ, and each may have keys that the others lack.
     this.#reset(new Map());
     this.#store(() => {});
   }
@@ -101,7 +106,8 @@ export class KeptFloors {
   /** Resets the floors that another placement or other members make invalid. */
   configure(): void {
     const layout = this.#layout();
-    // A dropped keyspace needs its floors when it returns with its data. A purged one has no data.
+    // Forget the floors of purged keyspaces, which have no data left. Keep those of a keyspace that was only
+    // dropped, because it may be created again with its data.
     const purged = new Set(purgedNames(this.#config));
     let isMoved = false;
     const follow = (floors: ReadonlyMap<string, StoredFloors>): ByKeyspace =>
@@ -109,7 +115,8 @@ export class KeptFloors {
         [...floors].filter(([name]) => !purged.has(name)).map(([name, kept]) => {
           const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
           const isSame = holding === kept.holding;
-          // For keys that are new to this replica, the old floor would reject versions that only others have.
+          // Reset the kept floor if this replica now stores other keys. For its new keys, the old floor would
+          // reject versions that this replica has never had.
           const keptFloor = isSame ? kept.keptFloor : 0;
           const { highestKeptFloor } = kept;
           const { commonFloor = 0, localFloor = commonFloor } = layout === kept.layout ? kept : NONE;
@@ -119,11 +126,15 @@ export class KeptFloors {
       );
     this.#reset(follow(this.#floors), follow(this.#storedFloors));
     this.#generation++;
-    // Keys that this replica no longer holds are deleted. If they return later, the old floor must not apply to them.
+    // Store the reset floors at once. The keys that this replica no longer stores will be deleted, and if a
+    // later move brings them back, the old floor must not apply to them.
     if (isMoved) this.#store(() => {});
   }
 
-  /** Makes a directory without data wait for the floors of its peers again. Returns the write that stores this. */
+  /**
+   * Discards the floors of a directory without data, which must then adopt the floors of its peers again.
+   * Returns the write that deletes the stored floors, for the caller to apply.
+   */
   forget(): StoreWrite {
     this.#isNew = true;
     this.#reset(new Map());
@@ -178,7 +189,10 @@ export class KeptFloors {
     return this.#storedFloors.get(keyspace)?.keptFloor ?? 0;
   }
 
-  /** Raises the lowest position. `onKept` runs when it is on disk, and with it all accepted write batches. */
+  /**
+   * Raises the lowest position. `onKept` runs once the position is on disk; all write batches that were
+   * accepted before are then on disk too.
+   */
   raiseLowest(stamp: Stamp, onKept: () => void): void {
     if (stamp <= this.#lowest && this.#lowest === this.#storedLowest) return;
     this.#lowest = Math.max(this.#lowest, stamp);
@@ -213,7 +227,8 @@ export class KeptFloors {
    */
   hear(keyspace: Keyspace, highestKeptFloor: Stamp): void {
     const floors = this.of(keyspace.name);
-    // A floor above the lowest position was reached while this replica was not a member.
+    // Do not adopt a floor above the lowest position. The peers reached that floor while this replica was not
+    // a member.
     if (highestKeptFloor > floors.highestKeptFloor && highestKeptFloor <= this.#lowest) {
       this.#set(keyspace, { ...floors, highestKeptFloor });
     }
@@ -263,8 +278,10 @@ export class KeptFloors {
     }
     const fresh = versions.filter(({ stamp }) => stamp > limit);
     if (fresh.length > 0) return { kind: "store", versions: fresh };
-    // An acknowledged put or repair counts towards a level, so the version or its successor must be here.
-    // Above its floors, a replica with new keys may still have to fetch them.
+    // All versions are too old to be stored. A hint is acknowledged anyway, and a put is always refused. The
+    // acknowledgement of a repair counts towards a level, so it requires that this replica has the version or
+    // a newer one. That is certain only up to this replica's own floors: above them, it may still have to
+    // fetch keys that are new to it.
     const { localFloor, keptFloor } = this.of(keyspace.name);
     const floor = collectsTombstones(keyspace.config) ? Math.max(localFloor, keptFloor) : limit;
     if (cause === "hint" || cause === "repair" && versions.every(({ stamp }) => stamp <= floor)) {
@@ -279,9 +296,13 @@ export class KeptFloors {
   }
 
   /**
-   * Filters the versions received in an anti-entropy pass. `theirs` is the floor that the sender had when it
-   * read them. A version up to the kept floor was deleted, unless the sender had all those deletes and still
-   * had the value. Then this replica lacks the value, and takes it.
+   * Filters the versions received in an anti-entropy pass. `theirs` is the sender's local floor at the time
+   * when it read them.
+   *
+   * A version up to the kept floor is normally dropped, because it was deleted and its tombstone is gone. The
+   * exception is a live value from a sender whose floor has reached the kept floor. That sender has every
+   * delete up to the kept floor and still has the value, so the value was not deleted, and this replica must
+   * have lost it.
    */
   siftPassed(keyspace: Keyspace, versions: readonly Version[], theirs: Stamp): readonly Version[] {
     const { keptFloor } = this.of(keyspace.name);
@@ -295,7 +316,8 @@ export class KeptFloors {
 
   /** The stamp up to which `sift` stores no versions. */
   #limitOf({ name, config }: Keyspace, cause: WriteMessage["cause"]): Stamp {
-    // Even if anti-entropy was turned off, deleted values must not return.
+    // A keyspace that collects no tombstones may have done so before anti-entropy was turned off. Keep the
+    // floor from that time as the limit, so that deleted values do not return.
     if (!collectsTombstones(config)) return this.of(name).highestKeptFloor;
     if (this.#isNew) return Infinity;
     return cause === "put" ? this.#lowest : this.of(name).highestKeptFloor;

@@ -20,7 +20,7 @@ export interface LoggedKey {
   readonly key: ByteString;
 }
 
-/** A record of the log. */
+/** The content of a record in the log of a feed. */
 export interface Logged {
   /** The keys that were written. Invariant: not empty. */
   readonly writes: readonly LoggedKey[];
@@ -32,7 +32,6 @@ export interface Logged {
 /** The byte between the JSON and the versions. The JSON contains no newline. */
 const NEWLINE = 10;
 
-/** Encodes a record. */
 export function encodeLogged({ writes, targets, record }: Logged): Uint8Array {
   const fields = [writes[0]!.keyspace, writes[0]!.key, targets.join(" ")];
   for (let i = 1; i < writes.length; i++) fields.push(writes[i]!.keyspace, writes[i]!.key);

@@ -10,7 +10,7 @@
  * record` is a hint, and `u8 2 | f64 0 | record` acknowledges the versions in the record.
  *
  * A hint contains a record (versions/record.ts) if its coordinator had no copy of the key. A `delivered`
- * record removes a hint up to its stamp. The merge is needed to replay an old write-ahead log.
+ * record removes a hint up to its stamp. `mergeHints` is still needed to replay an old write-ahead log.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -36,7 +36,6 @@ export interface Hint {
   readonly record?: Uint8Array;
 }
 
-/** Encodes a hint. */
 export function encodeHint({ sinceMs, stamp, record = NOTHING }: Hint): Uint8Array {
   const bytes = new Uint8Array(HINT_BYTES + record.length);
   const view = viewOf(bytes);
@@ -55,7 +54,6 @@ export function encodeDelivered(stamp: Stamp): Uint8Array {
   return bytes;
 }
 
-/** Decodes a stored hint. */
 export function decodeHint(bytes: Uint8Array): Hint {
   const sinceMs = viewOf(bytes).getFloat64(1);
   if (bytes[0] === OLD_HINT) {

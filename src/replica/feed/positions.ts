@@ -39,10 +39,13 @@ import { Spans, type StampRange } from "./spans.ts";
 /** The shortest time between two writes of the spans and cursors to disk. */
 const STORE_INTERVAL_MS = 500;
 
-/** After this time without writes, the other replicas have usually reported their last writes. */
+/**
+ * The spans are still stored for this long after the last local write. By then the other replicas have
+ * usually reported their last writes, so the stored spans include them.
+ */
 const SETTLE_MS = 1000;
 
-/** A member, as a reader of the local feed and as a writer of its own. */
+/** The state of one member, both as a reader of the local feed and as the writer of its own feed. */
 interface Member {
   /** The epoch of the member's data directory; undefined before its first heartbeat. */
   epoch: string | undefined;
@@ -81,7 +84,9 @@ export class Positions {
   readonly #spans: Spans;
   #run: Stamp = 0;
   #gapsUntil: Stamp = 0;
-  /** The write count at the last tick, and the time at which the count last changed. */
+  /**
+   * The store's write count at the last tick, and in `#writtenMs` the time at which the count last changed.
+   */
   #writeCount = 0;
   #writtenMs = -Infinity;
   #storedMs = 0;
@@ -97,7 +102,10 @@ export class Positions {
     this.#members.get(selfId)!.epoch = epoch;
   }
 
-  /** Follows a change of `peerIds`. A new reader has missed all earlier writes. */
+  /**
+   * Adds and removes members after a change of `peerIds`. A new member starts with a gap, because it has
+   * missed all earlier writes.
+   */
   configure(): void {
     const { selfId, peerIds } = this.#options;
     const ids = [selfId, ...peerIds];
@@ -115,7 +123,8 @@ export class Positions {
     assert(this.#members.size === peerIds.length + 1, "the feed has other readers than the members");
     for (const [id, { cursor, told, gapUntil }] of this.#members) {
       assert(told <= cursor, () => `${id} was told a position beyond its cursor`);
-      // A new directory lacks write batches that the earlier one had. They lie in its gap.
+      // A cursor may be past a missing write batch only if the batch lies in the reader's gap. That happens
+      // when the reader has a new directory, which lacks batches that the earlier directory had.
       const missing = oldestMissing(id);
       assert(
         cursor < missing || missing <= gapUntil,
@@ -144,14 +153,18 @@ export class Positions {
     this.#readOwnFeed();
   }
 
-  /** Periodically stores the spans and cursors while they change. Older ones remain valid. */
+  /**
+   * Periodically stores the spans and cursors while they change. A crash in between is harmless, because
+   * older spans and cursors remain valid.
+   */
   tick(): void {
     const { queue, log, isShared } = this.#options;
     const { now, writeCount, isDiskFull } = queue;
     if (writeCount !== this.#writeCount) this.#writtenMs = now.monotonicMs;
     this.#writeCount = writeCount;
     if (now.monotonicMs - this.#storedMs < STORE_INTERVAL_MS || !isShared() || isDiskFull) return;
-    // Without a backlog the log has only unfinished write batches, and no cursor is needed to skip the others.
+    // The cursors need storing only while a reader has a backlog. After a restart they serve to skip log
+    // records that were delivered, and without a backlog the log has only unfinished write batches.
     const hasMoved = log.hasBacklog && log.changeCount !== this.#storedChangeCount;
     if (!hasMoved && this.#writtenMs < this.#storedMs - SETTLE_MS) return;
     this.#storedMs = now.monotonicMs;
@@ -177,7 +190,7 @@ export class Positions {
     return this.#gapsUntil;
   }
 
-  /** No write of the local feed up to this stamp is still waiting for the local disk. */
+  /** The stamp up to which no write of the local feed is still waiting for the local disk. */
   get ownUntil(): Stamp {
     const { clock, oldestMissing, selfId } = this.#options;
     return Math.min(clock.latest(0), oldestMissing(selfId) - 1);
@@ -202,7 +215,10 @@ export class Positions {
     if (this.#members.has(id)) this.#openGap(this.#members.get(id)!);
   }
 
-  /** Opens a gap for all readers, because the directory has forgotten its writes up to this stamp. */
+  /**
+   * Opens a gap up to `until` for all readers. Called when this directory turns out to be an old copy of
+   * itself, which has forgotten writes up to that stamp.
+   */
   onWentBack(until: Stamp): void {
     for (const member of this.#members.values()) member.gapUntil = Math.max(member.gapUntil, until);
     this.#gapsUntil = Math.max(this.#gapsUntil, until);
@@ -272,7 +288,10 @@ export class Positions {
     return epoch === undefined ? after : Math.max(after, this.#spans.reach(originOf(id, epoch), after));
   }
 
-  /** The last known run of an origin that began before this stamp; 0 if there is none. */
+  /**
+   * The stamp at which the origin's process last started before `stamp`, as far as is known; 0 if no start is
+   * known.
+   */
   runOf(origin: Origin, stamp: Stamp): Stamp {
     return this.#spans.runOf(origin, stamp);
   }

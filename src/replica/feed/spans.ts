@@ -117,7 +117,7 @@ export class Spans {
     return spans.find((span) => span.after <= after && after <= span.until)?.until ?? -1;
   }
 
-  /** The last known run that began before this stamp; 0 if there is none. */
+  /** The stamp at which the origin's last known run before `stamp` began; 0 if there is no such run. */
   runOf(origin: Origin, stamp: Stamp): Stamp {
     return this.#known.get(origin)?.runs.findLast((run) => run < stamp) ?? 0;
   }
