@@ -79,7 +79,9 @@ export class RepairAnswers {
     const entries: Entry[] = [];
     const wants: ByteString[] = [];
     let bytes = 0;
-    // A leaving replica may have no room for the merge from which its own siblings would be sent back.
+    // A replica that is leaving the cluster sends every record that differs, even if the peer's record is
+    // newer. Normally it would request the newer record, merge it, and send back its own siblings. But a
+    // leaving replica may have no room to store the merged record.
     const givesAll = isWithout({ content: this.#repair.core.config.content }, this.#repair.core.selfId);
     const bytesMax = Math.min(this.#repair.pageBytesMax, message.bytes_max ?? Infinity);
     let listBytes = 0;
@@ -88,7 +90,8 @@ export class RepairAnswers {
     let last: ByteString | undefined;
     let isCut = false;
     for (const key of this.#keysToCompare(from, keyspace, message, [...peerDigests.keys()])) {
-      // The sender of an offer has limited its records, and needs the whole answer.
+      // Do not cut the answer to an offer (`offers.ts`) at the read limit. Its sender has already limited the
+      // size of the records, and needs a complete answer.
       isCut = count === REPAIR_KEYS_MAX || readBytes >= BATCH_READ_BYTES && !message.offer;
       if (isCut) break;
       const record = this.#repair.read(keyspace, key);
@@ -225,8 +228,9 @@ export class RepairAnswers {
   }
 
   /**
-   * Which replica lacks versions of a key. If both lack some, the replica that receives versions first sends
-   * its own versions back.
+   * Decides which replica lacks versions of a key. If the records differ, the replica with the older stamp is
+   * taken to lack versions. If it has versions that the other replica lacks too, it sends them back after the
+   * merge.
    */
   #whoLacksVersions(
     keyspace: Keyspace,
@@ -235,7 +239,8 @@ export class RepairAnswers {
     record: Uint8Array | undefined,
     theirFloor = 0,
   ): "none" | "peer" | "self" {
-    // If this replica lacks a key whose versions are below its kept floor, the key was deleted, unless the
+    // Do not request a key that is missing here if the peer's version is at or below the local kept floor:
+    // the key was deleted, and its tombstone removed. But do request it if the peer's floor shows that the
     // peer has all those deletes too (`KeptFloors.siftPassed`).
     const { keptFloor } = this.#repair.core.keptFloors.of(keyspace.name);
     const isGone = peerDigest !== undefined && peerDigest.stamp <= keptFloor && theirFloor < keptFloor;

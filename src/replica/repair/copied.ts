@@ -1,7 +1,7 @@
 /**
  * Counts the keys that this replica copies during a move, while its copies of them do not count towards
- * consistency levels. The counts are stored on disk, and
- * are kept until this replica has such copies in a later step.
+ * consistency levels. The counts are stored on disk. They remain after the step has ended, and are reset when
+ * this replica begins to copy keys in a later step.
  * @module
  */
 import { type ByteString, decodeText, encodeText } from "../../base/bytes.ts";
@@ -18,7 +18,7 @@ const SAVE_INTERVAL_MS = 1000;
 
 /** The counts for one step of a move. Disk format: only append. */
 interface Counts {
-  /** Identifies the step by the next placements of its keyspaces. */
+  /** Identifies the step of the move: a hash of the placements to which its keyspaces are moving. */
   readonly move: string;
   readonly keys: number;
   readonly bytes: number;
@@ -53,7 +53,9 @@ export class Copied {
     this.configure(keyspaces);
   }
 
-  /** Follows another configuration. */
+  /**
+   * Applies a new configuration. Resets the counts if it begins a new step in which this replica gains keys.
+   */
   configure(keyspaces: readonly Keyspace[]): void {
     const gaining = keyspaces.filter((keyspace) =>
       keyspace.config.former === undefined && keyspace.gainsKeys(this.#selfId)

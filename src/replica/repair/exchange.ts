@@ -90,7 +90,10 @@ export class RepairCore {
     return tree;
   }
 
-  /** The summaries of those keyspaces that scheduled passes compare, each with the keyspaces that it covers. */
+  /**
+   * Summarizes the keyspaces that scheduled passes compare, with one hash for each group of
+   * `SUMMARY_KEYSPACES`.
+   */
   summariesWith(peer: ReplicaId, keyspaces: readonly Keyspace[]): Summary[] {
     const compared = keyspaces.filter(({ isCompared }) => isCompared);
     const summaries: Summary[] = [];
@@ -113,7 +116,10 @@ export class RepairCore {
     return bytes;
   }
 
-  /** The field `floor` of a message with keys that are read in this step. */
+  /**
+   * The local floor, for the field `floor` of a message; undefined if it is 0. Call this in the same step in
+   * which the message's records are read.
+   */
   floorOf(keyspace: Keyspace): number | undefined {
     return this.core.floors.localFloorOf(keyspace.name) || undefined;
   }
@@ -218,7 +224,10 @@ export class RepairCore {
     return { key: keyspace.wireKey(key), versions: decodeRecord(record) };
   }
 
-  /** Logs the first key that is missing here although the floor of this replica has passed its version. */
+  /**
+   * Counts a version from a peer whose key is missing here, although the version is at or below the local
+   * kept floor. Logs only the first such key.
+   */
   #noteLost(peer: ReplicaId, key: Entry["key"]): void {
     this.core.counters.add("anti_entropy_restored", 1);
     if (this.#isLostNoted) return;
@@ -244,7 +253,7 @@ export class RepairCore {
   }
 }
 
-/** A record as a `list` names it. */
+/** The entry for a record in a `list` message: its key, its greatest stamp and its digest. */
 export function listedDigest(
   keyspace: Keyspace,
   key: ByteString,

@@ -1,9 +1,10 @@
 /**
- * Cuts the ranges that a pass must compare into `list` requests that can be in flight together.
+ * Divides the ranges that a pass must compare into `list` requests that can be in flight together.
  *
- * The peer ends its answer when a page is full, and only then does the pass learn where the next page begins. To ask
- * ahead, the pass estimates from earlier answers how many cells fill a page, and asks for that many in each request.
- * A wrong estimate costs only time: the range that an answer leaves out is requested again.
+ * The peer ends its answer when a page is full, and only then does the pass learn where the next page begins.
+ * To send the next request without waiting for that, the pass estimates from earlier answers how many cells
+ * fill a page, and asks for that many cells in each request. A wrong estimate costs only time: the range that
+ * an answer leaves out is requested again.
  * @module
  */
 import { BATCH_READ_BYTES } from "../../protocol/limits.ts";
@@ -19,10 +20,15 @@ import {
   splitPage,
 } from "./page.ts";
 
-/** A request aims at this share of a page, so that most answers are complete. */
+/**
+ * A request asks for enough cells to fill this share of a page, so that most answers cover their whole range.
+ */
 const FILL_SHARE = 0.8;
 
-/** The size of a large answer counts for later requests too, and fades by this factor with each answer. */
+/**
+ * The estimates `#answerBytes` and `#peerReadBytes` jump up after a large answer, and then decay by this
+ * factor with each later answer.
+ */
 const FADING = 0.9;
 
 /** The ranges of one keyspace that are still to be requested. */
@@ -31,7 +37,7 @@ export class Lists {
   readonly #unread: KeyPages;
   /** Ranges that were cut off a request, or left out by an answer. */
   readonly #rests: KeyPage[] = [];
-  /** Undefined until the first answer. */
+  /** A moving average of the answer size per cell; undefined until the first answer. */
   #bytesPerCell: number | undefined;
   #answerBytes = 0;
   #answerKeys = 0;
@@ -47,14 +53,14 @@ export class Lists {
     return this.#unread.leftCount + this.#rests.length;
   }
 
-  /** The likely size of an answer; undefined before the first one. */
+  /** The likely size of the next answer; undefined until the first answer has arrived. */
   get expected(): { readonly bytes: number; readonly keys: number } | undefined {
     return this.#bytesPerCell === undefined
       ? undefined
       : { bytes: this.#answerBytes, keys: this.#answerKeys };
   }
 
-  /** What the peer may read for a list beyond the records that it sends. */
+  /** An estimate of the bytes that the peer reads to answer a list, apart from the records that it sends. */
   get peerReadBytes(): number {
     return this.#peerReadBytes;
   }
@@ -69,7 +75,10 @@ export class Lists {
     return page;
   }
 
-  /** Ends a range that was just taken after `count` of its keys, and keeps the rest for later. */
+  /**
+   * Shortens a page from `take` to its first `count` keys, and keeps the rest of its range for a later
+   * request.
+   */
   shorten(page: KeyPage, count: number): KeyPage {
     if (count === page.keys.length) return page;
     const { keyspace } = this.#source;
@@ -91,7 +100,8 @@ export class Lists {
     this.#bytesPerCell = ((this.#bytesPerCell ?? bytesPerCell) + bytesPerCell) / 2;
     this.#answerBytes = Math.max(bytes, Math.floor(FADING * this.#answerBytes));
     this.#answerKeys = keys;
-    // An answer that ends early although it has no records may have ended at the limit for reading.
+    // If an answer is incomplete although it has no records, assume that the peer has stopped at its limit of
+    // bytes to read.
     this.#peerReadBytes = last !== undefined && keys === 0
       ? BATCH_READ_BYTES
       : Math.floor(FADING * this.#peerReadBytes);

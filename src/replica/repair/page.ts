@@ -20,7 +20,7 @@ export interface KeySource {
 
 export type { CellKey };
 
-/** The position of a key. */
+/** The position of a key in the order of anti-entropy: by cell, and within a cell by bytes. */
 export function cellKeyOf(keyspace: Keyspace, key: ByteString): CellKey {
   return { cell: keyspace.cellOf(key), key };
 }
@@ -47,8 +47,8 @@ export function* cellKeysIn(
 }
 
 /**
- * An upper bound for the size of a key in a list. Adds the key's JSON length and its byte length. Why: the
- * first includes JSON escapes, and the second counts UTF-8 bytes.
+ * An upper bound for the size of a key's entry in a `list` message. It adds the key's JSON length, which
+ * includes escapes, to its byte length, which accounts for UTF-8.
  */
 export function listBytesOf(keyspace: Keyspace, key: ByteString): number {
   return JSON.stringify(keyspace.wireKey(key)).length + key.length + DIGEST_BYTES;
@@ -74,15 +74,16 @@ export function pageAfter(keyspace: Keyspace, page: KeyPage, cellKey: CellKey): 
   };
 }
 
-/** The number of shared cells in a page, up to that of the key `last`. */
+/** The number of shared cells in a page, up to and including the cell of the key `last`. */
 export function cellCountOf({ keyspace, tree }: KeySource, page: KeyPage, last = page.until): number {
   const end = last === undefined ? Infinity : keyspace.cellOf(last) + 1;
   return spansWithin(page.spans, 0, end).reduce((count, span) => count + tree.cellsOf(span).length, 0);
 }
 
 /**
- * Splits a page after `cellCount` shared cells; returns only the page if it has no more than that. Each key belongs
- * to exactly one of the results, because they divide the spans and have the same bounds. Requires: `cellCount` > 0.
+ * Splits a page in two after `cellCount` shared cells. Returns only the page itself if it has no more cells
+ * than that. Each key belongs to exactly one of the two parts, because the parts have disjoint spans and keep
+ * the page's `after` and `until`. Requires: `cellCount` > 0.
  */
 export function splitPage(
   { keyspace, tree }: KeySource,

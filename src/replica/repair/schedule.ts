@@ -57,10 +57,16 @@ export interface ScheduleSettings {
   readonly antiEntropyKeysPerSecond: number;
 }
 
-/** Lets a pass keep its peer busy for about half of the time, by a limited pause after each page. */
+/**
+ * Throttles a pass so that it keeps the peer busy for about half of the time. After each page, the pass
+ * pauses for about as long as the peer has worked on the page, up to `REST_MS_MAX`.
+ */
 export class HalfPace {
   #restEndMs = 0;
-  /** The shortest round trip of the heartbeats, since later ones may have waited behind pages. */
+  /**
+   * The shortest heartbeat round trip so far. The minimum is used because heartbeats during the pass may be
+   * queued behind pages.
+   */
   #tripMs = Infinity;
 
   /** Whether the next page may be transferred now. */
@@ -73,7 +79,7 @@ export class HalfPace {
     this.#tripMs = Math.min(this.#tripMs, tripMs);
     const wireMs = this.#tripMs === Infinity ? 0 : this.#tripMs;
     const workMs = tookMs - wireMs;
-    // The peer has already rested while the page was on the wire.
+    // Shorten the pause by the time on the network, because the peer was already idle during that time.
     this.#restEndMs = Math.max(this.#restEndMs, nowMs + Math.min(REST_MS_MAX, workMs - wireMs));
   }
 }
@@ -95,14 +101,19 @@ export class AntiEntropy {
     this.#draw = options.draw;
   }
 
-  /** Makes a pass due at once with a peer that has become live. */
+  /**
+   * Makes a pass with a peer due at `nowMs`, and resets the backoff; for example, when the peer has become
+   * live.
+   */
   onReturned(peer: string, nowMs: number): void {
     const pair = this.#pair(peer);
     pair.dueMs = nowMs;
     pair.doublings = 0;
   }
 
-  /** A peer died. */
+  /**
+   * Cancels the next pass with a peer that has died, and frees this replica if the peer was running a pass.
+   */
   onDied(peer: string): void {
     this.#pair(peer).dueMs = undefined;
     this.release(peer);

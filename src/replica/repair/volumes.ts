@@ -15,8 +15,8 @@ import type { KeyspaceLeaves, Leaves } from "../merkle/leaves.ts";
 import type { Gauges } from "./gauges.ts";
 
 /**
- * The minimum time between two updates of the same estimate. `TURN_MS` is the minimum time between any two
- * updates. Both limit the cost of estimating.
+ * `LOOK_INTERVAL_MS` is the minimum time between two updates of the same estimate, and `TURN_MS` between any
+ * two updates. Both limit the cost of estimating.
  */
 const LOOK_INTERVAL_MS = 1000;
 const TURN_MS = 100;
@@ -39,7 +39,7 @@ const EMPTY_CELLS_MIN = 64;
  */
 const STRIDE = 104_729;
 
-/** The last result of `keysFilling`. */
+/** The last result of `keysFilling`: about `keys` random keys make `cells` cells non-empty. */
 interface FillingKeys {
   cells: number;
   keys: number;
@@ -153,7 +153,10 @@ export class Volumes {
   }
 }
 
-/** The expected number of random keys needed to make `filledCount` cells non-empty. Continues the sum in `last`. */
+/**
+ * The expected number of random keys needed to make `filledCount` cells non-empty. The result is a sum with
+ * one term per cell, so the function starts from the previous result in `last`, and updates it.
+ */
 function keysFilling(last: FillingKeys, filledCount: number, cellCount: number): number {
   while (last.cells < filledCount) last.keys += cellCount / (cellCount - last.cells++);
   while (last.cells > filledCount) last.keys -= cellCount / (cellCount - --last.cells);
