@@ -1,6 +1,6 @@
 /** Sets of cells with a bit for each cell, so that they can be intersected and counted 32 cells at a time. @module */
 
-/** Some cells, ascending. */
+/** A list of cells, in ascending order. */
 export interface CellList {
   readonly length: number;
   /** Requires: the index is not negative. */
@@ -10,7 +10,7 @@ export interface CellList {
 const WORD_BITS = 32;
 const IS_SET = true;
 
-/** The results of `bitmapOf`. */
+/** Caches the results of `bitmapOf`. */
 const bitmaps = new WeakMap<Uint32Array, Uint32Array>();
 
 export function newBitmap(cellCount: number): Uint32Array {
@@ -32,7 +32,7 @@ export function bitmapOf(cells: Uint32Array, cellCount: number): Uint32Array {
   return bitmap;
 }
 
-/** The cells that are in both bitmaps. Valid until one of them changes. */
+/** The cells that are in both bitmaps. The result is valid only until either bitmap changes. */
 export function intersection(a: Uint32Array, b: Uint32Array): CellList {
   let length = 0;
   for (let i = 0; i < a.length; i++) length += bitCount(a[i]! & b[i]!);

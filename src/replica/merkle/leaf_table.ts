@@ -1,6 +1,6 @@
 /**
- * The Merkle leaves of one keyspace in memory. An array with a leaf for each cell takes 512 KiB, so a keyspace with few
- * keys has only the leaves of the cells that it has used.
+ * The Merkle leaves of one keyspace in memory. An array with a leaf for each cell takes 512 KiB, so the table
+ * starts sparse: it has leaves only for the cells that have ever had a key.
  * @module
  */
 import { bitmapOf, type CellList, intersection, newBitmap, setBit } from "./cell_bitmap.ts";
@@ -8,10 +8,13 @@ import { bitmapOf, type CellList, intersection, newBitmap, setBit } from "./cell
 /** Changes are counted for groups of this many cells. Disk format: the store has one entry for each group. */
 export const GROUP_CELLS = 256;
 
-/** The table becomes an array of all cells when more than this share of them was used. */
+/**
+ * The sparse table is converted to an array of all cells once more than this share of the cells has been
+ * used.
+ */
 const SPARSE_SHARE_MAX = 1 / 32;
 
-/** The leaves of a table without changes. Never modified. */
+/** The initial `#halves` of every table, with only the empty leaf. It is shared, and never modified. */
 const BLANK = new Uint32Array(2);
 
 /** A leaf of 64 bits for each cell: the XOR of the digests of its records, so 0 for an empty cell. */
@@ -24,11 +27,11 @@ export class LeafTable {
   /** The upper and the lower half of each leaf. */
   #halves = BLANK;
   /**
-   * The offset in `#halves` of each used cell; the others share the empty leaf at offset 0. Undefined once `#halves`
-   * has all cells in their order.
+   * While the table is sparse, the offset in `#halves` of each used cell; unused cells share the empty leaf
+   * at offset 0. Undefined once `#halves` is an array of all cells.
    */
   #offsets: Map<number, number> | undefined = new Map();
-  /** A bit for each cell that has keys. Defined exactly when `#offsets` is not. */
+  /** A bitmap of the cells that have keys; undefined while the table is sparse. */
   #filled: Uint32Array | undefined;
 
   constructor(cellCount: number) {
@@ -64,7 +67,10 @@ export class LeafTable {
     return cells;
   }
 
-  /** Those of these cells that have keys, until the next change. Requires: the cells are ascending, and never modified. */
+  /**
+   * The cells in `cells` that have keys. The result is valid until the table changes. Requires: `cells` is
+   * ascending, and never modified.
+   */
   filledAmong(cells: Uint32Array): CellList {
     if (this.#filled !== undefined) return intersection(this.#filled, bitmapOf(cells, this.cellCount));
     return this.filledCells().filter((cell) => cells[lowerBound(cells, cell)] === cell);

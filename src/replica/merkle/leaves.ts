@@ -11,8 +11,10 @@
  * lists the keys with tombstones, ordered by the stamp at which their first tombstone becomes removable. A
  * third index lists the keys that expire (`replica/expiry/expiry_index.ts`).
  *
- * Byte keys change their cells when their keyspace gets on or off the ring, and the index of cells follows only at
- * the next start. So `keysIn` looks for all 256 of them in the leaves. Their index is kept for earlier releases.
+ * In a keyspace with byte keys, the cell of each key changes when the keyspace switches to or from the ring.
+ * The index of cells is rebuilt only at the next start, so `keysIn` does not use it for byte keys. Instead it
+ * checks the leaves of all 256 possible keys. The index is still maintained, because earlier releases read
+ * it.
  *
  * Disk format: never change `digest` without a new `HASH_VERSION`.
  * @module
@@ -144,15 +146,18 @@ export class KeyspaceLeaves extends LeafTable {
   /** The number of keys with tombstones. */
   tombstoneCount = 0;
   /**
-   * A lower bound for the stamps in the index of tombstones. Why: a scan from 0 would step over collected
-   * tombstones.
+   * A lower bound for the stamps in the index of tombstones. Scans start here, because a scan from 0 would
+   * have to skip the deleted index entries of all collected tombstones.
    */
   #tombstonesFrom: Stamp = 0;
-  /** Whether a tombstone has that very stamp. Each heartbeat asks for the oldest one, and must not read the disk. */
+  /**
+   * Whether `#tombstonesFrom` is exactly the stamp of the oldest tombstone. `oldestTombstone` then need not
+   * read the disk, which matters because it is called for each heartbeat.
+   */
   #isOldestKnown = false;
   /** The prefix of the store keys of this keyspace's records. */
   readonly prefix: ByteString;
-  /** Whether the index of cells still has the cells of another partitioner. */
+  /** Whether the index of cells on disk still assigns the keys to the cells of the previous partitioner. */
   isIndexStale = false;
   readonly #store: () => StoreReader;
   /** The positions of all byte keys, in order. */
@@ -193,13 +198,16 @@ export class KeyspaceLeaves extends LeafTable {
     for (const [at, each] of cellKeys.entries()) {
       const { cell, key } = each;
       if (cell < first || cell > last || !this.hasKeys(cell)) continue;
-      // The record may be large, so it is read only if the leaf could belong to another key.
+      // If this is the only possible key of the cell, the non-empty leaf proves that the key exists. Read the
+      // record only otherwise, because it may be large.
       const isAlone = cellKeys[at - 1]?.cell !== cell && cellKeys[at + 1]?.cell !== cell;
       if (isAlone || this.#recordOf(key) !== undefined) yield each;
     }
   }
 
-  /** Whether byte keys are indexed in other cells than their own, as releases before 0.6.0 could leave them. */
+  /**
+   * Whether the index lists any byte key under a wrong cell. Releases before 0.6.0 could leave such entries.
+   */
   hasMisplacedKeys(): boolean {
     if (!this.space.hasByteKeys) return false;
     return [...this.#indexed(0, HASH_CELLS - 1)].some(({ cell, key }) => cell !== this.space.cellOf(key));
@@ -217,7 +225,10 @@ export class KeyspaceLeaves extends LeafTable {
     return this.#store().get(this.prefix + key as ByteString);
   }
 
-  /** The same records in other cells. Requires: byte keys. */
+  /**
+   * Builds new leaves for the same records, with the cells that `space` assigns to them. Requires: the
+   * keyspace has byte keys.
+   */
   inCellsOf(space: CellSpace): KeyspaceLeaves {
     const leaves = new KeyspaceLeaves(space, this.#store);
     leaves.isIndexStale = true;
@@ -237,12 +248,15 @@ export class KeyspaceLeaves extends LeafTable {
     return first?.stamp;
   }
 
-  /** The first of these keys, as many as one batch may read. */
+  /** The first of `keys`, up to the key at which their records reach the read limit of one batch. */
   firstBatchOf(keys: readonly ByteString[]): readonly ByteString[] {
     return firstBatchOf(keys, (key) => this.#recordOf(key));
   }
 
-  /** The keys with a tombstone that is removable at `stamp`, in index order, from after the index entry `after`. */
+  /**
+   * A page of the keys with a tombstone that is removable at `stamp`, in index order. The page starts after
+   * the index entry `after`.
+   */
   tombstonesUntil(
     stamp: Stamp,
     { after, ...limits }: {
@@ -307,7 +321,10 @@ export function leavesOf(config: ClusterConfig, log: Log): Leaves {
   return new Leaves(spacesOf(config), log);
 }
 
-/** Dropped keyspaces keep their leaves, so that they can be created again without reading all their keys. */
+/**
+ * The keyspaces that have leaves: all eventual keyspaces, including dropped ones. A dropped keyspace keeps
+ * its leaves, so that it can be created again without reading all its keys.
+ */
 function spacesOf(config: ClusterConfig): CellSpace[] {
   const dropped = Object.entries(config.dropped ?? {}).filter(([, kind]) => !kind.startsWith("strong"));
   return [
@@ -327,7 +344,7 @@ export class Leaves implements Derivation {
   #recent: KeyspaceLeaves | undefined;
   /** The names of the keyspaces that have tombstones. */
   readonly withTombstones = new Set<string>();
-  /** How often a key has got its first tombstone since the start. */
+  /** How many times since startup a key without tombstones has got a tombstone. */
   tombstonesAddedCount = 0;
   readonly #log: Log;
   /** The keys that expire, including those of strong keyspaces. */
@@ -341,7 +358,7 @@ export class Leaves implements Derivation {
     this.#setSpaces(spaces);
   }
 
-  /** Follows another configuration. Requires: a keyspace that is new here has no records. */
+  /** Applies a new configuration. Requires: a keyspace that had no leaves before has no records. */
   configure(config: ClusterConfig): void {
     this.#setSpaces(spacesOf(config));
     this.expiries.retain(config.keyspaces);
@@ -448,7 +465,8 @@ export class Leaves implements Derivation {
       Object.fromEntries(this.#list.map((leaves) => [leaves.space.name, valueOf(leaves)]));
     const state: LeafState = {
       hash: HASH_VERSION,
-      // With another number than the true one, a start of any release rebuilds the index.
+      // Save 0 as the cell count if the index is stale. The wrong count makes every release rebuild the index
+      // at its next start.
       cells: byName(({ space, isIndexStale }) => isIndexStale ? 0 : space.cellCount),
       tombstones: byName(({ tombstoneCount }) => tombstoneCount),
     };
@@ -474,7 +492,8 @@ export class Leaves implements Derivation {
     const put: PutDerived = (key, value) =>
       void (value === undefined ? isIndexed.delete(key) : isIndexed.add(key));
     for (const { key, value } of entries) {
-      // The index of expiring keys covers all keyspaces.
+      // Check the index entries of the keyspaces that have leaves, and all entries of the expiry index ("e"),
+      // which covers every keyspace.
       const isKnown = key[0] === "e" || this.#keyspaces.has(key.slice(1, key.indexOf("\0")));
       if (isIndexKey(key) && isKnown) held.add(key);
       expected.onChanged(key, undefined, value, put);
@@ -502,7 +521,8 @@ export class Leaves implements Derivation {
   }
 
   #leavesOf(storeKey: ByteString): KeyspaceLeaves | undefined {
-    // Consecutive writes usually have the same keyspace, and a prefix is cheaper to compare than a name to extract.
+    // Try the keyspace of the previous call first. Consecutive writes usually have the same keyspace, and
+    // comparing a prefix is cheaper than extracting the name.
     if (this.#recent !== undefined && storeKey.startsWith(this.#recent.prefix)) return this.#recent;
     if (storeKey[0] !== "d") return undefined;
     return this.#recent = this.#keyspaces.get(keyspaceOfDataKey(storeKey));
@@ -518,7 +538,7 @@ export class Leaves implements Derivation {
     const leaves = this.#keyspaces.get(keyspace);
     const begin = index * LEAVES_PER_ENTRY;
     const end = begin + value.length / 8;
-    // The keyspace was removed, or had more cells when the entry was stored.
+    // Skip the entry if its keyspace was removed, or had more cells when the entry was stored.
     if (leaves === undefined || end > leaves.space.cellCount) return;
     const view = new DataView(value.buffer, value.byteOffset, value.byteLength);
     for (let cell = begin; cell < end; cell++) {
@@ -529,7 +549,7 @@ export class Leaves implements Derivation {
   }
 }
 
-/** Describes the leaves in the store. */
+/** The value at `LEAF_STATE_KEY`, by which a start checks whether the stored leaves are still valid. */
 interface LeafState {
   readonly hash: number;
   /** The number of cells of each keyspace. */

@@ -97,9 +97,9 @@ export class MerkleTree {
   /** The cells in the tree. Invariant: the cells are in ascending order. */
   readonly #cells: Uint32Array;
   /**
-   * The cached hash of each group of cells, in two halves, and the group's number of changes when the hash
-   * was computed. Why: most comparisons need the hash of all cells, and usually few leaves have changed since
-   * the last comparison.
+   * For each group of cells: its cached hash in two halves, and its change count when the hash was computed.
+   * The cache helps because most comparisons need the hash of all cells, and usually few leaves have changed
+   * since the last comparison.
    */
   readonly #upper: Uint32Array;
   readonly #lower: Uint32Array;
