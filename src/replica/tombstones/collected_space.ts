@@ -12,7 +12,10 @@ import type { FloorSpace } from "../feed/floors.ts";
 import type { KeyspaceLeaves, Leaves } from "../merkle/leaves.ts";
 import { encodeCollect } from "./collect_record.ts";
 
-/** The size above which a batch of removals ends. It is small, so that a nearly full disk still takes a batch. */
+/**
+ * A batch of removals ends once it exceeds this size. The size is small, so that a batch still fits on a
+ * nearly full disk.
+ */
 const BATCH_BYTES_MAX = 16 * 1024;
 
 /** The approximate size of a removal in the write-ahead log, without its key. */
@@ -73,7 +76,10 @@ export class CollectedSpace implements FloorSpace {
     return this.#leaves.hasKeysIn(this.#foreignCells);
   }
 
-  /** The writes that remove the next tombstones up to `floor`, about `bytesMax` of them. Requires: the floor is on disk. */
+  /**
+   * The writes that remove the next tombstones up to `floor`, with a total size of about `bytesMax` at most.
+   * Advances the keyspace's cursor past them. Requires: the floor is on disk.
+   */
   removals(floor: Stamp, bytesMax: number, cursors: Cursors): readonly StoreWrite[] {
     if (floor <= this.#swept) return [];
     const after = cursors.get(this.name);
@@ -87,7 +93,8 @@ export class CollectedSpace implements FloorSpace {
     const value = encodeCollect(floor);
     const writes: StoreWrite[] = [];
     let bytes = 0;
-    // A tombstone may have a large sibling.
+    // With siblings, limit the bytes read too. Removing a tombstone reads the key's whole record, which may
+    // hold a large sibling.
     for (const key of this.keyspace.config.siblings ? this.#leaves.firstBatchOf(keys) : keys) {
       const write = { key: this.keyspace.storeKey(key), value };
       writes.push(write);
@@ -98,12 +105,15 @@ export class CollectedSpace implements FloorSpace {
     return writes;
   }
 
-  /** Counts the stored `removals`, and returns the number of keys that they have changed. */
+  /**
+   * Called when writes from `removals` are stored. Counts and returns the number of keys that they have
+   * changed.
+   */
   onRemoved(changes: readonly StoreChange[]): number {
     const count = changes.filter((change) => change.old !== change.new).length;
     if (count > 0) mark("collecting: tombstones removed");
     this.collectedCount += count;
-    // This moves the start of later searches past the removed entries of the index.
+    // Call this for its side effect: it makes later searches of the index start after the removed entries.
     this.oldestTombstone();
     return count;
   }
@@ -124,7 +134,8 @@ export function removalBatchOf(spaces: readonly CollectedSpace[], { floorOf, cur
     parts.push({ space, begin: writes.length, end: writes.length + removals.length });
     writes.push(...removals);
     for (const write of removals) bytes += logBytesOf(write);
-    // With siblings, one keyspace may have read as much as a batch is allowed to.
+    // Also end the batch after a keyspace with siblings, whose removals may have used up the read limit of a
+    // batch.
     if (bytes >= BATCH_BYTES_MAX || space.keyspace.config.siblings) break;
   }
   if (writes.length === 0) return undefined;

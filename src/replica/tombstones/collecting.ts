@@ -1,11 +1,13 @@
 /**
- * Removes the tombstones up to the kept floor (`replica/feed/floors.ts`), and guards against data directories
- * that did not take part in that floor (HAZARD H14).
+ * Removes the tombstones up to the kept floor (`replica/feed/floors.ts`). Also keeps deleted values from
+ * returning through data directories that were not among the members when that floor was computed
+ * (HAZARD H14). There are two such cases.
  *
- * A new data directory may replace a directory that did. Unless the cluster is new, the replica then rejects
- * writes to keyspaces with tombstone collection. Why: an old hint could bring back a deleted value. Writes
- * are rejected until all other replicas of these keyspaces have reported their floors. The replica then
- * adopts the greatest ones, and only afterwards do its answers count towards consistency levels.
+ * A new data directory may replace a member's directory, and does not know the floors. Unless the cluster is
+ * new, the replica then rejects writes to keyspaces with tombstone collection, because an old hint could
+ * bring back a deleted value. It does so until all other replicas of these keyspaces have reported their
+ * floors. The replica then adopts the greatest floors, and only afterwards do its answers count towards
+ * consistency levels.
  *
  * A replica that was not a member while others collected tombstones is *left out*: its lowest position is
  * below a kept floor. The answers of such a replica do not count towards any consistency level, and no peer
@@ -35,17 +37,23 @@ import type { Leaves } from "../merkle/leaves.ts";
 import { type CollectedSpace, removalBatchOf } from "./collected_space.ts";
 import { laggardsOf, type Obstacle, overdueMs } from "./obstacles.ts";
 
-/** A live member causes a warning when it has kept tombstones for this long. A busy one often lags for seconds. */
+/**
+ * A live member is named in a warning only when the oldest tombstone is overdue by this time. The delay is
+ * long because a busy member often lags by some seconds.
+ */
 const WARNING_MS = 60_000;
 
-/** The time between two searches for such members. */
+/** The time between two searches for live members that delay the removal of tombstones. */
 const SEARCH_INTERVAL_MS = 5000;
 
 /** The state of a peer's current data directory. */
 interface PeerDirectory {
   readonly epoch: string;
   readonly lowest: Stamp;
-  /** Whether the peer knows its own floors. */
+  /**
+   * Whether the peer knows its own floors. False while it has a new directory that has not adopted any floors
+   * yet.
+   */
   readonly isKnowing: boolean;
   /** Whether the peer has seen this replica's current epoch, which shows that its report is recent enough. */
   readonly hasMetUs: boolean;
@@ -56,7 +64,10 @@ export interface CollectingCore extends Core {
   readonly keptFloors: KeptFloors;
   readonly floors: Floors;
   readonly collecting: Collecting;
-  /** Whether the local copies may have deleted values, and so must not be shown or compared. */
+  /**
+   * Whether this directory has missed a tombstone collection. Its copies may then contain values that were
+   * deleted, and so must not be shown or compared.
+   */
   readonly isLeftOut: () => boolean;
 }
 
@@ -85,15 +96,21 @@ export class Collecting {
   readonly #heard = new Map<ReplicaId, PeerDirectory>();
   /** The greatest kept floor that any peer has reported, by keyspace. */
   readonly #highestKeptFloors = new Map<string, Stamp>();
-  /** An upper bound for the floors in `#highestKeptFloors`, which usually spares a visit of each keyspace. */
+  /**
+   * An upper bound for the floors in `#highestKeptFloors`. Comparing with it first usually avoids a loop over
+   * all keyspaces.
+   */
   #greatest: Stamp = 0;
-  /** The tables of floors from heartbeats that `#highestKeptFloors` includes. An unchanged table is the same object. */
+  /**
+   * The `floors` objects from heartbeats that are already merged into `#highestKeptFloors`. A peer's
+   * unchanged floors are decoded to the same object, so they are merged only once.
+   */
   #merged = new WeakSet<object>();
-  /** Whether `#highestKeptFloors` may have floors that the kept floors lack. */
+  /** Whether `#highestKeptFloors` may have floors that `KeptFloors` has not adopted yet. */
   #hasNews = true;
   #isAdopting = false;
   readonly #sweeper: Sweeper;
-  /** The result of the last search for live members that keep tombstones. */
+  /** The result of the last search for live members that delay the removal of tombstones. */
   #laggards: { readonly ids: readonly ReplicaId[]; readonly foundMs: number } = {
     ids: [],
     foundMs: -Infinity,
@@ -120,7 +137,10 @@ export class Collecting {
       );
   }
 
-  /** Versions up to this stamp may have been deleted elsewhere. It is 0 unless this replica has missed a collection. */
+  /**
+   * The stamp up to which peers may have removed tombstones of a keyspace that this directory never received.
+   * Local versions up to it may have been deleted. It is 0 unless this directory has missed a collection.
+   */
   missedUntil(keyspace: string): Stamp {
     const highestKeptFloor = this.#highestKeptFloors.get(keyspace) ?? 0;
     return highestKeptFloor > this.#options.keptFloors.lowest ? highestKeptFloor : 0;
@@ -142,7 +162,8 @@ export class Collecting {
   deletedUntil(keyspace: Keyspace, key?: ByteString): Stamp {
     const { isRecovering, keptFloors, selfId } = this.#options;
     const { name, config } = keyspace;
-    // A coordinator with another placement may ask for a key of other replicas.
+    // Return no floor for a key that this replica does not store, because a missing copy then proves nothing.
+    // A coordinator with another placement may ask for such a key.
     if (key !== undefined && !keyspace.isStoredBy(selfId, key)) return 0;
     return isRecovering() || !collectsTombstones(config) ? 0 : keptFloors.removableUntil(name);
   }
@@ -174,7 +195,7 @@ export class Collecting {
       isKnowing: collection !== undefined || !recovering,
       hasMetUs: known_epochs.includes(this.#options.epoch) || isSame && before.hasMetUs,
     });
-    // The peer would refuse writes with smaller stamps.
+    // Advance the clock to the peer's lowest position, because the peer refuses writes with stamps up to it.
     clock.observe(lowest);
     const reported = collection?.floors;
     if (reported !== undefined && !this.#merged.has(reported)) {
@@ -185,7 +206,8 @@ export class Collecting {
       for (const { keyspace, name } of spaces) {
         keptFloors.hear(keyspace, this.#highestKeptFloors.get(name) ?? 0);
       }
-      // A floor above the lowest position is adopted only when that position has risen.
+      // `hear` skips a floor above the local lowest position. If there is such a floor, try again at the next
+      // heartbeat, when the position may have risen.
       this.#hasNews = this.#greatest > keptFloors.lowest;
     }
     if (keptFloors.isKnown) return;
@@ -194,8 +216,9 @@ export class Collecting {
   }
 
   /**
-   * A new directory needs the lowest position of its peers even while no keyspace collects tombstones. Why: when
-   * anti-entropy is turned on again, or a dropped keyspace returns, the directory would be below their old floors.
+   * Lets a new directory adopt the lowest position of its peers while no keyspace collects tombstones.
+   * Otherwise, when anti-entropy is turned on again or a dropped keyspace returns, the directory's position
+   * would be below the peers' old floors, and it would be left out.
    */
   #adoptWithoutSpaces(lowest: Stamp): void {
     const { keptFloors, peerIds } = this.#options;
@@ -234,7 +257,11 @@ export class Collecting {
     noteTombstones(warnings, count, () => this.#awaited(spaces));
   }
 
-  /** The members that are absent, or else those that have kept the tombstones of the largest keyspace for long. */
+  /**
+   * The members to name in the warning about too many tombstones: the peers that are down or left out. If
+   * there are none, the live members that have delayed the removal for `WARNING_MS` in the keyspace with the
+   * most tombstones.
+   */
   #awaited(spaces: readonly CollectedSpace[]): readonly ReplicaId[] {
     const absent = this.#absent();
     if (absent.length > 0) return absent;

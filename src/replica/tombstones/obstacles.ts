@@ -2,9 +2,10 @@
  * Explains why the oldest tombstone of a keyspace is still there. This is only for the operator: the floors alone
  * decide when a tombstone is removed (`replica/feed/floors.ts`).
  *
- * Heartbeats do not say that a member is full, or cut off from a third one. But they have its clock, its lowest
- * position and its floor, which must pass a tombstone in this order. The first of the three that has not passed it
- * shows which member stops the others, also if that member runs an earlier release.
+ * Heartbeats do not say that a member is full, or cut off from a third member. But they carry the member's
+ * wall clock, its lowest position and its local floor. All three must pass the stamp of a tombstone, in this
+ * order, before it is removed. So the first of the three that is still behind on some member shows the cause,
+ * and which member it is. This also works if that member runs an earlier release.
  * @module
  */
 import type { Settings } from "../../config/cluster.ts";
@@ -13,7 +14,10 @@ import type { TombstoneWait } from "../../protocol/status.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { MemberProgress } from "../feed/floors.ts";
 
-/** The time for the heartbeats that spread positions and floors. Members that gossip send few of them. */
+/**
+ * The time allowed for heartbeats to carry positions and floors to all members. It is generous because
+ * members that use gossip send few heartbeats.
+ */
 const SPREAD_MS = 5000;
 
 /** What a tombstone waits for, and the members that are the cause. */
@@ -22,15 +26,21 @@ export interface Obstacle {
   readonly replicas: readonly ReplicaId[];
 }
 
-/** For how long a healthy cluster would have been rid of a tombstone; negative if it would still have it. */
+/**
+ * How long ago a healthy cluster would have removed a tombstone with this stamp; negative if the removal is
+ * not due yet.
+ */
 export function overdueMs(stamp: Stamp, members: readonly MemberProgress[], settings: Settings): number {
-  // The median is taken, because the local clock may be the wrong one.
+  // Use the median of the members' clocks, because the local clock may be wrong.
   const clocks = members.map(({ wallMs }) => wallMs).sort((a, b) => a - b);
   const usualMs = settings.tombstoneGraceMs + 2 * settings.antiEntropyIntervalMs + SPREAD_MS;
   return clocks[clocks.length >> 1]! - wallMsOf(stamp) - usualMs;
 }
 
-/** The members that keep the common floor below an overdue tombstone. Requires: all are live, and have one view. */
+/**
+ * Finds the members that keep the common floor below an overdue tombstone, and the cause. Requires: all
+ * members are live, and have the same view.
+ */
 export function laggardsOf(stamp: Stamp, members: readonly MemberProgress[], { selfId, isFull, graceMs }: {
   readonly selfId: ReplicaId;
   /** Whether this replica lacks disk space or memory for the writes of others. */
@@ -45,12 +55,14 @@ export function laggardsOf(stamp: Stamp, members: readonly MemberProgress[], { s
   const withGaps = idsWhere(({ localFloor }) => localFloor < stamp);
   const lagging = behind.length > 0 ? behind : withGaps;
   if (isFull && lagging.includes(selfId)) return { kind: "room", replicas: [selfId] };
-  // A member that can store nothing stops its own feed, and with it the lowest positions of all members.
+  // If the lowest positions of all members are behind, blame the members whose feeds have stopped. A member
+  // that can store nothing stops its own feed, and with it the lowest position of every member.
   const stopped = behind.length === members.length ? idsWhere(({ fed }) => fed < stamp) : [];
   if (stopped.length > 0) return { kind: "writes", replicas: stopped };
   if (behind.length > 0) return { kind: "writes", replicas: behind };
   if (withGaps.length === 0) return { kind: "removal", replicas: [] };
-  // One member with which no pass succeeds keeps the gaps of all others open.
+  // If this replica has gaps, blame the members with which it has had no successful pass. A single member
+  // with which no pass succeeds keeps the gaps of all others open.
   const uncompared = withGaps.includes(selfId) ? idsWhere(({ compared }) => compared < stamp) : [];
   return { kind: "repair", replicas: uncompared.length > 0 ? uncompared : withGaps };
 }
