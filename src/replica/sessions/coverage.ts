@@ -1,7 +1,8 @@
 /**
- * Decides whether the local copies have all versions that a session has seen (HAZARD H12). They have the
- * writes up to this replica's floor (`feed/floors.ts`), and those in the spans between the gaps of each feed
- * (`feed/positions.ts`). So the decision needs only a lookup.
+ * Decides whether the local copies have all versions that a session has seen (HAZARD H12). The local copies
+ * have all writes up to this replica's floor (`feed/floors.ts`), and all writes in the spans between the gaps
+ * of each feed (`feed/positions.ts`). So the decision only compares the session's stamps with these, and
+ * reads no keys.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -23,7 +24,10 @@ export class Coverage {
   /** The lowest common floor of all keyspaces. */
   readonly #commonFloor: () => Stamp;
   readonly #lacksKeysOf: (keyspace: Keyspace) => boolean;
-  /** Whether the local keys of a keyspace have copies on other replicas. */
+  /**
+   * Caches `#shares`, which is false if this replica stores a part of the keyspace and no peer stores any of
+   * the same keys. The local copies then have every write to those keys, and cover any session.
+   */
   readonly #isShared = new WeakMap<Keyspace, boolean>();
 
   constructor({ core, keptFloors, positions, keyspaces, lacksKeysOf }: {
@@ -97,7 +101,10 @@ export class Coverage {
     return Object.fromEntries(Object.entries(joined).filter(isNeeded));
   };
 
-  /** Whether this process coordinated the writes that an entry of a session's vector stands for. */
+  /**
+   * Whether an entry of a session's vector covers only writes that this replica has coordinated since
+   * startup.
+   */
   #isFromThisRun(name: string): boolean {
     const { origin, after } = partsOf(name);
     return origin === this.#origin && after >= this.#positions.run;

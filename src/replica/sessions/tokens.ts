@@ -105,9 +105,10 @@ export function afterWrite(
   },
 ): CausalAnswer {
   if (causal === WITHOUT_TOKENS) return NO_TOKENS;
-  // A context includes all versions of an origin up to a stamp. So this version is left out if the context
-  // would then also include versions that the client has not seen. An unseen version is a sibling with the
-  // same origin, or a version of that origin that only the writer of a sibling had seen.
+  // Add the new version to the context only if that is safe. A context entry covers all versions of an origin
+  // up to its stamp, so it could also cover versions that the client has not seen, and the client's next
+  // write would replace them. Such a version is either a sibling with the same origin, or a version of that
+  // origin that the writer of a sibling had seen but this client had not.
   const isAlone = beside.every(({ origin, seen }) =>
     origin !== version.origin && isSeenBy(version, seen?.[version.origin])
   );
