@@ -23,7 +23,10 @@ const DATA = 0x64; // "d"
 /** The value of an index entry. */
 const NOTHING = new Uint8Array();
 
-/** The limits of one search. `passedMax` is needed too. Why: a search also skips over deleted entries. */
+/**
+ * The limits of one search. `passedMax` limits the entries that the search steps over, because it must also
+ * skip deleted entries, which do not count towards the page's size.
+ */
 const PAGE = { bytesMax: 256 * 1024, passedMax: 2048 };
 
 /** A key that expires. */
@@ -49,7 +52,9 @@ export class ExpiryIndex {
   #isInvalid = false;
   /** The number of entries that were added since the start. */
   addedCount = 0;
-  /** Called when a key expires earlier than all others of its keyspace. */
+  /**
+   * Called when a new entry comes before the position in `#first`, so that its keyspace may be due sooner.
+   */
   onSooner: ((keyspace: string) => void) | undefined;
 
   /** Called before log replay. `isWhole` is true if the store has lost no entries. */
@@ -58,7 +63,7 @@ export class ExpiryIndex {
     this.#isInvalid = !isWhole;
   }
 
-  /** Drops the cached positions of all other keyspaces. */
+  /** Drops the cached positions of all keyspaces that are not in `keyspaces`. */
   retain(keyspaces: ReadonlyMap<string, unknown>): void {
     retainKeys(this.#first, keyspaces);
   }

@@ -1,7 +1,7 @@
 /**
  * Replaces expired values in eventual keyspaces with tombstones, which are collected like any other
- * tombstone, and provisional deadlines with final ones. Each replica sweeps its own copies, and sends no
- * messages.
+ * tombstone. Also replaces provisional expiry times that have passed with final ones (`versions/expiry.ts`).
+ * Each replica sweeps its own copies, and sends no messages.
  * @module
  */
 import { recordBytesMax } from "../../config/cluster.ts";
@@ -19,8 +19,8 @@ import type { ExpiryIndex } from "./expiry_index.ts";
 const WRITE_SLACK_BYTES = 16;
 
 /**
- * A sweep goes on only for values that expired this long ago. While values expire all the time, it would otherwise
- * never end, and spend a sync on every few of them.
+ * After its first batch, a sweep continues only if some value expired at least this long ago. Otherwise,
+ * while values expire all the time, the sweep would never end, and would spend a sync on every few values.
  */
 const LATE_MS = 100;
 
@@ -36,7 +36,9 @@ export class ExpirySweep {
    * Why: a batch of that size always fits into a log segment.
    */
   readonly #batchBytesMax: number;
-  /** The keyspaces in which the batches in flight have taken all expired keys. */
+  /**
+   * The keyspaces whose expired keys are all in batches that are still being stored. The sweep skips them.
+   */
   readonly #taken = new Set<string>();
   readonly #sweeper: Sweeper;
 
@@ -97,7 +99,8 @@ export class ExpirySweep {
     const onApplied = (): void => {
       counters.add("values_expired", expiredCount);
       if (isLast) this.#taken.delete(name);
-      // A search from the beginning makes the index forget the removed entries.
+      // Search from the beginning for the side effect: the index moves its start position past the removed
+      // entries, so that later searches need not skip them.
       if (this.#byName.has(name)) this.#index.due(name, nowMs, { countMax: 1 });
     };
     return { writes, onApplied };
@@ -134,7 +137,8 @@ export class ExpirySweep {
 
   #afterDeadline(version: Version): Version {
     if (!isProvisional(version)) return asDelete(version);
-    // The deadline has passed, so most clocks are known, and the start is certain.
+    // Start the TTL now. The provisional deadline has passed by the agreed time, so the clocks of most
+    // members are known, and `ttlStart` is no longer a guess.
     return withFinalDeadline(version, this.#core.peers.clocks.ttlStart().wallMs);
   }
 }
