@@ -28,7 +28,10 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Undefined unless `args` call one of `verbs` by its name, with flags that it accepts, and ask for no help. */
+/**
+ * Parses `args` as a plain call: one of `verbs` under its own name (no alias), with flags that the verb accepts, and
+ * without `--help`. Returns undefined for any other command line.
+ */
 export function plainCall(
   args: readonly string[],
   verbs: readonly Verb[],
@@ -39,7 +42,8 @@ export function plainCall(
       const { words: [name, ...words], flags } = parseArguments(args, known, { overridable: CLIENT_FLAGS });
       if (name === verb.name && !flags.has("help")) return { verb, given: { words, flags } };
     } catch (cause) {
-      // The last stage reports the mistake, since its hint may name a flag of another verb.
+      // Ignore a usage error here. `runAnyCommand` reports it with all verbs loaded, so that the hint can name a flag
+      // of another verb.
       if (!(cause instanceof UsageError)) throw cause;
     }
   }

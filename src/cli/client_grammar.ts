@@ -18,7 +18,10 @@ import { findVerb, flagsOf, refuseForeignFlags, refuseHelpAsValue, verbOf, VERBS
 /** The names that may follow `quartet client` and need no cluster. */
 const LOCAL_NAMES: readonly string[] = [...LOCAL_VERBS.map((verb) => verb.name), "help"];
 
-/** Returns the exit code. `beforeEnd` has the arguments before `--`. Throws `UsageError`. */
+/**
+ * Parses and runs any command line of `quartet client`, and returns the exit code. `beforeEnd` has the arguments
+ * before `--`. Throws `UsageError`.
+ */
 export async function runAnyCommand(
   args: readonly string[],
   beforeEnd: readonly string[],
@@ -112,7 +115,10 @@ function checkedVerb(name: string, given: Arguments): Verb {
   return verb;
 }
 
-/** Throws `UsageError` if a flag needs a verb, or if stdin is a terminal and stdout is not. */
+/**
+ * Checks a command line without a verb. Throws `UsageError` if it has a flag that needs a verb, or if stdin is a
+ * terminal and stdout is not, because the console needs both.
+ */
 function refuseVerbFlags({ flags }: Arguments): void {
   const foreign = [...flags.keys()].find((flag) =>
     !Object.hasOwn(CLIENT_FLAGS, flag) && !Object.hasOwn(SESSION_FLAGS, flag)

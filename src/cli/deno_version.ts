@@ -1,12 +1,18 @@
-/** Names the Deno that the sources need. It imports nothing, so that any Deno gets this far. @module */
+/**
+ * Checks that Deno is new enough for quartet. This module imports nothing, so that even an old Deno can load it.
+ * @module
+ */
 
-/** Undefined if this Deno will do. */
+/** The error message for a Deno that is too old; undefined if `version` is supported. */
 export function denoProblem(version: string = Deno.version.deno): string | undefined {
   if (!/^(1\.|2\.[0-7]\.)/.test(version)) return undefined;
   return `quartet needs Deno 2.8 or later, and this is ${version}; run deno upgrade, or write npx -y deno@2.8.3 in place of deno`;
 }
 
-/** On an old Deno, ends a command that cannot work, and warns before any other. A binary brings its own runtime. */
+/**
+ * On a Deno that is too old, exits with an error if the command runs replicas from the TypeScript sources, and
+ * otherwise prints a warning. A compiled binary is not checked, because it contains its own runtime.
+ */
 export function checkDeno({ runsReplicas }: { readonly runsReplicas: boolean }): void {
   const problem = Deno.build.standalone ? undefined : denoProblem();
   if (problem === undefined) return;

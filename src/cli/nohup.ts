@@ -17,7 +17,7 @@ export const IS_UNDER_NOHUP: boolean = ignoresSignal("self", "SIGHUP") ?? false;
 /** Whether this process was started with SIGINT ignored, as by `&` in a shell script. Undefined except on Linux. */
 export const IGNORES_INTERRUPT: boolean | undefined = ignoresSignal("self", "SIGINT");
 
-/** Undefined if the system does not tell. Only Linux does. */
+/** Whether a process ignores the signal. Undefined if `/proc` cannot be read, as on all systems but Linux. */
 export function ignoresSignal(pid: number | "self", name: keyof typeof SIGNAL_NUMBERS): boolean | undefined {
   const status = attempt(() => Deno.readTextFileSync(`/proc/${pid}/status`)) ?? "";
   const lastDigit = /^SigIgn:.*(.)$/m.exec(status)?.[1];
@@ -25,16 +25,22 @@ export function ignoresSignal(pid: number | "self", name: keyof typeof SIGNAL_NU
   return (parseInt(lastDigit, 16) & (1 << (SIGNAL_NUMBERS[name] - 1))) !== 0;
 }
 
-/** Call this at the start. Under `nohup`, no listener for SIGHUP runs afterwards. */
+/**
+ * Keeps SIGHUP ignored if the process runs under `nohup`; listeners for SIGHUP then never run. Call this at startup.
+ */
 export function preserveNohup(): void {
   if (!IS_UNDER_NOHUP) return;
   preserveIgnoredInterrupt();
-  // Deno installs its handler now, and never again. The listener also protects this process if libc cannot be loaded.
+  // Add a listener first, because Deno installs its signal handler only once, and so will not undo `ignoreHangup`
+  // later. If libc cannot be loaded, the listener still keeps SIGHUP from ending this process.
   Deno.addSignalListener("SIGHUP", doNothing);
   attempt(ignoreHangup);
 }
 
-/** Call this before adding a listener that stays for the life of the process. */
+/**
+ * Keeps SIGINT harmless if the process was started with SIGINT ignored. Call this before adding a permanent listener
+ * for any signal, because the first listener makes SIGINT fatal again.
+ */
 export function preserveIgnoredInterrupt(): void {
   if (IGNORES_INTERRUPT) Deno.addSignalListener("SIGINT", doNothing);
 }
@@ -42,8 +48,10 @@ export function preserveIgnoredInterrupt(): void {
 function doNothing(): void {}
 
 /**
- * A child inherits an ignored signal, but Deno has no call to ignore one. Starting the child through `nohup` or `sh` would
- * change its streams or its environment, and the exit code if it cannot be run.
+ * Sets SIGHUP to be ignored, so that child processes ignore it too. Calls libc, because Deno has no API for this.
+ *
+ * Starting each child through `nohup` or `sh` is no alternative: that would change the child's streams or
+ * environment, and the exit code if the child cannot be run.
  */
 function ignoreHangup(): void {
   const libc = Deno.dlopen("libc.so.6", { signal: { parameters: ["i32", "usize"], result: "usize" } });

@@ -101,7 +101,8 @@ export function topCommand(args: readonly string[]): number {
   });
   const [word, about] = [...flags.help ? ["help"] : [], ...flags._.map(String)];
   const output = new Output({ isJson: false });
-  // Whatever follows a request for the version is accepted, as in `quartet client --version --json`.
+  // Print the version unless the command line begins with an unknown flag. Later arguments are ignored, as in
+  // `quartet client --version --json`.
   if ((flags.version || word === "version") && unknownFlags[0] !== args[0]) {
     writeAll(Deno.stdout, `quartet ${buildText(QUARTET_VERSION, runningCommit())}\n`);
     return 0;

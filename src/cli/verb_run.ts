@@ -31,7 +31,7 @@ export function timeoutIn(flags: Arguments["flags"]): number | undefined {
   return text === undefined ? undefined : parseTimeoutMs(text);
 }
 
-/** Returns the exit code. `given` has the words after the name of the verb. Throws `UsageError`. */
+/** Runs a verb, and returns the exit code. `given` has the words after the name of the verb. Throws `UsageError`. */
 export async function runVerb(verb: Verb, given: Arguments, output: Output): Promise<number> {
   const alone = verb.runAlone?.(given, output);
   if (alone !== undefined) return await alone;
@@ -43,7 +43,8 @@ export async function runVerb(verb: Verb, given: Arguments, output: Output): Pro
     timeoutMs,
     output,
   );
-  // Only `status` names the file, because a shell script would repeat the note for every command.
+  // Say which cluster file was found only for `status`. Otherwise a shell script would print the note for every
+  // command.
   if (found !== undefined && verb.name === "status") output.note(found);
   await using interrupt = new ProcessInterrupt();
   const caller = new Caller(options);
