@@ -66,11 +66,13 @@ interface Search {
 }
 
 /**
- * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file,
- * a running local cluster of this account, and a cluster on the default ports. It says which of the last two it took.
- * A service on the default ports comes before a local cluster outside the parent directories, which may be forgotten.
- * That holds even if the service hangs or refuses us: the command then fails.
- * Throws `UsageError`.
+ * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file, a
+ * running local cluster of this account, and a cluster on the default ports. In the last two cases, prints which
+ * cluster was chosen. Throws `UsageError`.
+ *
+ * There is one exception to that order. A service on the default ports is preferred to a local cluster that was not
+ * started in the working directory or a parent, because the user may have forgotten that local cluster. The service
+ * is chosen even if it hangs or refuses us, and the command then fails.
  */
 export async function accessOf(
   flags: Arguments["flags"],
@@ -87,7 +89,8 @@ export async function accessOf(
       );
     }
     const path = flags.get("config");
-    // An address is no guess, so it may lead to anybody's cluster.
+    // Drop `local`, the check that a replica belongs to the expected local cluster. The user has named the address,
+    // so it may lead to anybody's cluster.
     const { local: _, ...credentials } = await credentialsIn(
       flags,
       path === undefined ? undefined : await configOf(path),
@@ -109,11 +112,12 @@ export async function accessOf(
 /** Finds a cluster although the working directory has no cluster file. */
 async function searchedAccess(search: Search): Promise<Access> {
   const { flags, timeoutMs, output } = search;
-  // Most commands have a file, and need not load the code that looks at processes.
+  // Import the code that inspects processes only here, because most commands have a cluster file and do not need it.
   const own = await (await import("./own_cluster.ts")).findOwnCluster();
   if (own?.isInParent) return await ownAccess(own, search);
   const servicePorts = await findServicePorts(own?.openPaths ?? []);
-  // A local cluster on the first port has always been taken, whatever listens on the later ones.
+  // Take a local cluster on the first default port even if a service listens on a later port. Otherwise commands that
+  // reach the local cluster in 0.5.0 would be refused or go to the service.
   if (own?.hasDefaultPort && !servicePorts.includes(WIRE_PORT)) return await ownAccess(own, search);
   const credentials = await credentialsIn(flags, undefined);
   const running = await findRunningCluster({
@@ -126,7 +130,11 @@ async function searchedAccess(search: Search): Promise<Access> {
   return { credentials, ...runningAccess(running, credentials, { coordinator, timeoutMs, output }) };
 }
 
-/** Acts as if `--config` named the file, so that remedies name it too. Not even `--json` hides a choice of other ports. */
+/**
+ * Connects to a local cluster that the search has found, as if `--config` named its file, so that suggested commands
+ * name the file too. Prints which cluster it uses. If the cluster is not on the first default port, the note is
+ * printed even with `--json`.
+ */
 async function ownAccess(own: OwnCluster, search: Search): Promise<Access> {
   const { file, choiceCount, hasDefaultPort } = own;
   if (!await exists(file)) {
@@ -146,13 +154,14 @@ async function ownAccess(own: OwnCluster, search: Search): Promise<Access> {
   return access;
 }
 
-/** `where` names the cluster in the error for an unknown coordinator. */
+/** Connects with the cluster file at `path`. `where` names the cluster in the error for an unknown coordinator. */
 async function fileAccess(path: string, { flags, timeoutMs, output }: Search, where = path): Promise<Access> {
   const coordinator = idInFlag(flags, "coordinator");
   const config = await configOf(path);
   const { members, cluster, settings } = config;
   const local = await ownLocalCluster(config, path);
-  // A replica that other machines can reach does not start without a secret.
+  // Put this environment's secrets into suggested start commands, or the replicas would start without a secret. That
+  // is not needed if a member has a remote address, because such a replica refuses to start without a secret.
   const secrets = remoteMember(members) ? "" : secretWords(Deno.env).map((word) => `${word} `).join("");
   output.invocation = { flags, local, secrets };
   const credentials = {
@@ -188,7 +197,10 @@ async function fileAccess(path: string, { flags, timeoutMs, output }: Search, wh
   };
 }
 
-/** Says whose cluster a file leads to, unless this user has started that cluster from it. */
+/**
+ * Wraps `local` so that the first handshake with a local cluster prints whose cluster it is. Returns `local`
+ * unchanged if this user has started a cluster from the file.
+ */
 function withGuessNoted(
   local: LocalCluster | undefined,
   path: string,
@@ -207,7 +219,9 @@ function withGuessNoted(
   return { ...local, isStranger };
 }
 
-/** Not even `--json` hides that a cluster is somebody else's. */
+/**
+ * Prints which cluster the client has found. If the cluster belongs to another account, prints it even with `--json`.
+ */
 function noteGuess(note: string, mark: LocalMark | undefined, output: Output): void {
   if (mark !== undefined && mark.account !== ownAccount()) writeNote(note);
   else output.note(note);
@@ -302,6 +316,7 @@ async function ownLocalCluster(
 ): Promise<Invocation["local"]> {
   const data = local?.mark?.account === ownAccount() ? findRecord(path)?.record.data : undefined;
   if (data === undefined) return undefined;
+  // Leave out `--data` if the data is in its default place beside the file, or if the recorded path does not exist.
   // The record may have been moved with its directory, and then names the former place of the data.
   const isBeside = path === LOCAL_FILE || data === resolve(dirname(path), "data") || !await exists(data);
   return {
@@ -326,7 +341,8 @@ async function startAdvice(
   if (local?.hasSupervisor) {
     return `${secrets}${typedProgram()} replica --local start${local.words} starts it`;
   }
-  // `deno task` works only in the source repository. An installed command usually runs in another directory.
+  // Suggest `deno task` only if quartet runs from its sources and the working directory is the source repository,
+  // because the task works nowhere else.
   const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
   const command = hasTasks && path !== LOCAL_FILE
     ? `${typedDeno()} task cluster -d`
@@ -336,7 +352,10 @@ async function startAdvice(
   return `${secrets}${command}${configWords(path)} starts it, ${unless}`;
 }
 
-/** The credentials of the file or else of the environment, with what the flags and `QUARTET_TOKEN` add. Throws `UsageError`. */
+/**
+ * The credentials from the cluster file, or from the environment if there is no file. `QUARTET_TOKEN` replaces the
+ * secret, and `--authority` and `--tls` are added. Throws `UsageError`.
+ */
 async function credentialsIn(
   flags: Arguments["flags"],
   config: ClusterConfig | undefined,

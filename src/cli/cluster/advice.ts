@@ -16,10 +16,13 @@ export function noteAdvice(call: Call, failure: Failure, question: Question): vo
   if (advice !== undefined) call.output.note(advice);
 }
 
-/** Without a cluster file, asks the cluster for its keyspaces if another keyspace might take the request. */
+/**
+ * Returns `call` with the cluster's configuration added, so that advice can suggest another keyspace. Asks the
+ * cluster only if the client has no cluster file and the request was refused as malformed.
+ */
 export async function withKeyspaces(call: Call, { code }: Failure): Promise<Call> {
   if (call.config !== undefined || code !== "malformed_request") return call;
-  // Imported late, so that a successful get or put does not load them.
+  // Import these modules only here, so that a successful get or put does not load them.
   const { newestConfiguration } = await import("./newest.ts");
   const { configOf } = await import("../../config/agreed.ts");
   const agreed = await newestConfiguration(call);

@@ -51,7 +51,7 @@ export function keyspacesShortOfMembers(content: ClusterTable): string[] {
   return Object.keys(loweredKeyspaces(content));
 }
 
-/** Lowers what those keyspaces ask for to the number of members. */
+/** Lowers each keyspace's replication and default level where they need more replicas than there are members. */
 export function withFewerCopies(content: ClusterTable): ClusterTable {
   return { ...content, keyspace: { ...tableIn(content, "keyspace"), ...loweredKeyspaces(content) } };
 }
@@ -77,7 +77,8 @@ export function withKeyspace(
 ): Result<ClusterTable, string> {
   const keyspaces = tableIn(content, "keyspace");
   if (Object.hasOwn(keyspaces, name)) return fail(`keyspace "${name}" already exists`);
-  // A file with one keyspace need not name the default.
+  // A file with only one keyspace may omit `default_keyspace`. Set it now, so that the existing keyspace stays the
+  // default.
   const [only, ...more] = Object.keys(keyspaces);
   const named = content.default_keyspace === undefined && more.length === 0 && { default_keyspace: only };
   return ok({ ...content, ...named, keyspace: { ...keyspaces, [name]: options } });

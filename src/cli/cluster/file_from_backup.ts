@@ -1,4 +1,4 @@
-/** Makes the cluster file for a new cluster on this machine that can take a backup. @module */
+/** Generates the cluster file for a new cluster into which a backup can be restored. @module */
 import { parse, stringify } from "smol-toml";
 import { leftOutLines } from "../../backup/files/coverage.ts";
 import type { Contents } from "../../backup/files/backup_file.ts";
@@ -14,7 +14,10 @@ export function backupFrom(path: string): Promise<Contents> {
   return contentsOf(path, new Progress(new Output({ isJson: false })));
 }
 
-/** Like `newClusterFile`, with the keyspaces and settings of a backup. Warns of what the file cannot keep. */
+/**
+ * Generates a cluster file like `newClusterFile`, but with the keyspaces and settings of a backup. Prints a warning
+ * for each thing that the new cluster will lack, such as some copies of a keyspace.
+ */
 export function fileFromBackup(backup: Contents, ...made: Parameters<typeof newClusterFile>): string {
   const { head: { configuration, created }, config } = backup;
   const output = new Output({ isJson: false });

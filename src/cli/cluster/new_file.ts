@@ -8,7 +8,10 @@ const HTTP_PORT = 8411;
 /** The replication factor, if there are enough replicas. */
 const COPIES = 3;
 
-/** How to make a cluster file. With `hasFaults`, clients may inject faults, and it has the keyspaces of the manual. With a `secret`, TLS is required. */
+/**
+ * Options for a new cluster file. With `hasFaults`, the file lets clients inject faults, and has the keyspaces that
+ * the manual's examples use. With a `secret`, the file requires TLS.
+ */
 export interface NewFile {
   readonly hasFaults: boolean;
   /** The machine of each replica, and perhaps its port; by default this machine. */

@@ -11,7 +11,8 @@ const ANSWER_MS = 2000;
 /** The newest configuration that any replica reports. */
 export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
   let all = await askConfigurations(call);
-  // No command can go on without any answer, so the first one is worth the whole of `--timeout`.
+  // If no replica has answered, ask again and wait for the whole `--timeout`, because the command cannot go on
+  // without an answer.
   if (answered(all).length === 0 && (call.timeoutMs ?? 0) > ANSWER_MS) {
     all = await askConfigurations(call, [], call.timeoutMs);
   }
@@ -26,8 +27,11 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
 }
 
 /**
- * The configuration with the highest number. A replica that has not joined yet reports only its own file. The numbers
- * of two clusters of one name cannot be compared, so the cluster counts that knows more of the replicas in `asked`.
+ * Picks the newest of the reported configurations, which is normally the one with the highest number.
+ *
+ * A replica that has not joined yet reports only its own cluster file, so it loses against a member with the same
+ * number. If the answers come from two clusters with the same name, their numbers cannot be compared. Then the
+ * cluster wins that has more of the replicas in `asked` as members or founders.
  */
 export function newestOf(
   known: readonly ConfigStatus[],
@@ -53,7 +57,10 @@ function rankOf({ number, unjoined }: ConfigStatus): number {
   return unjoined ? number - 0.5 : number;
 }
 
-/** Asks each member, except those in `except`, for its newest known configuration. Follows changes of the members. */
+/**
+ * Asks each member, except those in `except`, for its newest known configuration. If the answers name members that
+ * the client did not know, asks the new members too.
+ */
 export async function askConfigurations(
   call: Asking,
   except: readonly string[] = [],
@@ -72,7 +79,7 @@ export async function askConfigurations(
   return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked], limitMs)] : answers;
 }
 
-/** The answers that are no failures. */
+/** The configurations of the successful answers. */
 export function answered(answers: readonly Result<ConfigStatus, Failure>[]): ConfigStatus[] {
   return answers.flatMap((answer) => answer.ok ? [answer.value] : []);
 }

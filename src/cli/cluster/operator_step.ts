@@ -1,4 +1,4 @@
-/** Tells the user of a command that waits for the cluster what only an operator can do for it. @module */
+/** While a command waits for the cluster, tells the user if the wait cannot end until an operator acts. @module */
 import { advised } from "../../base/problem.ts";
 import { silenceMs } from "../../client/ask.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -21,7 +21,10 @@ export class OperatorStepWatch {
     this.#checkMs = call.caller.clock.nowMs() + CHECK_INTERVAL_MS / 2;
   }
 
-  /** Called after each poll that has not ended the wait. */
+  /**
+   * Checks whether an operator must act, at most once per `CHECK_INTERVAL_MS`, and prints the advice. Call this after
+   * each poll that has not ended the wait.
+   */
   async check(): Promise<void> {
     const { caller, output } = this.#call;
     if (caller.clock.nowMs() < this.#checkMs) return;
@@ -29,7 +32,8 @@ export class OperatorStepWatch {
     const members = cluster.ok ? cluster.value.members : [];
     const views = await askStatuses(caller, members, silenceMs(this.#call, ANSWER_MS));
     const step = operatorStepIn(views);
-    // Only advice that two checks agree on is shown, because a single one may fall into an election or a restart.
+    // Show advice only if two consecutive checks agree on it, because a single check may happen during an election or
+    // a restart.
     if (step !== undefined && step.advice === this.#step?.advice && step.advice !== this.#shown) {
       this.#shown = step.advice;
       output.note(step.advice);

@@ -1,8 +1,9 @@
 /**
  * Finds a running local cluster of the user's account, for a client without a cluster file.
  *
- * The search begins with running processes and with data directories that the account owns. A cluster file is read only
- * if they lead to it, because a file in a parent directory may name production, or be written by another account.
+ * The search begins with running processes and with data directories that the account owns, and reads only the
+ * cluster files that belong to them. It does not trust just any cluster file in a parent directory, because that file
+ * may name a production cluster, or may have been written by another account.
  * @module
  */
 import { existsSync } from "node:fs";
@@ -44,8 +45,9 @@ interface RunningFile extends OwnPaths {
 }
 
 /**
- * Prefers the cluster of the nearest parent directory. Otherwise the choice depends only on the ports, so that
- * consecutive commands reach the same cluster: the default ports come first, and then the lowest.
+ * Chooses one of this account's running local clusters; undefined if there is none. Prefers a cluster that was
+ * started in the working directory or the nearest parent. Otherwise prefers the cluster on the first default port,
+ * and then the one with the lowest port, so that consecutive commands reach the same cluster.
  */
 export async function findOwnCluster(): Promise<OwnCluster | undefined> {
   const parents = parentDirectories();
@@ -58,7 +60,8 @@ export async function findOwnCluster(): Promise<OwnCluster | undefined> {
   for (const [file, data] of new Map(running.map(({ file, data }) => [file, data]))) {
     const index = parents.indexOf(startDirectoryOf(file));
     const config = await readConfigFile(file);
-    // A mistake in the file of a parent is reported later, as in that directory itself.
+    // Skip a cluster whose file has no local mark or is invalid. But keep an invalid file of a parent directory, so
+    // that its mistake is reported later, as it would be for a command run in that directory.
     if (config.ok ? config.value.local?.mark === undefined : index < 0) continue;
     const distance = index < 0 ? parents.length : index;
     clusters.push({ file, data, distance, rank: config.ok ? portRank(config.value) : 0 });
@@ -89,7 +92,10 @@ export async function findOwnClusterAt(
   return undefined;
 }
 
-/** The running clusters whose cluster file is missing. Their data directory and their record may be missing too. */
+/**
+ * The running clusters whose cluster file is missing. Their data directory and their `RECORD_FILE` may be missing
+ * too.
+ */
 export function findClustersWithoutFile(): OwnPaths[] {
   const launched = (attempt(listProcesses) ?? []).flatMap(({ pid, command }) => {
     const replica = launchedReplica(command);
@@ -118,7 +124,10 @@ export function flagsOf({ file, data }: OwnPaths): string {
   return data === join(dirname(file), "data") ? config : `${config} --data ${typedPath(data)}`;
 }
 
-/** The real paths of the working directory and its parents; then those that the shell shows, if it came through a link. */
+/**
+ * The real paths of the working directory and its parents. If the shell reached the working directory through a
+ * symbolic link, the real paths of the parents of `$PWD` follow.
+ */
 function parentDirectories(): string[] {
   const upwards = (path: string): string[] =>
     dirname(path) === path ? [path] : [path, ...upwards(dirname(path))];
@@ -154,7 +163,8 @@ function runningFiles(dataDirectories: readonly string[]): RunningFile[] {
 function runningFile(dataDirectory: string): RunningFile | undefined {
   const data = Deno.realPathSync(dataDirectory);
   if (isForeign(data) || isForeign(clusterFilePath(data))) return undefined;
-  // Replicas that were started by hand after a stop have no `cluster.json`.
+  // Fall back to the `cluster.toml` beside the data directory, because replicas that were started by hand after a
+  // stop have no `cluster.json` that names their cluster file.
   const configFile = join(dirname(data), DEFAULT_FILE);
   const { file, supervisor, replicas } = findCluster(data, { configFile });
   if (![supervisor, ...replicas].some((each) => each !== undefined && isOwnAndNear(each.pid))) {
@@ -167,7 +177,7 @@ function runningFile(dataDirectory: string): RunningFile | undefined {
   return { file: path, data, pids: replicas.map(({ pid }) => pid) };
 }
 
-/** Whether the path exists and belongs to another account. Windows does not tell. */
+/** Whether the path exists and belongs to another account. Always false on Windows, which reports no owner. */
 function isForeign(path: string): boolean {
   const owner = attempt(() => Deno.lstatSync(path).uid) ?? undefined;
   return Deno.build.os !== "windows" && owner !== undefined && owner !== Deno.uid();

@@ -25,10 +25,16 @@ const ANSWER_MS = 1000;
  */
 const OTHERS_MS = 100;
 
-/** The outputs that have warned of an unreadable configuration. A command that polls warns only once. */
+/**
+ * The outputs on which the warning about an unreadable configuration has been printed, so that a command that polls
+ * warns only once.
+ */
 const warned = new WeakSet<Output>();
 
-/** Like `reportedConfig`, but also undefined if no replica reports a change. */
+/**
+ * The newest configuration that these replicas report. Undefined if no replica answers, or if the configuration has
+ * never been changed.
+ */
 export async function changedConfig(
   call: Asking,
   replicas: readonly string[],
@@ -38,8 +44,10 @@ export async function changedConfig(
 }
 
 /**
- * The newest configuration that these replicas report. Waits for a majority that knows all of them, or else for
- * all, but for at most `OTHERS_MS` after the first answer. Undefined if no replica answers.
+ * The newest configuration that these replicas report; undefined if none answers.
+ *
+ * Waits until a majority has reported a configuration that has all of `replicas` as members or founders, or until all
+ * requests have ended, but for at most `OTHERS_MS` after the first answer.
  */
 function reportedConfig(
   call: Asking,
@@ -76,9 +84,9 @@ export interface PresentCluster {
 }
 
 /**
- * The newest members and configuration that the replicas report. Falls back to what the client already knows
- * if no replica reports a change, or, with a warning, if the client cannot read it.
- * Afterwards, `caller` can send requests to all returned members.
+ * The newest members and configuration that the replicas report. Falls back to what the client already knows if no
+ * replica reports a change, or, with a warning, if the client cannot parse the reported configuration. Afterwards,
+ * `caller` can send requests to all returned members.
  */
 export async function presentCluster(
   { caller, config, timeoutMs, output }: Asking & Partial<Pick<Call, "config" | "output">>,

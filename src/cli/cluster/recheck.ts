@@ -1,6 +1,9 @@
 /**
- * Checks a change of tokens or certificates again before it is retried. They are not part of the content, so a
- * comparison of contents does not show that the retry would overwrite the change of another command.
+ * Checks a change of tokens or certificates again before it is retried.
+ *
+ * Other changes are retried if the `content` of the configuration is still the same. Tokens and certificates are
+ * stored outside `content`, so that comparison would not show that the retry overwrites the change of another
+ * command.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -18,8 +21,9 @@ export function requireFreeName(config: Agreed, name: string): void {
 }
 
 /**
- * Whether a change that was made for `base` is done in `newest`, or still pending. Both are whole configurations.
- * Fails if another command has changed the same thing. If the name of a new token is taken, throws as the first check does.
+ * Whether a change that was proposed on top of `base` is already done in `newest`, or still pending. Both
+ * configurations must include their tokens and certificates. Fails with `conflict` if another command has changed the
+ * same token or the certificates. Throws `UsageError` if the name of a new token has been taken.
  */
 export function recheck(
   { tokens = {}, certificates }: Pick<Change, "tokens" | "certificates">,

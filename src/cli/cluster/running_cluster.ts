@@ -27,11 +27,17 @@ export const SEARCHED = `${placeText({ host: HOST, port: PORTS[0]! })} to ${PORT
 export interface RunningCluster {
   /** The address that accepted the connection. */
   readonly place: HostAndPort;
-  /** Whether it runs under this account or a system account, or has accepted our secret. Our local clusters do not count. */
+  /**
+   * Whether the server counts as a service: it runs under this account or a system account, or has accepted our
+   * secret. Replicas that this account has started with `quartet replica --local` are not services.
+   */
   readonly isService: boolean;
-  /** Set if the handshake got no answer. Only a service is reported then. */
+  /** Set if the server did not answer the handshake. A silent server is reported only if it is a service. */
   readonly isSilent?: true;
-  /** Absent if the server does not answer requests, for example because a secret is required. */
+  /**
+   * The server's cluster and its members. Absent if the server answers no requests, for example because it requires a
+   * secret.
+   */
   readonly known?: {
     readonly cluster: string;
     readonly mark?: LocalMark | undefined;
@@ -48,8 +54,9 @@ export interface PortSearch {
 }
 
 /**
- * The default ports on which, according to the operating system, this account or a system account listens. Unlike a
- * hello, this also reveals a service that hangs. `localPaths` has the sockets of our local clusters, which do not count.
+ * The default ports on which a process of this account or of a system account listens, according to the operating
+ * system. Unlike a handshake, this also finds a service that hangs. The sockets in `localPaths` belong to this
+ * account's local clusters, and are skipped.
  */
 export async function findServicePorts(localPaths: readonly string[]): Promise<number[]> {
   const { listeningSockets } = await import("../local/port_owner.ts");
@@ -60,7 +67,10 @@ export async function findServicePorts(localPaths: readonly string[]): Promise<n
   );
 }
 
-/** Finds the service on the lowest default port, else the server on the lowest one that answers. */
+/**
+ * Finds the service (see `RunningCluster.isService`) on the lowest default port. If there is no service, finds the
+ * server on the lowest default port that answers.
+ */
 export async function findRunningCluster(search: PortSearch): Promise<RunningCluster | undefined> {
   const all = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, search, ANSWER_MS)));
   const found = all.filter((each) => each !== undefined);
@@ -68,7 +78,8 @@ export async function findRunningCluster(search: PortSearch): Promise<RunningClu
   const [first] = services;
   if (first === undefined) return found[0];
   if (!first.isSilent) return first;
-  // Another replica of the same cluster may answer for the silent one.
+  // The first service is silent. Use another service that lists the silent port as a member of its cluster, or else
+  // try the silent port again with the full timeout.
   const peer = services.find(({ known }) => known?.members.some(({ port }) => port === first.place.port));
   return peer ?? await look(first.place, search, search.timeoutMs) ?? first;
 }
@@ -112,14 +123,22 @@ async function look(
   return { place, isService, known: { cluster, mark, members } };
 }
 
-/** A proxy without a backend accepts a connection and closes it. A socket that is only for IPv6 accepts none. */
+/**
+ * Whether a TCP connection to `place` succeeds. This tells apart two listeners that both fail the handshake: a proxy
+ * without a backend accepts a connection and closes it, but a socket that is only for IPv6 accepts none.
+ */
 async function acceptsConnections(place: HostAndPort): Promise<boolean> {
   const socket = await connectTcp(place, AbortSignal.timeout(ANSWER_MS)).catch(() => undefined);
   socket?.close();
   return socket !== undefined;
 }
 
-/** Requires: the handshake has succeeded. A replica with a secret does not tell its account. */
+/**
+ * Whether a hello comes from a service (see `RunningCluster.isService`). A replica with a secret does not report its
+ * account, and counts as a service because it has accepted our secret.
+ *
+ * Requires: the handshake has succeeded.
+ */
 function isOfService({ local, account }: Sender, { secret }: Credentials): boolean {
   if (local !== undefined) return false;
   if (account === undefined) return secret !== undefined;

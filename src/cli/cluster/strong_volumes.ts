@@ -1,4 +1,8 @@
-/** Measures strong keyspaces for the plan of a change. Replicas keep an estimate only for eventual ones. @module */
+/**
+ * Measures the size of strong keyspaces by scanning them, for the plan of a configuration change. A scan is needed
+ * because replicas keep a size estimate only for eventual keyspaces.
+ * @module
+ */
 import { silenceMs } from "../../client/ask.ts";
 import { scanPages } from "../../client/pages.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
@@ -7,7 +11,7 @@ import { keyspacesOf } from "../../placement/keyspace.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Call } from "../text/verb.ts";
 
-/** The time for reading one keyspace. */
+/** The time limit for scanning one keyspace. If the scan is cut short, the size is reported as a lower bound. */
 const READ_MS = 2000;
 
 /** The sizes of the strong keyspaces that get new replicas, by name. */
