@@ -85,7 +85,7 @@ export function parseArguments(
     if (token.kind !== "option") continue;
     const word = args[token.index]!;
     if (/^-\d/.test(word)) {
-      // Why: `parseArgs` returns the word `-12` as two options with the same index.
+      // Add a negative number only once. Why: `parseArgs` returns the word `-12` as two options with the same index.
       if (token.index !== lastNumberIndex) words.push(word);
       lastNumberIndex = token.index;
       continue;
@@ -101,13 +101,14 @@ export function parseArguments(
         throw new UsageError(`${token.rawName} takes no value, but "${shownWord(token.value)}" was given`);
       }
     } else if (token.value === undefined || token.value === "" && flag.value !== "VALUE") {
-      // An empty prefix may come from an unset variable, so the message has no command that deletes.
+      // Point to the manual instead of suggesting a command that deletes all keys, because an empty prefix may come
+      // from an unset shell variable.
       const hint = flag.value === "PREFIX" && token.value === ""
         ? "; to empty a keyspace, see quartet help troubleshooting"
         : "";
       throw new UsageError(`${token.rawName} needs a value: ${token.rawName} ${flag.value}${hint}`);
     } else if (!token.inlineValue && token.value.startsWith("--")) {
-      // Why: in `--timeout --json` the value of --timeout is missing.
+      // Refuse a value that looks like a flag. Why: in `--timeout --json` the value of --timeout is missing.
       throw new UsageError(
         `${token.rawName} needs a value, but "${shownWord(token.value)}" follows: write ` +
           `${token.rawName}=${isText(token.value) ? flag.value : token.value} if that is the value`,
@@ -180,10 +181,13 @@ function textAsFlag(text: string, verbFlags: Flags = {}): UsageError {
   return new UsageError(`unknown flag ${startOfText(text)}; ${AFTER_DASHES}${inFile}`);
 }
 
-/** A longer word is no mistyped flag. */
+/** A word that is longer than this is treated as text, not as a mistyped flag. */
 const FLAG_LENGTH_MAX = 40;
 
-/** The start of a text ends within the header of any PEM key, even if the key has lost its line breaks. */
+/**
+ * How many characters of a text an error shows. This is less than the header of any PEM key, so no key material is
+ * shown, even if the key has lost its line breaks.
+ */
 const START_LENGTH_MAX = 19;
 
 /** Whether a word is a text, which may be secret, rather than a mistyped flag. */
@@ -192,7 +196,10 @@ function isText(word: string): boolean {
   return word.startsWith("----") || /[\r\n]/.test(word) || word.length > lengthMax;
 }
 
-/** The start of the first line. Errors show no more of a text, because they may reach a log. */
+/**
+ * The first few characters of a text's first line. Errors show no more, because the text may be secret and errors may
+ * be logged.
+ */
 export function startOfText(given: string): string {
   // Hide secrets first, because the start of a secret is too short to be recognized later.
   const text = withoutSecrets(given);
@@ -200,7 +207,7 @@ export function startOfText(given: string): string {
   return start === text ? text : `${start}…`;
 }
 
-/** A word of the command line as an error shows it: a text is cut to its start, and any other word is whole. */
+/** Formats a word of the command line for an error message. A word that may be secret (see `isText`) is truncated. */
 export function shownWord(word: string): string {
   return isText(word) ? startOfText(word) : word;
 }

@@ -1,7 +1,10 @@
 /** Advice for commands that users know from other stores. @module */
 import { shellWord } from "./shell.ts";
 
-/** Unlike a drop, this works for the default keyspace, and keeps its options. */
+/**
+ * Advice on how to delete all keys of a keyspace. Unlike `keyspace drop`, `delete --all` works for the default
+ * keyspace, and keeps the keyspace's options.
+ */
 export const EMPTYING_ADVICE = "to empty the keyspace NAME for good, use delete --all --keyspace NAME";
 
 /** The warning for a watch of a prefix such as `job:*`, which is valid, but was probably meant as a pattern. */
@@ -18,7 +21,10 @@ export function watchPatternWarning(
 
 const SET_OPTION = /(?:EX|PX|EXAT|PXAT) -?\d+|NX|XX|GET|KEEPTTL/g;
 
-/** What to write for the words after `SET KEY VALUE`; undefined unless all of them are options of Redis. */
+/**
+ * Advice for a `put` with options of Redis's `SET`, such as `EX 60`. `words` are the words after the value. Undefined
+ * unless all of them are such options.
+ */
 export function setOptionsAdvice(words: readonly string[]): string | undefined {
   const text = words.join(" ").toUpperCase();
   const options = text.match(SET_OPTION);

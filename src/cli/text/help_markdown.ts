@@ -1,13 +1,16 @@
 /** Converts a help page, in the format that `help_text.ts` describes, to Markdown for the served manual. @module */
 import { isHeading, TERM, withExamplesFirst } from "./help_text.ts";
 
-/** The sections whose indented lines are commands, even if they have gaps. */
+/**
+ * The sections whose indented lines are commands. They become code blocks, even if a line looks like a term and its
+ * meaning.
+ */
 const OF_COMMANDS = ["EXAMPLES", "USAGE"];
 
 /** A run of indented lines, a heading, or the lines of a paragraph. */
 const BLOCK = /(?:^ .*\n)+|^[A-Z][A-Z ]+\n|(?:^(?![A-Z][A-Z ]+\n)\S.*\n)+/gm;
 
-/** What a sentence shows as code: a command that prints help, or a flag. */
+/** Matches the parts of a sentence that are formatted as code: a command that prints help, or a flag. */
 const CODE = /(quartet (?:client )?help [\w@]+(?:[.-]\w+)*|quartet \w+ --help|(?<![\w-])--[a-z][a-z-]*)/;
 
 /** The page as Markdown. Its title is `command`, and the summary from its first line follows. */

@@ -20,12 +20,15 @@ export class StoppedError extends Error {
   override readonly name = "StoppedError";
 }
 
-/** Until this is disposed, the first Ctrl-C only aborts `signal`. */
+/**
+ * A verb's claim to handle Ctrl-C itself. Until it is disposed, the first Ctrl-C aborts `signal` and does not abandon
+ * the verb.
+ */
 export interface StopHandler extends Disposable {
   readonly signal: AbortSignal;
 }
 
-/** The Ctrl-C of one command of a console, which reads the key itself. */
+/** Tracks Ctrl-C for one command. A console reads the key itself, and calls `press`. */
 export class Interrupt {
   readonly #stop = new AbortController();
   readonly #leave = new AbortController();
@@ -47,8 +50,10 @@ export class Interrupt {
 }
 
 /**
- * The SIGINT of a command or a script. Disposal ends the process if it has come. SIGTERM ends the process at once: writes
- * to a frozen replica take as long as `--timeout` allows, and a sender such as `timeout` has no second Ctrl-C.
+ * Tracks SIGINT for a shell command or a script. If SIGINT has arrived, disposing this object ends the process.
+ *
+ * SIGTERM is not handled, and so ends the process at once. A graceful stop could wait for writes to a frozen replica
+ * for the whole `--timeout`, and a sender such as the `timeout` program sends no second signal to cut that short.
  */
 export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
   #listener: (() => void) | undefined;
@@ -62,7 +67,8 @@ export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
       signal: handler.signal,
       [Symbol.dispose]: () => {
         handler[Symbol.dispose]();
-        // Without a listener, an echo of the signal would end the process before its report.
+        // After a Ctrl-C, keep listening. A launcher such as `deno task` may forward the same SIGINT again, which
+        // would otherwise end the process before it prints its report.
         if (!this.stop.aborted) this.#stopListening();
       },
     };
@@ -82,7 +88,10 @@ export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
     this.#listener = undefined;
   }
 
-  /** A shell stops its script or loop only if the signal itself has ended the command; an exit code is not enough. */
+  /**
+   * Ends the process by sending SIGINT to itself. An exit code is not enough, because a shell stops its script or
+   * loop only if the signal itself has ended the command.
+   */
   async #die(): Promise<never> {
     this.#stopListening();
     try {
@@ -97,8 +106,9 @@ export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
 }
 
 /**
- * Whether the process may have been started to outlast SIGHUP or SIGINT, by `nohup` or by `&` in a shell script. In Deno
- * 2.8, a listener for any signal makes both of them fatal again. Only Linux tells; elsewhere, redirected streams are the sign.
+ * Whether the process may have been started with SIGHUP or SIGINT ignored, by `nohup` or by `&` in a shell script.
+ * Such a process should add no signal listener, because in Deno 2.8 a listener for any signal makes both signals
+ * fatal again. Only Linux reports ignored signals; elsewhere this is assumed if stdin or stderr is redirected.
  */
 function mayIgnoreSignals(): boolean {
   if (Deno.build.os === "windows") return false;
@@ -112,14 +122,15 @@ interface Stoppable {
   readonly isStdinTaken?: boolean;
 }
 
-/** For work that ends by itself soon after the signal is aborted. */
+/** Lets a verb handle the first Ctrl-C itself. The verb must end soon after the handler's `signal` is aborted. */
 export function handleStop({ interrupt = new Interrupt() }: Stoppable): StopHandler {
   return interrupt.handle();
 }
 
 /**
- * Like `handleStop`, for listings and watches. As commands they exit with a code of their own after a signal. In a script
- * the signal itself ends them, because a listener cannot run while a full pipe blocks their output.
+ * Handles Ctrl-C for listings and watches. As a shell command, such a verb catches the signal and exits with its own
+ * code. In a console, this is the same as `handleStop`. In a script, no listener is added, so the signal ends the
+ * process: a listener could not run while a full pipe blocks the output.
  */
 export function handleStopAndExit(call: Stoppable): StopHandler {
   if (call.isStdinTaken === true) {

@@ -33,7 +33,10 @@ export class Output {
   /** Columns of the terminal; undefined for a pipe or a file, where only help pages are wrapped. */
   readonly widthOut: number | undefined;
   readonly widthErr: number | undefined;
-  /** What the remedies need that are printed here. It is set when the cluster has been found. */
+  /**
+   * How the user has reached the cluster, so that printed remedies reach the same cluster. Set once the cluster is
+   * found.
+   */
   invocation: Invocation;
 
   #isTerminal: boolean | undefined;
@@ -76,7 +79,10 @@ export class Output {
     this.verbatim(withReadableIds(text));
   }
 
-  /** Writes a line that has keys or values of users, or that programs read. */
+  /**
+   * Writes a line without making replica ids readable. Use this for users' keys and values, and for output that
+   * programs read.
+   */
   verbatim(text: string): void {
     if (!this.#isSilenced) this.#write(text + "\n");
   }
@@ -114,7 +120,8 @@ export class Output {
     if (this.#isSilenced) return;
     const { line } = this.#options;
     const object = line === undefined ? value : { line, ...value };
-    // Why: `\u001b` in a JSON string means the same as the character, and is harmless on a terminal.
+    // Escape all control characters. Why: `\u001b` in a JSON string means the same as the character, and is harmless
+    // on a terminal.
     this.#write(printable(JSON.stringify(object)) + "\n");
   }
 

@@ -7,7 +7,7 @@ import { durationText } from "../../view/time.ts";
 
 const DRAW_MS = 200;
 
-/** A part of the work. `total` may be an estimate. */
+/** A phase of the work, with its own progress line. `total` may be an estimate. */
 export interface Phase {
   readonly title: string;
   readonly unit: "keys" | "bytes";
@@ -50,7 +50,7 @@ export class Progress {
   }
 }
 
-/** Such as `restore main: 120,000 keys of 1,000,000, 40,000/s, 22 s left`. */
+/** Formats the progress line, such as `restore main: 120,000 keys of 1,000,000, 40,000/s, 22 s left`. */
 export function progressText({ title, unit, total = 0 }: Phase, done: number, elapsedMs: number): string {
   const text = (count: number): string =>
     unit === "bytes" ? bytesText(count) : Math.round(count).toLocaleString("en-US");

@@ -88,8 +88,6 @@ function coordinatorText(id: string): string {
   return `coordinator ${printable(id)}`;
 }
 
-/** Extracts the replica id from a version's origin, such as `r1` from `r1.9f3a07c2`. */
-
 /**
  * Parts of a receipt: `written 12:03:04.123 (3 s ago) by r1`, `version …`, and `expires …` or `expired …` if
  * the value has an expiry time. Only reads show the age.
@@ -197,7 +195,10 @@ export function reportFailure(
   return ERRORS[failure.code].exit;
 }
 
-/** The message may quote the command of the remedy. */
+/**
+ * Adapts the failure's remedy to the user's command line (see `typedRemedy`). Also replaces the remedy's command
+ * where the message or the advice quotes it.
+ */
 export function withTypedRemedy(failure: Failure, { invocation }: Output): Failure {
   const { message, advice, remedy: general } = failure;
   if (general === undefined) return failure;

@@ -1,4 +1,8 @@
-/** Fits a remedy to the way in which the user has reached the cluster, so that it cannot act on another one. @module */
+/**
+ * Adapts the command of a remedy to the user's command line, for example by adding the user's `--config`, so that the
+ * command cannot act on another cluster.
+ * @module
+ */
 import { printable } from "../../base/printable.ts";
 import { type Remedy, startedBy, startFlagsOf, withSecrets } from "../../protocol/remedy.ts";
 import type { Arguments } from "./arguments.ts";
@@ -9,11 +13,14 @@ const ACCESS_FLAGS = ["config", "connect", "tls", "authority"];
 export interface Invocation {
   /** The flags of the client. */
   readonly flags: Arguments["flags"];
-  /** The assignments without which the replicas of the client's file would start open, each before a space. */
+  /**
+   * Variable assignments to put before a command that starts a replica, each followed by a space. Without them, the
+   * replica would start without a secret. See `secretWords`.
+   */
   readonly secrets?: string;
   /** Set if the user has started a local cluster from the client's file. */
   readonly local?: {
-    /** The `--config` and `--data` that name it, each after a space. */
+    /** The `--config` and `--data` flags that select the local cluster, each preceded by a space. */
     readonly words: string;
     readonly ids: readonly string[];
     readonly hasSupervisor: boolean;
@@ -35,7 +42,8 @@ export function typedRemedy(
   }
   const isLocal = local !== undefined && on.every((id) => local.ids.includes(id));
   if (!isAnyUp) {
-    // No replica can tell how it was started.
+    // All replicas are down, so none can report the command that started it. Build the start command from what the
+    // client knows.
     const start = isLocal ? startedBy(remedy, `quartet replica --local start${local.words}`) : remedy;
     return withSecrets(start, secrets);
   }
@@ -43,7 +51,10 @@ export function typedRemedy(
   return restart === undefined ? remedy : startedBy(remedy, restart);
 }
 
-/** The command that starts these replicas, dead or paused; undefined unless the user's supervisor runs them. */
+/**
+ * The command that restarts these replicas, whether they are dead or paused. Undefined unless the supervisor of the
+ * user's local cluster runs them all.
+ */
 export function localRestart(
   ids: readonly string[],
   { local }: Invocation,
@@ -53,7 +64,10 @@ export function localRestart(
   return `${program} replica --local restart ${ids.join(" ")}${local.words}`;
 }
 
-/** A message names only the flag that a start needs. These lines have the whole command; other remedies get none. */
+/**
+ * Lines that show the whole command of a remedy that starts a replica with a flag such as `--rebuild`, because the
+ * error message names only the flag. Empty for any other remedy.
+ */
 export function startLines(remedy: Remedy | undefined): string[] {
   if (remedy === undefined || !startFlagsOf(remedy)) return [];
   const { text, loses, command, on = [] } = remedy;

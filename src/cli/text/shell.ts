@@ -1,14 +1,15 @@
-/** Words of a command that is printed for a person to run. @module */
+/** Quotes and builds the words of shell commands that are printed for the user to run. @module */
 import { resolve } from "@std/path";
 import type { Arguments } from "./arguments.ts";
 
 export function shellWord(word: string): string {
-  // Windows shells take a backslash literally, and no Windows path contains a double quote.
+  // On Windows, use double quotes and escape nothing: its shells take a backslash literally, and no Windows path
+  // contains a double quote.
   if (Deno.build.os === "windows") return /[^\w.:\\/~+-]/.test(word) ? `"${word}"` : word;
   return /^[\w./:@%+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-/** Those of the named flags that were given, with their values. */
+/** Formats each flag in `names` that the user has given, with its value, such as `--config lab.toml`. */
 export function flagWords(flags: Arguments["flags"], names: readonly string[]): string[] {
   return names.filter((name) => flags.has(name)).map((name) =>
     flags.get(name) ? `--${name} ${shellWord(flags.get(name)!)}` : `--${name}`
@@ -16,8 +17,9 @@ export function flagWords(flags: Arguments["flags"], names: readonly string[]): 
 }
 
 /**
- * The assignments that give a replica the secrets of this environment, without showing them. A shell that lacks a secret
- * fails, and does not start the replica open.
+ * Variable assignments to put before a printed command, which pass the secrets of this environment to a replica
+ * without showing them, such as `QUARTET_SECRET="${QUARTET_SECRET:?}"`. In a shell that lacks the variable, the
+ * command fails instead of starting the replica without a secret.
  */
 export function secretWords(environment: { get(name: string): string | undefined }): string[] {
   return ["QUARTET_SECRET", "QUARTET_OLD_SECRET"].flatMap((name) => {

@@ -41,7 +41,8 @@ export class StopSignal implements Disposable {
   [Symbol.dispose](): void {
     if (Deno.build.os !== "windows") Deno.removeSignalListener("SIGTERM", this.#onSignal);
     const stopListening = (): void => Deno.removeSignalListener("SIGINT", this.#onInterrupt);
-    // Without a listener, an echo would kill a command that is about to exit with a code of its own.
+    // After a Ctrl-C, keep listening for `ECHO_MS`. A launcher such as `deno task` may forward the same SIGINT again,
+    // which would otherwise kill a command that is about to exit with its own code.
     if (this.#interruptCount > 0) setTimeout(stopListening, ECHO_MS);
     else stopListening();
   }

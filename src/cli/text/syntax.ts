@@ -31,7 +31,7 @@ import type { Action, Verb } from "./verb.ts";
 export interface Operand<T> {
   readonly min: number;
   readonly max: number;
-  /** Throws `UsageError`. */
+  /** Converts the words of the operand to its value. Throws `UsageError`. */
   parse(words: readonly string[]): T;
 }
 
@@ -64,14 +64,17 @@ export function durationFlag(help: string, minMs?: number): TypedFlag<number> {
   return { value: "TIME", help, parse: (text, name) => parseDurationMs(text, name, minMs) };
 }
 
-/** A switch is true or false. Any other flag has its text or the result of its `parse`, if it is given. */
+/**
+ * The parsed values of flags. A switch is true or false. Any other flag has the result of its `parse`, or its text if
+ * it has no `parse`, and is undefined if it was not given.
+ */
 export type FlagValues<Rules> = {
   readonly [Name in keyof Rules]: Rules[Name] extends TypedFlag<infer T> ? T | undefined
     : Rules[Name] extends { readonly value: string } ? string | undefined
     : boolean;
 };
 
-/** Throws `UsageError`. */
+/** Checks the `needs` and `excludes` rules of the given flags, and parses their values. Throws `UsageError`. */
 export function parseFlags<Rules extends FlagRules>(
   rules: Rules,
   given: Arguments["flags"],
@@ -95,12 +98,18 @@ export function parseFlags<Rules extends FlagRules>(
 interface Declaration<Operands, Rules, Command> extends Omit<Verb, "flags" | "parse"> {
   /** The subcommands. One of them comes before the operands, and `prepare` gets it as `command`. */
   readonly commands?: readonly Command[];
-  /** In the order of the command line. A verb with several forms takes `OTHER_WORDS`, and counts them itself. */
+  /**
+   * The operands, in the order of the command line. A verb with several forms takes `OTHER_WORDS`, and counts the
+   * words itself.
+   */
   readonly operands: { readonly [Name in keyof Operands]: Operand<Operands[Name]> };
   readonly flags: Rules;
   /** Replaces the usual error for a wrong number of operands. */
   readonly countError?: typeof wordCountError;
-  /** Checks what cannot be declared. `given` also has the flags that all verbs share. Throws `UsageError`. */
+  /**
+   * Makes the checks that the declaration cannot express, and returns the verb's action. `given` also has the flags
+   * that all verbs share. Throws `UsageError`.
+   */
   prepare(
     operands: NoInfer<Operands & { readonly command: Command }>,
     flags: FlagValues<Rules>,

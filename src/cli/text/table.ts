@@ -15,7 +15,7 @@ const INDENT = "    ";
 /** Text in which each character takes one column. */
 const NARROW = /^[ -~…–]*$/;
 
-/** Made at its first use, which takes about 20 ms. */
+/** Splits text into graphemes. It is created at its first use, because creating it takes about 20 ms. */
 let graphemes: Intl.Segmenter | undefined;
 
 /** The width of `text` in terminal columns, ignoring colour codes. Requires: no other control characters. */
@@ -71,7 +71,7 @@ export function wrapLine(text: string, widthMax = Infinity): string {
 export interface TableOptions {
   /** The terminal width in columns. If absent, no cell is truncated. */
   readonly widthMax?: number | undefined;
-  /** Whether the first column has keys, in which nothing is the id of a replica. */
+  /** Whether the first column contains keys. They are then printed unchanged, even if they look like replica ids. */
   readonly hasKeys?: boolean;
   /** Colours a cell without changing its width. The first row is row 0. */
   readonly paint?: (text: string, row: number, column: number) => string;

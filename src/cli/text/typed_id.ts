@@ -1,7 +1,10 @@
-/** The names that people type for replicas. @module */
+/** Converts the replica names that users type to replica ids. @module */
 import { idOf } from "../../start/view_start.ts";
 
-/** The id for a name such as `127.0.0.1:8082`, which a member of a cluster without a file has. Ids stay as they are. */
+/**
+ * Converts an address such as `127.0.0.1:8082` to a replica id. In a cluster without a cluster file, members are
+ * known by their addresses. Any other word is returned unchanged.
+ */
 export function typedId(word: string): string {
   const [, host, port] = /^([^:]+):(\d{1,5})$/.exec(word) ?? [];
   return host === undefined ? word : idOf({ host: host.toLowerCase(), port: Number(port) });

@@ -24,7 +24,7 @@ export interface Call {
   readonly file?: string;
   /** See `Access.isGuessed`. */
   readonly isGuessed?: boolean;
-  /** Absent in a console or a script. */
+  /** The secret or token, and the TLS options, with which the client connects. Absent in a console or a script. */
   readonly credentials?: Credentials;
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;
