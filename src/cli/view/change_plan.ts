@@ -74,7 +74,8 @@ export function planOf(
   if (changes.length === 0 && JSON.stringify(before) !== JSON.stringify(after)) {
     changes.push("other parts of the file change");
   }
-  // A replica that is still joining does not count towards any consistency level, so losing it loses no data.
+  // Count only the lost replicas that are members of `counting`. A replica that is still joining does not count
+  // towards any consistency level, so losing it loses no data.
   const lost = gone.filter((id) => counting.members.some((member) => member.id === id));
   return { changes, leaderless: withoutMajority(counting, lost, led) };
 }
@@ -116,7 +117,10 @@ function shareLines(before: ClusterConfig, after: ClusterConfig): string[] {
   });
 }
 
-/** A cluster that grows keeps its numbers of copies, although its owner may expect it to survive a lost disk now. */
+/**
+ * If the change adds members, one warning for each keyspace with a single copy. Adding members does not raise the
+ * replication factor, although the operator may expect the cluster to survive a lost disk now.
+ */
 export function singleCopyLines(before: ClusterConfig, { members, keyspaces }: ClusterConfig): string[] {
   if (members.length <= before.members.length) return [];
   return [...keyspaces.values()].filter(({ replication }) => replication === 1).map(({ name }) =>

@@ -99,7 +99,8 @@ export async function findPlacement(
   const digest = await askDigest(caller);
   if (!digest.ok) return digest;
   const names = keyspacesIn(digest.value).map(({ name }) => name);
-  // Why: a replica reports how its keyspaces are placed, but not which keyspace is the default.
+  // Require `--keyspace` if there are several keyspaces. Why: a replica reports how its keyspaces are placed, but not
+  // which keyspace is the default.
   if (keyspace === undefined && names.length > 1) {
     const message = `several keyspaces: name one with --keyspace; known: ${names.join(", ")}`;
     return fail({ code: "malformed_request", message });
@@ -173,7 +174,8 @@ async function askReplica(
     const page = await ask(caller, replica, { ...request, keys: asked });
     if (!page.ok) return page;
     entries.push(...page.value.entries);
-    // With large values an answer may lack the last keys, but always has at least one key.
+    // Continue after the last key that was answered. With large values an answer may lack the last keys, but it
+    // always has at least one key.
     at += page.value.more ? Math.max(1, page.value.entries.length) : asked.length;
   }
   if (keys.length > 0) return ok({ entries, isCut: false });

@@ -42,7 +42,8 @@ function tokenOf(keyspace: Keyspace, key: Parameters<Keyspace["cellOf"]>[0]): To
     case "all":
       return { kind: "none" };
     case "byte-ordered": {
-      // The lists are compared by identity. Why: the cells of a range share one list.
+      // Extend the range in both directions while the cells have the same list of replicas. Comparing the lists by
+      // identity is enough, because the cells of a range share one list.
       const replicas = keyspace.replicasOfCell(cell);
       let [first, last] = [cell, cell];
       while (first > 0 && keyspace.replicasOfCell(first - 1) === replicas) first--;

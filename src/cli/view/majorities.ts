@@ -26,7 +26,8 @@ export function majorityProblems(
         const obstacle = obstacles.has(id) ? obstacles.get(id) : "does not answer";
         return obstacle === undefined ? [] : [`${id} ${obstacle}`];
       });
-      // The links are to blame only if enough replicas are left.
+      // Mention the links only if a majority of the replicas is left, because then the cause must be that they cannot
+      // reach each other.
       const links = 2 * left.length > replicas.length ? " that reach each other" : "";
       const need = `${keyspace.name} needs a majority of ${replicas.join(" ")}${links}`;
       return [[need, `left would be ${rest}`, ...reasons].join("; ")];
@@ -35,14 +36,15 @@ export function majorityProblems(
   });
 }
 
-/** The members that need a snapshot, or might need one from the next leader. */
+/** The voters that lag so far behind that they need a snapshot, or might need one from the next leader. */
 function behindTheLog(statuses: readonly Status[], keyspace: string): string[] {
   const voters = statuses.flatMap(({ id, groups = [] }) =>
     groups.filter((group) => group.keyspace === keyspace && (group.voter || group.role === "leader"))
       .map((group) => ({ ...group, id }))
   );
   const [leader] = voters.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term);
-  // The indexes of another group or generation cannot be compared.
+  // Use only the voters of the leader's group and generation, because log indexes of different groups or generations
+  // cannot be compared.
   const comparable = voters.filter(({ group, generation }) =>
     leader === undefined || (group === leader.group && generation === leader.generation)
   );
@@ -50,20 +52,27 @@ function behindTheLog(statuses: readonly Status[], keyspace: string): string[] {
   return voters.filter((voter) => {
     const match = leader?.members.find(({ id }) => id === voter.id)?.match;
     const needsSnapshot = leader !== undefined && match !== undefined && match < leader.last - leader.log;
-    // Under load, the leader's view or the member's own may be the newer one.
+    // Take the greater of the leader's match index and the voter's own report. The statuses were taken at different
+    // moments, so under load either may be the newer one.
     return needsSnapshot || Math.max(match ?? 0, lastValid(voter)) < needed;
   }).map(({ id }) => id);
 }
 
 /**
- * The middle of the applied entries that a member keeps. Only a leader keeps more of them for a member that catches up,
- * and any voter may lead next. The older half does not count, because it may be dropped before the replica stops.
+ * The index in the middle of the applied entries that a member still has in its log. A voter that is behind this
+ * index might need a snapshot if this member became the leader.
+ *
+ * Any voter may lead next, and only the current leader keeps extra entries for a member that is catching up. The
+ * older half of the entries is not relied on, because it may be dropped before the operator stops the replica.
  */
 function middleOfLog({ last, log, applied }: GroupStatus): number {
   return Math.floor((last - log + applied) / 2);
 }
 
-/** The last entry that a member is known to share with its leader. Uncommitted entries of earlier terms may differ. */
+/**
+ * The index of the last entry that a member is known to share with its leader. If the member's last entry is from an
+ * earlier term, this is the commit index, because uncommitted entries of earlier terms may differ from the leader's.
+ */
 function lastValid({ last, last_term, term, commit }: GroupStatus): number {
   return last_term === term ? last : commit;
 }
@@ -80,7 +89,8 @@ function obstacleOf(
   if (group === undefined) return recovering ? "is recovering" : undefined;
   if (!group.voter) return "has no vote yet";
   if (group.leader === undefined) return "knows no leader";
-  // A voter that is getting a snapshot has no copy, and acknowledges no write.
+  // A voter with no applied entries also counts as lagging: while it receives a snapshot, it has no copy and
+  // acknowledges no write.
   const lags = group.applied === 0 || behind.includes(id);
   return lags ? "lags too far behind (wait longer, or reduce the write load)" : undefined;
 }

@@ -37,7 +37,10 @@ export function headedTable(
   });
 }
 
-/** The health, with commands that reach the cluster in the way in which the user has. */
+/**
+ * The health of the cluster, with the commands of its remedies adapted to the user's command line (see
+ * `typedRemedy`).
+ */
 export function typedHealth(
   views: readonly StatusView[],
   invocation: Invocation = { flags: new Map() },
@@ -70,7 +73,7 @@ export function healthLines(
     ),
     ...causes.flatMap((cause) => [
       ...wrapped(problemText(cause), widthMax).map((line) => paint.yellow(line)),
-      // A wrapped command could not be pasted.
+      // Do not wrap the command, because the user could not paste it then.
       ...cause.command === undefined ? [] : [`  ${printable(cause.command)}`],
     ]),
     ...impact.length > 0 ? ["as a result (details with --json):"] : [],
