@@ -97,7 +97,7 @@ export interface ScoreRow extends Score {
   readonly name: string;
 }
 
-/** Files of earlier versions have no `dials`, and so set no limit for them. */
+/** A score as `scores.json` stores it. Files of earlier versions lack `dials`, which is then not compared. */
 type SavedScore = Omit<Score, "problems" | "dials"> & { readonly dials?: number };
 
 /** Saved scores, keyed by scenario name. */

@@ -87,7 +87,8 @@ EXAMPLES
     });
     const page = flags.get("timeline");
     if (page !== undefined) await writePage(page, result);
-    // A seed draws more steps and faults than can act, and has no author to tell.
+    // Warn of steps and faults that never acted only for a scenario file, whose author can correct them. A scenario
+    // that is generated from a seed normally has more of them than can act.
     const warnings = isScenarioFile(name) ? result.warnings : [];
     for (const warning of warnings) {
       output.note(`${output.paintErr.yellow("warning")}: ${printable(warning)}`);
