@@ -122,7 +122,8 @@ export function holdingsLines(
     const idWidth = Math.max(...view.replicas.map(readableId).map(widthOf));
     const valueWidthMax = cellWidth - idWidth - STAMP_DIGITS - 3;
     const versions = shown.flatMap(({ held }) => [...held.values()].flatMap((each) => each ?? []));
-    // An expiry time does not fit into a narrow column.
+    // Print each copy on its own line if any version expires, because an expiry time does not fit into a narrow
+    // column.
     const hasExpiry = versions.some(({ expires_ms }) => expires_ms !== undefined);
     if (valueWidthMax < VALUE_WIDTH_MIN || hasExpiry) return copyLines(view, shown, paint, widthMax);
     rows = rowsOf({ valueWidthMax, stampDigits: STAMP_DIGITS });

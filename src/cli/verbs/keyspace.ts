@@ -75,7 +75,10 @@ EXAMPLES
   },
 });
 
-/** The replica would refuse this too, but does not know the words of the command. */
+/**
+ * The refusal to create a dropped keyspace again after too many of its replicas have left; undefined if it may be
+ * created. The replica would refuse too, but only the client can suggest a command with the user's own flags.
+ */
 function lossProblem(
   current: Agreed,
   content: ClusterTable,

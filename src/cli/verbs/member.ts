@@ -126,7 +126,10 @@ function afterRemoval(current: Agreed, removal: Removal): ReturnType<ContentEdit
     : fail(tooFewMembers(current, content, removal));
 }
 
-/** The refusal. If a move is replacing all replicas, the way out depends on how far it has come. */
+/**
+ * The refusal to remove all members. If a move is already replacing all replicas, the advice depends on the step:
+ * cancel the move while it is still copying, or else start the new replicas that are down.
+ */
 function noMemberLeft(current: Agreed, { leaving, down, typed }: Removal): string | Objection {
   const problem = "nothing has changed: at least one replica must remain";
   const former = membersOf(current).filter((id) => !leaving.includes(id));
@@ -154,8 +157,9 @@ function noMemberLeft(current: Agreed, { leaving, down, typed }: Removal): strin
 }
 
 /**
- * The refusal, with a command that has all it needs. Without a majority that is `--force`, and the other members that
- * are down, because the move would wait for them.
+ * The refusal of a removal that leaves fewer members than a keyspace has copies. It suggests a complete command with
+ * `--fewer-copies`. If the user has declared replicas lost and no majority answers, that command also has `--force`,
+ * and removes the other members that are down, because the move would wait for them.
  */
 function tooFewMembers(current: Agreed, content: ClusterTable, { leaving, down, typed }: Removal): Objection {
   const isGone = typed.flags.has("gone") || typed.flags.has("force");

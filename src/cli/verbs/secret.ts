@@ -1,4 +1,8 @@
-/** `secret` makes the first or the next secret of a cluster, and `certificate` prints its authority. @module */
+/**
+ * `secret` generates the first or the next secret of a cluster, and `certificate` prints the certificate of the
+ * cluster's certificate authority.
+ * @module
+ */
 import { X509Certificate } from "node:crypto";
 import { silenceMs } from "../../client/ask.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
@@ -91,7 +95,8 @@ async function newSecret(call: Call): Promise<number> {
     const inUse = ancestorsOf(own, before).slice(0, AUTHORITIES_KEPT).flatMap((
       { own, vouching },
     ) => [own, vouching]);
-    // The secrets of the last runs stay usable too.
+    // Also keep the last few certificates that the current authority has signed, so that the secrets from recent runs
+    // of this command stay usable.
     const unused = before.slice(-UNUSED_MAX).filter((pem) =>
       new X509Certificate(pem).issuer === new X509Certificate(own).subject
     );
@@ -113,7 +118,11 @@ function printSecret(secret: string, output: Output): void {
   else output.line(secret);
 }
 
-/** The authority of the cluster as PEM: the one that a replica has proven, else the one that it would have with TLS. */
+/**
+ * The certificate of the cluster's authority, as PEM. Prefers the one that the replicas present in their TLS
+ * handshakes. Otherwise returns the one that they would use with TLS, from the authority file or derived from the
+ * secret. Undefined if there is none. Throws `UsageError` if there are several.
+ */
 export async function authorityOf(call: Call): Promise<string | undefined> {
   const { caller, credentials = {} } = call;
   const timeoutMs = silenceMs(call, CONNECT_MS);

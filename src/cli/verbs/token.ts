@@ -20,7 +20,7 @@ import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { authorityOf } from "./secret.ts";
 
-/** Without `--timeout`, the replicas have this long to take a change. */
+/** Without `--timeout`, the replicas have this long to apply a change. */
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
 
@@ -126,7 +126,10 @@ async function create(
   return 0;
 }
 
-/** A token for monitoring names no keyspace, so even a client that cannot read the configuration can create it. */
+/**
+ * Throws `UsageError` if one of `names` is not a keyspace. With no names, the configuration is not parsed, so even a
+ * client that cannot read it can create a token for monitoring.
+ */
 function requireKeyspaces(base: ConfigStatus, names: readonly string[]): void {
   if (names.length === 0) return;
   const known = [...requireConfig(base).keyspaces.keys()];
@@ -136,7 +139,10 @@ function requireKeyspaces(base: ConfigStatus, names: readonly string[]): void {
   }
 }
 
-/** A token that is gone already is still checked on all replicas, so that the command can be repeated. */
+/**
+ * Revokes a token, and returns the exit code. Even if the token is already revoked, checks that all replicas know it,
+ * so that the user can repeat the command after a replica was unreachable.
+ */
 async function revoke(call: Call, base: ConfigStatus, name: string): Promise<number> {
   const { output } = call;
   const exists = Object.hasOwn(base.tokens ?? {}, name);
@@ -163,7 +169,9 @@ async function revoke(call: Call, base: ConfigStatus, name: string): Promise<num
   return 0;
 }
 
-/** Returns the members that do not run with the change. */
+/**
+ * Proposes a change of tokens, and waits for the members to apply it. Returns the members that have not applied it.
+ */
 async function change(
   call: Call,
   base: ConfigStatus,
@@ -180,7 +188,10 @@ async function change(
   return number.ok ? ok(await lateReplicas(call, { ...base, number: number.value }, waiting)) : number;
 }
 
-/** Waits for the members to run a configuration; unless `waitsForAll`, only for those that answer. */
+/**
+ * Waits until the members use `config` or a later configuration, and returns the members that still do not. Unless
+ * `waitsForAll`, waits only for members that answer.
+ */
 async function lateReplicas(
   call: Call,
   config: ConfigStatus,

@@ -1,4 +1,7 @@
-/** `wait`: waits until all replicas are up, hold the same data, or can do without one of them. @module */
+/**
+ * `wait`: waits until all replicas are up, until they hold the same data, or until a replica can be stopped safely.
+ * @module
+ */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { unlessAborted } from "../../base/abort.ts";
 import { until } from "../../client/clock.ts";
@@ -131,7 +134,8 @@ export async function missingForUp(
   missing.push(...voteless(views).map(({ id, keyspace }) => `${id} has no vote in ${keyspace} yet`));
   const statuses = statusesIn(views);
   missing.push(...disagreements(statuses));
-  // When all files have been edited, the change is about to be agreed.
+  // Keep waiting if every replica reports an edited cluster file, because the replicas are about to agree on that
+  // change.
   const editWarnings = statuses.flatMap(({ warnings = [] }) =>
     warnings.filter(({ name }) => name === "edit")
   );
@@ -187,7 +191,8 @@ async function missingForConverged(
 ): Promise<Result<string[], Failure>> {
   const { caller, config, keyspace } = call;
   const missing: string[] = [];
-  // Without a configuration, only the default keyspace is known.
+  // Compare all keyspaces unless one is named. Without a configuration their names are unknown, so compare only the
+  // default keyspace.
   const names = keyspace !== undefined || config === undefined ? [keyspace] : config.keyspaces.keys();
   for (const name of names) {
     const holders = await findHolders(call, members, name);

@@ -138,7 +138,8 @@ async function backUp(
           const message = `no backup was made: ${keyspace.name}: ${causeOf(error.failure)}${advice}`;
           throw new QuartetError({ code: error.code, message, definite: true });
         });
-        // The user's patience is spent once, not once for each keyspace.
+        // Once the wait for missing replicas has timed out, wait only briefly for the remaining keyspaces. Otherwise
+        // each keyspace could cost the whole `--timeout` again.
         if (doubt !== undefined) {
           job.cluster = { ...job.cluster, patienceMs: Math.min(job.cluster.patienceMs, 3000) };
         }
@@ -151,7 +152,8 @@ async function backUp(
     const contents = await verified(draft.file, job.progress);
     const isCompared = !replace || job.call.isGuessed;
     using old = isCompared && replacedBytes(path) > 0 ? await openInput(path) : undefined;
-    // --replace is about the size of the backup. It does not confirm a cluster that the user has not named.
+    // If the client has guessed the cluster, keep a backup of another cluster even with --replace. That flag only
+    // accepts a smaller backup, and does not confirm a cluster that the user has not named.
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
     if (old && !replace) aside ??= await setAside(old, draft, contents);
     if (old && job.call.isGuessed) aside ??= await setAsideIfUnknownCluster(old, draft, contents);
@@ -175,7 +177,10 @@ async function backUp(
   );
 }
 
-/** Removes superseded files, and says where both backups are. Throws `InputError` as the alarm. */
+/**
+ * Removes superseded files, and says where the old and the new backup are. Throws `InputError` if the new backup was
+ * the one set aside, so that the command fails.
+ */
 async function finishSetAside(job: Job, aside: SetAside): Promise<void> {
   const { loss, isAlarm, path } = aside;
   for (const removed of await removeSuperseded(aside)) {

@@ -57,7 +57,7 @@ const RANGE_HELP =
 by default at QUORUM or above. This is not atomic, and also deletes the keys of locks. After a failure or Ctrl-C, run the
 same command again.`;
 
-/** The ends of a range, which includes neither. */
+/** The bounds of a range of keys. Both are exclusive. */
 interface Bounds {
   readonly after?: string;
   readonly before?: string;
@@ -110,7 +110,8 @@ function levelBeside(selector: string, words: readonly string[]): Level | undefi
   if (words.length > 1) throw wordCountError({ name: `delete --${selector}`, words: "only a LEVEL" }, words);
   const [word] = words;
   const hint = `with --${selector} there is no KEY`;
-  // `1` and `one` can be levels, but `delete 1 --all` more likely means the key 1 at the level ALL.
+  // Accept only a level in capitals. `1` and `one` are valid levels elsewhere, but `delete 1 --all` more likely means
+  // the key 1 at the level ALL, and must not empty the keyspace.
   if (selector !== "prefix" && word !== undefined && !/^[A-Z]+$/.test(word)) {
     throw new UsageError(
       `${hint}, and a LEVEL must be a name in capitals; to delete one key, leave out --${selector}`,
@@ -119,7 +120,10 @@ function levelBeside(selector: string, words: readonly string[]): Level | undefi
   return levelOf(word, `; ${hint}`);
 }
 
-/** Unless `isAgreed`, counts the keys and asks first. */
+/**
+ * Deletes the selected keys, and returns the exit code. Unless `isAgreed`, first counts them and asks for
+ * confirmation.
+ */
 function confirmAndDelete(
   call: Call,
   { prefix, after, before, level, isAgreed }: Bounds & {
@@ -168,7 +172,7 @@ function askedPart(job: Job, prefix: string | undefined, level: Level | undefine
 async function countKeys(job: Job, part: BoundedPart, separator?: string): Promise<number> {
   const { keyspace: { name: keyspace }, prefix, after, before, level } = part;
   const phase = job.phaseOf("count", part);
-  // The estimate is that of the whole keyspace.
+  // Show no total for a range, because the estimate covers the whole keyspace.
   if (after !== undefined || before !== undefined) phase.total = undefined;
   const show = job.progress.begin(phase);
   const range = { keyspace, prefix, after, before, separator, level };
@@ -212,7 +216,8 @@ async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined
   await job.writeUntilStopped(async () => {
     const { failure } = await deleteRange(deleter, { keyspace, prefix, after, before, level });
     if (failure === undefined) return;
-    // Running the command again cannot help if, for example, a bound is not a key of this keyspace.
+    // Report an invalid request as it is, and not as half-done work with the advice to run the command again. That
+    // cannot help if, for example, a bound is not a key of this keyspace.
     const isInvalid = isDefinite(failure) && ERRORS[failure.code].exit === ERRORS.malformed_request.exit;
     throw isInvalid ? new QuartetError(failure) : new HalfDoneError(failure);
   }, () => `deleted ${partText(deleted, part)}`);

@@ -46,7 +46,7 @@ const FORMAT_FLAG = {
   },
 } satisfies FlagRules;
 
-/** A smaller expiry time was probably given in seconds. */
+/** An `expires_ms` below this value (a date in 1973) is refused, because it was probably given in seconds. */
 const SECONDS_MAX = 1e11;
 
 export const EXPORT: Verb = defineVerb({
@@ -213,7 +213,9 @@ EXAMPLES
       runJob(call, path, async (job) => {
         const part = { ...partOf(job.keyspace(), flags.prefix, flags.level), replaces: flags.replace };
         using draft = Draft.temporary();
-        // No listener here: Ctrl-C also ends the writer of a pipe, and that end of input can arrive before the signal.
+        // Do not handle Ctrl-C while reading the input. Ctrl-C also ends the program that writes to the pipe, and the
+        // end of the input can arrive before a listener runs. The truncated input would then be taken for the whole
+        // file.
         const source = await spool(job, part, {
           options: importOptions(path, flags),
           sorted: new SortedRows(draft, { keepsLast: flags["keep-last"] }),
@@ -303,7 +305,7 @@ async function spool(
       }
     }
   } finally {
-    // A warning may explain why the file is refused.
+    // Print the warnings even after an error, because a warning may explain why the file is refused.
     for (const text of warnings) job.note(`warning: ${text}`);
   }
   if (skipped > 0) {
@@ -323,7 +325,10 @@ async function spool(
   return { entries: sorted.read(), total, live, skipped, warnings: [...warnings] };
 }
 
-/** The row with its key as the keyspace has it. Throws `InputError` if it does not belong or fit there. */
+/**
+ * Checks a row, and returns it with the key in the keyspace's form, which is a number for byte keys. Throws
+ * `InputError` if the row names another keyspace, or if its key, value, size or expiry time is not allowed.
+ */
 function checked({ call, config, cluster }: Job, { keyspace }: Part, row: Row): Row {
   const [{ line, values }, nowMs] = [row, cluster.wallMs()];
   if (call.keyspace === undefined && (row.keyspace ?? keyspace.name) !== keyspace.name) {

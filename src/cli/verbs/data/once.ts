@@ -21,7 +21,8 @@ export async function sendOnce(
   const { result } = await calls.send(request);
   if (result.ok || !isDefinite(result.failure)) return result;
   const { code, message } = result.failure;
-  // The registration before the write has failed, and its message does not mention the write.
+  // A timeout or a lost connection is definite here if, for example, the client's registration failed before the
+  // write was sent. Add that nothing was written, because the message of that failure does not mention the write.
   const isUnsent = code === "timeout" || code === "connection_lost";
   return isUnsent ? fail({ ...result.failure, message: `${message}; nothing was written` }) : result;
 }

@@ -122,10 +122,16 @@ async function watch(
   }
 }
 
-/** The changes to print. They have no cursor if they end within a transaction, an eventual batch or the current values. */
+/**
+ * The changes of a batch that are printed. `next` is undefined if `--limit` cuts them off where no cursor can point:
+ * inside a transaction, a batch of an eventual keyspace, or the listing of the current values.
+ */
 interface Printed extends Omit<WatchBatch, "next"> {
   readonly next: string | undefined;
-  /** If the changes end within a revision: how many belong to the whole revisions before it, and their cursor. */
+  /**
+   * Set if the changes end inside a revision: the number of changes in the complete revisions before that one, and
+   * the cursor after those changes.
+   */
   readonly whole?: { readonly count: number; readonly next: string };
 }
 
@@ -141,7 +147,7 @@ function firstOf(batch: WatchBatch, count: number): Printed {
   return { ...batch, changes, next: undefined, whole: { count: cursors.indexOf(next) + 1, next } };
 }
 
-/** `hasCursor` is true if the user gave a cursor and so expects only changes. */
+/** Prints a batch of changes. `hasCursor` is true if the user gave a cursor and so expects only changes. */
 function show(
   output: Output,
   batch: Printed,
