@@ -1,4 +1,4 @@
-/** Requests whose replies have a known type, and the time limit for replicas that may be silent. @module */
+/** Sends requests whose replies have a known type, and sets the time limit for replicas that may be silent. @module */
 import { fail, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";

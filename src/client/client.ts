@@ -26,7 +26,7 @@ import { CONNECT_MS_MIN, FLOW_MS, Patience, STRETCH_MAX } from "./patience.ts";
 export interface Attempt {
   readonly replica: string;
   readonly request: Request;
-  /** The deadline for connecting, for a link without a dialer. */
+  /** The deadline for connecting. Only a link without a dialer uses it. */
   readonly connectByMs: number;
   /** The time from the beginning of the request to its deadline. */
   readonly timeoutMs: number;
@@ -50,8 +50,9 @@ export interface Opening {
   /** Whether the replica has sent its hello, and so is alive. */
   readonly hasHello: boolean;
   /**
-   * Ends the wait, with no call of its `done`. If this wait began the connection and no hello has come, those who
-   * have joined it get `verdict`. So a command that asks a frozen replica two things waits only once.
+   * Stops waiting, without calling the `done` that was passed to `Dialer.open`. If this wait started the connection
+   * and no hello has arrived, the other requests that wait for the same connection fail with `verdict`. So a command
+   * that sends two requests to a frozen replica waits only once.
    */
   cancel(verdict?: AttemptEnd): void;
 }
@@ -67,7 +68,10 @@ export interface Dialer {
 export interface Link {
   /** With a dialer, `attempt` needs an open connection. Without one, it connects, and replicas are tried in turn. */
   readonly dialer?: Dialer;
-  /** When a part of a long answer last came from this replica. Other answers may be queued behind it. */
+  /**
+   * The time at which a part of a large answer last arrived from this replica. Other answers may be queued behind the
+   * large answer, so their delay does not mean that the replica is silent.
+   */
   flowedMs?(replica: string): number;
   /**
    * Sends the request and calls `done` at most once, possibly before returning. `done` receives the current
@@ -78,7 +82,10 @@ export interface Link {
   expire?(attempt: Attempt): void;
 }
 
-/** The call of the library that a request belongs to. When its deadline moves, so does that of the request. */
+/**
+ * The time limit of the library call that a request belongs to. When the call's deadline moves, so does the
+ * request's.
+ */
 export interface Limit {
   leftMs(nowMs: number): number;
   /** Whether the request may go on after the call's deadline while long answers keep arriving. */
@@ -107,10 +114,16 @@ export interface Outcome {
 export interface SendOptions {
   /** The only replica to ask. The coordinator stays the same. */
   readonly replica?: string;
-  /** The client's own delays and a slow link may stretch this time by `STRETCH_MAX`, or up to `limit`. */
+  /**
+   * The time limit of the request. Delays of the client itself, or a slow link, may extend it: until the deadline of
+   * `limit`, or without `limit` by a factor of up to `STRETCH_MAX`.
+   */
   readonly timeoutMs?: number;
   readonly limit?: Limit;
-  /** If set, the request is not sent. This is called instead, with the first replica that has an open connection. */
+  /**
+   * If set, the client only connects, and does not send the request. It calls `onOpen` with the first replica that
+   * has an open connection.
+   */
   readonly onOpen?: (replica: string) => void;
 }
 
@@ -134,14 +147,23 @@ const NONE: readonly never[] = [];
 
 interface Pending {
   readonly request: Request;
-  /** Until then a replica may hold the request on purpose, as it does with a watch. */
+  /**
+   * Until this time, the replica may delay its answer on purpose, because the request is a watch that waits for
+   * changes.
+   */
   readonly waitEndMs: number;
   deadlineMs: number;
-  /** The client's own delays while it connects, and answers that keep arriving, move the deadline up to this time. */
+  /**
+   * The latest time to which the deadline can be extended. It is extended by the client's own delays while
+   * connecting, and while large answers keep arriving.
+   */
   deadlineMsMax: number;
   readonly limit: Limit | undefined;
   readonly timeoutMs: number;
-  /** Replicas that may be asked, in this order, and the index of the last one that was tried. */
+  /**
+   * `candidates` are the replicas that may be asked, in order. `at` is the index of the last candidate that was
+   * tried.
+   */
   readonly candidates: readonly string[];
   at: number;
   /** The attempt that is in flight. */
@@ -220,14 +242,17 @@ export class Client {
     return this.#pending.size === 0;
   }
 
-  /** If the only request is a watch in flight, the end of its wait. Until then, or until a dial, `onTick` has nothing to do. */
+  /**
+   * If the only pending request is a watch in flight, the time at which its wait for changes ends; otherwise
+   * -Infinity. `onTick` has nothing to do until that time, unless the request needs a new connection.
+   */
   get restsUntilMs(): number {
     if (this.#pending.size !== 1) return -Infinity;
     const { sent, dials, waitEndMs } = this.#pending.firstKey!;
     return sent === undefined || dials.length > 0 ? -Infinity : waitEndMs;
   }
 
-  /** Called when a request needs a new connection, whose time `onTick` measures. */
+  /** Called when a request starts to open a connection. From then on, `onTick` must be called to time the attempt. */
   protected onDial(): void {}
 
   /** See `Link.flowedMs`. */
@@ -259,7 +284,10 @@ export class Client {
     this.#attempt(nowMs, pending);
   }
 
-  /** Ends the requests whose deadline has passed. Answers that arrived after `readMs` may still be unread. */
+  /**
+   * Ends the requests whose deadline has passed. A request in flight is judged by `readMs` instead of `nowMs`,
+   * because answers that arrived after `readMs` may still be unread in the socket.
+   */
   onTick(nowMs: number, readMs: number = nowMs): void {
     for (const [pending] of this.#pending) {
       followLimit(nowMs, pending);
@@ -275,6 +303,10 @@ export class Client {
     }
   }
 
+  /**
+   * Whether a request that is past its deadline may keep waiting, because its answer may be queued behind a large
+   * one.
+   */
   #isQueued(nowMs: number, { sent, deadlineMsMax, limit }: Pending): boolean {
     return (nowMs < deadlineMsMax || limit?.isElastic === true) &&
       nowMs - this.flowedMs(sent!.replica) < FLOW_MS;
@@ -282,7 +314,8 @@ export class Client {
 
   #candidatesFor({ replica, onOpen }: SendOptions): readonly string[] {
     if (replica !== undefined) return [replica];
-    // The replicas after the coordinator connect first, so that the client does not return to the one it has just left.
+    // When only connecting, go round the list from the coordinator onwards. Starting at the top of the list could
+    // take the client back to the replica that it has just left.
     const at = this.#isPinned || onOpen === undefined ? -1 : this.#replicas.indexOf(this.#coordinator);
     return at < 0 ? this.candidates : [...this.#replicas.slice(at), ...this.#replicas.slice(0, at)];
   }
@@ -359,10 +392,12 @@ export class Client {
     for (const { replica, opening, patience } of pending.dials) {
       const end = tooSlow(opening, opening.hasHello ? pending.timeoutMs : patience.limitMs);
       addMiss(pending, replica, end);
-      // A very short wait says nothing about the replica.
+      // Fail the other requests that wait for this connection too, but only after a full wait. A very short wait does
+      // not show that the replica is down.
       if (patience.limitMs > CONNECT_MS_MIN && patience.isOver(opening)) opening.cancel(end);
     }
-    // An answer or a refusal names the cause and the fix. The error of an unreachable replica does not.
+    // Prefer to report a replica's answer or refusal, because it names the cause and the fix. The error for an
+    // unreachable replica does not.
     const refused = refusalOf(pending);
     const named = refused?.isFinal ? refused.outcome : pending.outOfService ?? refused?.outcome;
     if (named !== undefined) return this.#end(pending, named);
@@ -382,11 +417,15 @@ export class Client {
   }
 }
 
-/** A replica holds a watch request until changes arrive, so this time is added to the limits. */
+/**
+ * How long a replica may hold a watch request while no changes arrive; 0 for other requests. This time is added to
+ * the request's time limit.
+ */
 function waitMsOf({ request, onOpen }: Pick<Pending, "request" | "onOpen">): number {
   return request.op === "watch" && onOpen === undefined ? request.wait_ms ?? WATCH_MS_DEFAULT : 0;
 }
 
+/** If the request belongs to a call with an elastic time limit, moves its deadlines as far as the call's has moved. */
 function followLimit(nowMs: number, pending: Pending): void {
   if (pending.limit?.isElastic !== true) return;
   const movedMs = nowMs + pending.limit.leftMs(nowMs) + waitMsOf(pending) - pending.deadlineMsMax;
@@ -415,7 +454,8 @@ function addMiss(pending: Pending, replica: string, end: AttemptEnd): void {
 /** The end of an attempt whose connection has not opened in time. */
 function tooSlow({ address, hasHello }: Opening, limitMs: number): AttemptEnd {
   const within = `within ${Math.round(limitMs)} ms`;
-  // Windows takes two seconds to refuse a connection, so a stopped replica is silent too.
+  // Suggest a stopped replica as well as a paused one: Windows takes two seconds to refuse a connection, so there a
+  // stopped replica looks silent too.
   const reason = hasHello
     ? `${address} answers, but the handshake did not end ${within} (busy machine or slow link?)`
     : `no answer from ${address} ${within} (stopped or paused?)`;
@@ -423,9 +463,11 @@ function tooSlow({ address, hasHello }: Opening, limitMs: number): AttemptEnd {
 }
 
 /**
- * The most frequent refusal, if there is any. It is final if all replicas have refused, or if most of them
- * have refused the credentials: a revocation needs only a majority, and must end a watch while the others are
- * down. Otherwise it has `elsewhere`, because a replica that is down now may accept the client later.
+ * The most frequent refusal of the handshake; undefined if no replica has refused.
+ *
+ * The refusal is final if all replicas have refused, or if a majority has refused the credentials. Why: revoking a
+ * token needs only a majority, and must end a watch even while the other replicas are down. A refusal that is not
+ * final has `elsewhere` set, because a replica that is down now may accept the client later.
  */
 function refusalOf(
   { candidates, misses }: Pending,

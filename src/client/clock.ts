@@ -7,12 +7,18 @@ export interface ProcessName {
   readonly pid: number;
 }
 
-/** A monotonic clock with timers, and the names that a simulation must choose itself to stay repeatable. */
+/**
+ * A monotonic clock with timers. It also supplies unique names and the process name, because a simulation must choose
+ * these itself to stay deterministic.
+ */
 export interface Clock {
   nowMs(): number;
-  /** The time of day, which goes on while the machine sleeps. */
+  /** The wall-clock time. Unlike `nowMs`, it keeps advancing while the machine sleeps. */
   wallMs(): number;
-  /** Runs a function later, and returns one that cancels this. A timer with `isIdle` keeps no program running. */
+  /**
+   * Calls `run` after `ms`, and returns a function that cancels the timer. A timer with `isIdle` does not keep the
+   * process alive.
+   */
   after(ms: number, run: () => void, options?: { readonly isIdle?: boolean }): () => void;
   /** A name that no other client will get. */
   uniqueName(): string;

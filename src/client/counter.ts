@@ -2,8 +2,9 @@
 import type { Transaction, WireKey } from "../protocol/request.ts";
 
 /**
- * An increment that gives a new counter a time to live; its last result is the sum. It is a transaction, because older
- * replicas would ignore a new field of an increment.
+ * A transaction that increments a counter, and gives the counter a time to live if it is new. The last result of the
+ * transaction is the sum. A plain increment with a new field would not do, because older replicas would ignore the
+ * field.
  */
 export function expiringIncrement(key: WireKey, by: number, ttl_ms: number): Transaction {
   return {

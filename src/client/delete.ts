@@ -1,4 +1,4 @@
-/** Deletes what a get shows, in a keyspace that may have siblings. @module */
+/** Deletes a key together with the siblings that a get returns, in a keyspace that may have siblings. @module */
 import { fail, type Result } from "../base/failure.ts";
 import { type Failure, isDefinite } from "../protocol/failure.ts";
 import type { Receipt, Reply } from "../protocol/reply.ts";
@@ -13,9 +13,12 @@ const MAYBE_STALE: Failure = {
 };
 
 /**
- * With siblings, a delete without a context replaces no version, so a get and a second delete follow. Without
- * siblings, a second delete would remove a put that another client has made since the first. It is therefore sent
- * only if an answer proves that the keyspace has siblings.
+ * Sends a delete, and if necessary a get and a second delete.
+ *
+ * In a keyspace with siblings, a delete without a context replaces no version. So a get fetches the context, and a
+ * second delete uses it. In a keyspace without siblings, a second delete could remove a put that another client has
+ * made since the first delete. The second delete is therefore sent only if an answer proves that the keyspace has
+ * siblings.
  */
 export async function deleteShown(
   ask: (request: KeyRequest) => Promise<ReplyResult>,
@@ -27,11 +30,11 @@ export async function deleteShown(
   const isFull = !first.ok && first.failure.code === "conflict" && isDefinite(first.failure);
   if (!isFull && (!first.ok || receiptOf(first).context === undefined)) return first;
   const answer = await deleteSiblings(ask, request, first);
-  // The first delete is stored, so no later failure is definite.
+  // If the first delete was stored, report a later failure as not definite, because the call has had an effect.
   return first.ok && !answer.ok ? fail({ ...answer.failure, definite: false }) : answer;
 }
 
-/** Reads the key after the delete that `first` answers, and deletes its versions if the keyspace has siblings. */
+/** Reads the key, and deletes its versions if the keyspace has siblings. `first` is the answer to the first delete. */
 async function deleteSiblings(
   ask: (request: KeyRequest) => Promise<ReplyResult>,
   request: DeleteRequest,
@@ -51,13 +54,15 @@ async function deleteSiblings(
   if (!first.ok || provesSiblings(first) || provesSiblings(shown)) {
     return await ask({ ...request, context, session });
   }
-  // A get in the session of the delete shows its tombstone next to any other sibling, unless the get is stale.
+  // The get found no siblings. It ran in the session of the delete, so it would have returned any sibling next to the
+  // tombstone. A stale get may have missed them, so then fail.
   return maybe_stale ? fail(MAYBE_STALE) : first;
 }
 
 /**
- * Whether only a keyspace with siblings gives this answer to a request without a context. A context alone is no
- * proof: without siblings, a get in a session has one too.
+ * Whether this answer to a request without a context can only come from a keyspace with siblings. A context in the
+ * answer is no proof if the answer also has a session, because sessions get contexts in keyspaces without siblings
+ * too.
  */
 function provesSiblings(answer: ReplyResult): boolean {
   const { context, session, beside = 0 } = receiptOf(answer);

@@ -17,7 +17,10 @@ export interface Deleter {
   delete(key: WireKey, options: { readonly level?: Level; readonly session?: string }): Promise<Receipt>;
   /** How many deletes may be started together now. */
   concurrency?(): number;
-  /** Once aborted, the deletes under way are awaited, and the reason is thrown instead of starting more. */
+  /**
+   * When this signal is aborted, the deletes in flight finish, no more are started, and the signal's reason is
+   * thrown.
+   */
   readonly stop?: AbortSignal;
   onProgress?(deleted: number): void;
 }
@@ -43,8 +46,11 @@ export async function deletePrefix(
 }
 
 /**
- * Deletes every key that exists at the start, and perhaps some that are written meanwhile. Stops at the first failure.
- * Without a level, takes that of the keyspace, but at least a majority. Without a prefix or a bound, empties the keyspace.
+ * Deletes every key of the range that exists at the start, and perhaps some keys that are written meanwhile. Stops at
+ * the first failure.
+ *
+ * Without a level, uses the default level of the keyspace, but at least a majority. Without a prefix or a bound,
+ * empties the keyspace.
  */
 export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<Deletion> {
   let deleted = 0;
@@ -52,7 +58,8 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
   try {
     for await (const { keys, level } of portions(deleter, { ...range, keys_only: true })) {
       deleter.stop?.throwIfAborted();
-      // A listing compares such a bound as text, and so has "10" before 5.
+      // Refuse a number as the upper bound of text keys. The listing compares the bound as text, so `before: 5` would
+      // delete the key "10".
       if (typeof range.before === "number" && typeof keys[0] === "string") {
         throw new QuartetError(wrongField("before", range.before, "text, like the keys of this keyspace"));
       }
@@ -99,14 +106,19 @@ async function* portions(deleter: Deleter, range: Range): AsyncGenerator<{ keys:
   const first = await firstPage(deleter.send, range);
   const { level } = first;
   const concurrency = (): number => deleter.concurrency?.() ?? CONCURRENCY;
-  // Deletions that share their requests also share the memory for keys.
+  // A deletion that gets only a share of the usual concurrency also gets only that share of the memory for reading
+  // ahead.
   const aheadBytes = (): number => AHEAD_BYTES_MAX * concurrency() / CONCURRENCY;
   for await (const keys of existingKeys(deleter.send, { ...range, level }, { first, aheadBytes })) {
     while (keys.length > 0) yield { keys: keys.splice(0, concurrency()), level };
   }
 }
 
-/** A page reveals the default level of its keyspace, and a refusal of `QUORUM` reveals a strong keyspace. */
+/**
+ * Reads the first page, and thereby chooses the level of the deletion. The page shows the keyspace's default level.
+ * If the range names no level and the default is below a majority, the page is read again at `QUORUM`, or at
+ * `LINEARIZABLE` if the keyspace is strong and so refuses `QUORUM`.
+ */
 async function firstPage(send: SendScan, range: Range): Promise<RangePage> {
   const page = orThrow(await rangePage(send, range));
   const isLow = page.level === "ONE" ||
@@ -120,7 +132,8 @@ async function firstPage(send: SendScan, range: Range): Promise<RangePage> {
 async function deleteKey(deleter: Deleter, key: WireKey, level: Level): Promise<Failure | undefined> {
   try {
     const { superseded_by: later } = await deleter.delete(key, { level });
-    // The key has a version from a clock that is ahead. A session that has seen it writes a later one.
+    // The delete has lost to a version from a clock that is ahead. Delete again, in a session that has seen that
+    // version, which gives the second delete a later stamp.
     if (later) {
       await deleter.delete(key, { level, session: encodeSession({ stamp: later.stamp, vector: {} }) });
     }

@@ -1,14 +1,15 @@
 /**
  * Lists the keys of a range for a caller that deletes them, and ends even while a writer adds keys.
  *
- * The listing has every key that exists from its start until it is listed, and may have newer ones. Stamps cannot
- * tell the two apart: clocks differ, and an old key may be overwritten. Eventual keyspaces have no snapshots either.
- * So the listing protects itself in two ways, with plain scans:
+ * The listing includes every key that existed at its start and has not been deleted since. It may include newer keys.
+ * Stamps cannot tell old keys from new ones, because clocks differ and an old key may be overwritten. Eventual
+ * keyspaces have no snapshots either. So the listing uses plain scans, and avoids chasing a writer in two ways:
  *
  * - It reads far ahead of its caller. Scans are much faster than deletes, so few keys are added meanwhile.
- * - A long listing looks up the greatest key, and stops there. That leaves behind a writer of rising keys, however
- *   fast it is. Such a writer may also be in the middle, at `log/a/7` while `log/z` exists. So a listing that still
- *   goes on does the same for the narrower prefix that it is in, here `log/a`, and then skips the rest of that prefix.
+ * - A long listing looks up the greatest key, and stops there. So a writer of ascending keys cannot prolong the
+ *   listing, however fast it writes. But that writer may be in the middle of the range, for example at `log/a/7`
+ *   while `log/z` exists. So if the listing still goes on, it also looks up the greatest key of the narrower prefix
+ *   that it has reached, here `log/a`. After that key, it skips the rest of the narrower prefix.
  * @module
  */
 import type { WireKey } from "../protocol/request.ts";
@@ -32,7 +33,10 @@ export const AHEAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The memory that a key takes besides its characters. */
 const KEY_OVERHEAD_BYTES = 32;
 
-/** A bound costs dozens of short scans. So short listings go without one, and long ones add them rarely. */
+/**
+ * A listing looks up its first `Bound` after `PAGES_BEFORE_BOUND` pages, and a further one every `PAGES_PER_BOUND`
+ * pages. Bounds are rare because each look-up costs dozens of short scans.
+ */
 const PAGES_BEFORE_BOUND = 16;
 const PAGES_PER_BOUND = 256;
 
@@ -67,7 +71,7 @@ function earlierEnd(one: WireKey | undefined, other: WireKey | undefined): WireK
 }
 
 async function* boundedPages(read: ReadPage, prefix: string, first: RangePage): AsyncGenerator<RangePage> {
-  // The prefix of each bound is longer than that of the one before it.
+  // A stack of nested bounds: each has a longer prefix than the bound before it.
   const bounds: Bound[] = [];
   let page = first;
   for (let count = 1;; count++) {
@@ -95,9 +99,10 @@ function branchOf(key: string, other: string): string | undefined {
 }
 
 /**
- * Finds the greatest key with a prefix. It scans only forwards, which replicas of all releases can do. Each round extends
- * `stem`, so the search ends whatever is written meanwhile. No key that existed at the start is greater than all keys
- * that begin with `stem`.
+ * Finds the greatest key with a prefix, using only forward scans, which replicas of all releases support.
+ *
+ * `stem` is the part of that key found so far. Each round extends `stem`, so the search ends whatever is written
+ * meanwhile. Invariant: no key that existed at the start is greater than all keys that begin with `stem`.
  */
 async function lastKey(read: ReadPage, prefix: string): Promise<string> {
   let stem = prefix;
@@ -108,7 +113,8 @@ async function lastKey(read: ReadPage, prefix: string): Promise<string> {
   for (;;) {
     const page = await read({ prefix: stem || undefined });
     if (!page.more) return String(page.entries.at(-1)?.key ?? stem);
-    // The greatest key shares some characters with a known one, and then has a greater character.
+    // The greatest key begins like the last key of this page, and then has a greater character. Bisect to find the
+    // length of the common part, and then bisect again to find that character.
     const known = [...String(page.last).slice(stem.length)];
     const shared = await bisect(known.length, (at) => hasKeysBeyond(known.slice(0, at + 1).join("")));
     stem += known.slice(0, shared).join("");
@@ -120,7 +126,10 @@ async function lastKey(read: ReadPage, prefix: string): Promise<string> {
   }
 }
 
-/** Keys have no surrogates, so the character before them stands in for these. */
+/**
+ * The character with this code point. Keys cannot contain surrogates, so for a surrogate this returns U+D7FF, the
+ * last character before them.
+ */
 function characterOf(code: number): string {
   const character = String.fromCodePoint(code);
   return character.isWellFormed() ? character : "\ud7ff";

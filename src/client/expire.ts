@@ -58,15 +58,17 @@ export async function changeExpiry(
     }
     if (!found.ok || found.value.kind !== "value") return found;
     const { value, siblings, receipt } = found.value;
-    // The put would undo a later write or delete of the session.
+    // Do not write back a value that may be stale, because the put could undo a later write or delete of this
+    // session.
     if (receipt.maybe_stale) return fail(MAYBE_STALE);
     if (siblings !== undefined) {
       const message = `key ${JSON.stringify(key)} has ${siblings.length} siblings; resolve it first, ` +
         `for example ${howToResolve}`;
       return fail({ code: "conflict", message });
     }
-    // Concurrent renewals change the version but not the value, so they cannot fail a put that expects the value.
-    // The first put expects the version, which is shorter.
+    // The first put expects the version, which keeps the request short. Later puts expect the value instead, if the
+    // request has room for the value twice. Why: concurrent calls of `expire` change the version but not the value,
+    // so they cannot make a put fail that expects the value.
     const expectsValue = isStrong && tries > 1 && mayFitTwice;
     const result = await ask({
       op: "put",

@@ -1,6 +1,7 @@
 /**
- * Notices freezes: times of more than `FREEZE_MS_MIN` in which this process did not get to its timers, because it was
- * suspended, its machine slept, or its program was busy. Shorter delays are ordinary running time.
+ * Detects freezes of this process. A freeze is a period of more than `FREEZE_MS_MIN` in which timers could not run,
+ * because the process was suspended, the machine slept, or the program blocked the event loop. Shorter delays count
+ * as ordinary running time.
  * @module
  */
 import type { Clock } from "./clock.ts";
@@ -12,7 +13,7 @@ const REMEMBERED_MAX = 16;
 
 const byClock = new WeakMap<Clock, Freezes>();
 
-/** One timer serves all users of a clock, and runs only while there are any. */
+/** Detects the freezes on one clock. All callers of `watch` share one timer, which stops when the last has left. */
 export class Freezes {
   readonly #clock: Clock;
   readonly #users = new Set<object>();
@@ -33,7 +34,10 @@ export class Freezes {
     return byClock.get(clock)!;
   }
 
-  /** The number of possible freezes so far, by the wall clock, which goes on while the machine sleeps. */
+  /**
+   * The number of possible freezes so far. They are counted by the wall clock, which advances while the machine
+   * sleeps.
+   */
   count(): number {
     const wallMs = this.#clock.wallMs();
     if (wallMs - this.#ranWallMs > FREEZE_MS_MIN) this.#count++;
@@ -45,7 +49,8 @@ export class Freezes {
   longestSince(sinceMs: number, nowMs: number, count: number): number {
     this.#onRunning(nowMs);
     if ((this.#recent.at(-1)?.endMs ?? -Infinity) <= sinceMs) return 0;
-    // Thousands of queued calls may ask the same in one sweep.
+    // Reuse the last result, because thousands of queued calls may ask with the same arguments in one sweep of their
+    // queue.
     if (this.#last?.sinceMs === sinceMs && this.#last.count === count) return this.#last.ms;
     const lengths = this.#recent.map(({ endMs, ms }) => Math.max(0, Math.min(ms, endMs - sinceMs)));
     const ms = lengths.sort((a, b) => b - a).slice(0, count).reduce((sum, each) => sum + each);
@@ -65,10 +70,13 @@ export class Freezes {
     };
   }
 
-  /** After a freeze, the program may run before the timer does. */
+  /**
+   * Notes that the process is running, and records a freeze if it was last seen long ago. Queries call this too,
+   * because after a freeze the program may run before the timer does.
+   */
   #onRunning(nowMs: number): void {
     if (nowMs <= this.#ranMs) return;
-    // The process may have been running for up to a tick after it was last seen.
+    // Subtract one tick, because the process may have been running for that long after it was last seen.
     const ms = nowMs - this.#ranMs - TICK_MS;
     this.#ranMs = nowMs;
     if (ms <= FREEZE_MS_MIN) return;

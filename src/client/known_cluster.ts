@@ -1,4 +1,7 @@
-/** Remembers which cluster a client has met first, so that the client never goes on in another one. @module */
+/**
+ * Remembers which cluster a client has met first, so that the client never continues with a different cluster.
+ * @module
+ */
 import { isSameMark, type LocalMark, markText } from "../config/local.ts";
 import type { Failure } from "../protocol/failure.ts";
 
@@ -29,7 +32,10 @@ export class KnownCluster {
     this.#identity ||= identity;
   }
 
-  /** Whether the owner has started this local cluster anew. Their programs go on with it. */
+  /**
+   * Whether the owner of this local cluster has wiped and restarted it. Clients accept the result as the same
+   * cluster.
+   */
   #isWiped(local: LocalMark | undefined): boolean {
     return this.#mark !== undefined && local !== undefined && local.generation !== this.#mark.generation;
   }

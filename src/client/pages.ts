@@ -12,7 +12,10 @@ import { answerTo } from "./ask.ts";
 /** Requests the page after a key. Resolving to undefined ends the listing, for example after an abort. */
 type Send = (after: WireKey | undefined) => Promise<Result<Reply, Failure> | undefined>;
 
-/** The `limit` of the next request, when this many keys are still wanted. Pages without one are larger. */
+/**
+ * The `limit` of the next scan when `wanted` keys are still needed. Undefined if very many are needed, because a scan
+ * without a limit returns a larger page.
+ */
 export function pageLimit(wanted: number): number | undefined {
   return wanted >= SCAN_COUNT_MAX ? undefined : Math.min(wanted, PAGE_COUNT_MAX);
 }
@@ -41,7 +44,10 @@ export async function* scanPages(
   }
 }
 
-/** Yields the pages of an `inspect`. They name no last key, so an empty page ends the listing. */
+/**
+ * Yields the pages of an `inspect`. These pages have no `last` field to continue from, so an empty page ends the
+ * listing.
+ */
 export async function* inspectPages(
   send: Send,
 ): AsyncGenerator<

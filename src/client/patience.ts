@@ -19,7 +19,7 @@ export const CONNECT_MS_MIN = 100;
 /** The client's own delays stretch a time limit by at most this factor. */
 export const STRETCH_MAX = 5;
 
-/** Answers keep arriving as long as their parts are less than this time apart. */
+/** A large answer counts as still arriving while its parts are less than this time apart. */
 export const FLOW_MS = 2000;
 
 /** The time limit for opening one connection. */
@@ -44,8 +44,9 @@ export class Patience {
   }
 
   /**
-   * A replica sends its hello unasked, so a slow client is no excuse for a missing hello. The client only needs a few
-   * ticks to notice one.
+   * Whether the time limit has passed. Once the hello has arrived, the client's own delays do not count towards the
+   * limit. Before that they do count, because a replica sends its hello without being asked, however slow the client
+   * is. The client then only has to have waited `CONNECT_MS_MIN`, which is enough to notice a hello.
    */
   isOver({ hasHello }: { readonly hasHello: boolean }): boolean {
     const passedMs = this.#nowMs - this.#beginMs;

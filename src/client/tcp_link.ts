@@ -25,7 +25,10 @@ export interface ReplicaAddress {
   readonly id: string;
   readonly host: string;
   readonly port: number;
-  /** For an address that another replica has reported. Seen from the client, it may lead to another cluster. */
+  /**
+   * The cluster and the replica that must answer. Set for an address that another replica has reported, because from
+   * the client's network that address may lead to a different cluster.
+   */
   readonly expected?: { readonly cluster: string; readonly id: string };
 }
 
@@ -34,14 +37,17 @@ export interface TcpLinkOptions extends Credentials, Pick<ConnectOptions, "openS
   /** The expected cluster; absent if only an address is known. The first contact then decides. */
   readonly cluster?: string;
   /**
-   * Whether every replica must show the identity of the cluster, once one has shown it. Applications need
-   * that. An administrator must also reach a replica that has not joined yet, and with `cluster` even one that
-   * has begun a second cluster.
+   * Whether every replica must show the identity of the cluster, once one replica has shown it. Applications set
+   * this. Administrative commands do not, because they must also reach a replica that has not joined yet. If they set
+   * `cluster`, they can even reach a replica that has founded a second cluster of the same name.
    */
   readonly needsIdentity?: boolean;
   /** The advice to show if the secret is missing. */
   readonly secretAdvice?: string;
-  /** Called before each new connection, because a local cluster may come back with other ports and another secret. */
+  /**
+   * Reads the credentials again. Called before each new connection, because a local cluster may restart with other
+   * ports and another secret.
+   */
   readonly reread?: (() => Promise<Credentials | undefined>) | undefined;
 }
 
@@ -62,10 +68,10 @@ type OnOpened = Parameters<Dialer["open"]>[2];
 /** A connection that is being opened. */
 interface Handshake {
   readonly attempt: AbortController;
-  /** Those who wait for it, in arrival order, with their time limits. */
+  /** The callbacks of the requests that wait for this connection, in arrival order, each with its time limit. */
   readonly waiters: Map<OnOpened, number>;
   hasHello: boolean;
-  /** Set if it was aborted because the replica is silent. */
+  /** The failure to give all waiters. Set if the handshake was aborted because the replica is silent. */
   verdict?: AttemptEnd;
 }
 
@@ -131,9 +137,10 @@ export class TcpLink implements Link {
     const open = this.#open.get(attempt.replica)!;
     // Uses no promise, and does not read the clock after a success: both cost too much with many requests in flight.
     open.send(attempt.request, attempt, (result) => {
-      // The cluster may have got its identity since this connection was opened.
+      // Learn from each status, because the cluster may have got its identity since this connection was opened.
       if (result.ok && result.value.kind === "status") this.#known?.learn(result.value.status);
-      // The replica may have raised its line limit since this connection was opened.
+      // If the request was too large and the connection has been retired, let the client try a new connection. The
+      // replica may have raised its line limit since this connection was opened.
       const isReplaced = !result.ok && result.failure.code === "too_large" && open.isClosed;
       done(
         result.ok ? 0 : performance.now(),
@@ -177,7 +184,10 @@ export class TcpLink implements Link {
     };
   }
 
-  /** Opens a connection, and tells the waiters. They have their own deadlines, so a timeout only means a new socket. */
+  /**
+   * Opens a connection, and reports the result to the waiters. After a timeout it tries again with a new socket for
+   * as long as there are waiters, because they have their own deadlines.
+   */
   async #dial(replica: string, handshake: Handshake): Promise<void> {
     const { waiters } = handshake;
     let opened: Connection | AttemptEnd | undefined;
@@ -201,7 +211,10 @@ export class TcpLink implements Link {
     }
   }
 
-  /** Goes back to the spare connection if the address takes no new one, and otherwise lets the spare end. */
+  /**
+   * Chooses between the result of a new attempt to connect and the spare connection, if there is one. Reinstates the
+   * spare if the attempt has failed. Retires the spare if the attempt has succeeded, or if its handshake was refused.
+   */
   #orSpare(replica: string, opened: Connection | AttemptEnd): Connection | AttemptEnd {
     const spare = this.#open.get(replica);
     if (!spare?.isSpare) return opened;
@@ -228,7 +241,8 @@ export class TcpLink implements Link {
       timeoutMs: Math.max(1, Math.round(timeoutMs)),
     });
     const connection = await (cluster ?? place.expected ? opening : unlessHttp(opening, place, handshake));
-    // Another connection may have made the first contact during this handshake.
+    // Check the hello again, because during this handshake another connection may have been the first to reach a
+    // cluster, and so have fixed which cluster is expected.
     const mismatch = this.#mismatch(place, connection.hello);
     if (mismatch !== undefined) {
       connection.close();
@@ -298,7 +312,10 @@ async function unlessHttp(
   });
 }
 
-/** Avoids `fetch`, which the tests of an application may lack or replace. */
+/**
+ * Whether an HTTP server answers at this address. Uses a raw socket, because an application's tests may lack `fetch`
+ * or mock it.
+ */
 async function speaksHttp(place: ReplicaAddress): Promise<boolean> {
   const end = new AbortController();
   const timer = setTimeout(() => end.abort(), GRACE_MS);
@@ -328,12 +345,13 @@ function endOf(
     const isBare = code === "unauthorized" && secret === undefined && cluster === undefined;
     const way = `this cluster has a secret: ${secretAdvice}`;
     const failure = isBare ? { ...error.failure, ...advised(causeOf(error), way) } : error.failure;
-    // A replica at its connection limit has nothing against this client, and sets `elsewhere` itself.
+    // Count only errors of authentication or compatibility as a refusal of this client. A replica at its connection
+    // limit, for example, would turn any client away, and its failure already has `elsewhere` set.
     const isRefusal = ERRORS[code].exit === ERRORS.unauthorized.exit;
     return isRefusal ? { kind: "refused", failure } : { kind: "answered", result: fail(failure) };
   }
   const { isPortClosed } = error;
-  // The client adds its own advice.
+  // Pass on only the cause, without advice, because `Client` adds its own advice.
   const reason = isPortClosed ? `connection refused by ${placeText(place)}` : causeOf(error);
   return { kind: "unreachable", reason, isPortClosed };
 }

@@ -1,6 +1,6 @@
 /** Waits for turns of the microtask queue, so that the callers of finished requests can run. @module */
 
-/** On Node, `then` costs a fraction of `queueMicrotask`. */
+/** Used to schedule microtasks, because on Node `then` costs a fraction of `queueMicrotask`. */
 const RESOLVED = Promise.resolve();
 
 /** Calls `fn` after this many turns of the microtask queue, but at least one. */

@@ -74,17 +74,26 @@ export interface WatchPorts {
   /** Sends a request to a replica, and stays with that replica while the replica answers. Never rejects. */
   ask(request: Request): Promise<Result<Reply, Failure>>;
   pause(ms: number): Promise<void>;
-  /** A monotonic clock. With it, a watch pauses after a replica has ended it early to make room. */
+  /**
+   * A monotonic clock. If it is given, the watch pauses after a replica has answered early to make room for other
+   * watches.
+   */
   nowMs?(): number;
-  /** Set by a reader with a buffer. While it returns false, only changes are read, and no further page of the state. */
+  /**
+   * Set by a consumer with a buffer. While it returns false, the watch reads only changes, and no further page of the
+   * state.
+   */
   hasRoomForPage?(): boolean;
   /** While this returns true, a request for the next batch does not wait for changes. */
   needsAnswerNow?(): boolean;
-  /** Set by a reader that uses `cursorsOf`. A listing of the current state has no revisions even then. */
+  /**
+   * Asks the replica for the revision of each change, which `cursorsOf` needs. A listing of the current state never
+   * has revisions.
+   */
   readonly wantsRevisions?: true;
   /** Sends the next request to another replica, because the current replica has failed. */
   turnAway?(): void;
-  /** Called when the replica may lack changes that another one has. */
+  /** Called when the replica may lack changes that another replica has. */
   onStale?(): void;
   /** Called at the first failure that another attempt may fix, and not again until a request succeeds. */
   onFailure?(failure: Failure): void;
@@ -93,7 +102,11 @@ export interface WatchPorts {
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 2000;
 
-/** A reader that has been slow for some time may wait a quarter of that for its next page. */
+/**
+ * The `wait_ms` of the watch requests while the consumer has no room for the next page. It starts at `firstMs`, and
+ * grows after each empty answer. So the next page is late by at most about a quarter of the time that the consumer
+ * has been full.
+ */
 const ROOM_WAIT = { firstMs: 20, growth: 1.25 };
 
 /** Watches until the signal is aborted, or until a failure that a retry cannot fix, which is returned. */
@@ -127,8 +140,11 @@ export async function* watchKeys(
 }
 
 /**
- * For each change of a batch, the latest cursor that skips no later change. A cursor cannot point into a revision, so
- * it is undefined until the first revision ends. If the changes have no revisions, only the last one has a cursor.
+ * For each change of a batch, the latest cursor from which a watch can resume without skipping a later change.
+ *
+ * A cursor cannot point into the middle of a revision. So a change gets the cursor of the last complete revision, or
+ * undefined if no revision of the batch is complete yet. If the changes have no revisions, only the last change gets
+ * a cursor.
  */
 export function cursorsOf(batch: WatchBatch): (string | undefined)[] {
   const changes: readonly NumberedChange[] = batch.changes;
@@ -170,7 +186,8 @@ class StateReader {
   async *read(): AsyncGenerator<WatchBatch, Failure | string | undefined, undefined> {
     const begun = await this.#asker.ask(this.#watch);
     if (!begun?.ok) return begun?.failure;
-    // A replica that lags must not show an older state than the watch has already reported.
+    // Keep at least the revision that the watch had reached. Otherwise a replica that lags could show an older state
+    // than the watch has already reported.
     this.#cursor = notBefore(begun.value.changes.next, this.#cursor);
     this.#isStale = begun.value.changes.maybe_stale === true;
     const { key } = this.#watch;
@@ -204,11 +221,15 @@ class StateReader {
     }
   }
 
-  /** Keeps the cursor moving until the reader has room for the next page. */
+  /**
+   * Reads changes until the consumer has room for the next page, so that the cursor does not become too old
+   * meanwhile.
+   */
   async *#followUntilRoom(
     isReported: (change: Change) => boolean,
   ): AsyncGenerator<WatchBatch, Failure | undefined, undefined> {
-    // Only its answer moves the cursor, so a request cannot be cut short. The first ones are brief instead.
+    // Start with short waits. A request cannot be cancelled when the consumer gets room, because only its answer
+    // moves the cursor, and a long wait would delay the next page.
     for (let waitMs = ROOM_WAIT.firstMs; this.#asker.ports.hasRoomForPage?.() === false;) {
       mark("watch: a page waits for a slow reader");
       const result = await this.#asker.poll({ ...this.#watch, after: this.#cursor, wait_ms: waitMs });
@@ -227,8 +248,8 @@ class StateReader {
   }
 
   /**
-   * Reads a page with an `index`, after which the page reflects no change. Eventual keyspaces send none, so the
-   * revision of a new cursor stands in for it.
+   * Reads a page and its `index`: a revision such that the page includes no later change. Eventual keyspaces send no
+   * index, so there the revision of a cursor that is taken after the page serves as the index.
    */
   async #indexedPage(after: WireKey | undefined): Promise<Result<Reply, Failure> | undefined> {
     for (let attempt = 1;; attempt++) {
@@ -238,8 +259,9 @@ class StateReader {
       if (!current?.ok) return current;
       const { page } = scanned.value;
       const { replica, next } = current.value.changes;
-      // After a switch of the replica, the cursor may be older than the page. If the two differ again, a replica
-      // without a copy has forwarded the requests, and has taken the latest cursor of all members.
+      // If the cursor and the page come from different replicas, read both again, because the cursor may be older
+      // than the page. If they differ a second time, accept them: a replica without a copy of the keyspace has
+      // forwarded the requests, and has taken the latest cursor of all members.
       if (replica !== page.coordinator && attempt === 1) continue;
       return ok({ kind: "page", page: { ...page, index: revisionOf(next) } });
     }
@@ -274,7 +296,8 @@ class StateReader {
       this.#cursor = next;
       this.#isStale = maybe_stale === true;
       if (maybe_stale && revisionOf(next) < revision) this.#asker.ports.onStale?.();
-      // An answer without changes that ends before the revision comes from a replica that lags.
+      // After an answer without changes, let the next request wait. If the cursor is still before the revision, the
+      // replica lags, and asking again at once would be a busy loop.
       waitMs = changes.length === 0 ? PAUSE_MS_MIN : 0;
     }
     return ok(passed);
@@ -294,7 +317,7 @@ function revisionOf(cursor: string): number {
   return parseCursor(cursor)?.revision ?? 0;
 }
 
-/** `cursor`, with the revision of `reached` if that is a later one of the same history. */
+/** Returns `cursor`, advanced to the revision of `reached` if `reached` is later and belongs to the same history. */
 function notBefore(cursor: string, reached: string): string {
   const ours = parseCursor(cursor);
   const other = parseCursor(reached);
@@ -316,7 +339,8 @@ class Asker {
 
   /** Like `ask`, for a request that waits for changes. */
   async poll(request: Request & { readonly op: "watch" }): Promise<ResultOf<"watch"> | undefined> {
-    // Asking again at once would displace the next watch, and so on without end.
+    // Pause if the replica has ended the last request early to make room for another watch. Asking again at once
+    // would displace a further watch, which would do the same, and so on without end.
     if (this.#isDisplaced) await unlessAborted(this.ports.pause(PAUSE_MS_MAX), this.#signal);
     const sentMs = this.ports.nowMs?.() ?? 0;
     const result = await this.ask<"watch">(request);
