@@ -8,7 +8,10 @@ import type { Reading } from "./kv_types.ts";
 import { typeNameOf } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 
-/** Only gets are answered with a `Found`. */
+/**
+ * Narrows an answer to a full reply. The cast is safe for any call but a get, because only gets are answered with a
+ * `Found`.
+ */
 export function whole(answer: Answer): Result<Reply, Failure> {
   return answer as Result<Reply, Failure>;
 }
@@ -55,7 +58,7 @@ export function expected<K extends Reply["kind"]>(kind: K, answer: Answer): Extr
   throw new QuartetError({ code: "internal", message: `expected a ${kind} answer, got ${reply.kind}` });
 }
 
-/** If a value was refused because it is not text, adds what to use instead. */
+/** If a put was refused because its value is not text, adds advice to the error message, such as to use `putJson`. */
 export function withValueAdvice(answer: Answer, request: KeyRequest, method: "put" | "update"): Answer {
   if (answer.ok || request.op !== "put" || answer.failure.code !== "malformed_request") return answer;
   const value: unknown = request.value;

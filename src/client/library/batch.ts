@@ -2,7 +2,7 @@
  * Joins concurrent calls on one keyspace into one request, and splits its answer.
  *
  * In a strong keyspace, gets share one transaction and puts share another. In an eventual keyspace, puts share a
- * `put_many`, and gets a `get_many`. So do gets that name their level, in any keyspace.
+ * `put_many`, and gets share a `get_many`. Gets that name their level share a `get_many` in any keyspace.
  * @module
  */
 import { fail, ok } from "../../base/failure.ts";
@@ -22,7 +22,7 @@ import type { Deadline } from "./write_stamps.ts";
 const KEY_CHARS_MAX = 256;
 const VALUE_CHARS_MAX = 4096;
 
-/** The deadlines of joined calls differ by at most this part of their time limit. */
+/** Calls share a request only if their deadlines differ by at most this fraction of their time limit. */
 const DEADLINE_PART = 1 / 50;
 
 type PutRequest = Extract<KeyRequest, { op: "put" }>;
@@ -51,7 +51,10 @@ export class Batch {
     this.source = source;
   }
 
-  /** The calls of a request have one level and one time limit, and a transaction must not write a key twice. */
+  /**
+   * Whether a call may join this batch. All calls of a request must have the same level and about the same deadline,
+   * and a transaction must not write a key twice.
+   */
   accepts(nowMs: number, call: Call, op: BatchOp | undefined): boolean {
     if (op === undefined || op !== this.op || this.calls.length >= this.source.lane.batchMax) return false;
     const first = this.calls[0]!;
@@ -71,7 +74,7 @@ export class Batch {
   }
 }
 
-/** The request that this call could share; undefined if there is none. */
+/** The kind of request that this call could share with others; undefined if the call must be sent alone. */
 export function batchOpOf(call: Call, keyspace: KnownKeyspace): BatchOp | undefined {
   const request = keyRequestOf(call);
   if (call.isAlone || call.numbered !== undefined) return;
@@ -80,9 +83,10 @@ export function batchOpOf(call: Call, keyspace: KnownKeyspace): BatchOp | undefi
     if (request.level === undefined && keyspace.readLevel === "LINEARIZABLE") return "txn";
     return call.need === "answer" ? undefined : "get_many";
   }
-  // A transaction cannot carry a consistency level.
+  // Send a put that names its level alone, because a transaction cannot carry a consistency level.
   if (keyspace.mode === "strong") return request.level === undefined ? "txn" : undefined;
-  // One silent replica would cost a cache with a short time limit all the puts of a batch.
+  // Send a put alone if it has a time to live and a short time limit, as the puts of a cache do. A batch is answered
+  // as a whole, so one key with a silent replica would make all its puts time out.
   const { limits } = call;
   const isHurried = request.ttl_ms !== undefined && !limits.isElastic && limits.timeoutMs < limits.attemptMs;
   return keyspace.mode === "eventual" && !isHurried ? "put_many" : undefined;
@@ -102,7 +106,10 @@ export function requestOf({ calls, op, source }: Batch): Request {
   return { op: "get_many", keyspace, keys: calls.map((call) => keyRequestOf(call).key), level, versions };
 }
 
-/** The answer to each of several calls. A call for which the reply has no entry gets the whole reply, and rejects it. */
+/**
+ * Splits the reply to a batch into one answer for each call. If the reply has no entry for a call, that call gets the
+ * whole reply, which it then reports as an unexpected answer.
+ */
 export function answersIn(reply: Reply, calls: readonly Call[]): readonly Answer[] {
   if (reply.kind === "answers") {
     const answers = wholeAnswers(reply.answers);
@@ -125,7 +132,7 @@ function foundIn(value: GetAnswer, version: VersionName | null | undefined): Ans
 /** The answer to one call, made from its result in the transaction. */
 function answerOf(call: Call, { value, version, created }: OperationResult, shared: Receipt): Answer {
   if (call.need !== "answer") return ok({ kind: "found", value, version });
-  // Callers may change the lists, so each gets copies.
+  // Give each call its own copies of the lists, because the program may change them.
   const { acked, owed, repaired } = shared;
   const own = { ...shared, acked: acked.slice(), owed: owed.slice(), repaired: repaired.slice(), version };
   const receipt = created ? { ...own, created } : own;
@@ -134,7 +141,10 @@ function answerOf(call: Call, { value, version, created }: OperationResult, shar
   return fail({ code: "not_found", message: `key ${JSON.stringify(keyRequestOf(call).key)} does not exist` });
 }
 
-/** Whether a call may ever share a request. An invalid key, value or level would make the whole request fail. */
+/**
+ * Whether a call may ever share a request. A call with an invalid key, value or level may not, because it would make
+ * the whole request fail.
+ */
 export function isJoinable(request: Request, { signal }: Limits): boolean {
   if (signal !== undefined || (request.op !== "get" && request.op !== "put")) return false;
   const { key, level, session } = request;

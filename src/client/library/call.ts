@@ -2,9 +2,9 @@
  * One call of a program, from the moment when it is made until it ends. The call owns its deadline, its signal and what
  * its attempts have shown. Every way of ending goes through `finish`.
  *
- * Whoever has the call asks `leftMs`: the queue while it waits, and `Client` while it is in flight. The time limit starts
- * again when the call has only waited for others that were answered (`restart`). The default limit also starts again
- * after large answers (`extend`).
+ * The present holder of the call checks its deadline with `leftMs`: the queue while the call waits, and `Client`
+ * while it is in flight. The time limit starts again if the call has only been waiting for other calls, and one of
+ * those is answered (`restart`). The default limit also starts again after large answers (`extend`).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -23,9 +23,9 @@ import type { KnownKeyspace } from "./keyspaces.ts";
 import { type Circumstances, type Duration, TimeLimit } from "./time_limit.ts";
 import type { Deadline } from "./write_stamps.ts";
 
-/** Limits of one call. */
+/** Options that limit how long one call may take. */
 export interface CallOptions {
-  /** Maximum duration in milliseconds, including retries. In a scan it applies to each page. */
+  /** The maximum duration of the call in milliseconds, including retries. In a scan, the limit applies to each page. */
   readonly timeout_ms?: number;
   /** Aborts the call. A write that was already sent may still take effect. */
   readonly signal?: AbortSignal;
@@ -38,7 +38,10 @@ export interface Limits extends Duration {
   readonly signal?: AbortSignal | undefined;
   /** Set if a definite failure ends the call, although a later attempt may succeed. */
   readonly isRefusalFinal?: boolean;
-  /** Set if the call is a part of an update, and has only the time that the earlier parts have left. */
+  /**
+   * The time limit of the update that this call is a part of, if any. The call has only the time that the earlier
+   * parts have left.
+   */
   readonly shared?: TimeLimit;
 }
 
@@ -51,13 +54,16 @@ export interface Found {
 
 export type Answer = Result<Reply | Found, Failure>;
 
-/** What the caller of a get needs. Gets that need no receipt may be batched, and then get a `Found`. */
+/**
+ * How much of the answer the caller of a get needs: the value, the value and its version, or the whole answer with
+ * its receipt. A get that needs no receipt may share a `get_many`, and is then answered with a `Found`.
+ */
 export type Need = "value" | "version" | "answer";
 
 export type CallState =
   /** Waits for room in the window of its queue. */
   | "queued"
-  /** Will be sent within a moment, if the order of its keys allows it. */
+  /** Is in a lane, and will be sent in a moment, unless another write of its key is in the way. */
   | "ready"
   /** Waits for another write of its key. */
   | "held"
@@ -104,11 +110,17 @@ export interface Execution {
   readonly sentMs: number;
   readonly timeoutMs: number;
   readonly deadline: Deadline | undefined;
-  /** Becomes known when the replica answers, even if the call was aborted before. */
+  /**
+   * Whether the client knows if the write has happened. Set when the replica answers, even if the call was aborted
+   * before.
+   */
   readonly outcome: { isKnown: boolean };
 }
 
-/** A write in the list of one key. The list spans all keyspaces, because the default keyspace has two names. */
+/**
+ * A node in the linked list of the open writes of one key; see `key_order.ts`. One list serves all keyspaces, because
+ * a call may refer to the default keyspace with or without its name.
+ */
 export interface KeyPosition {
   readonly call: Call;
   readonly key: string;
@@ -117,27 +129,33 @@ export interface KeyPosition {
   after: KeyPosition | undefined;
 }
 
-/** A write to a strong keyspace. Every attempt sends the same request, for the same calls. */
+/**
+ * A write to a strong keyspace, with the sequence number by which the keyspace detects a repetition. Every attempt
+ * sends the same request, for the same calls.
+ */
 export interface NumberedWrite {
   readonly window: OnceWindow;
   readonly sequence: number;
   readonly request: Request;
   readonly calls: readonly Call[];
-  /** The calls that may still send it. */
+  /** How many of the calls may still send this write. */
   openCount: number;
 }
 
 /** The queue of a call. */
 export interface CallOwner extends Circumstances {
-  /** Lets a call send its next request. */
+  /** Makes a call ready to be sent, for its next attempt or its next step. */
   resume(call: Call): void;
   /** Takes a call out of the window until its next attempt. */
   onRefused(nowMs: number, call: Call): void;
-  /** Restarts the time limit of a queued call at the last answer to a call ahead of it. */
+  /** Restarts the time limit of a queued call from the time at which a call ahead of it was last answered. */
   refresh(call: Call): void;
-  /** Lets a write that is held try again, and ignores other calls. */
+  /** Lets a held write try again to be sent. Does nothing for a call that is not held. */
   release(call: Call): void;
-  /** Called before the program gets the answer, and without an answer when a call with steps ends. */
+  /**
+   * Called just before the program gets the answer. For a call with steps, called again without an answer after the
+   * last step.
+   */
   onFinished(nowMs: number, call: Call, answer: Answer | undefined): void;
 }
 
@@ -160,26 +178,26 @@ export class Call {
   request: Request;
   isWrite: boolean;
   need: Need = "answer";
-  /** The client's level, for a write to an eventual keyspace that names none. */
+  /** The client's default level. It applies to a write to an eventual keyspace that names no level of its own. */
   defaultLevel: Level | undefined;
   /** Whether the call may send further requests after this one; see `continueWith`. */
   hasSteps = false;
   /** Whether the call is a delete that will read its siblings first, if the keyspace has any. */
   readsSiblings = false;
-  /** Whether the call goes past the window, as the requests of leases and watches do. */
+  /** Whether the call bypasses the window, as the requests of leases and watches do. */
   isUrgent = false;
 
-  /** When its last step was answered. */
+  /** When the call, or its latest step, was answered. */
   answeredMs = -Infinity;
   /** When the call last entered the window; infinite if it never has. */
   enteredMs = Infinity;
-  /** The length of the values for which the window has made room; undefined while the call has no room there. */
+  /** The length of the call's values, as counted in the window; undefined while the call is not in the window. */
   windowChars: number | undefined;
-  /** Where a write stands in the order of each of its keys. */
+  /** The call's node in the list of writes of each of its keys; see `key_order.ts`. */
   positions: readonly KeyPosition[] | undefined;
   /** The latest attempt. */
   execution: Execution | undefined;
-  /** The number under which a write to a strong keyspace is repeated. */
+  /** For a write to a strong keyspace: its request and sequence number, which every attempt reuses. */
   numbered: NumberedWrite | undefined;
   /** When the last get of this call was sent. */
   readMs = Infinity;
@@ -189,22 +207,33 @@ export class Call {
   wasRefused = false;
   /** The failure of the latest attempt. */
   lastFailure: Failure | undefined;
-  /** The first failure after which the write may have happened. */
+  /** The first failure that was not definite. If this is set, the write may have happened. */
   unknown: Failure | undefined;
-  /** The hedged requests of a write that have not been refused. Any of them may still take effect. */
+  /** The number of hedged requests of this write that have not been refused. Any of them may still take effect. */
   openHedgeCount = 0;
-  /** Whether the call must not share a request, because of its contents or of a failure. */
+  /** Whether the call must be sent in a request of its own, because of its contents or after a failure. */
   isAlone = true;
-  /** Whether a later write of its key may have happened, so that sending this one again would undo it. */
+  /**
+   * Whether a later write of the same key may have happened, so that sending this write again would undo the later
+   * write.
+   */
   isOvertaken = false;
-  /** Whether the next attempt goes without the higher level or the session that the client adds after a switch. */
+  /**
+   * Whether the next attempt of a read is sent at its own level, without the raised level that follows a switch of
+   * the coordinator.
+   */
   isWithoutAddition = false;
-  /** Whether a get has failed at the former coordinator that has the client's write. */
+  /**
+   * Whether this get has already been sent to the former coordinator that has the client's weak write, and has failed
+   * there.
+   */
   hasAskedFormer = false;
 
   #state: CallState = "queued";
   readonly #limit: TimeLimit;
-  /** When the call began to wait in its queue. What was answered before that restarts no limit. */
+  /**
+   * When the call began to wait in its queue. Answers to other calls before this time do not restart its time limit.
+   */
   #beganMs = Infinity;
   #done: (answer: Answer) => void;
   #stopListening: (() => void) | undefined;
@@ -238,7 +267,10 @@ export class Call {
     return !this.isWrite || this.numbered !== undefined;
   }
 
-  /** Whether the call waits for other calls, and not for the cluster. Then their answers restart its time limit. */
+  /**
+   * Whether no attempt has failed yet, and the call does not bypass the window. While such a call waits, it waits
+   * only for other calls, so their answers restart its time limit.
+   */
   get isUntried(): boolean {
     return this.failedCount === 0 && !this.isUrgent;
   }
@@ -267,8 +299,8 @@ export class Call {
   }
 
   /**
-   * The time limit of the next attempt. If it cannot be repeated, or there is no time for two, it gets all the time that
-   * is left, because a longer attempt is more likely to succeed.
+   * The time limit of the next attempt. If the request cannot be repeated, or if there is no time for two attempts,
+   * the attempt gets all the time that is left, because a longer attempt is more likely to succeed.
    */
   attemptMs(nowMs: number, isRepeatable: boolean = this.isRepeatable): number {
     const { request, limits } = this;
@@ -282,13 +314,13 @@ export class Call {
     return this.#limit.leftMs(nowMs, this.owner);
   }
 
-  /** Starts the time limit, unless it is a shared one that already runs. */
+  /** Starts the time limit, unless the limit is shared with earlier parts of an update, and so is already running. */
   begin(nowMs: number): void {
     this.#beganMs = nowMs;
     if (!this.#limit.hasStarted) this.#limit.restart(nowMs);
   }
 
-  /** Starts the time limit again at this time, unless the call or its limit has started later. */
+  /** Restarts the time limit from `startMs`, unless the call began or its limit last started after that time. */
   restart(startMs: number, limitMs?: number): void {
     if (startMs > this.#beganMs) this.#limit.restart(startMs, limitMs);
   }
@@ -298,12 +330,15 @@ export class Call {
     this.owner.refresh(this);
   }
 
-  /** Like `restart`, but only for the default limit. */
+  /** Like `restart`, but does nothing if the program has chosen the time limit itself. */
   extend(startMs: number, limitMs?: number): void {
     if (this.limits.isElastic) this.restart(startMs, limitMs);
   }
 
-  /** Restarts the time limit of an untried write whenever that of an earlier write of its key has restarted. */
+  /**
+   * Called while this write waits for an earlier write of its key. If the earlier write's time limit has restarted,
+   * restarts this write's limit too, unless an attempt of this write has already failed.
+   */
   waitFor(earlier: Call): void {
     if (this.isUntried) this.#limit.follow(earlier.#limit, this.#beganMs);
   }
@@ -315,12 +350,15 @@ export class Call {
     if (!isDefinite(failure)) this.unknown ??= failure;
   }
 
-  /** Ends with this failure, unless an earlier attempt may have happened. */
+  /**
+   * Ends the call with the failure `last`. If an earlier attempt may have taken effect, reports an unknown outcome
+   * instead.
+   */
   giveUp(nowMs: number, last: Failure): void {
     this.finish(nowMs, fail(this.unknown ?? (this.openHedgeCount > 0 ? OPEN_HEDGE : last)));
   }
 
-  /** Gives the program its answer, unless it has one. */
+  /** Gives the program its answer. Does nothing if the call has already been answered. */
   finish(nowMs: number, answer: Answer): void {
     if (!this.isOpen) return;
     this.moveTo(this.hasSteps ? "paused" : "ended");
@@ -330,7 +368,7 @@ export class Call {
     this.#done(answer);
   }
 
-  /** Takes the call out of a batch that has had no effect. */
+  /** Makes the call send its next attempt alone, after its batch has failed without any effect. */
   splitOff(): void {
     this.isAlone = true;
     this.unknown = undefined;
@@ -338,14 +376,19 @@ export class Call {
     this.dropNumber();
   }
 
-  /** Called when this call will not be sent under its number again. The last call of a request frees the number. */
+  /**
+   * Called when this call will not be sent under its sequence number again. The last call of a batch to do so frees
+   * the number.
+   */
   dropNumber(): void {
     const { numbered } = this;
     this.numbered = undefined;
     if (numbered !== undefined && --numbered.openCount === 0) numbered.window.end(numbered.sequence);
   }
 
-  /** Begins the next step, which has the time that is left. */
+  /**
+   * Begins the next step of the call with this request. The step gets only the time that the earlier steps have left.
+   */
   continueWith(request: Request, done: (answer: Answer) => void, clock: Pick<Clock, "nowMs">): void {
     this.request = request;
     this.isWrite = isWrite(request);

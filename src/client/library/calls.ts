@@ -21,7 +21,10 @@ type Whole = Result<Reply, Failure>;
 /** Sends one request of a call that has several. */
 export type Ask = (request: KeyRequest) => Promise<Whole>;
 
-/** Whether a write keeps its place among the writes of its keys. One that does not needs a condition that protects it. */
+/**
+ * Whether a write is sent in order with the other writes of its keys. A write with "none" may overtake them, so it
+ * must protect itself with a condition.
+ */
 export type Order = "by key" | "none";
 
 /** The limits of a call without options. */
@@ -30,7 +33,7 @@ export type DefaultLimits =
   & Partial<Pick<DispatcherOptions, "isApplication" | "failFastMs">>
   & { readonly observer?: CallObserver | undefined };
 
-/** By keyspace and level. `undefined` is the default of either. */
+/** The queues by keyspace and level. The key `undefined` stands for the default keyspace or the default level. */
 type Queues = Map<string | undefined, Map<Level | undefined, SendQueue>>;
 
 const INTERNAL: CallSource = { isInternal: true };
@@ -39,7 +42,7 @@ export class Calls {
   readonly clock: Clock;
   /** Aborted by `close`. */
   readonly closed: AbortSignal;
-  /** The calls of the program that `drain` waits for. */
+  /** The number of open calls of the program, which `drain` waits for. */
   openCount = 0;
   readonly watchBudget: WatchBudget = { used: 0, openCount: 0 };
   readonly #draining = new AbortController();
@@ -82,14 +85,17 @@ export class Calls {
     return this.closed.aborted;
   }
 
-  /** Whether the program itself has called `close`. `drain` closes too, but lets a watch finish its batch. */
+  /**
+   * Whether the program itself has called `close`, so that watches must stop at once. `drain` closes the client too,
+   * but lets a watch yield the rest of its batch.
+   */
   get isCutOff(): boolean {
     return this.#isCutOff;
   }
 
   /**
-   * Returns a new `Calls` with the same connections, which keeps its own coordinator as long as that one answers. It begins
-   * with the member `first`, if that is known.
+   * Returns a new `Calls` that shares the connections, but chooses its own coordinator, and keeps that coordinator
+   * for as long as it answers. The first coordinator is the member `first`, if the caller knows that member.
    */
   apart(first?: string): Calls {
     const caller = this.#caller.beside();
@@ -117,7 +123,10 @@ export class Calls {
     return { ...this.#defaults, timeoutMs: this.timeoutOf(options), signal, isElastic };
   }
 
-  /** Queues a call of the program. This takes a callback, because a promise costs as much as the rest of a joined call. */
+  /**
+   * Queues a call of the program. Takes a callback instead of returning a promise, because a promise would cost as
+   * much as all the other work for a batched call.
+   */
   start(
     request: Request,
     limits: Limits,
@@ -128,7 +137,8 @@ export class Calls {
     const isRead = request.op === "get" || request.op === "scan";
     const queue = this.#queueOf(isRead ? this.#readQueues : this.#writeQueues, request, source);
     const call = new Call(queue, request, limits, this.#observed(request, source, done));
-    // The version tells an observer which of several equal values a get has read.
+    // With an observer, always fetch the version, which tells the observer which of several equal values a get has
+    // read.
     call.need = need === "value" && this.#observer !== undefined ? "version" : need;
     call.isAlone = !isJoinable(request, limits);
     call.defaultLevel = source.level;
@@ -173,7 +183,7 @@ export class Calls {
     });
   }
 
-  /** The calls that write this key, or have it in a condition, and have not ended. They may end in any order. */
+  /** The open calls that write this key, or have it in a condition. They may end in any order. */
   writesOf(keyspace: string | undefined, key: WireKey): Pick<Call, "state">[] {
     return [...this.#dispatcher.order.writesOf(String(key), this.#dispatcher.keyspaces.of(keyspace))];
   }
@@ -192,19 +202,25 @@ export class Calls {
     return work.finally(() => this.openCount--);
   }
 
-  /** Precedes a refusal by `drain`. Without it, a program that tries again in a loop would block the event loop. */
+  /**
+   * A short pause, to be awaited before a call is refused during `drain`. Without the pause, a program that tries
+   * again in a loop would block the event loop.
+   */
   beforeRefusal(): Promise<void> {
     return pause(this.clock, 1, this.closed);
   }
 
-  /** Closes when no call is open, or the limits are reached. Resolves to whether all calls had ended. */
+  /**
+   * Closes the client once no call is open, or at the time limit or the signal. Resolves to whether all calls had
+   * ended.
+   */
   async drain({ timeoutMs, signal }: Limits): Promise<boolean> {
     this.#draining.abort();
     let isIdle = false;
     onAbort(this.closed, () => isIdle = this.openCount === 0);
     onAbort(this.closed, onAbort(signal, () => this.#close()));
     onAbort(this.closed, this.clock.after(timeoutMs, () => this.#close()));
-    // The pause lets a program release its lock after its last call.
+    // Always pause before checking, so that a program has time to release its lock after its last call has ended.
     do {
       await pause(this.clock, TICK_MS, this.closed);
     } while (this.openCount > 0 && !this.isClosed);

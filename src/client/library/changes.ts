@@ -11,45 +11,64 @@ import { type IsEventual, WatchBuffer } from "./watch_buffer.ts";
 import { isTemporary } from "./retry_policy.ts";
 import { leaderProbe } from "./keyspaces.ts";
 
-/** The keys to watch. No callback is awaited, so an async one must catch its own errors. */
+/**
+ * Options of `watch`: which keys to watch, where to begin, and callbacks.
+ *
+ * The watch does not await any callback, so an async callback must catch its own errors.
+ */
 export interface WatchOptions {
-  /** One key. */
+  /** Watches only this key. */
   readonly key?: WireKey;
-  /** All keys that start with this text. Without `key` and `prefix`, all keys are watched. */
+  /** Watches all keys that start with this text. Without `key` and `prefix`, all keys are watched. */
   readonly prefix?: string;
   /**
-   * "0" begins with the current state, as if each key had just changed. Without `after`, the watch begins
-   * with the next change. The cursor of a change, or one from `onProgress`, continues an earlier watch.
-   * In the second argument of `watch`, a value that is no cursor causes a warning, and counts as "0". One that means
-   * no position or a time, such as `null`, "", "now" or a `Date`, counts as absent.
+   * Where the watch begins. Without `after`, it begins with the next change. With "0", it first reports the current
+   * state, as if each key had just changed. With the `cursor` of a change, or a cursor from `onProgress`, it
+   * continues an earlier watch.
+   *
+   * If the options are the second argument of `watch`, an `after` that is not a cursor causes a warning, and is
+   * treated as "0". But an empty value or a time, such as `null`, "", "now" or a `Date`, is treated as if `after`
+   * were absent.
    */
   readonly after?: string;
-  /** With `false`, a write is not reported if it leaves an expiring key with the value that was reported last. */
+  /**
+   * With `false`, the watch does not report renewals. A renewal is a write after which the key has an expiry time,
+   * and still has the value that was last reported.
+   */
   readonly renewals?: boolean;
   /** Ends the watch, which then yields nothing more. */
   readonly signal?: AbortSignal;
   /**
-   * Called before the watch reports the current state: at the start with `after: "0"`, and whenever changes
-   * may have been missed. The application should then discard all cached keys. The watch does not wait for a
-   * returned promise, and warns of it once.
+   * Called before the watch reports the current state: at the start with `after: "0"`, and whenever changes may have
+   * been missed. The application should then discard all cached keys. If the callback returns a promise, the watch
+   * does not wait for it, and warns once.
    */
   readonly onReset?: () => void;
   /**
-   * Called when the loop has taken a whole batch of changes and asks for more, and every few seconds without changes. If
-   * `signal` or `close` cuts a batch of a strong keyspace, and the loop asks for another change, a last call covers the
-   * whole writes and transactions before the last change taken. Save its cursor only once the changes taken are done.
+   * Called with a cursor that you can save to resume the watch. The watch calls it when your loop has taken a whole
+   * batch of changes and asks for more, and every few seconds while nothing changes. Save the cursor only after you
+   * have finished processing the changes that your loop has taken.
+   *
+   * In a strong keyspace, `signal` or `close` may end the watch in the middle of a batch. If your loop then asks for
+   * another change, there is one last call. Its cursor covers the complete writes and transactions before the last
+   * change that your loop took.
    */
   readonly onProgress?: (progress: WatchProgress) => void;
-  /** Called when no replica can serve the watch. The watch keeps trying, then calls `onProgress` again. */
+  /**
+   * Called when no replica can serve the watch. The watch keeps trying, and calls `onProgress` again once it has
+   * recovered.
+   */
   readonly onFailure?: (error: QuartetError) => void;
 }
 
 /** A change that a watch yields. */
 export interface WatchChange extends Change {
   /**
-   * Save this once the change and all earlier ones are done, and pass it as `after` to resume. Several changes may share
-   * a cursor, and then come again. It is not enumerable, so `{ ...change }` and `JSON.stringify` leave it out.
-   * A watch always sets it; it is optional so that such a copy has the same type.
+   * The position of this change. Save it once you have processed this change and all earlier ones, and pass it as
+   * `after` to resume. Several changes may share a cursor, so a resumed watch may repeat some of them.
+   *
+   * The property is not enumerable, so `{ ...change }` and `JSON.stringify` leave it out. A watch always sets it; it
+   * is optional only so that a copy of a change has the same type.
    */
   readonly cursor?: string;
 }
@@ -58,7 +77,10 @@ export interface WatchChange extends Change {
 export interface WatchProgress {
   /** The cursor after all changes so far. Pass it as `after` to resume the watch, also in another process. */
   readonly next: string;
-  /** Set if changes may come late, because the replica has lost the leader or most others, or has a full disk. */
+  /**
+   * Set if changes may arrive late, because the replica has lost contact with the leader or with most other replicas,
+   * or has a full disk.
+   */
   readonly maybe_stale?: true;
 }
 
@@ -91,11 +113,12 @@ export function watchChanges(
     onFailure: (failure) => buffer.isEmpty ? onFailure?.(new QuartetError(failure)) : buffer.add({ failure }),
   }, { keyspace, key, prefix, after, signal: end.signal });
   const reading = end.signal.aborted ? calls.beforeRefusal() : readInto(buffer, batches);
-  // The program gets the error after the changes that came before it.
+  // Avoid an unhandled rejection. `changesOf` throws the error later, after the changes that came before it.
   reading.catch(() => {});
   const isCut = (): boolean => signal?.aborted === true || calls.isCutOff;
   const changes = changesOf({ buffer, reading, end, isCut }, options);
-  // A generator takes `return` and `throw` only between two changes, so the wait for the next one is ended first.
+  // Abort the watch before passing on `return` or `throw`. A generator handles them only at a `yield`, so otherwise
+  // they would have to wait for the next change.
   const { return: finish, throw: interrupt } = changes;
   changes.return = (value) => (end.abort(), finish.call(changes, value));
   changes.throw = (error) => (end.abort(), interrupt.call(changes, error));
@@ -113,8 +136,9 @@ export function watchPorts(calls: Calls): WatchPorts {
 }
 
 /**
- * The answers to a watch do not say whether its keyspace is eventual. So the first call of the returned function sends a
- * read that only a strong keyspace accepts. Until its answer, the function returns false.
+ * Returns a function that says whether the keyspace is eventual, which the answers to a watch do not reveal. The
+ * first call of that function sends a read that only a strong keyspace accepts. The function returns false until that
+ * read has been refused.
  */
 function modeFinder(calls: Calls, keyspace: string | undefined): IsEventual {
   let state: "unknown" | "asked" | "eventual" = "unknown";
@@ -149,7 +173,7 @@ interface RunningWatch {
   readonly reading: Promise<void>;
   /** Once this is aborted, no further batch begins. */
   readonly end: AbortController;
-  /** Whether even the rest of a batch must not be yielded. */
+  /** Whether the watch must stop at once, without yielding the rest of the current batch. */
   isCut(): boolean;
 }
 
@@ -162,7 +186,7 @@ async function* changesOf(
   try {
     for (;; buffer.removeFirst()) {
       const item = await buffer.first();
-      // A program that has ended its watch gets no error from it.
+      // If the program has ended the watch, return without throwing any error that the reading has met.
       if (end.signal.aborted) return await reading.catch(() => {});
       if (item === undefined) return await reading;
       if ("failure" in item) {
@@ -177,14 +201,17 @@ async function* changesOf(
       }
       const changes: readonly NumberedChange[] = item.changes;
       const cursors = cursorsOf(item);
-      // A loop that is left gets no progress, even after a cut: it may have earlier changes in a queue of its own.
+      // Report progress only after this loop, and not in a `finally`. A program that leaves its own loop must get no
+      // cursor, even after an abort, because it may still have earlier changes in a queue of its own.
       let handledCount = 0;
       for (const { revision: _, ...change } of changes) {
         if (renewals || isNews(change, expiring)) {
           if (isCut()) break;
           buffer.onTaken();
           yield withCursor(change, cursors[handledCount] ?? batchStart);
-          // The cut may also have ended the work on this change. A batch that was taken to its end always gets its cursor.
+          // After an abort, do not count this change as handled, because the abort may also have interrupted the
+          // program's work on it. The last change is an exception: a batch that was taken to its end always gets its
+          // cursor.
           if (isCut() && handledCount + 1 < changes.length) break;
         }
         handledCount++;
@@ -199,7 +226,10 @@ async function* changesOf(
   }
 }
 
-/** The cursor is not enumerable, so that a change compares and serializes alike in whichever batch it came. */
+/**
+ * Adds the cursor to a change. The property is not enumerable, so that a change compares and serializes the same,
+ * whichever batch it came in.
+ */
 function withCursor(change: Change, cursor: string): WatchChange {
   const property = { value: cursor, writable: true, configurable: true };
   return Object.defineProperty(change, "cursor", property);
@@ -213,7 +243,10 @@ function warnOfLostCursor(): void {
   );
 }
 
-/** Awaiting the result of `onReset` would stall a program whose promise waits for the next changes. */
+/**
+ * Warns if `onReset` has returned a promise. The watch cannot await that promise, because it would deadlock if the
+ * promise waits for the next changes.
+ */
 function warnOfAsyncReset(result: unknown): void {
   if (typeof (result as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return;
   warnOnceOf(

@@ -16,57 +16,76 @@ import { type ReplicaAddress, TcpLink } from "../tcp_link.ts";
 /** The cluster to connect to, and the defaults for all calls. */
 export interface ConnectOptions {
   /**
-   * Addresses of replicas, such as `127.0.0.1:7411`, in an array or separated by commas. The client starts with a
-   * random one. It learns the other members from the cluster, also those that join later, and tries them when these
-   * addresses fail.
+   * The addresses of replicas, such as `127.0.0.1:7411`, as an array or separated by commas. The client starts with a
+   * random address. It learns the other members from the cluster, including those that join later, and tries them
+   * when the given addresses fail.
    */
   readonly addresses?: string | readonly string[];
-  /** With `false`, the client uses only the given addresses, as it must behind a tunnel or a load balancer. */
+  /**
+   * With `false`, the client uses only the given addresses, and does not learn other members. Set this behind a
+   * tunnel or a load balancer.
+   */
   readonly discover?: boolean;
   /**
-   * With `true`, `connect` does not wait for the cluster, which may be down. The client connects when it can. Until then
-   * each call waits for up to its time limit, and fails with the cause, such as `unavailable` or `unauthorized`.
-   * A lock and a watch keep trying. The watch misses changes until it has reached a replica, unless `after` is "0".
+   * With `true`, `connect` returns without waiting for the cluster, which may be down. The client connects as soon as
+   * it can. Until then, each call waits for up to its time limit, and then fails with the cause, such as
+   * `unavailable` or `unauthorized`.
+   *
+   * Locks and watches keep trying. A watch misses the changes made before it reaches a replica, unless its `after` is
+   * "0".
    */
   readonly lazy?: boolean;
   /**
-   * With `true`, calls do not wait in a lasting outage. Once calls have failed for the default time limit (or a longer
-   * `timeout_ms`) because no replica can be reached, or a strong keyspace has no majority, new calls that would fail for
-   * that reason fail at once, as `definite`. A lost majority is known only after the replicas' `request_timeout_ms`.
-   * After the program has not run for about a second, its calls are tried again. Locks, registrations and watches still
-   * wait, and so do calls that lack their level in an eventual keyspace.
+   * With `true`, calls fail at once during a lasting outage, instead of waiting for their time limit. An outage means
+   * that no replica can be reached, or that a strong keyspace has no majority. It counts as lasting once calls have
+   * failed for the default time limit, or for `timeout_ms` if that is longer. New calls that the outage affects then
+   * fail with a `definite` error.
+   *
+   * The client learns of a lost majority only after the replicas' `request_timeout_ms`. If the program has been
+   * suspended or blocked for about a second, the client sends calls again, because the outage may be over. Locks,
+   * registrations and watches still wait, and so do calls to an eventual keyspace that has too few live replicas for
+   * their level.
    */
   readonly fail_fast?: boolean;
   /**
-   * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set
-   * in these options or in the environment. The client follows a local cluster to other ports, and keeps away from
-   * those of other people.
+   * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set in these
+   * options or in the environment. If the file belongs to a local cluster, the client follows that cluster when it
+   * restarts on other ports, and does not connect to other people's local clusters.
    */
   readonly config?: string;
-  /** The secret of the cluster, if any. White space around it does not count. */
+  /** The secret of the cluster, if it has one. White space around the secret is ignored. */
   readonly secret?: string;
   /**
-   * A token from `quartet client token create`, instead of the secret. It also identifies the cluster's
-   * authority. With a token or a secret, the client uses TLS where the cluster offers it. It skips a replica
-   * that refuses them, which may not know a new token yet. Calls and watches fail with `unauthorized` as soon
-   * as most replicas refuse. If a few refuse and the others are down, a call fails that way shortly before
-   * its timeout, and a watch keeps trying.
+   * A token from `quartet client token create`, instead of the secret. The token also identifies the cluster's
+   * certificate authority. With a token or a secret, the client uses TLS if the cluster offers it.
+   *
+   * The client skips a replica that refuses the token or secret, because that replica may not know a new token yet.
+   * Calls and watches fail with `unauthorized` as soon as a majority of the replicas refuse. If only a few refuse and
+   * the others are down, a call fails with `unauthorized` shortly before its timeout, and a watch keeps trying.
    */
   readonly token?: string;
-  /** Never connect without TLS. A token or a cluster file that was made under `required` says the same. */
+  /**
+   * With "required", the client never connects without TLS. A token or a cluster file that was made while the cluster
+   * required TLS has the same effect.
+   */
   readonly tls?: "required";
-  /** The certificates of the authorities as PEM, if the replicas have certificate files. A token knows only one. */
+  /**
+   * The certificates of the certificate authorities to trust, as PEM text, for replicas that use their own
+   * certificate files. A token identifies only one authority.
+   */
   readonly authority?: string;
-  /** The keyspace; by default `default_keyspace` of the cluster. */
+  /** The keyspace of the client. The default is the cluster's `default_keyspace`. */
   readonly keyspace?: string;
   /**
    * The consistency level of reads, and of writes to eventual keyspaces. Defaults to the keyspace's level.
    */
   readonly level?: Level;
   /**
-   * Maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it
-   * is twice `request_timeout_ms`, plus 1000. A default limit does not count the time in which the program itself
-   * stood still, for up to five such pauses, and is extended while a large answer is still arriving.
+   * The maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it is
+   * twice `request_timeout_ms`, plus 1000.
+   *
+   * Unlike a limit that you set, the default limit does not count up to five pauses in which the program itself was
+   * suspended or blocked. It is also extended while a large answer is still arriving.
    */
   readonly timeout_ms?: number;
 }
@@ -82,11 +101,14 @@ interface Cluster {
 }
 
 /**
- * Connects to a cluster. Throws `QuartetError` if connecting fails, and `TypeError` for invalid options. The
- * client stays with the first cluster that it meets: it skips addresses at which another cluster answers, and
- * fails with `wrong_cluster` if none is left. It recognizes a cluster by its name and, after the first change
- * of the configuration, by a random identity. So give each cluster its own name, and connect again after you
- * have replaced a cluster. A local cluster stays the same when its owner wipes and restarts it.
+ * Connects to a cluster, and returns a client for one keyspace. Throws `QuartetError` if connecting fails, and
+ * `TypeError` for invalid options.
+ *
+ * The client stays with the first cluster that it meets. It skips addresses at which another cluster answers, and
+ * fails with `wrong_cluster` if no address is left. It recognizes a cluster by its name and, after the first change
+ * of the configuration, also by a random identity. So give each cluster its own name, and connect again after you
+ * have replaced a cluster. A local cluster still counts as the same cluster after its owner has wiped and restarted
+ * it.
  *
  * @example
  * ```ts
@@ -108,7 +130,10 @@ export async function connect(options: ConnectOptions): Promise<KvClient> {
   return await openClient(caller, options);
 }
 
-/** The options count more than those of a file. */
+/**
+ * Merges the credentials in the options with those of a cluster file. The options take precedence. Throws
+ * `TypeError`.
+ */
 function credentialsIn(
   { secret, token, tls, authority }: ConnectOptions,
   file: Credentials = {},
@@ -134,8 +159,8 @@ function credentialsIn(
 }
 
 /**
- * A replica removes the quotes around a secret from a secret file or a variable, but not from `cluster.toml`.
- * So a secret in quotes is proven in both forms.
+ * The secret to use. If the text is in quotes, the client proves that it knows the secret both with and without them.
+ * Why: a replica removes the quotes from a secret in a secret file or a variable, but not from one in `cluster.toml`.
  */
 function secretsIn(text: string): Credentials {
   const [secret, literal] = [trimSecret(withoutQuotes(text)), trimSecret(text)];
@@ -179,7 +204,10 @@ async function clusterIn(path: string, options: ConnectOptions): Promise<Cluster
   };
 }
 
-/** Follows a local cluster from one start to the next. While its directory is wiped, the last answer stands. */
+/**
+ * Returns a function that reads a local cluster's file again, to learn its ports and secret after a restart. While
+ * the cluster's directory is wiped, the function returns undefined, and the link keeps the last credentials.
+ */
 function rereader(path: string, options: ConnectOptions): () => Promise<Credentials | undefined> {
   return async () => {
     const config = await readConfigFile(path);

@@ -1,10 +1,12 @@
 /**
  * The requests that are in flight, and their hedging.
  *
- * A late request is also sent to a second replica, and if that one is clearly faster, the client switches to it. An eventual
- * write must not happen twice, so a status probe is hedged in its place.
+ * A late request is *hedged*: it is also sent to a second replica. If the second replica is clearly faster, the
+ * client switches to it. An eventual write must not happen twice, so the second replica gets a status request
+ * instead.
  *
- * Requests that remain at the slow replica are *stranded*. Those that may be repeated follow the client once they are late.
+ * Requests that remain at the slow replica are *stranded*. Those that may be repeated are also sent to the new
+ * coordinator once they are late.
  * @module
  */
 import { fail } from "../../base/failure.ts";
@@ -21,7 +23,10 @@ import { HEDGE_MS_MIN, HedgePolicy } from "./hedge_policy.ts";
 import { neighbourOf } from "./key_order.ts";
 import { type OwnWrites, SPREAD_MS } from "./own_writes.ts";
 
-/** Gets the first good answer, or else the coordinator's, and the request that was answered. */
+/**
+ * Called with the first good answer from any replica, or else with the coordinator's outcome. `answered` is the
+ * request that got this outcome.
+ */
 export type OnExecuted = (nowMs: number, outcome: Outcome, answered: Request) => void;
 
 type OnHedgeFailed = (hedged: Request, failure: Failure) => void;
@@ -68,11 +73,13 @@ export class Executions {
   readonly #policy = new HedgePolicy();
   /** In the order in which they were sent. */
   readonly #inFlight = new PassingMap<InFlight, InFlight>();
-  /** The replicas that have a hedged request, and the last one that got one. */
+  /**
+   * `#hedging` has the replicas with a hedged request in flight. `#lastHedged` is the last replica that was sent one.
+   */
   readonly #hedging = new Set<string>();
   #lastHedged = "";
   #stopTick: (() => void) | undefined;
-  /** The end of the last stall of this process, for which no replica is to blame. */
+  /** When the last stall of this process ended. Waiting time before that is not blamed on a replica. */
   #stalledMs = -Infinity;
   /** When the latest eventual write that has succeeded was sent. */
   #writtenMs = -Infinity;
@@ -109,7 +116,10 @@ export class Executions {
     this.isClosed = true;
   }
 
-  /** Whether the client may switch to another replica without a failed call. */
+  /**
+   * Whether the client may switch to another replica although no call has failed. It may not while a weak write (see
+   * `own_writes.ts`) is recent or may be in flight.
+   */
   mayLeave(nowMs: number): boolean {
     for (const [{ execution: { isRepeatable, request } }] of this.#inFlight) {
       if (!isRepeatable && this.#own.mayBeWeak(request)) return false;
@@ -117,7 +127,7 @@ export class Executions {
     return this.#own.mayLeave(nowMs);
   }
 
-  /** Whether the client may switch to this replica although its coordinator is well. */
+  /** Whether the client may switch to this replica although the present coordinator is healthy. */
   mayPrefer(replica: string): boolean {
     const nowMs = this.#caller.clock.nowMs();
     if (this.#caller.candidates.indexOf(replica) <= 0 || this.#policy.avoids(nowMs, replica)) return false;
@@ -131,7 +141,10 @@ export class Executions {
     this.#coordinator.switchTo(replica);
   }
 
-  /** Called when the client has left a replica that is slow or silent. */
+  /**
+   * Marks the requests in flight to this replica as stranded. Called when the client has left a replica that is slow
+   * or silent.
+   */
   strand(replica: string): void {
     for (const [entry] of this.#inFlight) entry.isStranded ||= entry.execution.route.replica === replica;
   }
@@ -192,9 +205,11 @@ export class Executions {
 
   #isWorthHedging(nowMs: number, execution: Execution): boolean {
     if (execution.isRepeatable) return isFirstOfItsKeys(execution);
-    // If later writes succeed, this one waits for another replica of its key.
+    // Do not hedge an eventual write if a later write has already succeeded. The coordinator is then working, and
+    // this write is waiting for another replica of its key.
     if (execution.sentMs < this.#writtenMs) return false;
-    // Prefer to hedge a read: a status probe is fast even in a slow cluster.
+    // If a read has been waiting for a while too, hedge that read instead. For a write only a status request is
+    // hedged, which is fast even in a slow cluster, and so says little.
     for (const [{ execution: { isWrite, sentMs }, isStranded }] of this.#inFlight) {
       if (!isWrite && !isStranded) return nowMs - sentMs < HEDGE_MS_MIN / 2;
     }
@@ -213,7 +228,8 @@ export class Executions {
       ) {
         this.#switchTo(nowMs, replica, entry.execution);
       } else {
-        // The time may have gone into a handshake, so the replica gets another chance.
+        // The hedged request has won, but not clearly. Its time may have gone into a handshake, so allow another
+        // hedge to this replica.
         entry.hedgedTo = entry.hedgedTo.filter((id) => id !== replica);
       }
     });
@@ -265,7 +281,10 @@ export class Executions {
     }
   }
 
-  /** The coordinator may lack a weak write. A get of its key fails instead, and its retry asks the replica that has it. */
+  /**
+   * Sends a stranded request to the new coordinator. If the request gets a key with a weak write, which the new
+   * coordinator may lack, fails the attempt instead. The retry then asks the replica that has the write.
+   */
   #resend(nowMs: number, entry: InFlight, coordinator: string): void {
     const { calls, request, route: { replica } } = entry.execution;
     if (calls.every((call) => this.#own.weakRouteOf(nowMs, call.request) === undefined)) {
@@ -276,12 +295,18 @@ export class Executions {
   }
 }
 
-/** A write that was aborted must not be sent to another replica. */
+/**
+ * Whether any call of an execution still waits for its answer. A write whose calls were all aborted must not be sent
+ * to another replica.
+ */
 function isAwaited(execution: Execution): boolean {
   return execution.calls.some((call) => call.isOpen);
 }
 
-/** A hedged write must not overtake an earlier one of its key. */
+/**
+ * Whether an execution is still awaited, and no earlier write of its keys is open. Otherwise a hedged write could
+ * overtake the earlier write.
+ */
 function isFirstOfItsKeys(execution: Execution): boolean {
   return isAwaited(execution) && (!execution.isWrite ||
     execution.calls.every(({ positions = [] }) =>
@@ -292,7 +317,7 @@ function isFirstOfItsKeys(execution: Execution): boolean {
 /** Whether the answer to a hedged request is as good as any that the coordinator may give. */
 function isGood({ op }: Request, { result }: Outcome): boolean {
   if (!result.ok) {
-    // An eventual keyspace answers a registration in this way.
+    // This refusal is a valid answer to a registration: it means that the keyspace is eventual.
     if (op === "register") return result.failure.code === "malformed_request";
     return ["not_found", "conflict"].includes(result.failure.code) && !result.failure.maybe_stale;
   }

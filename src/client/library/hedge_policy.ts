@@ -2,7 +2,10 @@
 
 /** The minimum delay before hedging. Pauses of a healthy process, such as for garbage collection, are shorter. */
 export const HEDGE_MS_MIN = 30;
-/** Hedge later under load: the load causes longer pauses, such as for compaction, and every replica would pause. */
+/**
+ * The minimum delay before hedging at more than `BUSY_CALLS_PER_SECOND`. It is longer because load causes longer
+ * pauses, such as for compaction, and the second replica would have those pauses too.
+ */
 const BUSY_HEDGE_MS_MIN = 200;
 const BUSY_CALLS_PER_SECOND = 500;
 /** A request is late when it has taken this many times as long as usual. */
@@ -13,10 +16,16 @@ const WEIGHT = 1 / 16;
 /** Each answer adds this many tokens to both budgets for hedged requests. */
 const TOKENS_PER_ANSWER = 1 / 70;
 const LATE_TOKENS_MAX = 6;
-/** A client begins with a random replica, which may be a distant one. So it can explore several others at once. */
+/**
+ * The initial budget for exploring. A client begins with a random replica, which may be far away, so it may try
+ * several others right at the start.
+ */
 const FIRST_EXPLORE_TOKENS = 4;
 
-/** How long a replica is avoided when it is first left. Each further time takes four times as long. */
+/**
+ * How long the client avoids a slow replica after leaving it for the first time. The period is four times as long
+ * after each further time.
+ */
 export const AVOID_MS = 500;
 const AVOID_MS_MAX = 600_000;
 
@@ -35,7 +44,10 @@ export class HedgePolicy {
   readonly #leaders = new Map<string, string>();
   /** The budget for late requests. */
   #lateTokens = LATE_TOKENS_MAX;
-  /** The budget for exploring: the usual latency may itself be high, so now and then a request is hedged that is not late. */
+  /**
+   * The budget for exploring: hedging a request that is not late, to look for a faster replica. Without this, a
+   * client would never leave a coordinator that is always slow.
+   */
   #exploreTokens = FIRST_EXPLORE_TOKENS;
   #callsPerSecond = 0;
   #sentMs = -Infinity;
@@ -66,9 +78,13 @@ export class HedgePolicy {
     return waitedMs >= lateMs(this.#usualMs.get(op) ?? HEDGE_MS_MIN);
   }
 
-  /** Takes a token for hedging a request that has waited this long, if there is one. Requires: it has waited `delayMsMin`. */
+  /**
+   * Takes a token from a budget for hedging a request that has waited `waitedMs`, and returns whether it got one.
+   * Requires: the request has waited at least `delayMsMin`.
+   */
   takeToken(op: string, waitedMs: number): boolean {
-    // An older request would be answered before the hedged one could win.
+    // Explore only with a request that was sent recently. An older request would be answered before the hedged
+    // request could win.
     const isFresh = waitedMs < this.delayMsMin + HEDGE_MS_MIN;
     const isUsuallySlow = (this.#usualMs.get(op) ?? 0) >= this.delayMsMin / 2;
     if (this.#lateTokens >= 1 && this.isLate(op, waitedMs)) this.#lateTokens--;
@@ -78,15 +94,23 @@ export class HedgePolicy {
   }
 
   /**
-   * Whether to switch after a hedged request has won in `hedgeMs`, when the first one had waited for `waitedMs`. The first
-   * one is still under way, so a request of the same kind also counts if it is a third faster than usual.
+   * Whether to switch replicas after a hedged request has won. The hedged request took `hedgeMs`, and the original
+   * request has waited `waitedMs` so far.
+   *
+   * The other replica is clearly faster if it took less than half of that wait. The original request is still in
+   * flight, so `waitedMs` understates its latency. So it is also enough to be a third faster than usual for this
+   * `op`.
    */
   isClearlyFaster(op: string | undefined, hedgeMs: number, waitedMs: number): boolean {
     const usualMs = op === undefined ? 0 : this.#usualMs.get(op) ?? 0;
     return 2 * hedgeMs < waitedMs || 3 * hedgeMs < 2 * usualMs;
   }
 
-  /** Under another leader, another replica may be faster. A new leader may answer slowly at first, so one hedge is too few. */
+  /**
+   * Notes the leader of a keyspace. After a change of the leader, another replica may be the fastest, so this forgets
+   * the avoided replicas and refills the budget for exploring. One token would be too few, because a new leader may
+   * answer slowly at first.
+   */
   onLeader(keyspace: string, leader: string): void {
     if ((this.#leaders.get(keyspace) ?? leader) !== leader) {
       this.#exploreTokens = FIRST_EXPLORE_TOKENS;

@@ -22,10 +22,16 @@ export function toJson(value: unknown): string {
 /** Types whose content `JSON.stringify` drops. */
 const OPAQUE = /^((Weak)?(Map|Set)|(Shared)?ArrayBuffer|RegExp|Error|Promise|Blob|File)$/;
 
-/** Types that lose nothing if they have no fields. Instances of a program's classes have the type `Object`. */
+/**
+ * The types whose content is not lost if they have no enumerable fields. Instances of a program's classes have the
+ * type `Object`.
+ */
 const JSON_TYPES = ["Object", "Array", "String", "Number", "Boolean"];
 
-/** A replacer for `JSON.stringify`. `value` is the result of `toJSON`, which hides a Buffer and an invalid date. */
+/**
+ * A replacer for `JSON.stringify` that throws `TypeError` if data would be lost. It checks the original field as well
+ * as `value`, because `value` is the result of `toJSON`, which hides a Buffer and an invalid date.
+ */
 function refuseLossy(this: Record<string, unknown>, name: string, value: unknown): unknown {
   const given = this[name];
   const becomesNull = typeof value === "number" && !Number.isFinite(value) ||
@@ -51,7 +57,10 @@ function warnOfEmptyObject(type: string, field: string): void {
   warnOnceOf(`JSON: ${type}`, `JSON stores the ${type}${where} as {}, without its content; ${advice}`);
 }
 
-/** For an update whose function has returned nothing. Its `argument` was parsed from `text`. */
+/**
+ * Warns if the function of `updateJson` has changed its `argument`, which was parsed from `text`. Called when the
+ * function has returned undefined, so that the change is not written.
+ */
 export function warnOfDroppedChange(argument: unknown, text: string | undefined): void {
   if (text === undefined || !hasChanged(argument, text)) return;
   warnOnceOf(
@@ -64,10 +73,11 @@ export function warnOfDroppedChange(argument: unknown, text: string | undefined)
 function hasChanged(value: unknown, text: string): boolean {
   try {
     const current = JSON.stringify(value);
-    // Another writer may have formatted the same value differently.
+    // Compare with the normalized text too, because another writer may have formatted the same value differently.
     return current !== text && current !== JSON.stringify(JSON.parse(text));
   } catch (error) {
-    // A cycle or a bigint cannot have come from the text, but nesting that overflows the stack can.
+    // A value that cannot be stringified has changed, because JSON text cannot contain a cycle or a bigint. The
+    // exception is a stack overflow, which deep nesting in the original text can also cause.
     return !(error instanceof RangeError);
   }
 }

@@ -1,9 +1,9 @@
 /**
  * Keeps the writes of each key in the order of their calls.
  *
- * The open writes of a key form a list. A write may be sent while the one before it is in flight, but only on the same
- * route, where it cannot overtake it. A write that ends with an unknown outcome leaves a *fence*, which holds back later
- * writes of its key until it can no longer undo them.
+ * The open writes of a key form a list. A write may be sent while the previous write is in flight, but only on the
+ * same route, where it cannot overtake that write. A write that ends with an unknown outcome leaves a *fence*. The
+ * fence holds back later writes of the key until the uncertain write can no longer undo them.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -21,7 +21,7 @@ import type { Deadline } from "./write_stamps.ts";
 interface Fence {
   readonly keyspace: KnownKeyspace;
   isOver(nowMs: number): boolean;
-  /** From when a write that has no more time to wait may pass. */
+  /** From this time on, a write that is running out of time may pass the fence before the fence is over. */
   readonly passableMs: number;
   /** The stamp that later writes must exceed; undefined if the outcome has become known, and in a strong keyspace. */
   stamp(): Stamp | undefined;
@@ -39,7 +39,10 @@ export class KeyOrder {
   readonly #onLifted: (stamp: Stamp) => void;
   #prunedMs = 0;
 
-  /** `onLifted` must make all later writes win over this stamp. */
+  /**
+   * `onLifted` is called with the stamp of each fence that is lifted. It must make all later writes win over that
+   * stamp.
+   */
   constructor(onLifted: (stamp: Stamp) => void) {
     this.#onLifted = onLifted;
   }
@@ -57,18 +60,19 @@ export class KeyOrder {
     for (const position of call.positions!) {
       const before = neighbourOf(position, "before");
       if (before !== undefined && !mayFollow(position, before, route, deadline)) return false;
-      // If a later write succeeds, this one must not be sent again.
+      // Hold back a retry while a later write of the key is in flight. If the later write succeeds, the retry would
+      // undo it, and must not be sent.
       if (call.failedCount > 0 && isLastWriteWins(position) && hasLaterInFlight(position)) return false;
     }
     return !this.isFenced(nowMs, call);
   }
 
-  /** Whether an earlier write with an unknown outcome could still undo this one. */
+  /** Whether this write must wait, because an earlier write with an unknown outcome could still undo it. */
   isFenced(nowMs: number, call: Call): boolean {
     return this.#fences.size > 0 && call.positions!.some((position) => this.#isFenced(nowMs, position));
   }
 
-  /** The writes directly before or after this one. */
+  /** The writes directly before or after this call, in the lists of all its keys. */
   neighboursOf({ positions }: Call, side: "before" | "after"): readonly Call[] {
     let calls = NO_CALLS;
     for (const position of positions ?? []) {
@@ -85,7 +89,10 @@ export class KeyOrder {
     }
   }
 
-  /** Notes the answer to a write. */
+  /**
+   * Notes the answer to a write. If the write may have happened, earlier writes of its key count as overtaken. If its
+   * outcome is unknown, it leaves a fence.
+   */
   onAnswer(nowMs: number, call: Call, answer: Answer): void {
     if (!answer.ok && isDefinite(answer.failure)) return;
     for (const position of call.positions!) {
@@ -120,8 +127,9 @@ export class KeyOrder {
   }
 
   /**
-   * A write tries to pass a fence after half of its time. That is safe, but its stamp is then ahead of the
-   * clocks, and might win over a write that another client makes just afterwards.
+   * Whether a fence holds back the write at this position. Once the write has used half of its time limit, it passes
+   * the fence if `passableMs` allows. That keeps the order of this client's writes. But the write's stamp is then
+   * ahead of the clocks, and might win over a write that another client makes just afterwards.
    */
   #isFenced(nowMs: number, { call, key, keyspace }: KeyPosition): boolean {
     if (!this.#fences.has(key)) return false;
@@ -157,11 +165,15 @@ export class KeyOrder {
   }
 }
 
-/** The fence for a write with an unknown outcome; undefined if nothing bounds that write. */
+/**
+ * The fence for a write with an unknown outcome; undefined if the write has neither a sequence number nor a deadline
+ * to wait for.
+ */
 function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): Fence | undefined {
   mark("key order: a write with an unknown outcome left a fence");
   if (numbered !== undefined) {
-    // A strong keyspace refuses the write once a later one says that the client has given up on its number.
+    // The fence is over once later writes tell the keyspace that the client has given up on this sequence number. The
+    // keyspace then refuses the write if it still arrives.
     const { window, sequence } = numbered;
     return {
       keyspace,
@@ -171,7 +183,8 @@ function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): F
     };
   }
   if (execution?.deadline === undefined) return undefined;
-  // Only `outcome` is kept, because the execution holds the values.
+  // Keep only `outcome` and `deadline` in the fence. Keeping the whole execution would keep the written values in
+  // memory.
   const { deadline, outcome } = execution;
   return {
     keyspace,
@@ -181,7 +194,7 @@ function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): F
   };
 }
 
-/** The next write of the same key in the same keyspace. */
+/** The nearest write of the same key on this side, skipping those that are known to be for another keyspace. */
 export function neighbourOf(position: KeyPosition, side: "before" | "after"): KeyPosition | undefined {
   let neighbour = position[side];
   while (neighbour !== undefined && !neighbour.keyspace.mayBe(position.keyspace)) neighbour = neighbour[side];
@@ -194,7 +207,8 @@ function mayFollow(
   route: Route | undefined,
   deadline: Deadline | undefined,
 ): boolean {
-  // The get of such a delete must see the earlier writes, and none of the later ones.
+  // Never overlap a write with a delete that reads siblings. That delete's get must see all earlier writes, and none
+  // of the later ones.
   if (readsSiblings(earlier) || readsSiblings(later)) return false;
   const { state, execution, isWrite } = earlier.call;
   if (!isWrite) return false;
@@ -206,7 +220,7 @@ function readsSiblings({ call, keyspace }: KeyPosition): boolean {
   return call.readsSiblings && keyspace.hasSiblings !== false;
 }
 
-/** Whether a retry can overwrite a later write. */
+/** Whether the last write wins in this keyspace, so that a retry could overwrite a later write. */
 function isLastWriteWins({ keyspace }: KeyPosition): boolean {
   return keyspace.mode === "eventual" && keyspace.hasSiblings !== true;
 }
@@ -214,7 +228,8 @@ function isLastWriteWins({ keyspace }: KeyPosition): boolean {
 function hasLaterInFlight(position: KeyPosition): boolean {
   for (let each = neighbourOf(position, "after"); each !== undefined; each = neighbourOf(each, "after")) {
     if (each.call.state === "sent") return true;
-    // A write that has never been sent has none behind it that was.
+    // Stop at a write that has never been sent, because writes are sent in order, so no write behind it has been sent
+    // either.
     if (each.call.execution === undefined) return false;
   }
   return false;
@@ -232,7 +247,10 @@ function keysOf(request: Transaction): string[] {
   return [...new Set([request.if, request.then, request.else].flat().map(keyOf))];
 }
 
-/** Integer keys may also be given as text. Replicas refuse keys of other types. */
+/**
+ * The key of a request, an operation or a condition, as text, so that 7 and "7" are the same key. Returns "" for a
+ * key of any other type, which replicas refuse anyway.
+ */
 export function keyOf(part: unknown): string {
   const key = (part as { readonly key?: unknown } | undefined)?.key;
   return typeof key === "string" || typeof key === "number" ? String(key) : "";

@@ -1,8 +1,9 @@
 /**
  * What a client has learned about the keyspaces that it uses, and its registration in the strong ones.
  *
- * A strong keyspace applies a write once, however often it is sent, if the client has registered and numbers its writes.
- * The client registers before its first write. That also reveals the mode, because an eventual keyspace refuses.
+ * A strong keyspace applies a write only once, however often it is sent, if the client has registered and numbers its
+ * writes. The client registers before its first write. That also reveals the mode of the keyspace, because an
+ * eventual keyspace refuses the registration.
  * @module
  */
 import type { Level } from "../../protocol/level.ts";
@@ -12,17 +13,23 @@ import type { Receipt } from "../../protocol/reply.ts";
 import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Failure } from "../../protocol/failure.ts";
 
-/** A keyspace remembers a limited number of clients. One that has not written for this time registers under a new name. */
+/**
+ * A client that has not written for this long registers again under a new name, because a keyspace remembers only a
+ * limited number of clients.
+ */
 const IDLE_MS_MAX = 60_000;
 
 export class KnownKeyspace {
   /** Undefined for the default keyspace, until a receipt has named it. */
   name: string | undefined;
-  /** For the default keyspace: its name in the latest status, which stands in until then. */
+  /** For the default keyspace: its name according to the latest status. Used until a receipt has set `name`. */
   announcedName: string | undefined;
   mode: "strong" | "eventual" | undefined;
   copies = 1;
-  /** The level of a read that names none. */
+  /**
+   * The keyspace's default level, which applies to a read that names no level; undefined until an answer has shown
+   * it.
+   */
   readLevel: Level | undefined;
   hasSiblings: boolean | undefined;
   #window: OnceWindow | undefined;
@@ -54,7 +61,7 @@ export class KnownKeyspace {
     if (failure.code === "no_leader") this.#noLeader = { atMs: nowMs, failure };
   }
 
-  /** A request that has needed the leader ends what is known of its absence. */
+  /** Forgets the last `no_leader` if this request, which has succeeded, needed a leader. */
   onServed(request: Request): void {
     if (this.#noLeader !== undefined && this.mayNeedLeader(request)) this.#noLeader = undefined;
   }
@@ -66,12 +73,15 @@ export class KnownKeyspace {
       : undefined;
   }
 
-  /** A small read that needs no key. */
+  /** A small read that needs no key, for probing the keyspace at this level. */
   probeAt(level: Level | undefined): Request {
     return { op: "scan", keyspace: this.name, level, limit: 1, keys_only: true };
   }
 
-  /** The numbers under which the client must register before its next write; undefined if it need not. */
+  /**
+   * The window of sequence numbers that the client must register before its next write; undefined if no registration
+   * is needed.
+   */
   dueRegistration(nowMs: number, uniqueName: () => string): OnceWindow | undefined {
     if (this.mode === "eventual") return undefined;
     if (this.#window === undefined || this.#window.isFull || nowMs - this.#usedMs >= IDLE_MS_MAX) {
@@ -93,7 +103,7 @@ export class KnownKeyspace {
     if (window === this.#window) this.#window = undefined;
   }
 
-  /** The numbers for the next writes. Requires: no registration is due. */
+  /** The window that numbers the next writes. Requires: no registration is due. */
   get window(): OnceWindow {
     return this.#window!;
   }
@@ -124,13 +134,17 @@ export class Keyspaces {
     }
     known.mode = "eventual";
     if ((request as KeyRequest).level === undefined) known.readLevel = receipt.level;
-    // In a session, a receipt may have a context without siblings.
+    // A context in the receipt proves siblings only outside a session, because in a session a keyspace without
+    // siblings may return a context too.
     if (receipt.context === undefined) known.hasSiblings = false;
     else if (receipt.session === undefined) known.hasSiblings = true;
     return known;
   }
 
-  /** The keyspace that has answered. From now on, its name and the default stand for the same object. */
+  /**
+   * Returns the keyspace that a receipt names. If the request went to the default keyspace, that name and `undefined`
+   * map to the same object from now on.
+   */
   #named(request: Request, { keyspace, copies }: Pick<Receipt, "keyspace" | "copies">): KnownKeyspace {
     const given = (request as KeyRequest).keyspace;
     let known = this.of(given);
@@ -144,7 +158,10 @@ export class Keyspaces {
   }
 }
 
-/** A linearizable read with a small answer. It tests a key that the caller uses anyway, since a token may allow no others. */
+/**
+ * A linearizable read with a small answer, which only a leader can serve. It tests a key that the caller uses anyway,
+ * because the client's token may not allow other keys.
+ */
 export function leaderProbe(keyspace: string | undefined, key: WireKey): Request {
   return { op: "txn", keyspace, if: [{ key, exists: true }], then: [], else: [] };
 }

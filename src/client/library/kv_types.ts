@@ -8,13 +8,15 @@ import type { QuartetError } from "./quartet_error.ts";
 
 /** Options of a read. */
 export interface ReadOptions extends CallOptions {
+  /** The consistency level of this call, instead of the client's or the keyspace's default. */
   readonly level?: Level;
 }
 
 /** Options of a write. */
 export interface WriteOptions extends ReadOptions {
   /**
-   * The `context` of an earlier answer; the write replaces the versions in it. For keyspaces with siblings.
+   * For keyspaces with siblings: the `context` from an earlier read or write of the key. The write replaces the
+   * versions that the context covers.
    */
   readonly context?: string;
 }
@@ -23,11 +25,14 @@ export interface WriteOptions extends ReadOptions {
 export interface PutOptions extends WriteOptions {
   /** The key expires after this time in milliseconds. */
   readonly ttl_ms?: number;
-  /** The same time as a duration, such as "60s" or "1h30m". */
+  /** The time to live as a duration, such as "60s" or "1h30m", instead of `ttl_ms`. */
   readonly ttl?: string;
 }
 
-/** Options of an increment. The time to live is that of a new counter; an existing one keeps its own. */
+/**
+ * Options of an increment. The time to live applies only if the increment creates the counter. An existing counter
+ * keeps its expiry time.
+ */
 export type IncrementOptions = CallOptions & Pick<PutOptions, "ttl" | "ttl_ms">;
 
 /**
@@ -40,9 +45,9 @@ export type Operation = WireOperation | Extract<WireOperation, { op: "put" }> & 
 export interface ScanOptions extends ReadOptions {
   /** Only keys that start with this text; for text keys. */
   readonly prefix?: string;
-  /** Only keys after this one. */
+  /** Only keys greater than this key. */
   readonly after?: WireKey;
-  /** Only keys before this one. */
+  /** Only keys less than this key. */
   readonly before?: WireKey;
   /** At most this many keys. */
   readonly limit?: number;
@@ -52,17 +57,23 @@ export interface ScanOptions extends ReadOptions {
 
 /** Options of a listing without values. */
 export interface KeysOptions extends ScanOptions {
-  /** Lists one level: keys with this text after the prefix appear once, as their folder, such as "a/". */
+  /**
+   * Lists only one level, like a directory. All keys that contain the separator after the prefix are grouped into
+   * folders, and each folder appears once. With "/", the keys "a/1" and "a/2" appear as "a/".
+   */
   readonly separator?: string;
 }
 
-/** The keys that `deleteRange` deletes. A bound that is left out is open; `undefined`, `null` and "" are refused. */
+/**
+ * The keys that `deleteRange` deletes. Leave a bound out to make the range open on that side. A bound that is
+ * `undefined`, `null` or "" is refused.
+ */
 export interface DeleteRangeOptions extends ReadOptions {
   /** Only keys that start with this text; for text keys. */
   readonly prefix?: string;
-  /** Only keys after this one. */
+  /** Only keys greater than this key. */
   readonly after?: WireKey;
-  /** Only keys before this one. */
+  /** Only keys less than this key. */
   readonly before?: WireKey;
   /** All keys of the keyspace, instead of `prefix`, `after` and `before`. */
   readonly all?: true;
@@ -73,7 +84,7 @@ export interface Prefixed {
   readonly prefix: string;
 }
 
-/** What is found under a prefix has a text key. */
+/** Narrows the type of `key` in the results of a call with a prefix, which can only find text keys. */
 export interface TextKey {
   readonly key: string;
 }
@@ -89,7 +100,7 @@ export interface Reading {
   readonly siblings?: readonly Sibling[];
   /** The context to pass to the next write of this key; for keyspaces with siblings. */
   readonly context?: string;
-  /** The answer may lack writes that the session has seen. */
+  /** Set if the answer may lack writes that the session has seen. */
   readonly maybe_stale?: true;
 }
 

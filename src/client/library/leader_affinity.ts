@@ -1,7 +1,7 @@
 /**
- * Finds the leader that nearly all recent calls of a client need, so that the client can save the hop to it. The calls are
- * counted in rounds. A leader that is further away than the coordinator is left alone: it would save little, and slow down
- * gets at `ONE`.
+ * Moves a client to the leader that nearly all its recent calls need, which saves the hop from the coordinator to the
+ * leader. The calls are counted in rounds. The client does not move to a leader that is further away than its
+ * coordinator, because that would save little, and would slow down gets at `ONE`.
  * @module
  */
 import type { KeyRequest } from "../../protocol/request.ts";
@@ -16,12 +16,18 @@ import { SPREAD_MS } from "./own_writes.ts";
 const ROUND_CALLS_MIN = 16;
 const NEARLY_ALL = 0.9;
 
-/** Round trips to two replicas in one place may differ by this much. */
+/** The round trips to two replicas in the same location may differ by this much. */
 const JITTER_MS = 2;
-/** The fastest of these counts, because one may have to open the connection, and another may meet a pause. */
+/**
+ * How many round trips are measured. The fastest counts, because one may have to open the connection, and another may
+ * meet a pause.
+ */
 const ROUND_TRIPS = 3;
 
-/** How long a client stays for the sake of one keyspace, so that it does not swing if it uses several in phases. */
+/**
+ * After following the leader of one keyspace, a client does not follow that of another keyspace for this long.
+ * Otherwise a client that uses several keyspaces in phases would keep switching.
+ */
 const STAY_MS = 60_000;
 
 /** The means to change the coordinator. */
@@ -31,7 +37,7 @@ interface Steering {
   prefer(replica: string): void;
 }
 
-/** The calls that have needed one leader, and the keyspace of the latest. */
+/** The number of calls that have needed one leader, and the keyspace of the latest of these calls. */
 interface Tally {
   readonly keyspace: KnownKeyspace;
   readonly count: number;
@@ -40,13 +46,13 @@ interface Tally {
 export class LeaderAffinity {
   readonly #caller: Caller;
   readonly #steering: Steering;
-  /** The calls of this round by their leader, or by their keyspace if the answer names none. */
+  /** The calls of this round, counted by their leader, or by their keyspace if the answer does not name the leader. */
   readonly #tallies = new Map<string | KnownKeyspace, Tally>();
   #total = 0;
   #roundEndMs = -Infinity;
-  /** Grows while the leader is far away or out of reach. */
+  /** The minimum length of a round. It doubles while the leader is far away or out of reach. */
   #roundMs = AVOID_MS;
-  /** The keyspace of the last round that has ended at its leader. */
+  /** The keyspace whose leader was the coordinator at the end of a round, most recently at `#followedMs`. */
   #followed: KnownKeyspace | undefined;
   #followedMs = -Infinity;
 

@@ -13,13 +13,16 @@ import { isTemporary } from "./retry_policy.ts";
 /** A renewal begins when this part of the time to live has passed. */
 const RENEWAL_PART = 1 / 3;
 
-/** A replica gets this part of the time to live for its answer, before another one is asked. */
+/** A replica gets this fraction of the time to live to answer, before the client asks another replica. */
 const ATTEMPT_PART = 1 / 4;
 
-/** The pause after a renewal has failed, although there is time left. */
+/** The pause between a failed renewal and the next attempt. */
 const RETRY_MS = 50;
 
-/** Timers stand still while the machine sleeps, so the time of day is read this often. */
+/**
+ * A lease checks the wall clock at least this often. One long timer would not do, because timers stop while the
+ * machine sleeps.
+ */
 const POLL_MS = 500;
 
 /** The longest time to live of a lease, and the longest limit of a wait for a lock. */
@@ -35,18 +38,25 @@ export function leaseTtlMs(ttlMs: number = 10_000): number {
 export interface Lease extends AsyncDisposable {
   readonly key: WireKey;
   /**
-   * Aborted when the key may have expired: the time to live has passed, by the wall clock or the monotonic clock,
-   * since the last successful renewal was sent.
-   * Also aborted when the key is found deleted, by `release`, and when the client is closed.
+   * Aborted when the key may have expired, that is, when the time to live has passed since the last successful
+   * renewal was sent. Both the wall clock and the monotonic clock count for this.
+   *
+   * The signal is also aborted when a renewal finds the key deleted or overwritten, when you call `release`, and when
+   * the client is closed.
    */
   readonly signal: AbortSignal;
   /**
-   * For the `if` of a transaction, which then writes only while the key is there. With `keepAlive` it compares the
-   * value, so it also holds for a successor with the same value.
+   * A condition for the `if` of a transaction, so that the transaction writes only while the key exists. For a lease
+   * from `keepAlive`, the condition compares the key's value, so it also holds if another program has taken over the
+   * key with the same value.
    */
   readonly condition: Condition;
   /**
-   * Deletes the key, after the earlier calls that name it. False if it was lost before, or is left to expire.
+   * Stops renewing the key, and deletes it. First waits for this client's earlier writes and transactions that name
+   * the key.
+   *
+   * Resolves to false if the lease was already lost, or if the delete has failed, in which case the key is left to
+   * expire.
    *
    * @example
    * ```ts
@@ -58,7 +68,7 @@ export interface Lease extends AsyncDisposable {
   release(): Promise<boolean>;
 }
 
-/** Where a lease is kept. Its requests do not wait behind other calls of the client. */
+/** The client and the keyspace of a lease. The requests of a lease do not wait behind other calls of the client. */
 export interface LeasePlace {
   readonly calls: Calls;
   readonly keyspace: string | undefined;
@@ -71,13 +81,16 @@ export interface LeaseTerms {
   readonly key: WireKey;
   readonly value: string;
   readonly ttlMs: number;
-  /** Whether no other lease will ever have this key. If not, a lease knows its key by the version that it wrote last. */
+  /**
+   * Whether no other lease will ever use this key. If others may, the lease checks that the key is still its own by
+   * the version that it wrote last.
+   */
   readonly isUnique: boolean;
 }
 
 /**
- * Sends a transaction about keys with this time to live. Resolves to the stamp of its first operation if that is a put,
- * or to `conflict` if a condition does not hold.
+ * Sends a transaction for a lease, with time limits that are derived from the lease's time to live. Resolves to the
+ * stamp of the first operation if that is a put, or to a `conflict` failure if a condition does not hold.
  */
 export async function transact(
   { calls, keyspace }: LeasePlace,
@@ -106,12 +119,18 @@ export class RenewedKey implements Lease {
   readonly terms: LeaseTerms;
   readonly #place: LeasePlace;
   readonly #end = new AbortController();
-  /** Ends the renewal in flight. A release lets it finish, to learn the version that it must delete. */
+  /**
+   * Aborts the renewal in flight. Unlike `#end`, it is not aborted when a release begins: the release lets the
+   * renewal finish, to learn the version that it must delete.
+   */
   readonly #silence = new AbortController();
   /** The last successful write, and when it was sent. */
   #last: { readonly stamp: number; readonly nowMs: number; readonly wallMs: number } | undefined;
   #renewing: Promise<unknown> | undefined;
-  /** Whether a release waits for earlier writes of the key. They may depend on it, so the renewals go on. */
+  /**
+   * Whether a release is waiting for earlier writes that name the key. They may have the lease as their condition, so
+   * the renewals continue meanwhile.
+   */
   #isDraining = false;
   #stopTimer: () => void = () => {};
 
@@ -124,7 +143,7 @@ export class RenewedKey implements Lease {
   }
 
   get signal(): AbortSignal {
-    // After a pause of the process, the program may run before the timer.
+    // Check the expiry here too, because after a pause of the process the program may run before the timer does.
     if (this.#leftMs <= 0) this.#lose(`no renewal has succeeded for ${this.terms.ttlMs} ms`);
     return this.#end.signal;
   }
@@ -144,9 +163,11 @@ export class RenewedKey implements Lease {
   /** Writes the key again, until that succeeds. Resolves to the stamp; undefined if the lease has ended. */
   async renew(): Promise<number | undefined> {
     while (this.#isKept) {
-      // One write gets all the time, because only its repetitions learn the outcome of an unanswered attempt.
+      // Give one write all the remaining time. The client repeats it under the same sequence number, and only in this
+      // way can learn the outcome of an unanswered attempt.
       const limits = { timeout_ms: this.#leftMs, signal: this.#silence.signal };
-      // A renewal must not wait behind the transactions that have the lease as their condition.
+      // Send the renewal outside the order of its key, so that it does not wait behind transactions that have the
+      // lease as their condition.
       const result = await this.#write({ if: [this.#guard] }, { ...limits, order: "none" });
       if (result.ok) return this.signal.aborted ? undefined : result.value;
       if (!isRetryable(result.failure)) this.#lose(result.failure.message);
@@ -173,12 +194,12 @@ export class RenewedKey implements Lease {
     return ok;
   }
 
-  /** Leaves the key to another program, or to its expiry. */
+  /** Ends the lease without deleting the key. Another program takes the key over, or it expires. */
   stopRenewing(): void {
     this.#lose("it was handed over");
   }
 
-  /** Deletes the key if it is still that of this lease. */
+  /** Deletes the key if it still belongs to this lease. */
   delete(signal?: AbortSignal): Promise<Result<unknown, Failure>> {
     const then = [{ op: "delete", key: this.key }] as const;
     return transact(this.#place, { if: [this.#guard], then }, { ttlMs: this.terms.ttlMs, signal });
@@ -202,7 +223,10 @@ export class RenewedKey implements Lease {
     return this.terms.isUnique ? this.condition : { key: this.key, version: this.#last!.stamp };
   }
 
-  /** How long the key will exist at least. The monotonic clock misses a sleep, and the time of day may be set back. */
+  /**
+   * How long the key will still exist, at least. Uses whichever clock has advanced more, because the monotonic clock
+   * stops while the machine sleeps, and the wall clock may be set back.
+   */
   get #leftMs(): number {
     if (this.#last === undefined) return Infinity;
     const { clock } = this.#place.calls;

@@ -1,8 +1,9 @@
 /**
- * Locks, from keys that expire, transactions and watches.
+ * Implements locks with expiring keys, transactions and watches.
  *
  * Each contender keeps a key alive, which is its place in the line of `lock_line.ts`. The first in line has the lock.
- * Each other contender watches the key before its own, so a release wakes one of them, and nobody is overtaken.
+ * Every other contender watches the key just ahead of its own. So a release wakes only one contender, and nobody is
+ * overtaken.
  *
  * A key that is gone never returns, because renewals are conditional and ids are not used again. So once a contender
  * has seen nobody before it, nobody else has the lock for as long as its own key exists.
@@ -27,30 +28,36 @@ import { isTemporary } from "./retry_policy.ts";
 /** The pause after a request has failed temporarily. */
 const RETRY_MS = 100;
 
-/** How long a caller that gives up waits for its key to be deleted, beyond the time that a write has taken before. */
+/** How long a caller that gives up waits for its key to be deleted. The time that its last write has taken is added. */
 const LEAVE_MS = 400;
 
-/** The `cause` of an abort after which the cluster has not confirmed that the caller has left the line. */
+/** The `cause` of the error after an abort, if the cluster has not confirmed that the caller's key was deleted. */
 export const MAY_BE_IN_LINE = "the caller's key may stay in the line for the lock until it expires";
 
 /** A lock that this program holds. */
 export interface Lock extends Lease {
-  /** The fencing token. It is greater than that of every earlier holder. */
+  /**
+   * The fencing token, which is greater than the token of every earlier holder. Pass it to other systems, so that
+   * they can refuse requests from a former holder.
+   */
   readonly fencing: number;
 }
 
 /** Options of a lock. */
 export interface LockOptions {
-  /** How long the lock outlives a holder that has died, in milliseconds. The default is 10,000. */
+  /**
+   * The time to live of the lock in milliseconds: if the holder dies, the lock is freed after at most this long. The
+   * default is 10,000.
+   */
   readonly ttl_ms?: number;
-  /** The same time as a duration, such as "30s". */
+  /** The time to live as a duration, such as "30s", instead of `ttl_ms`. */
   readonly ttl?: string;
   /**
    * The longest wait for the lock, in milliseconds. By default `lock` and `withLock` have no limit, and
    * `tryLock` uses the client's timeout.
    */
   readonly timeout_ms?: number;
-  /** Ends the wait. It has no effect on a lock that is held. */
+  /** Aborts the wait for the lock. The signal has no effect once the lock is held. */
   readonly signal?: AbortSignal;
 }
 
@@ -58,7 +65,7 @@ interface AcquireOptions extends CallOptions {
   readonly ttlMs: number;
   /** If true, the caller waits for the cluster, but not for other contenders. */
   readonly isTry: boolean;
-  /** The process that the contender's key names. */
+  /** The process whose host and pid are appended to the contender's key, for operators to see. */
   readonly owner?: ProcessName;
 }
 
@@ -85,7 +92,8 @@ export async function acquire(
   try {
     while (!wait.signal.aborted && !(isTry && contender?.isBehind)) {
       try {
-        // A write that has failed may have left its key in the line, where it would stay for a whole time to live.
+        // Delete the keys of the previous attempt first. A failed write may have left a key in the line, where it
+        // would block others for a whole time to live.
         if (contender !== undefined) orThrow(await contender.withdraw(wait.signal));
         contender = new Contender(place, new LockLine(name, options.owner), options);
         const lock = await contender.contend(wait.signal);
@@ -102,7 +110,8 @@ export async function acquire(
   } finally {
     for (const stop of stops) stop();
   }
-  // The cluster may have failed during the wait.
+  // Leave the line. Success also shows that the cluster still answers, which `held` requires: the cluster may have
+  // failed during the wait.
   const hasLeft = await contender?.leave() === true;
   if (signal?.aborted) {
     const error = new QuartetError(aborted(signal));
@@ -118,8 +127,8 @@ export async function acquire(
 }
 
 /**
- * For callers who must tell a held lock from an outage. A wait that ends before the cluster has answered
- * is followed by one try. `waitMs` may be 0.
+ * Waits for a lock with `wait`. If the wait times out without an answer from the cluster, tries once more with
+ * `attempt`, so that the caller can tell a held lock from an outage. If `waitMs` is 0, only `attempt` runs.
  */
 export async function waitOrTry<T>(
   waitMs: number | undefined,
@@ -142,7 +151,7 @@ class Contender {
   readonly #place: LeasePlace;
   readonly #line: LockLine;
   readonly #options: AcquireOptions;
-  /** The key of the arrival. */
+  /** The key with a random name that the contender creates on arrival, to get its ticket. */
   readonly #first: string;
   /** Aborted when the caller gives up, or the lease is lost. */
   readonly #end = new AbortController();
@@ -173,7 +182,7 @@ class Contender {
     }
   }
 
-  /** Deletes the keys after `contend` has ended without the lock. */
+  /** Deletes the contender's keys. Called after `contend` has ended without the lock. */
   async withdraw(signal?: AbortSignal): Promise<Result<unknown, Failure>> {
     await this.#joining?.catch(() => {});
     this.#lease?.stopRenewing();
@@ -182,7 +191,9 @@ class Contender {
     return await transact(this.#place, { then }, { ttlMs: this.#options.ttlMs, signal });
   }
 
-  /** Withdraws, but does not keep the caller waiting. False if the cluster has not answered. */
+  /**
+   * Like `withdraw`, but waits only briefly. Resolves to false if the cluster has not confirmed the deletion by then.
+   */
   async leave(): Promise<boolean> {
     const late = new AbortController();
     const cancel = this.#place.calls.clock.after(LEAVE_MS + this.#writeMs, () => late.abort());
@@ -192,8 +203,9 @@ class Contender {
   }
 
   /**
-   * Takes a place. If the line was empty, that is the acquisition, and the result is its stamp. The writes have no
-   * signal, because an aborted one could leave a key in the line until it expires.
+   * Takes a place in the line. If the line was empty, the contender now has the lock, and the result is its fencing
+   * token; otherwise undefined. The writes have no signal, because an aborted write could leave a key in the line
+   * until it expires.
    */
   async #join(): Promise<number | undefined> {
     const { clock } = this.#place.calls;
@@ -209,7 +221,10 @@ class Contender {
     return !more && entries.every((entry) => entry.key === key) ? stamp : undefined;
   }
 
-  /** Resolves to the stamp of the acquisition, once nobody is ahead. */
+  /**
+   * Waits until nobody is ahead, and then renews the key. Resolves to the stamp of that renewal, which is the fencing
+   * token, or to undefined if the wait has ended first.
+   */
   async #wait(): Promise<number | undefined> {
     const { signal } = this.#end;
     while (!signal.aborted) {
@@ -246,7 +261,10 @@ class Contender {
     }
   }
 
-  /** The leader learns of a release first, before 0.10.0 by up to a heartbeat, but it may be out of reach. */
+  /**
+   * Waits until this key is deleted or expires. Watches it both at the leader and at the usual coordinator. The
+   * leader learns of a release first (before 0.10.0 by up to a heartbeat), but the client may be unable to reach it.
+   */
   async #untilGone(key: string): Promise<void> {
     const [usual, leader] = [this.#place.calls.apart(), this.#place.calls.apart(this.#leader)];
     const watchers = usual.coordinator === leader.coordinator ? [usual] : [usual, leader];
@@ -258,7 +276,8 @@ class Contender {
   }
 
   async #watch(calls: Calls, key: string, signal: AbortSignal): Promise<void> {
-    // A replica that has stopped answering is noticed only when this time is over.
+    // Limit each wait to the time to live, because a replica that has stopped answering is noticed only after the
+    // wait.
     const waitMs = Math.min(WATCH_MS_DEFAULT, this.#options.ttlMs);
     const batches = watchKeys(watchPorts(calls), {
       keyspace: this.#place.keyspace,

@@ -1,15 +1,16 @@
 /**
  * The line of contenders for a lock, as keys below `lock/NAME/`.
  *
- * A contender arrives by creating a key with a random name. The stamp of that write is its ticket. It then moves, in one
- * transaction, to a key that is named after the ticket and has it as its value. These keys sort after all arrivals, the
- * latest ticket first, so a scan of one key finds the contender ahead. Clients of 0.2.0 stay under their random names,
- * and read the whole line.
+ * A contender arrives by creating a key with a random name. The stamp of that write is its ticket. In one
+ * transaction, it then replaces that key with a *sorted* key, whose name is derived from the ticket, and whose value
+ * is the ticket. Sorted keys come after all random names, and the latest ticket comes first. So a scan of one key
+ * after a contender's own key finds the contender ahead. Clients of 0.2.0 keep their random names, and read the whole
+ * line.
  *
  * The sorted key may end with `@HOST:PID`, so that an operator sees who holds the lock and who waits. That suffix must not
  * go into the value: clients before 0.13.0 read the value as a number, and would overlook the holder.
  *
- * A key moves only forward in the order of keys, so a scan of several pages cannot miss a contender.
+ * A contender's key only ever moves forward in key order, so a scan of several pages cannot miss a contender.
  * @module
  */
 import { encodeText } from "../../base/bytes.ts";
@@ -26,7 +27,7 @@ export class LockLine {
   readonly prefix: string;
   readonly #suffix: string;
 
-  /** Without an `owner`, a key follows from the name and the ticket alone. */
+  /** Without an `owner`, keys have no `@HOST:PID` suffix, and so depend only on the name and the ticket. */
   constructor(name: string, owner?: ProcessName) {
     this.prefix = `lock/${name}/`;
     this.#suffix = owner === undefined ? "" : suffixOf(owner);
@@ -48,22 +49,22 @@ export class LockLine {
       found = this.#aheadIn(page, ticket);
       if (!page.more) break;
       after = String(page.last);
-      // The keys from here to the own one have later tickets.
+      // Skip the sorted keys up to this contender's own key, because they have later tickets.
       if (after.startsWith(this.prefix + SORTED) && after < own) after = own;
     }
     return found;
   }
 
   #aheadIn({ entries }: Page, ticket: number): string | undefined {
-    // Keys with a further slash belong to locks with longer names.
+    // Ignore keys with a further slash. They belong to other locks, such as "a/b" when this lock is "a".
     const isOwn = ({ key }: PageEntry): boolean => !String(key).includes("/", this.prefix.length);
     return entries.find((entry) => isOwn(entry) && ticketOf(entry) < ticket)?.key.toString();
   }
 }
 
 /**
- * Replaces the characters that host names do not usually have. A slash would make the key belong to a lock with a longer
- * name, and a quote or a space could break a script that uses the key.
+ * The suffix `@HOST:PID`, with unusual characters in the host name replaced. A slash would make the key belong to a
+ * lock with a longer name, and a quote or a space could break a script that uses the key.
  */
 function suffixOf({ host, pid }: ProcessName): string {
   return `@${host.replaceAll(/[^\p{L}\p{N}.-]/gu, "_")}:${pid}`;

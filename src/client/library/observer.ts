@@ -14,8 +14,8 @@ export interface CallSource {
 }
 
 /**
- * Sees each call, and each step of a call with several. The function that it returns gets the answer before the
- * program does.
+ * Called at the start of each call, and of each step of a call with several steps. It returns a function, which is
+ * called with the answer before the program gets that answer.
  */
 export type CallObserver = (request: Request, source: CallSource) => (answer: ObservedAnswer) => void;
 

@@ -26,8 +26,8 @@ export interface ClientDefaults {
 }
 
 /**
- * Waits until a replica answers, unless the client is lazy. The time limit of `caller` is that of one attempt. Throws
- * `QuartetError`.
+ * Creates a client, and waits until a replica answers, unless the client is lazy. The time limit of `caller` becomes
+ * the limit of one attempt. Throws `QuartetError`.
  */
 export async function openClient(
   caller: Caller,
@@ -40,7 +40,8 @@ export async function openClient(
     timeoutMs: Number(timeout_ms ?? 2 * caller.timeoutMs),
     isElastic: timeout_ms === undefined,
     isApplication: true,
-    // A short `timeout_ms` would make an election count as an outage.
+    // Wait at least the default time limit before failing fast. With a short `timeout_ms`, an ordinary election would
+    // otherwise count as an outage.
     failFastMs: fail_fast ? Math.max(timeout_ms ?? 0, 2 * caller.timeoutMs) : undefined,
     observer,
   });
@@ -66,8 +67,8 @@ export async function openClient(
 }
 
 /**
- * Asks for the coordinator's status until the client is closed. An idle client asks too: all members that it knows may be
- * replaced meanwhile, and a load balancer would drop its connection.
+ * Asks for the coordinator's status every few seconds, until the client is closed. An idle client does so too.
+ * Otherwise all members that it knows could be replaced unnoticed, and a load balancer would drop its connection.
  */
 function startHeartbeats(
   calls: Calls,

@@ -1,9 +1,9 @@
 /**
- * Knows whether no replica can be reached, and which strong keyspaces have no majority.
+ * Detects outages: that no replica can be reached, or that a strong keyspace has no majority.
  *
- * A failed request only raises a suspicion. The client then probes every replica with a read, again and again. The outage
- * is confirmed when all probes have failed, and is over when one of them, or a call, succeeds. While the program does
- * not run, no probe can end, so after a freeze the outage must be confirmed again.
+ * A failed request only raises a suspicion. The client then probes every replica with a read, again and again. The
+ * outage is confirmed when the probes of all replicas have failed. It is over when any probe or call succeeds. No
+ * probe can end while the process is frozen, so after a freeze the outage must be confirmed again.
  * @module
  */
 import type { Failure } from "../../protocol/failure.ts";
@@ -19,25 +19,28 @@ import { BACKOFF_MS_MAX, isTemporary, lacksReplicas } from "./retry_policy.ts";
 
 type Scope = KnownKeyspace | "cluster";
 
-/** Probes say nothing about the present if the program has stood still for this long at a stretch since it sent them. */
+/** Probes are discarded as outdated if the process has had a freeze of this length since it sent them. */
 const FROZEN_MS_MAX = 800;
 
-/** The shortest time limit of a probe that waits for a replica's refusal. */
+/**
+ * The shortest time limit of a *patient* probe, which waits for a replica to report a lost majority; see
+ * `#awaitRefusal`.
+ */
 const PATIENT_MS_MIN = 60_000;
 
 interface Probe {
   readonly sentMs: number;
-  /** By the wall clock, which goes on while the machine sleeps. */
+  /** When the probe was sent, by the wall clock, which advances while the machine sleeps. */
   readonly sentWallMs: number;
 }
 
 /** What the probes have shown since the outage began, or since the last freeze. */
 class Evidence {
   readonly beganMs: number;
-  /** By replica: the probe that is in flight, and the last one that has failed. */
+  /** By replica: `asked` has the probe that is in flight, and `failed` has the last probe that has failed. */
   readonly asked = new Map<string, Probe>();
   readonly failed = new Map<string, Probe & { readonly failure: Failure }>();
-  /** The replicas that have a patient probe too. */
+  /** The replicas that also have a patient probe in flight; see `#awaitRefusal`. */
   readonly awaited = new Set<string>();
   failedCount = 0;
   cause: Failure | undefined;
@@ -49,9 +52,9 @@ class Evidence {
 
 interface Outage {
   evidence: Evidence;
-  /** The probes end some time after this, unless calls fail fast. */
+  /** When a request last raised the suspicion. Probing stops some time after this, unless calls are failing fast. */
   suspectedMs: number;
-  /** When the first of the program's calls began that have failed in this outage. */
+  /** The earliest start of any call of the program that has failed in this outage. */
   sinceMs: number;
   failsFast: boolean;
   stopTimer?: () => void;
@@ -62,7 +65,7 @@ export class Outages {
   readonly #failFastMs: number | undefined;
   readonly #outages = new Map<Scope, Outage>();
 
-  /** `failFastMs`: new calls fail at once when others have failed for this long. */
+  /** Once calls have failed for `failFastMs` in an outage, new calls fail at once. Undefined turns that off. */
   constructor(caller: Caller, failFastMs: number | undefined) {
     this.#caller = caller;
     this.#failFastMs = failFastMs;
@@ -83,7 +86,10 @@ export class Outages {
     if (this.#outages.size > 0) { for (const scope of scopesOf(keyspace, request)) this.#end(scope); }
   }
 
-  /** Called when a call of the program has used up its time. It gives up early if it has none left for a pause. */
+  /**
+   * Called when a call of the program has used up its time, and turns on failing fast if the outage has lasted long
+   * enough. The test allows for one backoff less, because a call gives up early if it has no time left for the pause.
+   */
   onGivenUp(nowMs: number, keyspace: KnownKeyspace, call: Call): void {
     for (const scope of scopesOf(keyspace, call.request)) {
       const outage = this.#outages.get(scope);
@@ -93,10 +99,11 @@ export class Outages {
     }
   }
 
-  /** The cause of a confirmed outage. */
+  /** The cause of an outage in this scope; undefined unless the outage is confirmed. */
   causeOf(scope: Scope): Failure | undefined {
     const evidence = this.#evidenceOf(scope);
-    // Behind a load balancer, one address stands for several replicas.
+    // Wait for as many failed probes as the keyspace needs replicas. One failure for each address is not enough,
+    // because behind a load balancer one address stands for several replicas.
     if (evidence === undefined || evidence.failedCount < (evidence.cause?.required ?? 0)) return undefined;
     const isConfirmed = this.#caller.candidates.every((replica) => {
       const failure = evidence.failed.get(replica)?.failure;
@@ -106,7 +113,7 @@ export class Outages {
     return isConfirmed ? evidence.cause : undefined;
   }
 
-  /** The failure for a new call that must fail at once. */
+  /** The failure for a new call, if `fail_fast` demands that it fail at once; otherwise undefined. */
   refusalOf(keyspace: KnownKeyspace, request: Request): Failure | undefined {
     if (this.#outages.size === 0) return undefined;
     for (const scope of scopesOf(keyspace, request)) {
@@ -124,7 +131,10 @@ export class Outages {
     this.#outages.delete(scope);
   }
 
-  /** The evidence for an outage. If the program has stood still since its oldest probe, the evidence is dropped. */
+  /**
+   * The evidence for an outage. If the process has been frozen since the oldest probe, the evidence is discarded and
+   * starts anew.
+   */
   #evidenceOf(scope: Scope): Evidence | undefined {
     const outage = this.#outages.get(scope);
     if (outage === undefined) return undefined;
@@ -146,7 +156,8 @@ export class Outages {
   #probe(scope: Scope): void {
     const { clock, candidates } = this.#caller;
     const outage = this.#outages.get(scope)!;
-    // The call that has raised the suspicion may run for as long as `failFastMs`.
+    // Stop probing when the suspicion is old, but not before `failFastMs` has passed, because the call that raised
+    // the suspicion may run for that long.
     const isForgotten = clock.nowMs() - outage.suspectedMs > Math.max(SPREAD_MS, this.#failFastMs ?? 0);
     if (!outage.failsFast && isForgotten) return this.#end(scope);
     outage.stopTimer = clock.after(BACKOFF_MS_MAX, () => this.#probe(scope), { isIdle: true });
@@ -183,8 +194,9 @@ export class Outages {
   }
 
   /**
-   * A replica says that a majority is missing only after its `request_timeout_ms`, which may be longer than a probe. So
-   * one further probe waits for that. The others stay short, because they must notice when a frozen replica is back.
+   * Sends one patient probe, with a long time limit. A replica reports a missing majority only after its
+   * `request_timeout_ms`, which may be longer than the limit of an ordinary probe. The ordinary probes stay short,
+   * because they must notice when a frozen replica is back.
    */
   #awaitRefusal(scope: Scope, evidence: Evidence, replica: string): void {
     if (evidence.awaited.has(replica)) return;
@@ -202,7 +214,11 @@ function lacksMajority(failure: Failure): boolean {
   return failure.code === "no_leader" && lacksReplicas(failure);
 }
 
-/** The default level of a strong keyspace may be `ONE`. If it is unknown, the first probes find out. */
+/**
+ * The request that probes a scope. A keyspace is probed at `LINEARIZABLE`, because its default level may be `ONE`,
+ * which needs no majority. While the default level is unknown, the probe names no level, so that its answer reveals
+ * the default.
+ */
 function probeOf(scope: Scope): Request {
   if (scope === "cluster") return STATUS;
   return scope.probeAt(scope.readLevel === undefined ? undefined : "LINEARIZABLE");

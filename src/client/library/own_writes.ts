@@ -1,9 +1,10 @@
 /**
  * Preserves read-your-writes across a switch of the coordinator.
  *
- * The new coordinator may lack the client's latest writes. Until they have spread, reads get a level that overlaps with
- * a quorum. No such level finds a *weak* write, which at most half of the copies have acknowledged. So the client does not
- * leave a coordinator with weak writes just because it is slow, and if it must leave, it reads these keys from there.
+ * The new coordinator may lack the client's latest writes. Until those writes have spread, reads are *raised* to a
+ * level that overlaps with a quorum. Even a raised read can miss a *weak* write: one that at most half of the copies
+ * have acknowledged. So after weak writes, the client does not leave its coordinator just because it is slow. If the
+ * client must leave, it reads the keys of those writes from the former coordinator.
  * @module
  */
 import { type Level, requiredCount } from "../../protocol/level.ts";
@@ -13,7 +14,10 @@ import type { Route } from "./coordinator.ts";
 import { keyOf } from "./key_order.ts";
 import type { Keyspaces, KnownKeyspace } from "./keyspaces.ts";
 
-/** A write has reached all live replicas after this time: more than the default of `staleness_bound_ms`. */
+/**
+ * The client assumes that a write has reached all live replicas after this time. It is more than the default
+ * `staleness_bound_ms`.
+ */
 export const SPREAD_MS = 12_000;
 
 /** The client remembers at least this many keys of its latest weak writes in each keyspace, and at most twice as many. */
@@ -56,7 +60,10 @@ export class OwnWrites {
     return nowMs - this.#weakMs >= SPREAD_MS;
   }
 
-  /** Called while the coordinator cannot reach a peer, to which writes therefore do not spread. */
+  /**
+   * Called at each heartbeat while the coordinator cannot reach a peer. Restarts the `SPREAD_MS` of recent writes,
+   * because they cannot spread to that peer.
+   */
   onPeerDown(nowMs: number): void {
     if (!this.mayLeave(nowMs)) this.#weakMs = nowMs;
     for (const written of this.#written.values()) {
@@ -64,7 +71,7 @@ export class OwnWrites {
     }
   }
 
-  /** Whether a write to an eventual keyspace may become a weak one. */
+  /** Whether a write to an eventual keyspace may turn out weak, because its level is unknown or below a majority. */
   mayBeWeak(request: Request): boolean {
     const { keyspace, level: given } = request as KeyRequest;
     const { readLevel, copies } = this.#keyspaces.of(keyspace);
@@ -116,16 +123,20 @@ export class OwnWrites {
     if (written === undefined || nowMs - written.lastMs >= SPREAD_MS || level === "LINEARIZABLE") {
       return request;
     }
-    // A level that a strong keyspace lacks must still be refused. Why: callers tell the mode by that refusal.
+    // In a strong keyspace, raise only `ONE`. A level such as `QUORUM` must stay, so that the keyspace refuses it:
+    // callers recognize a strong keyspace by that refusal.
     if (keyspace!.mode === "strong") {
       return (request.level ?? "ONE") === "ONE" ? { ...request, level: "LINEARIZABLE" } : request;
     }
-    // No other level is sure to be as high as an unknown default.
+    // If the default level is unknown, use `ALL`, because any other level might be lower than the default.
     if (level === undefined) return { ...request, level: "ALL" };
     return isMajority(level, keyspace!.copies) ? request : { ...request, level: "QUORUM" };
   }
 
-  /** Until a receipt has named the default keyspace, it may be one that was written under its name. */
+  /**
+   * The keyspace whose writes a read must see. While the name of the default keyspace is unknown, assumes that it is
+   * the keyspace written last, because the program may have written to it by name.
+   */
   #writtenKeyspaceOf({ keyspace }: { readonly keyspace?: string }): KnownKeyspace | undefined {
     const known = this.#keyspaces.of(keyspace);
     return known.name === undefined ? this.#lastWritten : known;

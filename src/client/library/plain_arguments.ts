@@ -2,9 +2,9 @@
  * Copies the operations, conditions and expectations of a program into plain objects. A request may be sent later, or
  * again, and by then the program may have changed the object that it passed.
  *
- * A copy has the object's own fields, and the declared fields that it has as getters or by inheritance. Only if these
- * are invalid does `toJSON` count, because it may be meant for logs and hide the value. What stays invalid is passed
- * on, so that the replica names the wrong field.
+ * A copy has the object's own fields, and those fields of the protocol that the object has as getters or by
+ * inheritance. The object's `toJSON` is used only if these fields are invalid, because `toJSON` may be meant for
+ * logs, and hide the value. A copy that is still invalid is sent anyway, so that the replica names the wrong field.
  * @module
  */
 import { type Fields, isFields } from "../../protocol/fields.ts";
@@ -13,11 +13,17 @@ import { CONDITION_FIELDS, OPERATION_FIELDS, parseTransaction } from "../../tran
 import { describe, isLostInJson } from "./options.ts";
 import { refuse } from "./quartet_error.ts";
 
-/** A function in one of these fields was to guard or to compute a write. In other fields it is a method. */
+/**
+ * The fields in which a function is refused, because the program probably meant it to guard or to compute a write. A
+ * function in any other field is taken for a method, and ignored.
+ */
 const DECIDING_FIELD =
   /^(key|value|version|absent|exists|by|if([A-Z_].*)?|onlyIf|unless|when|where|expect(ed)?|cond(ition)?|predicate|guard|check|test)$/;
 
-/** Throws `QuartetError` if a request would leave out this part of a write, or a field that decides about it. */
+/**
+ * Throws `QuartetError` if this part of a write is a function or a symbol, or has one in a `DECIDING_FIELD`. JSON
+ * would silently drop it from the request.
+ */
 export function refuseFunctions(part: unknown): void {
   const lost = functionIn(part);
   if (lost === undefined) return;
@@ -47,8 +53,9 @@ export function copyExpectation<T>(given: T): T {
 }
 
 /**
- * A batch reads the fields of an operation itself, and needs a copy only to take the result of `toJSON`. If that shows
- * another value than the operation has, the batch gets the operation, and refuses it for its unknown field.
+ * Prepares an operation for `batch`, which reads the fields itself, and so needs a copy only of an operation with
+ * `toJSON`. If the copy has a different value than the operation, this returns the original, which `batch` then
+ * refuses for its unknown field.
  */
 export function forBatch<T>(given: T): T {
   if (!hasToJson(given) || functionIn(given) !== undefined) return given;
@@ -69,7 +76,7 @@ function copy<T>(given: T, { fieldsOf, isValid }: Kind): T {
   try {
     fields = fieldsOf(given);
   } catch {
-    // A getter has thrown, and `toJSON` may not need it.
+    // Ignore a getter that throws, because `toJSON` may work without it.
   }
   if (isValid(fields)) return fields as T;
   const json = given.toJSON();
@@ -77,7 +84,10 @@ function copy<T>(given: T, { fieldsOf, isValid }: Kind): T {
   return (isFields(json) ? withDeclared(json, []) : fields) as T;
 }
 
-/** A comparison has one test. If the own fields have it, a getter such as `exists` must not add a second one. */
+/**
+ * Copies a condition or an expectation, which must have exactly one test. If the object's own fields are already
+ * valid, its getters are ignored, because a getter such as `exists` would add a second test.
+ */
 function copyComparison<T>(given: T, declared: readonly string[], isValid: Kind["isValid"]): T {
   function fieldsOf(comparison: Fields): Fields {
     const own = withDeclared(comparison, []);
@@ -86,13 +96,17 @@ function copyComparison<T>(given: T, declared: readonly string[], isValid: Kind[
   return copy(given, { fieldsOf, isValid });
 }
 
-/** The own and the declared fields, as JSON would have them: without methods, and with a `Date` as text. */
+/**
+ * Copies the own fields and the `declared` fields of an object as JSON would: without methods, and with a `Date` as
+ * text.
+ */
 function withDeclared(given: Fields, declared: readonly string[]): Fields {
   const entries: [string, unknown][] = [];
   const own = Object.keys(given);
   for (const name of new Set([...own, ...declared])) {
     const field = given[name];
-    // A class may have a getter for each optional field, and return null for those that are not set.
+    // Skip a getter that returns null. A class may have a getter for each optional field, and return null for those
+    // that are not set.
     if (field === null && !own.includes(name)) continue;
     const value = hasToJson(field) ? field.toJSON() : field;
     if (value !== undefined && !isLostInJson(value)) entries.push([name, value]);

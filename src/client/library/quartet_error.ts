@@ -9,13 +9,17 @@ export class QuartetError extends Error {
   override readonly name = "QuartetError";
   readonly code: ErrorCode;
   /**
-   * `true`: the call had no effect and never will. `false`: if the call was a write, the write may have
-   * happened, or may still happen, even if a read misses it. Calling again is a new write.
+   * If `true`, the call had no effect and never will. If `false`, and the call was a write, the outcome is unknown:
+   * the write may have happened, or may still happen, even if a read does not show it. Repeating the call then makes
+   * a second write.
    */
   readonly definite: boolean;
   /** Details, such as `live` and `required`, or the `version` that caused a conflict. */
   readonly failure: Failure;
-  /** Whether `lock` has timed out because others had the lock, and the cluster still answers. */
+  /**
+   * True if the wait for a lock has timed out because others held the lock or waited for it, and not because of an
+   * outage.
+   */
   readonly held: boolean;
 
   constructor(failure: Failure, { held = false }: { readonly held?: boolean } = {}) {
@@ -26,7 +30,7 @@ export class QuartetError extends Error {
     this.held = held;
   }
 
-  /** `instanceof` also holds for the errors of another copy of this package. */
+  /** Makes `instanceof QuartetError` also true for errors from another copy of this package. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return isErrorOf(this, QuartetError, value, { name: "QuartetError", field: "failure" });
   }
@@ -38,7 +42,7 @@ export function orThrow<T>(result: Result<T, Failure>): T {
   throw new QuartetError(result.failure);
 }
 
-/** Throws `QuartetError` if a call has a problem. */
+/** Throws a `malformed_request` `QuartetError` with `problem` as its message, unless `problem` is undefined. */
 export function refuse(problem: string | undefined): undefined {
   if (problem !== undefined) throw new QuartetError({ code: "malformed_request", message: problem });
 }

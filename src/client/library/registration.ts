@@ -5,16 +5,25 @@ import { pause } from "../clock.ts";
 import { type LeasePlace, type LeaseTerms, RenewedKey } from "./lease.ts";
 import { QuartetError } from "./quartet_error.ts";
 
-/** The longest pause between two attempts to return. */
+/** The longest pause between two attempts to write a lapsed key again. */
 const RETURN_MS = 1000;
 
-/** A key that exists whenever this program runs and reaches the cluster, unless another program has written it. */
+/**
+ * A key that the client keeps alive, and writes again if it goes missing. So the key exists whenever this program
+ * runs and reaches the cluster, unless another program has taken it over.
+ */
 export interface Registration extends AsyncDisposable {
   readonly key: WireKey;
-  /** Why the key is not this program's now; undefined while it is. */
+  /**
+   * Undefined while this program holds the key. Otherwise the reason why it does not, such as an outage or another
+   * writer.
+   */
   readonly problem: Error | undefined;
   /**
-   * Ends the registration, and deletes the key. False if it was not this program's, or is left to expire.
+   * Ends the registration, and deletes the key.
+   *
+   * Resolves to false if this program did not hold the key, or if the delete has failed, in which case the key is
+   * left to expire.
    *
    * @example
    * ```ts
@@ -64,7 +73,7 @@ export class ReturningKey implements Registration {
       if (!this.#lease.signal.aborted) continue;
       const next = new RenewedKey(place, terms);
       try {
-        // A key that exists may be that of a successor.
+        // Write the key only if it is absent, because an existing key may belong to a program that has taken over.
         await next.begin({}, { if: [{ key: this.key, absent: true }] });
         [this.#lease, this.#refusal] = [next, undefined];
       } catch (error) {

@@ -19,13 +19,16 @@ const VERDICTS: ReadonlySet<ErrorCode> = new Set(["conflict", "not_found", "malf
 const BACKOFF_MS = [5, 20, 50, 100, 250];
 export const BACKOFF_MS_MAX = BACKOFF_MS.at(-1)!;
 
-/** After a refused handshake, a shorter attempt could time out, and the timeout would hide the refusal. */
+/**
+ * After a refused handshake, a call is retried only if it has this much time left. A shorter attempt could time out,
+ * and the timeout would hide the refusal.
+ */
 const AFTER_REFUSAL_MS_MIN = 500;
 
 /** A call whose latest attempt has failed. */
 export interface Failed {
   readonly failure: Failure;
-  /** The failed attempts, including this one. */
+  /** The number of failed attempts, including this one. */
   readonly failedCount: number;
   readonly leftMs: number;
   /** Whether this attempt or an earlier one may have taken effect. */
@@ -33,14 +36,17 @@ export interface Failed {
   readonly isRepeatable: boolean;
   /** Whether the failure may be caused by the other calls in the same request. */
   readonly isShared: boolean;
-  /** Whether it was a read at a raised level, whose pause must leave time for a read at its own. */
+  /**
+   * Whether the attempt was a read at a raised level. The backoff must then leave time for a read at the call's own
+   * level.
+   */
   readonly isRaised?: boolean;
   readonly isRefusalFinal: boolean;
   readonly replicaCount: number;
 }
 
 export type Decision =
-  /** The failure is the answer, also to the earlier attempts. */
+  /** The failure is the call's result, even if earlier attempts had an unknown outcome. */
   | { readonly kind: "answer" }
   | { readonly kind: "give_up" }
   /** The call is sent again at once, in a request of its own. */
@@ -54,7 +60,8 @@ export function decideRetry(failed: Failed): Decision {
   if (isUnknown && !isRepeatable) return { kind: "give_up" };
   const mayAskAnother = failure.elsewhere === true && failedCount < failed.replicaCount;
   if (failed.isRefusalFinal && !isUnknown && !mayAskAnother) return { kind: "give_up" };
-  // Waiting helps neither with a replica that is out of service, nor with a wrong estimate of its clock.
+  // Retry without a pause if the replica was out of service, or if the write missed its deadline because the client
+  // misjudged the replicas' clock. Waiting would help in neither case.
   const isImmediate = mayAskAnother || (isPastDeadline(failure) && failedCount <= failed.replicaCount);
   const usualMs = isImmediate ? 0 : BACKOFF_MS[Math.min(failedCount, BACKOFF_MS.length) - 1]!;
   const backoffMs = failed.isRaised ? Math.min(usualMs, Math.ceil(leftMs / 2)) : usualMs;
@@ -77,7 +84,7 @@ export function lacksReplicas({ code, live = 0, required = 0 }: Failure): boolea
   return (code === "unavailable" || code === "no_leader") && live < required;
 }
 
-/** Whether a temporary failure is a refusal that fewer requests would not avoid. */
+/** Whether a temporary failure is a refusal that has nothing to do with load, unlike `overloaded` or `timeout`. */
 export function isRefusal({ code }: Failure): boolean {
   return code === "unavailable" || code === "no_leader" || code === "disk_full" || code === "clock_skew";
 }
@@ -87,7 +94,10 @@ export function blamesReplica(failure: Failure): boolean {
   return isTemporary(failure) && !isPastDeadline(failure);
 }
 
-/** `too_large` without a coordinator reflects only the limit of one replica. */
+/**
+ * Whether the request itself has caused this failure, so that every attempt would get it. A `too_large` that names no
+ * coordinator does not count, because it reflects only the limit of one replica.
+ */
 function isVerdict({ code, coordinator }: Failure): boolean {
   return VERDICTS.has(code) && (code !== "too_large" || coordinator !== undefined);
 }

@@ -1,6 +1,6 @@
 /**
- * The keys that a call selects, and whether a further bound, limit or pattern would exclude any of them. A call can do
- * without a value that excludes no key, even if the value has the wrong type.
+ * Decides whether a further bound, limit or pattern would exclude any of the keys that a call selects. If it would
+ * exclude none, the call can safely ignore it, even if its value has the wrong type.
  * @module
  */
 import { isFields, isWireKey } from "../../protocol/fields.ts";
@@ -48,7 +48,7 @@ export function excludesKeys(name: string, value: unknown, scope: Scope): boolea
       if (limit === undefined || (typeof value === "string" && !/\d/.test(value))) return false;
       return !(number < 0 || number >= limit || isEndless(number));
     case "reverse":
-      // With a limit, the order decides which end of the range is listed.
+      // The order excludes keys only together with a limit, because it then decides which end of the range is listed.
       if (limit === undefined || limit === Infinity) return false;
       return scope.reverse !== true && value !== "false" && number !== 0;
     default:
@@ -102,7 +102,10 @@ export function commonStartOf({ prefix, key }: Scope): string {
   return typeof start === "string" ? start : "";
 }
 
-/** Whether a value is what a variable holds when nothing was chosen. The number 0 is a byte key, and so not blank. */
+/**
+ * Whether a value means "nothing chosen": undefined, null, false, "", NaN, or an empty array or object. The number 0
+ * is a byte key, and so not blank.
+ */
 export function isBlank(value: unknown): boolean {
   if (Array.isArray(value)) return value.length === 0;
   if (isFields(value)) return value.constructor === Object && Object.keys(value).length === 0;

@@ -1,8 +1,9 @@
 /**
  * Reads which keys a listing, a watch or `deleteRange` selects, from both of its arguments.
  *
- * Programs may pass anything as the second argument, as `Array.map` does. The options that the call can use there are
- * added to those of the first argument. It drops the others with a warning, and is refused only in these cases:
+ * Programs may pass anything as the second argument, for example the index that `Array.map` passes. Options in it
+ * that the call can use are added to those of the first argument. The other options are dropped with a warning. The
+ * call is refused only in these cases:
  *
  * - One of the method's own bounds or limits cannot be used, and would have excluded a key.
  * - A listing or a watch gets another keyspace, a separator, or one of the eight names in `isForeignSelector`.
@@ -48,7 +49,7 @@ import {
 const BOUNDS = ["prefix", "after", "before"];
 const SELECTING = [...BOUNDS, "key", "separator", "limit", "reverse"];
 
-/** A greater number is a time, and no index of an array or position of a watch. */
+/** A greater number is taken for a timestamp, and not for an index of an array or a position of a watch. */
 const INDEX_MAX = 1e9;
 
 const NOW = /^(now|latest|\$)$/i;
@@ -56,7 +57,7 @@ const NOW = /^(now|latest|\$)$/i;
 /** A date, a time of day or a duration, as text. */
 const TIME = /^\d{4}-\d\d-\d\d|\d:\d\d:\d\d|^-?\d+(ms|[smhd])$/;
 
-/** An option that the call does without. */
+/** An option that the call cannot use, and ignores. */
 interface Dropped {
   readonly name: string;
   readonly value: unknown;
@@ -92,7 +93,10 @@ export class Selection<Options extends object> {
     return this.#options as Options;
   }
 
-  /** Some options exclude keys only in some keyspaces, so they are judged again by what each page reveals. */
+  /**
+   * Wraps `send`, so that each page checks the dropped options again. Whether an option would exclude keys can depend
+   * on the keyspace's name and type of keys, which only a page reveals.
+   */
   guard(send: SendScan): SendScan {
     if (this.#dropped.length === 0) return send;
     return async (scan) => {
@@ -106,8 +110,9 @@ export class Selection<Options extends object> {
   }
 
   /**
-   * Begins a listing. If the keyspace refuses an added option that excludes no key, such as a level, this begins again
-   * without it, and warns. Resolves to the options that were used, and to the answer.
+   * Begins a listing. If the keyspace refuses an option from the second argument that excludes no key, such as a
+   * level, this begins again without that option, and warns. Resolves to the options that were used, and to the
+   * answer.
    */
   async begin<Value>(
     list: (options: Options) => Promise<Result<Value, Failure>>,
@@ -116,7 +121,7 @@ export class Selection<Options extends object> {
     if (answer.ok || answer.failure.code !== "malformed_request") return { used: this.options, answer };
     const without: Record<string, undefined> = {};
     for (const name of ["level", "after", "before", "separator"]) {
-      // Only byte keys refuse a separator.
+      // If the separator was refused, assume byte keys, because only a keyspace with byte keys refuses a separator.
       const scope = { ...this.#scope, [name]: undefined, hasTextKeys: name !== "separator" };
       if (!this.#added.includes(name) || excludesKeys(name, this.#options[name], scope)) continue;
       without[name] = undefined;
@@ -152,7 +157,7 @@ export class Selection<Options extends object> {
     if (!isKnown(name)) {
       return !isBlank(value) && (isDelete || isForeignSelector(method, name.toLowerCase(), value, scope));
     }
-    // The `after` of a watch is a cursor, and no bound.
+    // Never refuse a watch for its `after`, which is a cursor and not a bound on the keys.
     if (method === "watch" && name === "after") return false;
     const isJudged = isDelete || isFirst || takes(method, name) || name === "keyspace" ||
       name === "separator";
@@ -163,7 +168,8 @@ export class Selection<Options extends object> {
   #isRefusedAlone(value: unknown, scope: Scope): boolean {
     if (isBlank(value) || value === true || matchesAll(value, scope)) return false;
     if (typeof value === "number") {
-      // Accept an index, which `Array.from` passes. But a number after a lower bound is the upper bound.
+      // Accept a small number, which may be the index that `Array.from` passes. But refuse it if the call has only a
+      // numeric lower bound, and the number is greater, because it was then probably meant as the upper bound.
       const { after, before } = scope;
       const isBound = typeof after === "number" && before === undefined && value > after;
       return !isEndless(value) && (isBound || value > INDEX_MAX);
@@ -194,9 +200,12 @@ export class Selection<Options extends object> {
     for (const [name, value] of inheritedIn(method, first)) this.#add(name, value);
   }
 
-  /** Whether a request would leave the value out, or turn it into a bound that is none. Replicas check the rest. */
+  /**
+   * Whether a request would silently drop this value, or turn it into a meaningless bound. Replicas check all other
+   * values.
+   */
   #isMisread(name: string, value: unknown): boolean {
-    // A listing would leave NaN out. A watch sends it as null, which replicas refuse.
+    // A listing would silently drop NaN. A watch sends NaN as null, which replicas refuse, so it needs no check here.
     if (Number.isNaN(value)) return this.#method !== "watch";
     if (isLostInJson(value) || (name === "prefix" && value === 0)) return true;
     const { prefix } = this.#options;
@@ -204,7 +213,10 @@ export class Selection<Options extends object> {
     return this.#method !== "watch" && !String(value.toJSON()).startsWith(String(prefix));
   }
 
-  /** Stricter than a listing: even a variable that was never set could delete more keys than the program meant. */
+  /**
+   * Checks the range of `deleteRange`. This is stricter than for a listing, and refuses even an undefined bound,
+   * because a variable that was never set could delete more keys than the program meant.
+   */
   #readDeleted(range: Fields): void {
     const bounds = BOUNDS.filter((name) => name in range);
     for (const name of bounds) {
@@ -257,7 +269,10 @@ export class Selection<Options extends object> {
     else this.#dropped.push({ name, value, advice });
   }
 
-  /** Beginning with the next change instead would skip all that has happened since the cursor. */
+  /**
+   * Makes a watch begin with the current state, and warns, because it was given a position that it cannot use.
+   * Beginning with the next change instead would skip everything that has happened since that position.
+   */
   #beginWithState(name: string, value: unknown): void {
     if (this.#options.after !== undefined) return warnOnce("watch", name, "the call already has an after");
     this.#options.after = FIRST_CURSOR;
@@ -288,8 +303,8 @@ const BARE_ADVICE = "pass a prefix as text, or a plain object such as { prefix }
   'for a pattern see "Keys by pattern" in `quartet help recipes`';
 
 /**
- * Whether an option selects keys in other stores, and has a value that would exclude some. Add no name here: each would
- * refuse a program that has a field of that name for a purpose of its own.
+ * Whether an option is one that selects keys in other stores, and has a value that would exclude some keys. Do not
+ * add names here: each new name would refuse programs that use a field of that name for their own purposes.
  */
 function isForeignSelector(method: Method, name: string, value: unknown, scope: Scope): boolean {
   if (name === "match" || name === "pattern") {
@@ -319,10 +334,10 @@ function inheritedIn(method: Method, options: Fields): [string, unknown][] {
     .filter(([, value]) => !isBlank(value) && typeof value !== "function");
 }
 
-/** `forEach` and its like pass an index or a key, and then their collection. */
+/** Whether two arguments are an index or a key and its collection, as `forEach` and `map` pass them to a callback. */
 function isIndexOf(collection: unknown, index: unknown): boolean {
   if (typeof collection !== "object" || collection === null || isFields(index)) return false;
-  // Not only a `Map` has this method, and that of `Headers` throws for some names.
+  // Guard the call of `has`: the collection may lack that method, and the `has` of `Headers` throws for some names.
   const hasKey = attempt(() => (collection as Map<unknown, unknown>).has(index));
   return hasKey ?? Object.hasOwn(collection, String(index));
 }
@@ -331,14 +346,17 @@ function isCursor(value: unknown): boolean {
   return value === FIRST_CURSOR || (typeof value === "string" && parseCursor(value) !== undefined);
 }
 
-/** Whether a watch was to resume from this option, although it cannot. */
+/** Whether the program probably meant a watch to resume from this option, which the watch cannot use. */
 function meansCursor(name: string, value: unknown): boolean {
-  // A cursor with a line end may also read as a huge number.
+  // Test for a cursor with a trailing newline first, because `meansNow` could take it for a huge number.
   if (name === "after") return (typeof value === "string" && isCursor(value.trim())) || !meansNow(value);
   return isCursor(value) && (name === "cursor" || value !== FIRST_CURSOR);
 }
 
-/** Whether a watch that gets this instead of a cursor was to begin with the next change, as in other stores. */
+/**
+ * Whether this value, given instead of a cursor, probably means "begin with the next change", as it does in other
+ * stores.
+ */
 function meansNow(position: unknown): boolean {
   const number = numberOf(position);
   const isText = typeof position === "string" && (NOW.test(position) || TIME.test(position));

@@ -1,35 +1,44 @@
 /**
- * The time limit of a call. It starts again when the call has only waited for others that were answered, and the default
- * limit leaves out a few freezes of the process.
+ * The time limit of a call. The limit restarts if the call has only been waiting for other calls, and one of those is
+ * answered. The default limit also does not count the few longest freezes of the process.
  *
  * Most calls have a limit of their own. The gets and writes of an update share one.
  * @module
  */
 import type { Freezes } from "../freezes.ts";
 
-/** After a freeze, a write needs several round trips, and a busy program may freeze again during each. */
+/**
+ * How many freezes the default limit does not count. One is too few: after a freeze, a write needs several round
+ * trips, and a busy program may freeze again during each.
+ */
 const FREEZES_MAX = 5;
 
 /** The length of a time limit. */
 export interface Duration {
   readonly timeoutMs: number;
-  /** Set if the program has not chosen `timeoutMs`. */
+  /**
+   * Set if `timeoutMs` is the default, and not the program's choice. Only then is the limit extended for freezes and
+   * large answers.
+   */
   readonly isElastic?: boolean;
 }
 
 /** What a limit needs to know of the client. */
 export interface Circumstances {
   readonly freezes: Freezes;
-  /** Whether a replica has failed since the last answer. Then only one freeze is left out. */
+  /** Whether a replica has failed since the last answer. If so, the limit is extended by only one freeze. */
   readonly isOutage: boolean;
 }
 
 export class TimeLimit {
   readonly #duration: Duration;
-  /** When the limit last started, and its end without freezes. */
+  /** When the limit last started, and when it ends if no freeze extends it. */
   #startMs = -Infinity;
   #endMs = -Infinity;
-  /** The call that runs under this limit. Its queue restarts the limit only when it is asked to. */
+  /**
+   * The call that runs under this limit. `follow` must refresh it, because the queue restarts the limits of waiting
+   * calls only on demand.
+   */
   #call: { refresh(): void } | undefined;
 
   constructor(duration: Duration) {
@@ -51,7 +60,7 @@ export class TimeLimit {
     return this.#endMs + freezes.longestSince(this.#startMs, nowMs, isOutage ? 1 : FREEZES_MAX) - nowMs;
   }
 
-  /** Starts the limit at this time, unless it has started later. */
+  /** Restarts the limit from `startMs`, unless it has already started at or after that time. */
   restart(startMs: number, limitMs: number = this.#duration.timeoutMs): void {
     if (startMs <= this.#startMs) return;
     this.#startMs = startMs;
@@ -63,11 +72,12 @@ export class TimeLimit {
     this.#call = call;
   }
 
-  /** Restarts this limit whenever that of an earlier call has restarted, unless that was before `sinceMs`. */
+  /** Restarts this limit from the time at which `earlier` last started, if that was after `sinceMs`. */
   follow(earlier: TimeLimit, sinceMs = -Infinity): void {
     earlier.#call?.refresh();
     if (earlier.#startMs <= sinceMs) return;
-    // A default limit that was stretched for large answers stretches the next one too.
+    // If both are default limits, take over the length of the earlier limit, which may have been extended for large
+    // answers.
     const areElastic = this.#duration.isElastic && earlier.#duration.isElastic;
     this.restart(earlier.#startMs, areElastic ? earlier.#endMs - earlier.#startMs : undefined);
   }

@@ -2,14 +2,16 @@
  * `update`: reads a key, calls the program's function, and writes its result if the key is unchanged. If another writer
  * has come in between, it begins again.
  *
- * The gets and writes are ordinary calls that share one time limit. As for any call, the limit restarts while they wait
- * behind other calls. The function and the retries only use it up. Between two calls an update takes no room in a queue,
- * so its function can make calls of its own.
+ * The gets and writes are ordinary calls that share one time limit. As for any call, the limit restarts while they
+ * wait behind other calls. The program's function and the retries use up the limit without restarting it. Between two
+ * calls an update takes no room in a queue, so its function can make calls of its own.
  *
- * In a busy client every try waits in a queue, so that limit alone would let conflicts go on for ever. An update therefore
- * does not begin again once its tries have taken a whole limit in all, without their waits in queues.
+ * In a busy client every try waits in a queue and restarts the limit, so conflicts could go on for ever. There is
+ * therefore a second check: an update does not begin again once all its tries together have taken as long as the
+ * limit, not counting their waits in queues.
  *
- * The updates of one key take turns, because all but one would only meet a conflict.
+ * The updates of one key run one after another, because if they ran concurrently, all but one would fail with a
+ * conflict.
  * @module
  */
 import { Random } from "../../base/random.ts";
@@ -27,7 +29,10 @@ import { QuartetError } from "./quartet_error.ts";
 import { BACKOFF_MS_MAX, isTemporary } from "./retry_policy.ts";
 import { TimeLimit } from "./time_limit.ts";
 
-/** Returns the new value, null to delete the key, or undefined to leave it alone. */
+/**
+ * The function of an update. It gets the current value, or undefined if the key is missing. It returns the new value,
+ * null to delete the key, or undefined to leave the key as it is.
+ */
 export type Updater<T> = (value: T | undefined) => T | null | void | Promise<T | null | void>;
 
 /** What the program has asked for. */
@@ -45,7 +50,7 @@ export interface UpdateRequest {
 interface Line {
   /** Resolves when all of them have ended. */
   ended: Promise<unknown>;
-  /** The one whose turn it is, or was last. */
+  /** The update that is running, or that ran last. */
   first: Update;
 }
 
@@ -55,7 +60,10 @@ interface Current {
   readonly version?: VersionName | undefined;
 }
 
-/** A write needs about as long as the slowest call before it, but is never held back with more of its limit left. */
+/**
+ * An update does not send its write with less time left than its slowest call has taken. This reserve is at most this
+ * fraction of the time limit.
+ */
 const RESERVED_PART_MAX = 1 / 10;
 
 const LATE: Failure = {
@@ -119,7 +127,10 @@ class Update {
     this.#limit = new TimeLimit(request.limits);
   }
 
-  /** Waits for its turn. Meanwhile its limit restarts with that of the first update, and when that one is answered. */
+  /**
+   * Runs the update after the earlier updates of its key. While it waits, its time limit restarts whenever that of
+   * the running update does, and when the running update is answered.
+   */
   async runAfter(line: Line): Promise<string | undefined> {
     const keepUp = (): void => this.#limit.follow(line.first.#limit);
     this.#limit.restart(this.#calls.clock.nowMs());
@@ -137,7 +148,7 @@ class Update {
       isAnswered = !(error instanceof QuartetError && isTemporary(error.failure));
       throw error;
     } finally {
-      // The updates behind this one follow its limit.
+      // Restart the limit once more, because the waiting updates of this key follow it, and so get their full time.
       if (isAnswered) this.#limit.restart(this.#calls.clock.nowMs());
     }
   }
@@ -167,7 +178,10 @@ class Update {
     throw new QuartetError({ ...failure, definite: true });
   }
 
-  /** Either the key is wrong, or the keyspace has refused the level. Every keyspace takes a get at `ONE`. */
+  /**
+   * Finds out why the linearizable get was refused as malformed: either the key is invalid, or the keyspace is
+   * eventual. A get at `ONE`, which every keyspace accepts, tells the two apart.
+   */
   async #whyMalformed(): Promise<Failure> {
     const answer = await this.#get("ONE");
     return answer.ok || answer.failure.code === "not_found" ? NOT_STRONG : answer.failure;
@@ -186,13 +200,18 @@ class Update {
     if (ttlMs !== undefined || version?.expires_ms === undefined) {
       return { op: "put", ...conditional, value, ttl_ms: ttlMs };
     }
-    // A replica takes `expires_ms` only beside a `ttl_ms`, which it then overrides.
+    // Keep the key's expiry time. A replica accepts `expires_ms` only together with a `ttl_ms`, and then ignores the
+    // `ttl_ms`.
     return { op: "put", ...conditional, value, ttl_ms: TTL_MS_MAX, expires_ms: version.expires_ms };
   }
 
-  /** False if the key has changed. Any other failure ends the update, so that no write can happen twice. */
+  /**
+   * Sends the conditional write. Resolves to false if the key has changed. Any other failure is thrown and ends the
+   * update, so that no write can happen twice.
+   */
   async #write(request: KeyRequest): Promise<boolean> {
-    // A write that is sent too late for its answer would only make the outcome unknown.
+    // Give up if too little time is left for the answer. Sending the write would only turn a definite failure into an
+    // unknown outcome.
     const reservedMs = Math.min(this.#slowestMs, RESERVED_PART_MAX * this.#request.limits.timeoutMs);
     if (this.#leftMsOf(this.#limit) <= reservedMs) throw new QuartetError(LATE);
     const answer = await this.#ask(request);
@@ -224,7 +243,10 @@ class Update {
     return limit.leftMs(clock.nowMs(), { freezes: Freezes.of(clock), isOutage: false });
   }
 
-  /** Waits for work that writes nothing. Throws at the time limit, the signal or `close`. */
+  /**
+   * Waits for work that writes nothing, such as the program's function. Throws when the time limit passes, the signal
+   * is aborted or the client is closed.
+   */
   async #waitFor<T>(work: T | Promise<T>, updateLimit: () => void = () => {}): Promise<T> {
     const { clock, closed } = this.#calls;
     const { signal } = this.#request.limits;

@@ -1,14 +1,16 @@
 /**
- * What a watch has read, and its program has not handled yet.
+ * Buffers the changes that a watch has read, and that the program has not handled yet.
  *
- * A replica keeps only the recent changes of a keyspace, whichever keys they concern. A watch that stopped reading while
- * its program works would soon have to start over. So it reads on until this buffer is full.
+ * A replica keeps only the recent changes of a keyspace, whichever keys they concern. A watch that stopped reading
+ * while the program works would soon have to start over. So the watch keeps reading until this buffer is full.
  *
- * The watches of a client share a budget, so that stalled ones do not each fill a buffer. Nobody can tell a stalled
- * program from a slow one in advance. So a watch gets more room whenever its program takes a change: see `onTaken`.
+ * The watches of a client share a memory budget, so that stalled watches do not each fill a whole buffer. A stalled
+ * program cannot be told from a slow one in advance. So a watch gets more room whenever the program takes a change:
+ * see `onTaken`.
  *
- * A watch of an eventual keyspace reports only the latest value of a key, so a slow program skips the others. Here too a
- * newer change replaces one that still waits, and a newer listing replaces all that waits before it.
+ * A watch of an eventual keyspace reports only the latest value of a key, so a slow program skips the values in
+ * between. The buffer does the same in such a keyspace: a newer change of a key replaces a buffered change, and a
+ * newer listing of the state replaces everything that is buffered before it.
  * @module
  */
 import { FIRST_CURSOR } from "../../protocol/cursor.ts";
@@ -22,38 +24,59 @@ import type { WireKey } from "../../protocol/request.ts";
 const COUNT_MAX = 16 * 1024;
 const CHARS_MAX = 16 * 1024 * 1024;
 
-/** The current values take only this share of the buffer, which leaves the rest for changes. */
+/** Pages of the current state may take only this fraction of the buffer, which leaves the rest for changes. */
 const PAGES_SHARE = 1 / 2;
 
-/** A program may never read its watch. Until it begins, the buffer is full after so many batches with changes. */
+/**
+ * Until the program begins to read its watch, the buffer counts as full after this many batches with changes, because
+ * the program may never read it.
+ */
 const UNREAD_BATCHES_MAX = 16;
 
 /** The budget of a client, in full buffers. */
 const BUDGET = 4;
 
-/** The longest pause of a watch whose program skips values. After a long one, the replica may have forgotten the cursor. */
+/**
+ * The longest pause of a watch whose program skips values (see `#pace`). After a longer pause, the replica may no
+ * longer have the changes since the cursor.
+ */
 const SKIPPING_PAUSE_MS = 1000;
 
 /** Shared by the watches of one client. */
 export interface WatchBudget {
-  /** What they hold together, in full buffers. */
+  /** How much the watches have buffered in total, measured in full buffers. */
   used: number;
-  /** The watches that still read. They split one buffer evenly, also if the budget is spent. */
+  /**
+   * The number of watches that are still reading. Each may use `1 / openCount` of a buffer, even if the budget is
+   * spent.
+   */
   openCount: number;
 }
 
-/** A failure keeps its place, because the progress of a later batch tells the program that it is over. */
+/**
+ * An item of the buffer. A failure is buffered in order with the batches, because the program takes the next
+ * `onProgress` to mean that the failure is over.
+ */
 export type Buffered = WatchBatch | { readonly failure: Failure };
 
-/** Asked when a waiting change of this key is outdated. It says false unless it is sure. */
+/**
+ * Whether the keyspace is eventual; false while that is unknown. Called when a buffered change of `key` has become
+ * outdated.
+ */
 export type IsEventual = (key: WireKey) => boolean;
 
 export class WatchBuffer {
-  /** The first one stays while the program handles it. */
+  /** The buffered items, oldest first. The first item stays here while the program handles it. */
   readonly #items: Buffered[] = [];
-  /** The last change of each key, among the batches since the last reset that the program has not begun. */
+  /**
+   * Where the latest change of each key is buffered. Covers only the batches since the last reset that the program
+   * has not begun.
+   */
   readonly #waiting = new Map<WireKey, { readonly changes: Change[]; readonly at: number }>();
-  /** The share of the buffer that each item has taken, unless it came while pages were waiting. */
+  /**
+   * The fraction of the buffer that each item counts against `PAGES_SHARE`. Items that arrive while a page waits for
+   * room are left out.
+   */
   readonly #pageShares = new Map<Buffered, number>();
   readonly #waiters: (() => void)[] = [];
   readonly #budget: WatchBudget;
@@ -62,18 +85,25 @@ export class WatchBuffer {
   #isEventual: IsEventual;
   #count = 0;
   #chars = 0;
-  /** The share of the buffer that may be used whatever the other watches hold. */
+  /** The fraction of a buffer that this watch may use, however much the other watches hold. */
   #ownShare = 0;
-  /** Beyond its own share, the watch reads until so much of the budget is used. */
+  /** Beyond its own share, the watch keeps reading until the client's watches have used this much of the budget. */
   #budgetLimit = BUDGET / 2;
-  /** The last reset, while older changes wait before it, and the key of one of those. */
+  /**
+   * The last reset, if older changes are still buffered before it, and the key of one of those changes, to pass to
+   * `#isEventual`.
+   */
   #lastReset: { readonly item: Buffered; readonly key: WireKey } | undefined;
   /**
-   * Once the program skips values, the watch is "paused" after each answer, so that the replica skips them instead. It is
-   * "refreshing" from the end of a pause until the next answer, and "eager" again when an answer has no changes.
+   * How fast the watch reads. It starts "eager". Once the program is so slow that values are skipped, the watch is
+   * "paused" after each answer, so that the replica skips the values instead of sending them. It is "refreshing" from
+   * the end of a pause until the next answer, and "eager" again when an answer has no changes.
    */
   #pace: "eager" | "paused" | "refreshing" = "eager";
-  /** Undefined once the program has begun to read. */
+  /**
+   * The number of batches with changes that have arrived before the program began to read; undefined once it has
+   * begun.
+   */
   #unreadCount: number | undefined = 0;
   #arePagesWaiting = false;
   #isEnded = false;
@@ -93,7 +123,10 @@ export class WatchBuffer {
     return this.#items.length === 0;
   }
 
-  /** If so, the program may be waiting for the next answer, so the request must not wait for changes. */
+  /**
+   * Whether a pause has just ended. The program may then be waiting for the next answer, so the request must not wait
+   * for changes.
+   */
   get isRefreshing(): boolean {
     return this.#pace === "refreshing";
   }
@@ -105,7 +138,8 @@ export class WatchBuffer {
     const isSkipping = this.isRefreshing || changesIn(item).length < changesIn(given).length;
     const hasBegun = this.#unreadCount === undefined;
     this.#pace = hasBegun && isSkipping && mayPauseAfter(given) ? "paused" : "eager";
-    // Of several cursors in a row, only the last one matters.
+    // If this item and the previous one are both only a cursor, drop the previous one, because only the last cursor
+    // matters.
     if (this.#items.length > 1 && isCursorOnly(item) && isCursorOnly(this.#items.at(-1)!)) {
       this.#forget(this.#items.pop()!);
     }
@@ -117,7 +151,10 @@ export class WatchBuffer {
     this.#wake();
   }
 
-  /** Waits for an item, which the program then begins. Resolves to undefined if none will come. */
+  /**
+   * Waits for the first item, and marks it as begun, so that its changes are no longer replaced. Resolves to
+   * undefined if no item will come.
+   */
   async first(): Promise<Buffered | undefined> {
     this.#unreadCount = undefined;
     this.#wake();
@@ -133,8 +170,9 @@ export class WatchBuffer {
   }
 
   /**
-   * Called when the program takes a change. The watch may now double what it holds, so one that is read soon has its whole
-   * buffer. Watches that stall together use only half of the budget, which leaves the rest for a later slow handler.
+   * Called when the program takes a change. The watch may now buffer twice what it holds, so a watch that is being
+   * read soon gets its whole buffer. It may also raise the total by half of the budget. So watches that stall
+   * together use only that half, which leaves the rest for a watch whose program becomes slow later.
    */
   onTaken(): void {
     this.#ownShare = 2 * this.#share;
@@ -158,7 +196,10 @@ export class WatchBuffer {
     await this.#until(() => !this.#isFull);
   }
 
-  /** The changes that arrive while a page waits do not count, or they could keep it waiting for good. */
+  /**
+   * Whether the watch may read another page of the state. Changes that arrive while a page waits for room do not
+   * count, because they could otherwise keep the page waiting for ever.
+   */
   hasRoomForPage(): boolean {
     let share = 0;
     for (const each of this.#pageShares.values()) share += each;
@@ -209,7 +250,7 @@ export class WatchBuffer {
     this.#wake();
   }
 
-  /** Waits for the values that have changed during the pause, unless there is no room for them. */
+  /** Ends the pause, and waits for the values that have changed during it, unless the buffer has no room for them. */
   async #refresh(): Promise<void> {
     this.#endPause();
     await this.#until(() => !this.isRefreshing);
@@ -219,7 +260,8 @@ export class WatchBuffer {
     const older = this.#items.slice(0, -1).map(changesIn).find((changes) => changes.length > 0);
     this.#lastReset = older && { item, key: older[0]!.key };
     this.#dropOutdated(1);
-    // The keyspace may have been purged, and created again. Asking now gives `first` the answer in time.
+    // Find out the mode again, because the keyspace may have been purged and created anew. Ask now, so that the
+    // answer is there when `first` needs it.
     this.#isEventual = this.#findMode();
     if (this.#lastReset !== undefined) this.#isEventual(this.#lastReset.key);
   }
@@ -231,7 +273,10 @@ export class WatchBuffer {
     for (const item of this.#items.splice(begin, end - begin)) this.#forget(item);
   }
 
-  /** Lets changes replace those that wait, and returns the others. */
+  /**
+   * In an eventual keyspace, lets each change of a batch replace a buffered change of the same key. Returns the
+   * changes that have replaced none.
+   */
   #merge(batch: WatchBatch): Change[] {
     if (batch.isReset) this.#waiting.clear();
     const changes: Change[] = [];
@@ -278,7 +323,10 @@ function changesIn(item: Buffered): readonly Change[] {
   return "changes" in item ? item.changes : [];
 }
 
-/** A watch does not pause within a listing, or after a batch so large that the replica may have held back further keys. */
+/**
+ * Whether the watch may pause after this item. It may not within a listing of the state, or after a batch so large
+ * that the replica may have held back further keys.
+ */
 function mayPauseAfter(item: Buffered): boolean {
   if ("failure" in item || item.isReset || item.next === FIRST_CURSOR) return false;
   const { count, chars } = sizeOf(item);

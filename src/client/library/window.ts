@@ -10,7 +10,9 @@ import type { Call } from "./call.ts";
 const CALLS_MIN = 64;
 const CALLS_MAX = 2048;
 
-/** The total length of the values in flight. A longer one is sent alone. */
+/**
+ * The maximum total length of the values in flight. A call with a longer value is admitted only into an empty window.
+ */
 const CHARS_MAX = 8 * 1024 * 1024;
 
 /** An answer is slow if it has taken more than this part of the time for one attempt. */
@@ -19,13 +21,16 @@ const SLOW_PART = 1 / 4;
 /** After this time without calls, the limit begins again at its minimum, because the next calls may be heavier. */
 const IDLE_MS = 1000;
 
-/** The length of the values that all windows of a client have let pass. They share a connection. */
+/**
+ * The total length of the values in all windows of a client. The windows share one connection, so these values delay
+ * each other.
+ */
 export interface Upload {
   chars: number;
 }
 
 export class Window {
-  /** When a call was last answered. A temporary failure is no answer. */
+  /** When a call was last answered. A temporary failure does not count as an answer. */
   answeredMs = -Infinity;
   readonly #upload: Upload;
   #count = 0;
@@ -40,7 +45,10 @@ export class Window {
     if (this.#count === 0 && nowMs - this.answeredMs > IDLE_MS) this.#countMax = CALLS_MIN;
   }
 
-  /** Calls enter in groups, so that they can share requests. */
+  /**
+   * Whether there is room for a whole group of the waiting calls. Calls are admitted in groups instead of one by one,
+   * so that they can share requests.
+   */
   hasRoomForGroup(waitingCount: number): boolean {
     return this.#count + Math.min(waitingCount, this.#countMax / 4, CALLS_MIN) <= this.#countMax;
   }
