@@ -6,24 +6,31 @@ import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { asOneCall } from "./writes.ts";
 
-/** Where hits are counted. */
+/** Options of a `RateLimitStore`. */
 export interface RateLimitStoreOptions {
   /** A client for a strong keyspace with text keys. */
   readonly client: KvClient;
-  /** The beginning of each key; "rate/" by default. Each limiter needs its own. */
+  /** The prefix of the store's keys; "rate/" by default. Each limiter needs its own prefix. */
   readonly prefix?: string;
 }
 
-/** The hits of one client in its present window, and the end of that window. */
+/** The number of hits of one client in its current window, and the time at which that window ends. */
 export interface Hits {
   totalHits: number;
   resetTime: Date | undefined;
 }
 
-/** For each client and prefix, the window of the first limiter that has used them. */
+/**
+ * For each client and prefix, the window length of the first limiter that has used them. `#warnIfShared` compares
+ * later limiters with it.
+ */
 const firstWindowsMs = new WeakMap<KvClient, Map<string, number>>();
 
-/** A store for the option `store` of express-rate-limit 7 and 8. Each hit takes one round trip, and is counted once. */
+/**
+ * Stores the counters of express-rate-limit 7 and 8 in quartet. Pass it as the limiter's option `store`.
+ *
+ * Each hit takes one round trip, and is counted only once, even if the client retries.
+ */
 export class RateLimitStore {
   readonly prefix: string;
   readonly #client: KvClient;
@@ -61,11 +68,15 @@ export class RateLimitStore {
     return hitsIn(results.at(-1)!);
   }
 
-  /** A failure becomes a warning: express-rate-limit 7 does not catch it, and it would end the process. */
+  /**
+   * Takes back one hit. A failure causes a warning instead of a rejection, because express-rate-limit 7 does not
+   * catch the rejection, which would end the process.
+   */
   async decrement(key: string): Promise<void> {
     try {
       await asOneCall(this.#client, async (client) => {
-        // The hit may have been counted in an earlier window.
+        // Undo the decrement if the counter has become negative. That can happen if the hit was counted in an earlier
+        // window.
         if (await this.#addIfPresent(client, key, -1) < 0) await this.#addIfPresent(client, key, 1);
       });
     } catch (error) {
@@ -73,7 +84,10 @@ export class RateLimitStore {
     }
   }
 
-  /** A failure rejects, and warns. It does not end a process that has not waited for it. */
+  /**
+   * Resets the hits of one key. On failure it warns, and the promise rejects. If you do not await the promise, the
+   * rejection does not end the process.
+   */
   resetKey(key: string): Promise<void> {
     return reset(this.#client.delete(this.prefix + key));
   }
@@ -82,7 +96,10 @@ export class RateLimitStore {
     return reset(this.#client.deletePrefix(this.prefix));
   }
 
-  /** A counter expires with the window of the limiter that has created it, so a short window resets a long one. */
+  /**
+   * Warns if limiters with different windows share a client and a prefix. A counter expires with the window of the
+   * limiter that has created it, so the short window would reset the counters of the long window.
+   */
   #warnIfShared(): void {
     const byPrefix = firstWindowsMs.get(this.#client) ?? new Map<string, number>();
     const firstMs = byPrefix.get(this.prefix) ?? this.#windowMs;
@@ -97,7 +114,10 @@ export class RateLimitStore {
     );
   }
 
-  /** A plain increment would create a counter that never expires. */
+  /**
+   * Adds `by` to a counter if it exists, and resolves to the sum, or to 0. A plain increment would create a missing
+   * counter, which would never expire.
+   */
   async #addIfPresent(client: KvClient, name: string, by: number): Promise<number> {
     const key = this.prefix + name;
     const { results } = await client.transaction({
@@ -108,7 +128,10 @@ export class RateLimitStore {
   }
 }
 
-/** express-rate-limit declares that a reset returns nothing, so few programs wait for one. */
+/**
+ * Warns if a reset fails, and marks the rejection as handled. express-rate-limit declares that a reset returns
+ * nothing, so few programs await it, and an unhandled rejection would end the process.
+ */
 function reset(deleted: Promise<unknown>): Promise<void> {
   const done = deleted.then(() => {});
   done.catch((error) => warn(`RateLimitStore: hits may not have been reset: ${error}`));

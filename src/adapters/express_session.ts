@@ -5,13 +5,16 @@ import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { asOneCall, overwrite, writeIfPresent } from "./writes.ts";
 
-/** Where sessions are kept. */
+/** Options of `createSessionStore`. */
 export interface SessionStoreOptions {
-  /** A client for a keyspace with text keys. Only in a strong one are a logout and a save safe from concurrent requests; in others the store warns once. */
+  /**
+   * A client for a keyspace with text keys. Use a strong keyspace: in an eventual keyspace, a concurrent request can
+   * undo a save or a logout, and the store warns of that once.
+   */
   readonly client: KvClient;
-  /** The beginning of each key; "session/" by default. */
+  /** The prefix of the store's keys; "session/" by default. */
   readonly prefix?: string;
-  /** How long an unused session lives if its cookie has no `maxAge`; a day by default. */
+  /** How long an unused session lives, in milliseconds, if its cookie has no `maxAge`. The default is one day. */
   readonly ttl_ms?: number;
 }
 
@@ -28,12 +31,18 @@ type Callback<T = void> = (error: unknown, result?: T) => void;
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** Even without a touch, a key expires a little later than its cookie, because the write takes time. */
+/**
+ * A key may expire this much later than its cookie just because the write took time. Only a larger difference shows
+ * that the session was touched.
+ */
 const WRITE_MS = 250;
 
 /**
- * Returns a store for the option `store` of express-session 1. `session` is that module. A session expires with its cookie.
- * If it expires or is destroyed during a request, that request does not bring it back.
+ * Returns a session store for express-session 1, to be passed as its option `store`. The argument `session` is the
+ * express-session module itself.
+ *
+ * A session expires together with its cookie. If a session expires or is destroyed while a request is using it, that
+ * request does not bring it back.
  */
 export function createSessionStore<Store extends object>(
   session: { readonly Store: abstract new () => Store },
@@ -50,7 +59,7 @@ export function createSessionStore<Store extends object>(
   const leftMs = ({ cookie }: Session): number =>
     cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : ttl_ms;
 
-  /** The id under which each session was read. */
+  /** The id under which each session object was read. `save` writes such a session only if its key still exists. */
   const loaded = new WeakMap<Session, string | undefined>();
   const store = new (session.Store as new () => Store & SessionMaker)();
   const { createSession: create } = store;
@@ -79,13 +88,17 @@ export function createSessionStore<Store extends object>(
     else await overwrite(client, put.key, put.value, put.ttl_ms);
   }
 
-  /** Unlike a put, `expire` does not undo what other requests have saved, or bring back a destroyed session. */
+  /**
+   * Renews the expiry time of a session. Uses `expire`, because a put could undo what other requests have saved, or
+   * bring back a destroyed session.
+   */
   async function touch(client: KvClient, id: string, data: Session): Promise<void> {
     const key = prefix + id;
     const ms = clampTtl(leftMs(data));
     await client.expire(key, ms).catch(async (error) => {
       if (error.code !== "conflict") throw error;
-      // Without siblings, other requests keep saving the session, which renews it too.
+      // A conflict without siblings means that other requests keep saving the session. Their saves renew it, so there
+      // is nothing left to do.
       if ((await client.read(key)).siblings === undefined) return;
       await client.resolve(key, ([newest]) => newest ?? null, { ttl_ms: ms });
     });
@@ -112,7 +125,10 @@ export function createSessionStore<Store extends object>(
   });
 }
 
-/** A touch renews the key but not the stored cookie. With that cookie's old date, the next save would end the session. */
+/**
+ * Parses a stored session, and moves its cookie's expiry date up to that of the key. A touch renews only the key, so
+ * the stored cookie may have an old date, with which the next save would end the session.
+ */
 function sessionIn({ value, version: { expires_ms = 0 } }: Entry): Session {
   const data: Session = JSON.parse(value);
   const { cookie } = data;
@@ -122,7 +138,10 @@ function sessionIn({ value, version: { expires_ms = 0 } }: Entry): Session {
   return data;
 }
 
-/** Without a callback, a failure becomes a warning: a rejected promise would end the process. */
+/**
+ * Passes the result of a promise to a Node-style callback. Without a callback, a failure causes a warning, because an
+ * unhandled rejection would end the process.
+ */
 function call<T>(
   result: Promise<T>,
   done: Callback<T> = (error) => error && warn(`session store: ${error}`),

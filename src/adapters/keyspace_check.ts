@@ -1,11 +1,18 @@
-/** Warns if the keyspace of an adapter cannot serve it. Keyv and rate limiters may hide the errors of single calls. @module */
+/**
+ * Warns if an adapter was given a keyspace that it cannot use. A warning is needed because Keyv and rate limiters may
+ * hide the errors of single calls.
+ * @module
+ */
 import type { KvClient, QuartetError } from "../client/library/exports.ts";
 import { isTemporary } from "../client/library/retry_policy.ts";
 import { warn } from "../client/warning.ts";
 
 /**
- * Returns a function for the adapter to call at each use. The first call checks the keyspace in the background, and
- * later calls do so only if the cluster has not answered. `unlessStrong` says what happens in an eventual keyspace.
+ * Returns a function for the adapter to call at each use. Its first call checks the keyspace in the background. Later
+ * calls repeat the check only if it has failed temporarily.
+ *
+ * `unlessStrong` is the text of a warning about what goes wrong in an eventual keyspace. Without it, any mode is
+ * accepted.
  */
 export function keyspaceCheck(
   adapter: string,

@@ -18,18 +18,23 @@ const KEYS_LEFT =
   "To clear them too, set noNamespaceAffectsAll: true and give this store a prefix of its own; to keep them, set it to false";
 const TOO_LARGE = "KeyvStore: an entry is too large to be stored, so its key keeps any old value";
 
-/** Where Keyv's values are kept. */
+/** Options of a `KeyvStore`. */
 export interface KeyvStoreOptions {
-  /** A client for a keyspace with text keys. Only in a strong one does `delete` return true to just one of two callers. */
+  /**
+   * A client for a keyspace with text keys. If two callers delete the same key at once, only a strong keyspace
+   * guarantees that just one of them gets true.
+   */
   readonly client: KvClient;
-  /** The beginning of each key; "keyv/" by default. */
+  /** The prefix of the store's keys; "keyv/" by default. */
   readonly prefix?: string;
   /**
-   * Under Keyv 6, a key such as `User::1` looks like a key of the namespace `User`. If true, `clear` and the iterator
-   * of an instance without a namespace cover all such keys, so give its store a `prefix` of its own. If false,
-   * they skip every key with `::` after its first character, even one that this instance has set, and also under
-   * Keyv 4 and 5. If the option is not set, the store guesses from the keys that it has seen, and the first `clear`
-   * that leaves keys warns.
+   * Decides whether `clear` and the iterator of a Keyv instance without a namespace cover keys that contain `::`.
+   * Under Keyv 6, a key such as `User::1` looks like a key of the namespace `User`.
+   *
+   * If true, they cover all such keys, including those of namespaces, so give this store a `prefix` of its own. If
+   * false, they skip every key with `::` after its first character, even a key that this instance has set, and also
+   * under Keyv 4 and 5. If the option is not set, the store guesses from the keys that it has seen, and warns the
+   * first time that `clear` leaves keys behind.
    */
   readonly noNamespaceAffectsAll?: boolean | undefined;
 }
@@ -40,9 +45,14 @@ interface KeyvEntry {
   readonly ttl?: number;
 }
 
-/** A store for Keyv 4.5, 5 and 6. Each instance of Keyv needs its own store; they can share a client. */
+/**
+ * A storage adapter for Keyv 4.5, 5 and 6. Each instance of Keyv needs its own store, but stores can share a client.
+ */
 export class KeyvStore {
-  /** Keyv 4 and 5 iterate only over stores that claim a dialect which they know. The earlier ones look for it in `url`. */
+  /**
+   * Makes Keyv offer its iterator. Keyv 4 and 5 iterate only over stores that name a dialect which they know, and
+   * earlier releases look for that name in `url`.
+   */
   readonly opts: Record<string, unknown> = { dialect: "etcd", url: "quartet, iterable like redis" };
   readonly #client: KvClient;
   readonly #prefix: string;
@@ -50,7 +60,10 @@ export class KeyvStore {
   readonly #listeners: ((error: unknown) => void)[] = [];
   #namespace: string | undefined;
   readonly #keyv6: KeyvOwnership;
-  /** Each instance of Keyv 5 adds a listener, and then sets its namespace. */
+  /**
+   * Whether `on` was called since the namespace was last set. Each instance of Keyv 5 adds a listener and then sets
+   * its namespace, so this tells a second instance from a change of the namespace.
+   */
   #hasNewListener = false;
   #isShared = false;
   readonly #affectsAll: boolean | undefined;
@@ -68,10 +81,13 @@ export class KeyvStore {
     this.#checkKeyspace = keyspaceCheck("KeyvStore", { client, prefix });
   }
 
-  /** Read by each instance of Keyv 6 when it takes the store. */
+  /**
+   * Always undefined. Each instance of Keyv 6 reads this property when it is given the store, which is how the store
+   * detects Keyv 6.
+   */
   get capabilities(): undefined {
-    // Keyv 4 and 5 expect other results from these methods. With `has` too, Keyv 6 would leave namespaces to the
-    // store, which could then not tell several instances apart.
+    // Add the bulk methods only now, for Keyv 6, because Keyv 4 and 5 expect other results from them. Do not add
+    // `has`: Keyv 6 would then leave namespaces to the store, which could not tell several instances apart.
     Object.assign(this, {
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: KeyvEntry[]) => await this.#setMany(entries),
@@ -81,7 +97,7 @@ export class KeyvStore {
     return undefined;
   }
 
-  /** Set by Keyv. */
+  /** The namespace, which Keyv sets. */
   get namespace(): string | undefined {
     return this.#namespace;
   }
@@ -95,7 +111,10 @@ export class KeyvStore {
     this.#namespace = namespace;
   }
 
-  /** A failure rejects the promise of its call. Keyv 5 takes a failed `get` for a miss, so that is also emitted as "error". */
+  /**
+   * Adds a listener for the event "error". A failed call always rejects its promise. Keyv 5 treats a failed `get` as
+   * a miss, so the store also emits that failure as "error".
+   */
   on(event?: string, listener?: (error: unknown) => void): this {
     this.#hasNewListener = true;
     if (event === "error" && listener !== undefined) this.#listeners.push(listener);
@@ -128,7 +147,7 @@ export class KeyvStore {
     }
   }
 
-  /** Resolves to whether the key existed. */
+  /** Deletes a key, and resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
     return await writeIfPresent(this.#client, { op: "delete", key: this.#folder + key });
   }
@@ -140,7 +159,8 @@ export class KeyvStore {
       await this.#client.deletePrefix(folder);
       return;
     }
-    // Keyv 6 calls this only without a namespace. It clears a namespace through the iterator.
+    // Note that the calling instance has no namespace. Keyv 6 calls `clear` only for such an instance, and clears a
+    // namespace through the iterator.
     this.#keyv6.onCall("");
     const leftCount = await asOneCall(
       this.#client,
@@ -159,7 +179,8 @@ export class KeyvStore {
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Awaited<Value>], void> {
     const folder = this.#folder;
-    // The separator is left out, because an application can choose another one. Keyv 6 drops the keys of longer names.
+    // Scan for the namespace without the separator after it, because an application can choose another separator. The
+    // scan then also finds namespaces with longer names, but Keyv 6 drops their keys.
     const prefix = this.#keyv6.isInUse ? namespace ?? "" : "";
     const isPlain = prefix === "" && this.#sparesNamespaces;
     if (isPlain) this.#keyv6.onCall("");
@@ -178,16 +199,23 @@ export class KeyvStore {
     return (stored && withoutMark(stored)) as Value | undefined;
   }
 
-  /** The client sends concurrent puts together. Of several entries for one key, the last one counts. */
+  /**
+   * Sets the entries concurrently, so that the client batches the puts. If a key occurs several times, its last entry
+   * wins.
+   */
   async #setMany(entries: readonly KeyvEntry[]): Promise<void> {
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
     const writes = [...latest.values()].map(({ key, value, ttl }) => this.set(key, value, ttl));
-    // After a failure, the caller must not meet the other writes in progress.
+    // Wait for all writes before throwing the first failure, so that none is still in flight when the caller
+    // continues.
     await Promise.allSettled(writes);
     await Promise.all(writes);
   }
 
-  /** As in Keyv's own loop, a key that fails gives false and an "error". */
+  /**
+   * Deletes the keys concurrently. As in Keyv's own loop, a key whose delete fails gets the result false, and emits
+   * "error".
+   */
   async #deleteMany(keys: readonly string[]): Promise<boolean[]> {
     const results = await Promise.allSettled(keys.map((key) => this.delete(key)));
     for (const result of results) if (result.status === "rejected") this.#emit(result.reason);
@@ -198,13 +226,19 @@ export class KeyvStore {
     for (const listener of this.#listeners) listener(error);
   }
 
-  /** Whether `clear` and the iterator must skip the namespaces of Keyv 6, which lie in the folder without a name. */
+  /**
+   * Whether `clear` and the iterator must skip the keys of Keyv 6 namespaces. Those keys share the folder `PREFIX/`
+   * with the keys that have no namespace.
+   */
   get #sparesNamespaces(): boolean {
     if (this.#keyv6.isInUse) return this.#affectsAll !== true;
     return this.#affectsAll === false && !this.#namespace;
   }
 
-  /** The beginning of each key. The namespace of Keyv 4 and 5 is escaped, so that no folder contains another. */
+  /**
+   * The prefix of this store's keys, including the namespace under Keyv 4 and 5. The namespace is escaped, so that no
+   * folder contains another.
+   */
   get #folder(): string {
     return `${this.#prefix}${encodeURIComponent(this.#namespace ?? "")}/`;
   }

@@ -2,25 +2,34 @@
  * Tells the keys of a Keyv 6 instance without a namespace from those of the namespaces.
  *
  * Keyv 6 passes the key "1" of the namespace "users" as `users::1`, and does not tell the store its namespace. A key
- * without a namespace may contain `::` too. It belongs to no namespace if the only instance of a store has set it,
- * and that instance turns out to have none, or if it begins with `::`. That is a guess: an instance can change its
- * namespace, and another one can have the namespace that a key begins with.
+ * without a namespace may contain `::` too. Such a key counts as having no namespace if it begins with `::`, or if
+ * the store's only Keyv instance has set it, and that instance turns out to have no namespace. That is a guess: an
+ * instance can change its namespace, and another instance can have the namespace that the key begins with.
  * @module
  */
 
 const SEPARATOR = "::";
 
-/** Ends the value of such a key, for other processes. It is white space, because 0.5.0 passes it to `JSON.parse`. */
+/**
+ * Appended to the value of a key that contains `::` but has no namespace, so that other processes know that too. The
+ * mark is white space, because release 0.5.0 leaves it in the value, which then goes to `JSON.parse`.
+ */
 const MARK = " \t\r\t\n";
 
 export class KeyvOwnership {
   readonly #mayGuess: boolean;
   #instanceCount = 0;
   #hasNoNamespace = false;
-  /** What precedes the separator in the first key that was set. It is the namespace, if there is one. */
+  /**
+   * The text before the separator in the first key with a separator that was set. If the instance has a namespace,
+   * this is that namespace.
+   */
   #firstBeginning: string | undefined;
 
-  /** Without `mayGuess`, only the key itself counts. */
+  /**
+   * If `mayGuess` is false, only the text of a key decides whether it has a namespace, and not earlier calls or
+   * marks.
+   */
   constructor({ mayGuess }: { readonly mayGuess: boolean }) {
     this.#mayGuess = mayGuess;
   }
@@ -34,12 +43,18 @@ export class KeyvOwnership {
     this.#instanceCount++;
   }
 
-  /** Notes a call for this key, or for all keys that begin with it. */
+  /**
+   * Notes a call for this key or prefix. If it does not begin with a namespace and `::`, the calling instance has no
+   * namespace.
+   */
   onCall(key: string): void {
     this.#hasNoNamespace ||= !beginningOf(key);
   }
 
-  /** The value to store. */
+  /**
+   * Notes that a key is set, and returns the value to store. The value ends with `MARK` if the key only looks as if
+   * it had a namespace.
+   */
   onSet(key: string, value: string): string {
     if (!this.#mayGuess) return value;
     this.onCall(key);
@@ -50,9 +65,9 @@ export class KeyvOwnership {
     return this.#hasNoNamespace && typeof value === "string" ? value + MARK : value;
   }
 
-  /** Whether a stored entry belongs to the instance without a namespace that is calling. */
+  /** Whether a stored entry has no namespace. Requires: the calling instance of Keyv has no namespace. */
   isPlain(key: string, stored: string): boolean {
-    // A namespace has at least one character.
+    // Search from the second character, because a namespace has at least one character.
     if (!this.#mayGuess) return !key.includes(SEPARATOR, 1);
     const beginning = beginningOf(key);
     if (!beginning || stored.endsWith(MARK)) return true;

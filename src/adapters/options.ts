@@ -1,4 +1,8 @@
-/** What the adapters share. They need only the public methods of a client, which may come from another copy of the package. @module */
+/**
+ * Checks the options of the adapters. The adapters use only the public methods of a client, because the client may
+ * come from another copy of the package.
+ * @module
+ */
 import type { KvClient } from "../client/library/exports.ts";
 import { unknownField } from "../protocol/fields.ts";
 import { TTL_MS_MAX } from "../protocol/limits.ts";
@@ -9,7 +13,10 @@ interface AdapterOptions {
   readonly ttl_ms?: number;
 }
 
-/** Returns the options of an adapter, which may have `others` beside `client` and `prefix`. Throws `TypeError`. */
+/**
+ * Checks and returns the options of an adapter. `others` names the options that it takes besides `client` and
+ * `prefix`. Throws `TypeError`.
+ */
 export function requireOptions<Options extends AdapterOptions>(
   adapter: string,
   options: Options,
@@ -21,7 +28,7 @@ export function requireOptions<Options extends AdapterOptions>(
   const unknown = unknownField(options, ["client", "prefix", ...others], "the options");
   if (unknown !== undefined) throw new TypeError(`${adapter}: ${unknown.message}`);
   const { prefix, ttl_ms } = options;
-  // An adapter clears its store by deleting all keys with its prefix.
+  // Refuse an empty prefix, because an adapter clears its store by deleting all keys with its prefix.
   if (prefix !== undefined && (typeof prefix !== "string" || prefix === "")) {
     throw new TypeError(`${adapter}: prefix must be a text that is not empty`);
   }

@@ -1,26 +1,34 @@
 /** Writes that work in each kind of keyspace: strong, eventual, and with siblings. @module */
 import type { KvClient, QuartetError } from "../client/library/exports.ts";
 
-/** The clients whose keyspace has refused a transaction. */
+/** The clients whose keyspace has refused a transaction, and so is known to be eventual. */
 const eventual = new WeakSet<KvClient>();
 
-/** `KvClient` has a function of this name on its prototype. It returns undefined unless the client is plain. */
+/**
+ * The key of a function on the prototype of `KvClient` that runs steps as one call. That function returns undefined
+ * unless the client is *plain*: not a proxy, and without replaced methods.
+ */
 const STEPS_HOOK = Symbol.for("quartet.stepsOfPlainClient");
 
 /** The number of deletes that `deleteMatching` sends at a time. */
 const DELETES_MAX = 256;
 
 /**
- * Runs steps that a `drain` lets end once they have begun, if the client is a plain one. Any other object, such as a
- * wrapper or a mock, gets each call itself.
+ * Runs several steps as one call, so that a `drain` that begins meanwhile waits for all of them. This works only for
+ * a plain client (see `STEPS_HOOK`). With any other object, such as a wrapper or a mock, each step is an ordinary
+ * call of that object.
  */
 export function asOneCall<T>(client: KvClient, steps: (client: KvClient) => Promise<T>): Promise<T> {
-  // Reading the hook from the client would show it to a proxy, which could bind it to the client inside.
+  // Read the hook from the prototype. If it were read from the client, a proxy could bind it to the client inside,
+  // and the steps would bypass the proxy.
   const hook = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(client) ?? {}, STEPS_HOOK)?.value;
   return hook?.(client, steps) ?? steps(client);
 }
 
-/** A put that also replaces siblings. Otherwise each put would add one, until the key refuses all writes. */
+/**
+ * A put that also replaces the key's siblings. With plain puts, each would add a sibling, until the key refused all
+ * writes.
+ */
 export async function overwrite(
   client: KvClient,
   key: string,
@@ -48,18 +56,19 @@ export async function writeIfPresent(
       }
     }
     const { value, context } = await client.read(key);
-    // A read may miss the latest put, so a delete is sent in any case.
+    // Send a delete even if the read found nothing, because the read may have missed the latest put.
     if (write.op === "delete") await client.delete(key);
     else if (value !== undefined) await client.put(key, write.value, { context, ttl_ms: write.ttl_ms });
-    // The key and the value are valid, so the transaction was refused because of the keyspace.
+    // Remember that the keyspace is eventual. These calls have shown that the key and the value are valid, so only
+    // the keyspace's mode can have made it refuse the transaction.
     eventual.add(owner);
     return value !== undefined;
   });
 }
 
 /**
- * Like `deletePrefix`, but only for the entries that match. It too works at `QUORUM`, so that it misses no key.
- * Resolves to the number of entries that it has left.
+ * Like `deletePrefix`, but deletes only the entries that match. Like `deletePrefix`, it reads from a majority, so
+ * that it misses no key. Resolves to the number of entries that did not match.
  */
 export async function deleteMatching(
   client: KvClient,
@@ -72,7 +81,8 @@ export async function deleteMatching(
   const flush = (): Promise<unknown> =>
     Promise.all(
       keys.splice(0).map(async (key) => {
-        // The version may come from a clock that is ahead. A session that has seen it writes a later one.
+        // Read and delete in one session, so that the delete gets a later stamp than the version that was read.
+        // Otherwise it could lose to a version from a clock that is ahead.
         const session = client.session();
         await session.read(key, { level });
         await session.delete(key, { level });
@@ -87,7 +97,10 @@ export async function deleteMatching(
   return leftCount;
 }
 
-/** A strong keyspace refuses `QUORUM`. */
+/**
+ * The level that reaches a majority in the client's keyspace: `QUORUM`, or `LINEARIZABLE` in a strong keyspace, which
+ * refuses `QUORUM`.
+ */
 async function majorityLevel(client: KvClient, key: string): Promise<"QUORUM" | "LINEARIZABLE"> {
   try {
     await client.get(key, { level: "QUORUM" });
