@@ -5,12 +5,15 @@ import { join } from "@std/path";
 type Fields = Readonly<Record<string, string | number | boolean>>;
 
 /**
- * Settings for tests that need every live replica to count. Why: on a busy machine, a replica may get no CPU
+ * Settings for tests in which no live replica may be taken for dead. Why: on a busy machine, a replica may get no CPU
  * for longer than the default failure timeout.
  */
 export const PATIENT_PEERS = { failure_timeout_ms: 3000 };
 
-/** Like `PATIENT_PEERS`, for tests in which no request has to time out. */
+/**
+ * Like `PATIENT_PEERS`, but also with long timeouts for requests. For tests that do not wait for a request to time
+ * out.
+ */
 export const PATIENT = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
 
 /** The configuration of a test cluster. */
@@ -27,11 +30,11 @@ export interface ClusterOptions {
   readonly settings?: Fields;
   /** Top-level fields, such as `secret`. */
   readonly top?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
-  /** Whether replicas answer HTTP. */
+  /** Whether the replicas serve the HTTP API. */
   readonly http?: boolean;
   /**
-   * Whether the replicas run in the process of the test. They start much faster there, but cannot be killed
-   * or paused. With `QUARTET_BINARY` or `launcher`, the replicas are always processes of their own.
+   * Whether the replicas run inside the process of the test. They start much faster there, but cannot be killed or
+   * paused. With `QUARTET_BINARY` or `launcher`, the replicas always run as separate processes.
    */
   readonly inProcess?: boolean;
   /** A program that starts the replicas instead of `quartet`, with the same arguments. */
@@ -83,8 +86,8 @@ export async function removeReplicas(configFile: string, ...ids: string[]): Prom
 /**
  * Picks loopback addresses that are probably free.
  *
- * Uses a separate loopback host on Linux. Why: while a replica is down, another connection could take its
- * port on 127.0.0.1. Other systems may have only 127.0.0.1.
+ * On Linux, each cluster gets a random loopback host of its own. Why: on 127.0.0.1, another connection could take the
+ * port of a replica while the replica is down. Other systems may have only 127.0.0.1, so there it picks free ports.
  */
 export function pickPlaces(count: number): TestMember[] {
   const ids = Array.from({ length: count }, (_, index) => `r${index + 1}`);

@@ -5,8 +5,9 @@ const POLL_MS = 20;
 
 /**
  * Calls `condition` until it returns a value other than false or undefined, and resolves to this value.
- * Rejects after `withinMs`. The error contains `what`. Its cause is the error of the last call, if that call
- * threw one.
+ *
+ * Rejects after `withinMs`, with an error whose message contains `what`. If the last call of `condition` threw, that
+ * error is the `cause`.
  */
 export async function eventually<T>(
   condition: () => T | Promise<T>,

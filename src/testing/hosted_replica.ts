@@ -17,7 +17,10 @@ import { HostLog } from "../host/log.ts";
 import { runningConfig } from "../replica/configuration/stored.ts";
 import { siteAt } from "../start/site.ts";
 
-/** The operations of a test cluster on a replica, in the process of the test or in its own. */
+/**
+ * What a test cluster can do with a replica, whether the replica runs inside the process of the test or as a separate
+ * process.
+ */
 export type TestReplica = Pick<
   ReplicaProcess,
   | ("id" | "dataDirectory" | "logFile" | "state" | "ending" | "process" | "ended")

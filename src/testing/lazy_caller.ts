@@ -1,6 +1,6 @@
 /**
- * The client of a `RealCluster`. It closes its connections when it is idle, because they would keep the process
- * of a test running that has not stopped its cluster.
+ * The client of a `RealCluster`. It closes its connections when it is idle. Otherwise, if a test did not stop its
+ * cluster, the open connections would keep the test's process from exiting.
  * @module
  */
 import { clearTimeout, setTimeout } from "../base/real_time.ts";

@@ -11,8 +11,8 @@ export const PROGRAM_ROOT: string = fromFileUrl(new URL(IS_PACKAGED ? ".." : "..
 export const PROGRAM = `${PROGRAM_ROOT}main.${IS_PACKAGED ? "js" : "ts"}`;
 
 /**
- * The program that runs `binary`. Without one it runs the sources, or their bundle in `QUARTET_BUNDLE`, which
- * `deno task test --shipped` sets because a bundle starts much faster.
+ * The program that runs `quartet`: `binary`, if that is given. Otherwise it is the bundle in `QUARTET_BUNDLE`, or
+ * else the sources. `deno task test --shipped` sets that variable, because a bundle starts much faster.
  */
 export function quartetProgram(binary: string | undefined): Program {
   const file = binary ?? Deno.env.get("QUARTET_BUNDLE");

@@ -45,22 +45,27 @@ import { RealRecord } from "./real_record.ts";
 import { ReplicaSet } from "./replica_set.ts";
 import { Watchdog } from "./watchdog.ts";
 
-/** The configuration of the cluster. Tables are as in `cluster.toml`. */
+/**
+ * The configuration of a `RealCluster`. `keyspace` and `settings` take the same fields as the tables of these names
+ * in `cluster.toml`.
+ */
 export interface RealClusterOptions extends Pick<ClusterOptions, "replicas" | "settings"> {
   /** The keyspaces by name. The first one is the default. */
   readonly keyspace?: Required<ClusterOptions>["keyspaces"];
 }
 
-/** Long enough for a busy machine. */
+/** The default time limit of `until` and `assertConverged`. It is long enough for a busy machine. */
 const WITHIN_MS = 30_000;
 
 /** `QUARTET_KEEP=1` keeps the directories of all clusters. */
 const KEEPS_ALWAYS = (Deno.env.get("QUARTET_KEEP") ?? "") !== "";
 
 /**
- * A cluster under test, with its own ports and directory. It has four replicas by default. End it with `await
- * using` or `stop`; if a test exits without either, a watchdog process kills the replicas. With
- * `QUARTET_BINARY=dist/quartet`, the replicas run that binary.
+ * A cluster of real replica processes for a test, with its own ports and directory. It has four replicas by default.
+ *
+ * End it with `await using` or `stop`. If a test exits without either, a watchdog process kills the replicas.
+ *
+ * With `QUARTET_BINARY=dist/quartet`, the replicas run that binary.
  */
 export class RealCluster implements AsyncDisposable {
   readonly #processes: ReplicaSet;
@@ -69,7 +74,7 @@ export class RealCluster implements AsyncDisposable {
   readonly #caller: LazyCaller;
   readonly #record = new RealRecord();
   readonly #activeFaults: ActiveFaults;
-  /** The killed replicas that are not ready again. */
+  /** The replicas that were killed, and have not yet restarted and become ready. */
   readonly #away = new Set<string>();
   #clientCount = 0;
   #keepsDirectory = false;
@@ -84,7 +89,7 @@ export class RealCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts all replicas, and waits until each sees all others alive. Throws `TypeError` if an option is
+   * Starts all replicas, and waits until each replica sees all others as alive. Throws `TypeError` if an option is
    * invalid.
    */
   static async start(options: RealClusterOptions = {}): Promise<RealCluster> {
@@ -143,13 +148,16 @@ export class RealCluster implements AsyncDisposable {
     return this.#processes.config;
   }
 
-  /** Keeps the directory after the test. A test calls this method when it has failed. */
+  /**
+   * Keeps the directory after the test, so that you can inspect the logs and the data. Call this when a test has
+   * failed.
+   */
   keepDirectory(): void {
     this.#keepsDirectory = true;
     this.#watchdog.keepDirectory();
   }
 
-  /** The last lines of all logs, as text for the developer. */
+  /** The last lines of each replica's log, as text to print when a test fails. */
   logs(): string {
     return this.#processes.logs();
   }
@@ -203,7 +211,10 @@ export class RealCluster implements AsyncDisposable {
     return { operation, result };
   }
 
-  /** Waits until the condition holds. Throws after `withinMs`. */
+  /**
+   * Waits until the condition holds. Throws after `withinMs`, which is 30 s by default, and then keeps the directory.
+   * `what` describes the condition in the error.
+   */
   async until(
     condition: () => boolean | Promise<boolean>,
     options: { readonly withinMs?: number; readonly what?: string } = {},
@@ -227,8 +238,8 @@ export class RealCluster implements AsyncDisposable {
   }
 
   /**
-   * Injects a fault for `forMs`, or until `heal`. Stopped replicas ignore it. Resolves when the fault is
-   * active. The other replicas detect a partition or a pause only after a timeout.
+   * Injects a fault that lasts for `forMs`, or until `heal`. Stopped replicas are not affected. Resolves when the
+   * fault is active. The other replicas detect a partition or a pause only after a timeout.
    */
   async fault(fault: RealFault): Promise<void> {
     const { kind, replicas, forMs = 0 } = fault;
@@ -290,7 +301,7 @@ export class RealCluster implements AsyncDisposable {
     const member = this.#requireKnown(replica);
     const view = await this.#caller.use((caller) => askHoldings(caller, [member], keyspace, []));
     const failure = view.failures.get(replica);
-    // Throws if a running replica does not answer. Why: that replica would look empty, and if no replica
+    // Throw if a running replica does not answer. Otherwise that replica would look empty, and if no replica
     // answered, all copies would look equal.
     if (failure !== undefined && this.#processes.isRunning(replica)) {
       throw new Error(`${replica} does not list its versions: ${failure.message}`);
@@ -321,14 +332,17 @@ export class RealCluster implements AsyncDisposable {
     const config = this.#keyspace(keyspace);
     const serving = [...this.#holders(config).any].filter((id) => this.#isServing(id));
     const states = await this.#states(config, serving);
-    // The data of a replica that is down is unknown, not empty. One may have stopped while it was asked.
+    // Leave out any replica that has stopped while it was being asked, because its data is unknown, not empty.
     for (const id of serving) if (!this.#isServing(id)) states.delete(id);
     const history = this.#record.history(config, this.ids, states);
     const keys = history.operations.map(({ key }) => key);
     return { ...history, ...this.#comparison(config, states, keys) };
   }
 
-  /** The verdict of the judges on the history. Under the model `quorum`, the running replicas must agree. */
+  /**
+   * Checks the history of a keyspace against a consistency model, and returns the verdict. Under the model `quorum`,
+   * the running replicas must also store the same versions.
+   */
   async verdict(model: Model, keyspace?: string): Promise<Verdict> {
     return judgeRunning(await this.history(keyspace), model);
   }
@@ -340,9 +354,10 @@ export class RealCluster implements AsyncDisposable {
   }
 
   /**
-   * Stops the replicas and removes their directory. After a failure, or with `QUARTET_KEEP=1`, keeps the
-   * directory and prints its path. Throws an error with the logs if a replica ended by itself.
-   * Further calls have the same result.
+   * Stops the replicas and removes their directory. After a failure, or with `QUARTET_KEEP=1`, it keeps the directory
+   * and prints its path.
+   *
+   * Throws an error with the logs if a replica has exited unexpectedly. Calling `stop` again gives the same result.
    */
   stop(): Promise<void> {
     return this.#stopped ??= this.#stop();
@@ -381,7 +396,8 @@ export class RealCluster implements AsyncDisposable {
   async #disturb(id: string, request: FaultRequest): Promise<void> {
     if (!this.#isServing(id)) return;
     const { result } = await this.#caller.use((caller) => caller.ask(id, request));
-    // A replica that was killed in the meantime has no faults.
+    // Ignore the failure if the replica was killed in the meantime, because a stopped replica has no faults to start
+    // or end.
     if (result.ok || !this.#isServing(id)) return;
     throw new Error(`${id} did not start or end a fault: ${result.failure.message}`);
   }
@@ -423,7 +439,10 @@ export class RealCluster implements AsyncDisposable {
     );
   }
 
-  /** How checkers compare the copies of the keys in `states` and of `others`. */
+  /**
+   * The options for comparing copies: whether tombstones may be missing, and which replicas should store each key. It
+   * covers the keys in `states`, and the keys `others`.
+   */
   #comparison(
     keyspace: KeyspaceConfig,
     states: ReadonlyMap<string, FinalState>,

@@ -26,12 +26,15 @@ export const REAL_FAULT_KINDS = [
   "drop",
 ] as const;
 
-/** One fault. Each kind uses only some of the fields. */
+/** A fault to inject into a `RealCluster`. Each kind uses only some of the fields. */
 export interface RealFault {
   readonly kind: typeof REAL_FAULT_KINDS[number];
   readonly replicas: readonly string[];
   readonly peers?: readonly string[];
-  /** The duration; default or 0: until `heal`, at most an hour. Not allowed for `kill` and `wipe`. */
+  /**
+   * How long the fault lasts, in milliseconds. If this is absent or 0, the fault lasts until `heal`, but at most an
+   * hour. Not allowed for `kill` and `wipe`.
+   */
   readonly forMs?: number;
   readonly delayMs?: number;
   readonly skewMs?: number;
@@ -54,7 +57,7 @@ const FIELDS: Fields = {
  */
 export function planFault(planned: RealFault, memberIds: readonly string[]): FaultPlan {
   const { kind, replicas = [], peers = [], forMs = 0, delayMs = 0, skewMs = 0, perMille = 0 } = planned;
-  // The kind is checked at run time. Why: tests run without type checks.
+  // Check the kind at run time too, because tests may run without type checks.
   if (!REAL_FAULT_KINDS.includes(kind)) {
     throw new TypeError(`a real cluster has no fault "${kind}"; it has: ${REAL_FAULT_KINDS.join(", ")}`);
   }

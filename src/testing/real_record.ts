@@ -48,8 +48,8 @@ export class RealRecord {
   }
 
   /**
-   * Records that a data directory was deleted. Requires: the replica is down. Until then, it may acknowledge
-   * writes that are lost with the directory.
+   * Records that a data directory was deleted. Requires: the replica is down, because a running replica could still
+   * acknowledge writes after the recorded time, and they would be lost with the directory.
    */
   onDiskLoss(replica: string): void {
     this.#diskLosses.push({ replica, atMs: this.nowMs });

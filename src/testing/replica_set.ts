@@ -1,6 +1,6 @@
 /**
- * The replicas of a test cluster, as child processes. This file is part of the npm package and also runs on
- * Node, so it imports neither the commands nor the host; `LocalCluster` in `processes.ts` adds those.
+ * The replicas of a test cluster, as child processes. This file is part of the npm package and also runs on Node, so
+ * it imports neither the commands nor the host. `LocalCluster` in `tests/harness/processes.ts` adds those.
  * @module
  */
 import { TextDecoder } from "node:util";
@@ -27,7 +27,7 @@ export function binaryUnderTest(): string | undefined {
   return path === undefined || path === "" ? undefined : resolve(PROGRAM_ROOT, path);
 }
 
-/** Creates a replica that calls `onDeath` when it ends without a request. */
+/** Creates a replica that calls `onDeath` if it exits without having been stopped or killed by the test. */
 export type MakeReplica = (
   id: string,
   launch: Launch,
@@ -44,7 +44,7 @@ export class ReplicaSet implements AsyncDisposable {
   readonly config: string;
   /** The address of each replica, in the order of the ids. */
   readonly places: readonly TestMember[];
-  /** One message for each replica that ended without a request. */
+  /** One message for each replica that has exited without having been stopped or killed by the test. */
   readonly deaths: string[] = [];
   readonly #replicas: ReadonlyMap<string, TestReplica>;
   #keepsDirectory = false;
@@ -154,7 +154,7 @@ export class ReplicaSet implements AsyncDisposable {
     return await Deno.readTextFile(this.#replica(id).logFile);
   }
 
-  /** The last lines of all logs, as text for the developer. */
+  /** The last lines of each replica's log, as text to print when a test fails. */
   logs(): string {
     return [...this.#replicas.values()].flatMap(({ id, logFile, state }) => [
       `${id} is ${state}; the end of ${logFile}:`,

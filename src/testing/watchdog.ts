@@ -1,6 +1,6 @@
 /**
- * Removes a cluster whose test has exited without stopping it. An exit handler is not enough, because test
- * runners kill their workers. A separate process therefore waits for the end of a pipe from the test.
+ * Removes a cluster whose test has exited without stopping it. An exit handler would not be enough, because test
+ * runners kill their workers. So a separate process reads a pipe from the test, and cleans up when that pipe closes.
  * @module
  */
 import { PROGRAM, PROGRAM_ROOT } from "./quartet_command.ts";
@@ -22,9 +22,9 @@ export class Watchdog {
     this.#pipe = this.#child.stdin.getWriter();
   }
 
-  /** Tells the watchdog to end only the replicas. */
+  /** Tells the watchdog to keep the directory when it kills the replicas. */
   keepDirectory(): void {
-    // The write fails if the watchdog has been stopped, and then it removes nothing.
+    // Ignore a failed write. It means that the watchdog has been stopped, and so will remove nothing anyway.
     this.#pipe.write(new Uint8Array(1)).catch(() => {});
   }
 
@@ -32,7 +32,7 @@ export class Watchdog {
   async stop(): Promise<void> {
     attempt(() => this.#child.kill("SIGKILL"));
     await this.#child.status;
-    // The end of the process may have closed the pipe already.
+    // Ignore a failure, because the pipe may already have closed when the process ended.
     await this.#pipe.close().catch(() => {});
   }
 }
