@@ -17,7 +17,7 @@ export const SESSION_FLAGS: Flags = {
 
 type Row = readonly [term: string, meaning: string];
 
-/** Names the topic of `environmentPage` on other pages. */
+/** The row with which other help pages refer to `environmentPage`. */
 export const ENVIRONMENT_ROW: Row = [
   "quartet help environment",
   "environment variables, files and exit codes",
@@ -38,7 +38,10 @@ const CLIENT_FILES: readonly Row[] = [
   ["~/.quartet_history", "the last lines typed in the console"],
 ];
 
-/** The overview of the verbs. It leaves out `watch-leader` in favour of `show events`. */
+/**
+ * The names of the verbs, grouped by task for the help pages. `watch-leader` is omitted in favour of
+ * `show events`.
+ */
 const TASKS: Readonly<Record<string, string>> = {
   "READ AND WRITE": "get put delete expire resolve keys scan count watch",
   "COORDINATE CLIENTS": "cas increment txn lock",

@@ -21,8 +21,8 @@ export interface Command {
 }
 
 /**
- * Splits text at LF, CR LF and CR. A line keeps a CR that no LF follows, because that CR may turn out to be
- * part of a quoted value. The last element is the text after the last line end.
+ * Splits text at LF, CR LF and CR. If a line ends with a CR alone, the line keeps that CR, because the CR may
+ * turn out to be part of a quoted value. The last element is the text after the last line end.
  */
 export function splitLines(text: string): string[] {
   return text.split(/\r?\n/).flatMap((line) =>
@@ -47,7 +47,8 @@ export async function* commandsOf(
     const text = reader.add(line);
     if (text === undefined) continue;
     if (isBlankLine(text)) refuseHiddenLine(text, begin);
-    // If commands end with CR, a CR within quotes is a line end too. The last command may have no line end.
+    // If this command or the previous one ends with a CR, the text uses CR as its line end, so convert the CRs
+    // within quotes to LF. The previous command counts too, because the last command may have no line end.
     endsWithCr ||= text.endsWith("\r");
     yield { text: endsWithCr ? text.replace(/\r$/, "").replaceAll(/\r\n?/g, "\n") : text, line: begin };
     endsWithCr = text.endsWith("\r");

@@ -66,7 +66,7 @@ interface Walk {
   readonly positionals: readonly string[];
   /** The kind of value that must follow, if the last word is a flag that takes a value. */
   readonly valueFlag?: string;
-  /** Whether `--` was typed. */
+  /** Whether `--` was typed, after which no word is a flag. */
   readonly isOver: boolean;
 }
 
@@ -77,7 +77,8 @@ function walk(words: readonly string[], grammar: Grammar): Walk {
     const word = words[at]!;
     if (word === "--") return { positionals: [...positionals, ...words.slice(at + 1)], isOver: true };
     const name = /^--[^=]+$/.test(word) ? word.slice(2) : "";
-    // Another command may have a flag with the same name but a different kind of value.
+    // Prefer the command's own flag, because another command may have a flag with the same name but a different
+    // kind of value.
     const flag = commandOf(positionals[0], grammar)?.flags?.[name] ?? flags[name];
     if (flag?.value !== undefined) {
       at++;

@@ -18,7 +18,10 @@ import { pauseFor } from "../text/stop_signal.ts";
 /** Maximum number of history lines that the arrow keys can recall. */
 const HISTORY_SIZE = 1000;
 
-/** A terminal that does not mark pastes sends a long one in pieces, which follow each other within this time. */
+/**
+ * How long to wait for more lines of a paste. A terminal without bracketed paste sends a long paste in pieces,
+ * which are assumed to follow each other within this time.
+ */
 const PASTE_GAP_MS = 200;
 
 /** Runs the lines that the user types until the user exits. Returns the exit code. */
@@ -85,7 +88,7 @@ class Console {
     );
     terminal.on("close", () => {
       this.#isClosed = true;
-      // After Ctrl-D the cursor is still on the line of the prompt.
+      // Start a new line, because after Ctrl-D the cursor is still on the line of the prompt.
       if (!session.isOver) process.stdout.write("\n");
       if (this.#running === undefined) resolve();
     });
@@ -173,8 +176,9 @@ class Console {
   }
 
   /**
-   * Discards the rest of a paste, including a last line that still waits for Enter. The lines may be part of a value
-   * or of a transaction, or meant for another keyspace, so running them could delete a key.
+   * Discards the rest of a paste, including a last line that still waits for Enter. Called after a command that
+   * was not understood, or a session verb that failed. The remaining lines may then be part of a value or of a
+   * transaction, or meant for another keyspace, so running them could delete a key.
    */
   async #dropPasted(stop: AbortSignal): Promise<void> {
     let count = 0;
@@ -210,10 +214,14 @@ class Console {
     this.#terminal.write(null, { ctrl: true, name: "u" });
   }
 
-  /** Called when the connection to a replica has ended. */
+  /**
+   * Handles the end of the connection to a replica. If that replica is the coordinator and is down, tells the
+   * user.
+   */
   async #onLost(replica: string): Promise<void> {
     const { state } = this.#session;
-    // A running command reports the failure itself.
+    // Report only the loss of the coordinator, and only between commands: a running command reports the failure
+    // itself.
     if (replica !== state.coordinator || this.#running !== undefined || this.#output.isJson) return;
     const message = await this.#session.checkCoordinator(new Output({ isJson: false }).paintOut);
     if (message === undefined || this.#isClosed) return;

@@ -72,7 +72,7 @@ export class HistoryFile {
     this.#lines = lines.slice(-LINE_COUNT_MAX);
     // Change only a regular file. Why: the path may be /dev/null, whose mode must not be changed.
     if (!Deno.statSync(file).isFile) return;
-    // An existing file may be readable by others.
+    // Restrict the mode, because an existing file may be readable by other users.
     if (Deno.build.os !== "windows") Deno.chmodSync(file, 0o600);
     if (lines.length <= 2 * LINE_COUNT_MAX) return;
     const shorter = `${file}.${Deno.pid}`;

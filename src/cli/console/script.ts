@@ -53,7 +53,10 @@ export async function runScript(
   return exitCode;
 }
 
-/** The start of a failed command. It ends within the header of a PEM text, so that no key reaches a log. */
+/**
+ * The start of a failed command, for the error message. A PEM text is cut within its header line, so that no
+ * private key reaches a log.
+ */
 function shownCommand(command: string): string {
   const [first = ""] = command.trim().split("\n", 1);
   return printable(cut(first.replace(/-{4,} ?BEGIN.*/, startOfText), SHOWN_LENGTH_MAX));
@@ -66,7 +69,7 @@ function shownCommand(command: string): string {
 export async function* linesOf(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let decoder: ScriptDecoder | undefined;
   let rest = "";
-  // A CR at the end of a chunk waits for the next chunk, which may begin with LF.
+  // Hold back a CR at the end of a chunk, because the next chunk may begin with the LF of the same line end.
   let cr = "";
   for await (const chunk of stream) {
     decoder ??= new ScriptDecoder(chunk);
@@ -107,7 +110,8 @@ class ScriptDecoder {
     try {
       text = this.#decoder.decode(chunk, { stream: true });
     } catch {
-      // In UTF-8, skip the rest of a character that began in the previous chunk.
+      // Find the line of the first invalid byte, for the error message. First skip any UTF-8 continuation bytes:
+      // they belong to a character that began in the previous chunk, and would look invalid here.
       const begin = chunk.findIndex((byte) => (byte & 0xc0) !== 0x80);
       const [valid = ""] = new TextDecoder(this.#encoding).decode(chunk.subarray(begin)).split("\ufffd", 1);
       throw this.#notText(this.#line + valid.split("\n").length - 1);

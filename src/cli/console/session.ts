@@ -176,7 +176,7 @@ export class Session {
     })));
     const own = answers.find(({ id }) => id === coordinator);
     if (own === undefined || own.result.ok || !LOST.has(own.result.failure.code)) return undefined;
-    // Another command may have changed the coordinator in the meantime.
+    // Do nothing if another command has changed the coordinator while the status requests were in flight.
     if (this.state.coordinator !== coordinator) return undefined;
     const live = answers.flatMap(({ id, result }) =>
       result.ok && result.value.kind === "status" ? [{ id, status: result.value.status }] : []
@@ -223,8 +223,8 @@ export class Session {
     const present = await presentCluster({ caller: this.caller, config: this.#config });
     if (!present.ok) return;
     const { config } = present.value;
-    // If no replica reports a change, the result comes from the cluster file, which may be older than what
-    // the session already knows.
+    // Keep what the session knows if `presentCluster` has only returned the cluster file, as it does when no
+    // replica reports a change. The file may be older than the session's knowledge.
     if (config === undefined || config !== this.#config) this.state.cluster = knownCluster(present.value);
   }
 
@@ -273,8 +273,8 @@ export class Session {
     );
     if (code === undefined) return interrupted(verb, output);
     if (caller.coordinator !== state.coordinator) {
-      // No warning about writes is needed. Why: a replica that is down or refuses a request has not applied
-      // the write.
+      // The caller has failed over by itself. Unlike `checkCoordinator`, do not warn that a write may have been
+      // applied: the old coordinator was down or refused the request, so it has not applied the write.
       const gone = output.paintErr.yellow(`${state.coordinator} does not accept requests`);
       output.note(`${gone}: switched to ${caller.coordinator}`);
       this.#switchTo(caller.coordinator);
@@ -293,7 +293,10 @@ function interrupted(verb: Verb, output: Output): number {
   return EXIT_STOPPED;
 }
 
-/** The words of a command that are values. The last word may be a level instead. */
+/**
+ * The words of a command that are values: those after the key, except any word after the first value that names a
+ * consistency level. Empty if the verb takes no value.
+ */
 function valuesIn([name = "", _key, ...values]: readonly string[]): readonly string[] {
   return takesValue(findVerb(name)) ? values.filter((word, index) => index === 0 || !parseLevel(word)) : [];
 }

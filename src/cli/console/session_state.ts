@@ -74,7 +74,7 @@ export class SessionState {
   /** The level set with `level`, if requests to this keyspace accept it. */
   levelIn(keyspace: string | undefined, { isWrite }: { readonly isWrite: boolean }): Level | undefined {
     const mode = this.#modeOf(keyspace);
-    // Writes to a strong keyspace have only one consistency level.
+    // Pass no level for a write to a strong keyspace, because such writes have only one consistency level.
     if (this.level === undefined || mode === "strong" && isWrite) return undefined;
     return this.levelsIn(keyspace).includes(this.level) ? this.level : undefined;
   }

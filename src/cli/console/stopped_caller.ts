@@ -3,7 +3,10 @@ import { fail } from "../../base/failure.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { Outcome } from "../../client/client.ts";
 
-/** A view of `caller` whose `request` and `ask` fail once `stop` is aborted. Requests in flight get their answers. */
+/**
+ * Wraps `caller`, so that new calls of `request` and `ask` fail once `stop` is aborted. Requests that are already
+ * in flight still get their answers.
+ */
 export function callerUntil(stop: AbortSignal, caller: Caller): Caller {
   const refuse = (): Promise<Outcome> =>
     Promise.resolve({

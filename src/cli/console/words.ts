@@ -76,7 +76,10 @@ export function isBlankLine(line: string): boolean {
 /** A word without characters that are special to a shell or to `splitWords`. */
 const PLAIN_WORD = /^[\p{L}\p{M}\p{N}_:.@%+,/-][\p{L}\p{M}\p{N}_:.@%+,/=-]*$/u;
 
-/** Quotes a key for a message. Without quotes, one that looks like the id of a replica would be printed as an address. */
+/**
+ * Quotes a key for a message. A key that looks like the id of a replica is always quoted, because the output
+ * would otherwise show the key as an address (see `withReadableIds`).
+ */
 export function quoteKey(key: string): string {
   return PLAIN_WORD.test(key) && withReadableIds(key) !== key ? `'${key}'` : quoteWord(key);
 }
@@ -229,7 +232,9 @@ export class WordReader {
     this.#begin = begin;
     this.hasComment ||= character === "#" && this.#words.length > 0;
     const blank = this.#gap.at(-1) ?? "";
-    // A lone no-break space between two words separates them, and is not part of the second word.
+    // Decide whether unusual whitespace before this word may be meant as part of the word. It is not if the gap
+    // begins with unusual whitespace, as when a lone no-break space separates two words, or if the word begins
+    // with a quote.
     const mayBelong = isForeign(blank) && !isForeign(this.#gap[0]!) && !/['"]/.test(character);
     this.#blankBefore = mayBelong ? blank : undefined;
     this.#gap = "";
@@ -243,9 +248,10 @@ export class WordReader {
       this.#open = character;
       if (++this.#quoteCount === 1) this.#isNamed = /^[^[{(<]*[:=/]$/.test(this.#partial);
       this.#isJoined ||= closed !== undefined && closed !== character;
-      // CSV and SQL escape a quote by doubling it, but a shell removes both quotes.
+      // Reject a doubled quote, as in 'it''s': CSV and SQL read it as one quote, but a shell removes both quotes.
       if (closed === character) this.#reject(`${closed}${closed} does not stand for a quote`);
-      // The value of a flag may be quoted like a word.
+      // A quote counts as the start of the word even after `--flag=` or the $ of $'…', so that the value of a
+      // flag may be quoted like a word.
       const [, flag] = /^(--[a-z-]+=|)(\$?)$/.exec(this.#partial) ?? [];
       if (flag === undefined) return;
       this.#isEscaped = character === "'" && this.#isBare && this.#partial.endsWith("$");
@@ -286,7 +292,10 @@ export class WordReader {
     this.#quoteCount = 0;
   }
 
-  /** A shell removes quotes within a word, but in {"a":1} and rock'n'roll they are part of the text. */
+  /**
+   * Rejects a word that mixes quoted and unquoted text: a shell would remove the quotes, but in {"a":1} and
+   * rock'n'roll they are meant as part of the text. The form user:'two words' only gets a warning.
+   */
   #checkInnerQuotes(): void {
     if (this.#quoteCount === 1 && this.#isNamed && this.#hasQuotedBlank && this.#closed !== undefined) {
       this.warning ??= `the quotes are not stored: ${cut(this.#partial, SHOWN_MAX)}`;
