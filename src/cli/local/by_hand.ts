@@ -1,8 +1,10 @@
 /**
  * Finds and controls the replicas of a local cluster that a user has started with `quartet replica --id ID`.
  *
- * A command line does not identify a replica: a shell or `timeout` that runs it has the same words. So the process must
- * also have the lock file of a data directory open. Windows does not tell that, and no replica is found there.
+ * The command line alone does not identify a replica, because a shell or `timeout` that runs the replica has the
+ * same words in its own command line. So the process must also have the lock file of a data directory open. On
+ * Windows the open files of a process cannot be listed, so no replica is found there.
+ *
  * @module
  */
 import { basename, join, resolve } from "@std/path";
@@ -71,7 +73,7 @@ export function isPaused({ state }: ListedProcess): boolean {
   return state.startsWith("T");
 }
 
-/** Sends the signal of a verb, and waits until it has taken effect. */
+/** Sends the signal for `verb` to the replica. After `kill` and `pause`, waits until the signal has taken effect. */
 export async function signalReplica(replica: ListedReplica, verb: SignalVerb): Promise<void> {
   const { id, pid } = replica;
   if (verb === "pause" && isPaused(replica)) throw new Error(`${id} is paused, not ready`);

@@ -1,4 +1,9 @@
-/** What a supervisor checks and takes before it starts replicas: the data directory, and the ports. @module */
+/**
+ * Prepares the start of a local cluster: locks its data directory, reserves its ports, and checks that it can
+ * run.
+ *
+ * @module
+ */
 import { join } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
 import { isWithout } from "../../config/agreed.ts";
@@ -29,18 +34,24 @@ import { shortPath, typedPath } from "./program.ts";
 import { lastOffset, writeRecord } from "./record.ts";
 import { roomProblem } from "./room.ts";
 
-/** A cluster that may start. */
+/** A cluster that has passed the checks. Its data directory stays locked, and its ports reserved, until `release`. */
 export interface Claim {
-  /** With the ports and the secret of this start. */
+  /** The setup, with the ports and the secret that this start has chosen. */
   readonly setup: ClusterSetup;
-  /** The addresses that the cluster has left to somebody else. */
+  /**
+   * The addresses in the cluster file, if the cluster has moved to other ports because some were taken; else
+   * empty.
+   */
   readonly left: readonly HostAndPort[];
-  /** The replicas of the file that a command has removed from the cluster. */
+  /** The replicas that are still in the cluster file, although a command has removed them from the cluster. */
   readonly removed: readonly string[];
   release(): Promise<void>;
 }
 
-/** Throws an error that says why the cluster cannot start. The process must then end, to release what it has taken. */
+/**
+ * Locks the data directory, reserves the ports, and checks that the cluster can start. If it cannot, throws an
+ * error that says why. The process must then exit, because only that releases the lock and the ports.
+ */
 export async function claim(given: ClusterSetup, report: (line: string) => void): Promise<Claim> {
   const lock = await claimDirectory(given, report);
   refuse(openProblem(given));
@@ -66,7 +77,10 @@ function refuse(...obstacles: (string | undefined)[]): void {
   if (lines.length > 0) throw new Error(lines.join("\n"));
 }
 
-/** Returns the locked file that keeps other supervisors out. */
+/**
+ * Creates and locks the data directory, or throws if it is in use. Returns the lock file, which keeps other
+ * supervisors out for as long as it is open.
+ */
 async function claimDirectory(setup: ClusterSetup, report: (line: string) => void): Promise<Deno.FsFile> {
   const { dataDirectory, configFile, clusterCommand } = setup;
   const path = clusterFilePath(dataDirectory);
@@ -117,7 +131,8 @@ async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly
   const wanted = placesOf(file.value.members);
   const reservation = await reservePorts(wanted, lastOffset(setup.configFile));
   if (reservation.offset !== 0 && isListingCostly()) {
-    // The ports may be taken by replicas of this cluster, whose locks were removed with their directory.
+    // Some ports are taken, so list the processes after all. The ports may belong to replicas of this cluster
+    // that the search by lock files has missed, because their lock files were removed with their directory.
     const cluster = findCluster(setup.dataDirectory, { isThorough: true });
     if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
   }
@@ -126,7 +141,11 @@ async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly
   return { ...reservation, wanted };
 }
 
-/** A second cluster from one file would start on other ports, and draw the clients of the first one to its empty data. */
+/**
+ * The reason to refuse the start if a cluster already runs from this cluster file; otherwise undefined. A second
+ * cluster would get other ports and record them for the file, so the clients of the first cluster would connect
+ * to the second one and find no data.
+ */
 function secondClusterProblem({ config, configFile, dataDirectory }: ClusterSetup): string | undefined {
   const file = realFile(configFile);
   const running = `the cluster of ${shortPath(configFile)} is already running`;
@@ -168,7 +187,11 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
   ]);
 }
 
-/** A replica that the newest configuration lacks was removed, unless an edit of the file is just adding it. */
+/**
+ * The replicas in the cluster file that a command has removed from the cluster. The newest stored configuration
+ * lacks them, although its baseline of the cluster file (`StoredConfiguration.file`) has them. A replica that
+ * both lack was not removed, but is being added by an edit of the file.
+ */
 async function removedMembers(setup: ClusterSetup): Promise<string[]> {
   const newest = await newestStored(replicaDirectories(setup));
   if (newest === undefined) return [];

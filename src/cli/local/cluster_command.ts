@@ -100,13 +100,16 @@ async function control(
     if (file.configFile !== configFile) {
       writeNote(`the cluster in ${shortPath(dataDirectory)} was started from ${file.configFile}`);
     }
-    // A replica that would refuse to start must not be stopped first.
+    // Check the secret before stopping anything. Otherwise a restart would stop a replica that then refuses to
+    // start.
     if (verb === "restart" || verb === "start") requirePrivateSecret(config, configFile);
-    // A restored replica that meets one which is still running may learn again that it has missed deletes.
+    // To restore several replicas, stop all of them before starting any. Otherwise a restored replica could learn
+    // from a peer that is still running that it has missed deletes, and would be left out again.
     const isRestore = startFlags.includes("--restore") && ids.length > 1;
-    // An unclean stop must not keep the replicas down. Any other cause fails the restart too.
+    // If the stop fails, only print the error: an unclean exit must not keep the replicas down, and any other
+    // cause makes the restart below fail too.
     if (isRestore) await askSupervisor(file, "stop", ...ids).then(print, (error) => writeNote(error.message));
-    // Otherwise the replicas restart one at a time, so that the rest of the cluster keeps answering.
+    // An ordinary restart takes one replica at a time, so that the rest of the cluster keeps answering.
     const batches = verb === "restart" && !isRestore ? ids.map((id) => [id]) : [ids];
     for (const batch of batches) print(await askSupervisor(file, verb, ...batch, ...startFlags));
   } else if (replicas.length > 0) {

@@ -23,7 +23,10 @@ import { findReplicas, type Launch, STOP_WITHIN_MS } from "./replica_process.ts"
 /** The supervisor locks this file while it runs. */
 export const SUPERVISOR_LOCK = "supervisor.lock";
 
-/** The supervisor touches its lock file in this interval, as a sign of life for other machines. */
+/**
+ * The interval at which the supervisor updates the modification time of its lock file. Other machines that share
+ * the directory can then tell that the supervisor is running.
+ */
 export const TOUCH_MS = 3000;
 
 /** A cluster that can be started on this machine. */
@@ -35,7 +38,7 @@ export interface ClusterSetup extends Launch {
   readonly isPrivate: boolean;
   /** The command that controls this cluster, without a verb, such as `deno task cluster --config x.toml`. */
   readonly clusterCommand: string;
-  /** The same without the flags that select this cluster. */
+  /** Like `clusterCommand`, but without the flags that select this cluster. */
   readonly bareCommand: string;
   readonly clientCommand: string;
   /** The program that runs the supervisor of this cluster in the background. */
@@ -91,12 +94,13 @@ export function readSupervisorState(dataDirectory: string): SupervisorState | un
 }
 
 /**
- * Finds the running processes that `cluster.json` lists. If the file is missing or invalid, finds the
- * processes whose command lines refer to this directory. Adds the replicas that were started by hand, from the
- * cluster file that `cluster.json` names or else from `configFile`.
+ * Finds the running processes that `cluster.json` lists. If the file is missing or invalid, finds the processes
+ * whose command lines refer to this directory. Adds the replicas that were started by hand, from the cluster file
+ * that `cluster.json` names or else from `configFile`.
  *
- * Where listing processes is costly, the locks answer if they can. They do not show replicas whose directory was
- * removed; `isThorough` looks for those too.
+ * Where listing processes is costly (Windows), the lock files are checked first, and processes are listed only if
+ * the locks leave the answer open. The locks do not reveal a replica whose directory was removed; with
+ * `isThorough`, such replicas are searched for too.
  */
 export function findCluster(
   dataDirectory: string,
@@ -121,7 +125,10 @@ export function findCluster(
   return { file, supervisor, replicas: [...replicas, ...byHand].sort((a, b) => a.id < b.id ? -1 : 1) };
 }
 
-/** An error for the user if a process has locked the directory of a replica that is not known to run. */
+/**
+ * The error message if any process has locked this data directory; otherwise undefined. Call it only for a
+ * replica whose process is not known to be running.
+ */
 export function unknownUserText(directory: string): string | undefined {
   if (!isLocked(join(directory, LOCK_FILE))) return undefined;
   return `an unknown process uses ${shortPath(directory)}; if it is a replica, stop it where it was started`;
@@ -133,20 +140,25 @@ function mayHaveLockedReplica(dataDirectory: string): boolean {
 }
 
 /**
- * Undefined if the file cannot be opened. Tries a shared lock, so that two commands that ask at once do not take each
- * other for the owner.
+ * Whether a process holds an exclusive lock on the file; undefined if the file exists but cannot be opened. The
+ * test takes a shared lock, so that two commands that test at the same time do not mistake each other for the
+ * owner.
  */
 function isLocked(path: string): boolean | undefined {
   using file = attempt(() => Deno.openSync(path));
   if (file === undefined) return isAbsent(path) ? false : undefined;
   const isExclusive = false;
   const isFree = attempt(() => file.tryLockSync(isExclusive));
-  // Windows may take its time to release the lock of a closed file. Under Wine, unlocking throws.
+  // Unlock explicitly, because Windows may be slow to release the lock of a closed file. Ignore errors, because
+  // unlocking throws under Wine.
   if (isFree) attempt(() => file.unlockSync());
   return isFree === false;
 }
 
-/** Whether the file came with a copy of the directory. It then leads to the processes of the original. */
+/**
+ * Whether this `cluster.json` was copied here with the directory of another cluster. Such a file must be ignored,
+ * because it lists the processes of the original cluster.
+ */
 function isCopy({ directory, token }: SupervisorState, dataDirectory: string): boolean {
   if (directory === undefined || directory === Deno.realPathSync(dataDirectory)) return false;
   return attempt(() => readSupervisorState(directory))?.token === token;
@@ -176,7 +188,7 @@ export async function endLeftovers(dataDirectory: string, cluster: FoundCluster)
   return lines.join("\n");
 }
 
-/** Says on which other machine the cluster runs, if the directory is shared; undefined if it runs on none. */
+/** The error message if the data directory is shared and the cluster runs on another machine; otherwise undefined. */
 export async function elsewhereText(
   { file, supervisor, replicas }: FoundCluster,
   { dataDirectory, clusterCommand }: ClusterSetup,
@@ -192,13 +204,16 @@ export async function elsewhereText(
     `use it there, or stop it there: ${clusterCommand} stop`;
 }
 
-/** Waits for a sign of life of the supervisor, because locks on a shared disk may not reach other machines. */
+/**
+ * Whether a supervisor touches its lock file within two intervals of `TOUCH_MS`. This detects a supervisor on
+ * another machine even if locks on the shared disk are not visible across machines.
+ */
 async function isTouched(dataDirectory: string): Promise<boolean> {
-  // A supervisor of release 0.12.0 or earlier touches `cluster.json`.
+  // Watch `cluster.json` too, because a supervisor of release 0.12.0 or earlier touches that file instead.
   const paths = [join(dataDirectory, SUPERVISOR_LOCK), clusterFilePath(dataDirectory)];
   const touchedMs = (path: string): number | undefined =>
     attempt(() => {
-      // NFS asks the server again only when a file is opened.
+      // Open the file each time, because NFS refreshes its cached modification time when a file is opened.
       using file = Deno.openSync(path);
       return file.statSync().mtime?.getTime();
     });
@@ -217,11 +232,14 @@ export async function createDirectory(directory: string): Promise<void> {
   });
 }
 
-/** Creates the data directory, and hides our files in it from git. A directory that a user made gets no `.gitignore`. */
+/**
+ * Creates the data directory, with a `.gitignore` for quartet's files in it. A directory that the user has
+ * created gets no `.gitignore`.
+ */
 export async function createDataDirectory(directory: string, ids: readonly string[]): Promise<void> {
   const isNew = isAbsent(directory);
   await createDirectory(directory);
-  // If the disk is at fault, the next steps of the start say so.
+  // Ignore a failed write: if the disk is full or faulty, the next steps of the start report that.
   if (isNew || hasOurIgnoreFile(directory)) attempt(() => writeIgnoreFile(directory, ids));
 }
 
@@ -257,7 +275,7 @@ export async function clean(
     if (!await isInUse(directory)) continue;
     throw new Error(`nothing was removed: another process uses ${shortPath(directory)}`);
   }
-  // A user's `r1.bak` or `r1.log.1` stays.
+  // Remove only the names that quartet creates, so that a user's `r1.bak` or `r1.log.1` is kept.
   const isOurs = (name: string): boolean =>
     SUPERVISOR_FILES.includes(name) ||
     ids.some((id) => name === id || name === `${id}.log` || isSetAsideName(name, id));
@@ -273,8 +291,9 @@ export async function clean(
 }
 
 /**
- * Whether a process, such as a replica, has locked this directory. Without working locks, none can have. Throws an error
- * for the user if the lock cannot be opened: a replica of another account may well hold it.
+ * Whether a process, such as a replica, has locked this directory. False on a file system that has no locks.
+ * Throws an error for the user if the lock file cannot be opened, because a replica of another account may hold
+ * the lock.
  */
 export async function isInUse(directory: string, lockName: string = LOCK_FILE): Promise<boolean> {
   const path = join(directory, lockName);

@@ -5,7 +5,7 @@ import { EXIT_MISUSE } from "../text/exit_codes.ts";
 import { flagLines, rowLines } from "../text/help_text.ts";
 import { CLUSTER_VERBS } from "./cluster_command.ts";
 
-/** The size of a new cluster if the command names none. */
+/** The number of replicas in a new cluster if the command line gives no number. */
 export const REPLICAS_DEFAULT = 4;
 
 /** The exit codes of failures, for the help page. */

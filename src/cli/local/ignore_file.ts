@@ -1,4 +1,9 @@
-/** The `.gitignore` in the data directory of a local cluster. It names our files, so git still sees a user's. @module */
+/**
+ * The `.gitignore` in the data directory of a local cluster. It lists only quartet's files, so that git still
+ * sees any files that the user keeps there.
+ *
+ * @module
+ */
 import { existsSync } from "node:fs";
 import { join } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
@@ -8,7 +13,7 @@ export const IGNORE_FILE = ".gitignore";
 
 const HEADER = "# Written by quartet, to keep the data of a local cluster out of git.\n";
 
-/** Release 0.9.0 wrote this. */
+/** The `.gitignore` that release 0.9.0 wrote, which ignores all files. */
 const IGNORE_ALL = `${HEADER}*\n`;
 
 /** The files that a supervisor makes beside those of the replicas. */
@@ -22,12 +27,12 @@ export function hasOurIgnoreFile(directory: string): boolean {
   return text === IGNORE_ALL || text === ignoreText(idsIn(text));
 }
 
-/** Ignores the files of these replicas, and of those that have used the directory before. */
+/** Writes a `.gitignore` for the files of the replicas in `ids`, and of all replicas that have used the directory. */
 export function writeIgnoreFile(directory: string, ids: readonly string[]): void {
   const former = readIgnoreFile(directory);
   const text = ignoreText([...ids, ...idsIn(former), ...storedIds(directory)]);
   if (text === former) return;
-  // A full disk must not leave an empty file, which would ignore nothing.
+  // Write a temporary file and rename it. Otherwise a full disk could leave an empty file, which ignores nothing.
   const path = join(directory, IGNORE_FILE);
   Deno.writeTextFileSync(`${path}.new`, text);
   Deno.renameSync(`${path}.new`, path);
@@ -37,7 +42,10 @@ function readIgnoreFile(directory: string): string {
   return attempt(() => Deno.readTextFileSync(join(directory, IGNORE_FILE))) ?? "";
 }
 
-/** A replica has a directory, a log, and the old data that `--rebuild` sets aside under a date. */
+/**
+ * The text of the `.gitignore`. Each replica has three patterns: its directory, its log, and the directories with
+ * a date in their name to which `--rebuild` moves old data.
+ */
 function ignoreText(ids: readonly string[]): string {
   const ofReplicas = [...new Set(ids)].sort().flatMap((id) => [id, `${id}.log`, `${id}.????-??-??T*`]);
   return HEADER + [...CLUSTER_FILES, ...ofReplicas].map((pattern) => `/${pattern}\n`).join("");

@@ -28,7 +28,7 @@ export function watchLaunchers(onGone: () => void): () => void {
   if (Deno.build.os !== "linux") return () => {};
   const above: ListedProcess[] = [];
   for (let next = findProcess(Deno.ppid); next; next = findProcess(next.parent)) above.push(next);
-  // There may be a shell between two launchers.
+  // Watch all ancestors up to the outermost launcher, because there may be a shell between two launchers.
   const launchers = above.slice(0, above.findLastIndex(({ command }) => isLauncher(command)) + 1);
   const timer = setInterval(() => {
     if (launchers.every(isRunning)) return;

@@ -32,7 +32,7 @@ export interface Entrance {
   /** What users type for this command, and for the client. */
   readonly typed: string;
   readonly typedClient: string;
-  /** Runs this command again. */
+  /** The program that runs this same command, used to start a supervisor in the background. */
   readonly self: Program;
   /** Runs `quartet`. */
   readonly program: Program;
@@ -79,7 +79,8 @@ export async function localCommand(
     if (isStart && !flags.has("from")) await rewriteFile(named, count);
   }
   if (isGenerated && flags.has("data")) {
-    // A start may edit the file in quartet-local, which is safe only if one data directory uses it.
+    // Refuse, because a start may write new ports into the file in quartet-local. That is safe only if a single
+    // data directory uses the file.
     throw new UsageError(
       `--data needs a cluster file of your own; write one with ${entrance.typedClient} init, ` +
         `or leave out --data to use ${dirname(LOCAL_FILE)}`,

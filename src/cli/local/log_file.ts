@@ -47,7 +47,7 @@ export function followLogs(
   const files = logs.map((log) => ({ ...log, begin: sizeOf(log.path) }));
   const poll = (): void => {
     for (const file of files) {
-      // A file that is smaller than before was truncated, or removed and created again.
+      // Read from the start if the file has shrunk, because it was then truncated, or removed and created again.
       const { text, end } = readLines(file.path, sizeOf(file.path) < file.begin ? 0 : file.begin);
       file.begin = end;
       for (const line of text.split("\n").slice(0, -1)) onLine({ id: file.id, text: line });

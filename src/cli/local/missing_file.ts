@@ -1,7 +1,9 @@
 /**
  * Handles a local cluster whose cluster file is missing, as after `git stash -u` or `git clean`.
  *
- * Only a start writes the file again, because `git stash pop` fails if the file exists.
+ * Only starting the cluster recreates the file. The other verbs do not, because `git stash pop` fails if the file
+ * exists.
+ *
  * @module
  */
 import { dirname, join, resolve } from "@std/path";
@@ -38,7 +40,10 @@ export async function stopWithoutFile({ file, data }: OwnPaths): Promise<void> {
   writeAll(Deno.stdout, `${text}\n`);
 }
 
-/** The error for a cluster that runs, or that can be written again. `typed` is `replica --local` as users type it. */
+/**
+ * The error message for a missing cluster file, if the cluster is still running or a start can recreate the file.
+ * `typed` is the command `replica --local` as users type it.
+ */
 export async function missingFileText(cluster: OwnPaths, typed: string): Promise<string> {
   const restore = `${shortPath(cluster.file)} is missing; restore it (after git stash: git stash pop)`;
   if (!await canRewrite(cluster)) {
@@ -48,15 +53,18 @@ export async function missingFileText(cluster: OwnPaths, typed: string): Promise
   return `${restore}, or let a start write it again from the cluster's data: ${typed}${flags} start`;
 }
 
-/** Whether a start can write the file again. A user's own file has more than the replicas store, such as a secret. */
+/**
+ * Whether a start can recreate the cluster file from the replicas' data. That is possible only for the generated
+ * file, because a user's own file may contain things that the replicas do not store, such as a secret.
+ */
 export async function canRewrite(cluster: OwnPaths): Promise<boolean> {
   return await storedFor(cluster) !== undefined;
 }
 
 /**
- * Writes the file with the configuration on which the replicas have agreed. The replicas would take a default file for
- * an edit, which changes the members and removes keyspaces. Does nothing without such a configuration, or if the user
- * asks for another number of replicas.
+ * Recreates the cluster file from the configuration on which the replicas have agreed. A file with the defaults
+ * would not do: the replicas would treat it as an edit, and change their members and remove keyspaces to match
+ * it. Does nothing if no configuration is stored, or if the user asks for a different number of replicas.
  */
 export async function rewriteFile(cluster: OwnPaths, replicaCount: number | undefined): Promise<void> {
   const content = (await storedFor(cluster))?.vote.chosen.value.content;
@@ -71,11 +79,14 @@ export async function rewriteFile(cluster: OwnPaths, replicaCount: number | unde
   );
 }
 
-/** Undefined unless the file is that of a directory `quartet-local`, and the data beside it has a configuration. */
+/**
+ * The newest configuration in the data beside a generated cluster file (the one in `quartet-local`). Undefined
+ * for any other file or data directory, or if no configuration is stored.
+ */
 async function storedFor({ file, data }: OwnPaths): Promise<StoredConfiguration | undefined> {
   const isGenerated = file === resolve(startDirectoryOf(file), LOCAL_FILE);
   if (!isGenerated || realFile(data) !== join(dirname(file), "data")) return undefined;
-  // Data that `--rebuild` has set aside has a dot in its name, which no id has.
+  // Skip names with a dot, such as the old data that `--rebuild` has set aside. No replica id contains a dot.
   const names = attempt(() => [...Deno.readDirSync(data)].map(({ name }) => name)) ?? [];
   return await newestStored(names.filter((name) => !name.includes(".")).map((name) => join(data, name)));
 }

@@ -1,4 +1,8 @@
-/** What the start of a local cluster tells its owner: what to type, where the cluster is, and who can reach it. @module */
+/**
+ * The text printed after a local cluster has started: commands to try, its addresses, and who has access to it.
+ *
+ * @module
+ */
 import { join } from "@std/path";
 import { placeText } from "../../config/cluster.ts";
 import { findRecord, SECRET_FILE } from "../../config/file/local_record.ts";
@@ -26,7 +30,7 @@ export async function nextSteps(claim: Claim): Promise<string[]> {
 async function portWarning({ left, setup }: Claim): Promise<string[]> {
   const { config, configFile, isGenerated, bareCommand } = setup;
   const own = placesOf(config.members.slice(0, 1));
-  // A generated file keeps the ports to which an earlier start has moved it.
+  // Also warn if an earlier start has moved the ports, because a generated cluster file keeps the new ports.
   const isAway = isGenerated && own[0]!.port !== WIRE_PORT;
   if (left.length === 0 && !isAway) return [];
   const usual = left.length === 0 ? [`127.0.0.1:${WIRE_PORT}`] : left.map(placeText);
@@ -41,7 +45,10 @@ async function portWarning({ left, setup }: Claim): Promise<string[]> {
   ];
 }
 
-/** The file with the secret of `--private`; undefined if the cluster has none, or another one. */
+/**
+ * The file with the secret that `--private` has generated; undefined if the cluster has no secret or a different
+ * one.
+ */
 export function privateSecretFile({ config, configFile }: ClusterSetup): string | undefined {
   const directory = findRecord(configFile)?.directory;
   return directory && config.secretFile === join(directory, SECRET_FILE) ? config.secretFile : undefined;

@@ -13,14 +13,14 @@ export function openPaths(pid: number): string[] {
   );
 }
 
-/** False if the answer is unknown. */
+/** Whether the process has this file open. False if that cannot be determined. */
 export function hasOpen(pid: number, path: string): boolean {
   const file = attempt(() => Deno.statSync(path));
   if (file === undefined) return false;
   if (Deno.build.os !== "linux") {
     return lsof(pid, "-t", "--", path).trim() === `${pid}`;
   }
-  // In a container, the same path may be another file.
+  // Compare inodes and devices, not paths: for a process in a container, the same path may name another file.
   return descriptors(pid).map((each) => attempt(() => Deno.statSync(each)))
     .some((open) => open?.ino === file.ino && open.dev === file.dev);
 }
@@ -30,13 +30,16 @@ export function workingDirectoryOf(pid: number): string | undefined {
   return /^n(.+)$/m.exec(lsof(pid, "-d", "cwd", "-Fn"))?.[1];
 }
 
-/** The output is empty if `lsof` cannot be run. */
+/** Runs `lsof` for one process, and returns its output. The output is empty if `lsof` cannot be run. */
 function lsof(pid: number, ...args: string[]): string {
   const command = new Deno.Command("lsof", { args: ["-a", "-p", `${pid}`, ...args], stderr: "null" });
   return attempt(() => new TextDecoder().decode(command.outputSync().stdout)) ?? "";
 }
 
-/** Whether a process has our account and our network namespace, and so our loopback addresses. Always true without /proc. */
+/**
+ * Whether a process runs under this account and in this network namespace, so that it shares our loopback
+ * addresses. Always true on systems other than Linux.
+ */
 export function isOwnAndNear(pid: number): boolean {
   if (Deno.build.os !== "linux") return true;
   const networkOf = (id: number): string | undefined =>

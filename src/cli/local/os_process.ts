@@ -14,7 +14,10 @@ import { REAL_CLOCK } from "../../client/real_clock.ts";
 /** Identifies one process. */
 export interface OsProcess {
   readonly pid: number;
-  /** The start time from the operating system, or `BEFORE` and a time just after it; empty if unknown. */
+  /**
+   * The start time as the operating system reports it; empty if unknown. On Windows, `identify` records an upper
+   * bound instead: the prefix `BEFORE`, and a time shortly after the start.
+   */
   readonly startMark: string;
 }
 
@@ -46,9 +49,15 @@ const POWERSHELL_ROWS =
 const PS_ROW = /^ *(\d+) +(\d+) +(\d+) +(\S+) +(\S+ +\S+ +\S+ +\S+ +\S+) +(.*)$/gm;
 
 const BEFORE = "before ";
-/** The clock of JavaScript can be a few timer ticks behind that of Windows. */
+/**
+ * The margin that `identify` adds to the current time, because JavaScript's clock can lag a few timer ticks
+ * behind the clock of Windows.
+ */
 const CLOCK_LAG_MS = 100;
-/** A process that is older than its mark by more is a stranger: the mark is from another machine or clock. */
+/**
+ * A process matches a `BEFORE` mark only if it started at most this long before the time in the mark. An older
+ * process is unrelated: the mark then comes from another machine, or from a different clock.
+ */
 const START_MS_MAX = 60_000;
 
 /** Whether to avoid `listProcesses`: PowerShell is slow to start, may open a window, and may be forbidden. */
@@ -59,7 +68,7 @@ export function isListingCostly(): boolean {
 /** All running processes, or only the process with this pid. */
 export function listProcesses(pid?: number): ListedProcess[] {
   const all = Deno.build.os === "linux" ? readProc(pid) : readPs(pid);
-  // A process that has ended stays in state Z until its parent reads the exit code.
+  // Omit zombies: a process that has ended stays listed in state Z until its parent reads the exit code.
   return all.filter(({ state }) => !/^[ZX]/.test(state));
 }
 
@@ -88,7 +97,8 @@ export function startsAroundNow(ms: number): (process: OsProcess) => boolean {
 
 /** Identifies a process that has just started. */
 export function identify(pid: number): OsProcess {
-  // The present time is enough, because a process that reuses the pid will start later.
+  // Avoid listing processes, and record the current time as an upper bound of the start time. That is enough to
+  // identify the process, because any process that reuses the pid will start later.
   if (isListingCostly()) return { pid, startMark: BEFORE + (Date.now() + CLOCK_LAG_MS) };
   return { pid, startMark: findProcess(pid)?.startMark ?? "" };
 }
@@ -107,11 +117,14 @@ export function isSameProcess(listed: ListedProcess, { pid, startMark }: OsProce
     const ageMs = Number(startMark.slice(BEFORE.length)) - startMs;
     return ageMs >= 0 && ageMs <= START_MS_MAX;
   }
-  // Earlier releases recorded the local time, in whole seconds.
+  // Also accept the marks of earlier releases, which recorded the local time in whole seconds.
   return Date.parse(startMark) === startMs - startMs % 1000;
 }
 
-/** On Windows an orphan keeps the pid of its dead parent, which may now belong to a younger process. */
+/**
+ * Whether `parent` has started `child`. On Windows the start times are compared too, because an orphan keeps the
+ * pid of its dead parent, and a younger process may have reused that pid.
+ */
 export function isChildOf(child: ListedProcess, parent: ListedProcess): boolean {
   if (child.parent !== parent.pid) return false;
   return Deno.build.os !== "windows" || Date.parse(child.startMark) >= Date.parse(parent.startMark);
@@ -126,7 +139,7 @@ export async function endProcess(process: OsProcess, timeoutMs: number): Promise
   const signal = (name: Deno.Signal): void =>
     ignoreMissing(() => isRunning(process) && Deno.kill(process.pid, name));
   signal("SIGTERM");
-  // Why: a stopped process handles SIGTERM only after being resumed. Windows has no SIGCONT.
+  // Send SIGCONT too, because a stopped process handles SIGTERM only after being resumed. Windows has no SIGCONT.
   if (Deno.build.os !== "windows") signal("SIGCONT");
   const hasEnded = await until({ ...polling, withinMs: timeoutMs }, () => !isRunning(process));
   signal("SIGKILL");
@@ -200,7 +213,7 @@ function readPs(pid?: number): ListedProcess[] {
   );
 }
 
-/** The output is empty if PowerShell cannot be run. */
+/** Lists processes with PowerShell, in the format of `ps`. The output is empty if PowerShell cannot be run. */
 function readWindows(pid?: number): { readonly stdout: Uint8Array } {
   const filter = pid === undefined ? "" : ` -Filter ProcessId=${pid}`;
   const script = "[Console]::OutputEncoding = [Text.Encoding]::UTF8; " +

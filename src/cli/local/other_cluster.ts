@@ -1,4 +1,9 @@
-/** Names the local clusters that this account runs in other directories. The user decides whether to stop one. @module */
+/**
+ * Messages that point to the local clusters that this account runs in other directories. They only say how to
+ * reach or stop such a cluster, and leave the decision to the user.
+ *
+ * @module
+ */
 import { existsSync } from "node:fs";
 import {
   findOwnCluster,

@@ -39,7 +39,7 @@ function describeOwner(host: string, port: number): string {
 }
 
 export interface ListeningSocket {
-  /** As in `openPaths`, such as `socket:[4711]`. */
+  /** The name of the socket as `openPaths` returns it, such as `socket:[4711]`. */
   readonly name: string;
   /** The user id of the account that has opened the socket. */
   readonly account: string;

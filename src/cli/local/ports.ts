@@ -1,8 +1,11 @@
 /**
  * Chooses and reserves the ports of a local cluster.
  *
- * A replica's TCP port is free before its start and after a kill, when a neighbour must not take it. So the supervisor
- * holds the UDP ports with the same numbers. That works across accounts, needs no shared file, and ends with the process.
+ * A replica's TCP port is free before the replica starts and after it is killed, and another local cluster must
+ * not take the port then. So each supervisor binds the UDP ports with the same numbers as a reservation, and
+ * avoids ports whose UDP counterparts are taken. This works across accounts and needs no shared file, and the
+ * reservation ends when the supervisor exits.
+ *
  * @module
  */
 import { createSocket, type Socket } from "node:dgram";
@@ -14,7 +17,7 @@ const STEP = 10;
 const PORT_MAX = 65_535;
 
 export interface Reservation {
-  /** The distance from the wanted ports. */
+  /** The number that is added to each wanted port; 0 if the wanted ports themselves were reserved. */
   readonly offset: number;
   release(): Promise<void>;
 }
@@ -23,7 +26,10 @@ export function placesOf(members: readonly Member[]): HostAndPort[] {
   return members.flatMap(({ host, port, http }) => [{ host, port }, ...(http ? [http] : [])]);
 }
 
-/** Reserves the wanted ports, else those of the last start, else the next free ones. */
+/**
+ * Reserves the wanted ports. If any is taken, tries the ports of the last start, and then higher and higher
+ * ports.
+ */
 export async function reservePorts(wanted: readonly HostAndPort[], lastOffset: number): Promise<Reservation> {
   const offsetMax = PORT_MAX - Math.max(...wanted.map(({ port }) => port));
   const others = Array.from({ length: offsetMax / STEP }, (_, index) => (index + 1) * STEP);
@@ -40,7 +46,11 @@ export async function reservePorts(wanted: readonly HostAndPort[], lastOffset: n
   throw new Error(`cannot start: there are no free ports from ${placeText(wanted[0]!)} on`);
 }
 
-/** Takes the ports in order, so that one of two simultaneous starts gets all of them. */
+/**
+ * Binds a UDP socket for each address, and adds it to `sockets`. Returns false at the first port that is taken.
+ * The ports are bound one by one in order, so that of two simultaneous starts, one gets all ports instead of each
+ * getting some.
+ */
 async function reserveAll(places: readonly HostAndPort[], sockets: Socket[]): Promise<boolean> {
   for (const place of places) {
     const socket = createSocket(place.host.includes(":") ? "udp6" : "udp4");
@@ -53,7 +63,10 @@ async function reserveAll(places: readonly HostAndPort[], sockets: Socket[]): Pr
   return true;
 }
 
-/** Another port would not help against other errors, which the start reports later. */
+/**
+ * Whether the TCP port is in use. Other errors count as false: a different port would not fix them, and the start
+ * reports them later.
+ */
 function isTaken({ host, port }: HostAndPort): boolean {
   try {
     Deno.listen({ hostname: host, port }).close();

@@ -26,7 +26,8 @@ export type Program = readonly [command: string, ...args: string[]];
 
 /** The arguments with which Deno runs a main module, such as `main.ts`. */
 export function runArguments(mainModule: string): string[] {
-  // A bundle needs no Deno configuration, and must ignore that of the user's project. It may have any name.
+  // Run a bundle without any Deno configuration: it needs none, and must ignore that of the user's project. A
+  // bundle may have any name, so every module that does not end in `.ts` counts as one.
   const alone = mainModule.endsWith(".ts") ? [] : BUNDLE_FLAGS;
   return ["run", "-A", ...alone, V8_FLAGS, mainModule];
 }
@@ -46,7 +47,10 @@ function mainModule(): string {
   return Deno.mainModule.startsWith("file:") ? fromFileUrl(Deno.mainModule) : Deno.mainModule;
 }
 
-/** The binary or the script of `deno task compile` that is running; undefined if it is neither. */
+/**
+ * The path of the running compiled binary, or of the running executable script from `deno task compile`;
+ * otherwise undefined.
+ */
 export function runningExecutable(): string | undefined {
   if (Deno.build.standalone) return Deno.execPath();
   const main = mainModule();
@@ -56,7 +60,7 @@ export function runningExecutable(): string | undefined {
 
 /** The command that users type to run `deno`. */
 export function typedDeno(): string {
-  // npx puts `deno` into the PATH of this process, but not into that of the user's shell.
+  // Under npx, name the npx command: npx puts `deno` into the PATH of this process, but not of the user's shell.
   if (Deno.env.get("npm_command") === "exec") return `npx -y deno@${Deno.version.deno}`;
   return Deno.build.standalone || isDenoInPath() ? "deno" : shellWord(Deno.execPath());
 }

@@ -17,7 +17,7 @@ import { isWriteRefused, reasonOf } from "../../host/disk_error.ts";
 import { type ClusterSetup, isNewCluster } from "./data_directory.ts";
 import { shortPath } from "./program.ts";
 
-/** How far the last start has moved the ports of the cluster file. */
+/** The offset that the last start has added to the ports in the cluster file; 0 if none is recorded. */
 export function lastOffset(configFile: string): number {
   const [pair] = Object.entries(findRecord(configFile)?.record.moved ?? {});
   return pair === undefined ? 0 : splitAddress(pair[1]).port - splitAddress(pair[0]).port;
@@ -54,7 +54,8 @@ export function writeRecord(setup: ClusterSetup, wanted: readonly HostAndPort[],
       } cannot be written; copy the cluster file to a directory of your own`,
     );
   }
-  // Our own file gets the new ports itself, because clients of earlier releases read nothing else.
+  // Write the new ports into a generated cluster file itself, because clients of earlier releases do not read the
+  // record.
   if (isGenerated && offset !== 0) {
     const text = Deno.readTextFileSync(configFile).replaceAll(
       /[\w.:[\]]+:\d+/g,
@@ -64,13 +65,20 @@ export function writeRecord(setup: ClusterSetup, wanted: readonly HostAndPort[],
   }
 }
 
-/** A damaged record beside a secret is written again in its place, because it keeps the replicas from starting. */
+/**
+ * Whether the record belongs in the directory `home`: either it was found there, or `home` has a secret and a
+ * record that could not be read. Such a damaged record must be overwritten, because it keeps the replicas from
+ * starting.
+ */
 function isInHome(home: string, found: string | undefined): boolean {
   return found === home ||
     [RECORD_FILE, SECRET_FILE].every((name) => attempt(() => Deno.statSync(join(home, name))));
 }
 
-/** Returns false if this user may not write there. */
+/**
+ * Writes the record into `directory`, and for `--private` a new secret if none is set. Returns false if this user
+ * may not write there.
+ */
 function writeIn(directory: string, record: LocalRecord, { isPrivate, config }: ClusterSetup): boolean {
   try {
     Deno.mkdirSync(directory, { recursive: true, mode: 0o755 });
@@ -87,7 +95,7 @@ function writeIn(directory: string, record: LocalRecord, { isPrivate, config }: 
   }
 }
 
-/** Neither a reader nor a power cut finds half of the text. */
+/** Replaces a file atomically, so that it is never seen half written, not even after a power failure. */
 function replaceFile(path: string, text: string, mode: number): void {
   const draft = `${path}.new`;
   {

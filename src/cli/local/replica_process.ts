@@ -81,7 +81,7 @@ export class ReplicaProcess {
     if (this.#child) throw new Error(`${this.id} is already running`);
     Deno.mkdirSync(dirname(this.logFile), { recursive: true, mode: 0o700 });
     const logBegin = sizeOf(this.logFile);
-    // `launchedReplica` recognizes this command.
+    // Keep the order of these flags, because `launchedReplica` parses this command line.
     const words = ["replica", "--config", this.launch.configFile, "--id", this.id];
     const files = ["--data", this.dataDirectory, "--log", this.logFile];
     const [command, ...first] = this.launch.program;
@@ -173,7 +173,8 @@ export class ReplicaProcess {
       }
     }
     const { code, signal } = await child.status;
-    // The log may be missing errors from Deno itself, and errors from a replica that could not open the log.
+    // Append to the log the lines of stderr that it lacks, such as errors from Deno itself, or from a replica
+    // that could not open the log.
     const logged = lastLines(this.logFile, EXCERPT_LINES).join("\n");
     const lines = (await errors).split("\n").map((line) => line.replace(/^error: /, "").trim());
     const missing = lines.filter((line) => !logged.includes(line));
@@ -182,7 +183,8 @@ export class ReplicaProcess {
     const wasExpected = wasStopped || this.state === "starting";
     this.exitCode = code;
     this.ending = signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`;
-    // On Windows, any signal terminates the process at once with exit code 1.
+    // Count exit code 1 as a clean stop on Windows, where any signal terminates the process at once with that
+    // code.
     const isEndedBySignal = Deno.build.os === "windows" && code === 1;
     this.state = wasStopped && (code === 0 || isEndedBySignal) ? "idle" : "ended";
     this.#child = this.process = undefined;
@@ -193,12 +195,12 @@ export class ReplicaProcess {
     // Create the file only while the replica starts. Why: a file that a user removes later must not reappear.
     const options = { append: true, create: this.state === "starting", mode: 0o600 };
     const line = formatLogLine(new Date(), "error", text);
-    // The line is lost if the write fails, for example because the disk is full.
+    // Ignore a failed write, for example on a full disk. The line is then lost.
     attempt(() => Deno.writeTextFileSync(this.logFile, `${line}\n`, options));
   }
 
   #signal(signal: Deno.Signal): void {
-    // If the process has just exited, `#watch` handles the exit.
+    // Ignore the error if the process has just exited, because `#watch` handles the exit.
     attempt(() => this.#child?.kill(signal));
   }
 }
@@ -230,7 +232,10 @@ export function findReplicas(
   return { supervisor, replicas: found.sort((a, b) => a.id < b.id ? -1 : 1) };
 }
 
-/** Avoids `TextDecoderStream` and `Response`, which a test under jsdom lacks. */
+/**
+ * Decodes a stream as UTF-8, chunk by chunk. Avoids `TextDecoderStream` and `Response`, which are missing when a
+ * test runs under jsdom.
+ */
 async function* textsIn(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new TextDecoder();
   for await (const bytes of stream) yield decoder.decode(bytes, { stream: true });

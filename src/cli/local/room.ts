@@ -1,4 +1,9 @@
-/** The disk space of a local cluster, whose replicas share one disk: often a small home directory. @module */
+/**
+ * Checks the disk space for a local cluster. All its replicas share one disk, which is often a small home
+ * directory.
+ *
+ * @module
+ */
 import { diskRoom } from "../../host/machine_gauge.ts";
 import { bytesText } from "../../view/machines.ts";
 import type { ClusterSetup } from "./data_directory.ts";
@@ -6,18 +11,24 @@ import { shortPath } from "./program.ts";
 
 const MIB = 1024 * 1024;
 
-/** Large enough for the default `value_bytes_max`. */
+/** The `segment_bytes` for a small disk. It is still large enough for the default `value_bytes_max`. */
 const SMALL_SEGMENT_BYTES = 2 * MIB;
 
-/** With less for each replica, the default segments leave hardly any room for data. */
+/**
+ * A disk counts as small if it has less free space than this per replica. Segments of the default size would then
+ * leave hardly any space for data.
+ */
 const AMPLE_BYTES = 32 * MIB;
 
-/** Beside its first segment, an empty replica takes puts only while so many are free; see `storage/space.ts`. */
+/**
+ * The free space, in log segments, that an empty replica needs in addition to its first segment in order to
+ * accept puts; see `storage/space.ts`.
+ */
 const RESERVE_SEGMENTS = 2.7;
 
 function freeBytesIn(directory: string): number {
   const room = diskRoom(directory);
-  // Some network file systems report a size of 0.
+  // Treat an unknown size as unlimited. That includes a size of 0, which some network file systems report.
   return room === undefined || room.bytes === 0 ? Infinity : room.freeBytes;
 }
 
@@ -27,7 +38,7 @@ export function smallDiskSetting(directory: string, replicaCount: number): strin
   return `segment_bytes = ${SMALL_SEGMENT_BYTES}           # small log files, because the disk has little room\n`;
 }
 
-/** Why a new cluster would refuse its first put; undefined if it has room. */
+/** The error message if the disk is too full for a new cluster to accept its first put; otherwise undefined. */
 export function roomProblem({ config, configFile, dataDirectory }: ClusterSetup): string | undefined {
   const { segmentBytes } = config.settings;
   const segmentCount = config.members.length + RESERVE_SEGMENTS;

@@ -1,4 +1,4 @@
-/** What ends a supervisor: signals, a closed terminal, and the end of the command that has started it. @module */
+/** Stops a supervisor on a signal, when its terminal closes, or when the command that started it exits. @module */
 import { IS_UNDER_NOHUP } from "../nohup.ts";
 import { watchLaunchers } from "./launchers.ts";
 
@@ -11,11 +11,14 @@ export function stopOnSignals(
   Deno.addSignalListener("SIGTERM", () => stop("SIGTERM"));
   if (isDetached) return Deno.addSignalListener("SIGHUP", IS_UNDER_NOHUP ? () => {} : () => stop("SIGHUP"));
   const unwatch = watchLaunchers(() => stop("the command that started this cluster has exited"));
-  // nohup also ignores SIGHUP, but npx and deno task do not pass that on. Its redirections always arrive.
+  // Detect nohup by its redirection of the output too. nohup makes its child ignore SIGHUP, but npx and deno task
+  // do not pass that setting on to this process, whereas the redirection is always inherited.
   const hasTerminal = Deno.stdout.isTerminal() || Deno.stderr.isTerminal();
-  // The same signal may end npx, which must not stop the cluster then.
+  // Under nohup or without a terminal, keep running after SIGHUP. Also stop watching the launchers, because the
+  // same SIGHUP may end npx, and that must not stop the cluster.
   Deno.addSignalListener("SIGHUP", hasTerminal && !IS_UNDER_NOHUP ? () => stop("SIGHUP") : unwatch);
-  // If Ctrl-Z suspended the supervisor, a parent such as `deno task` would still keep the terminal from the shell.
+  // Do not let Ctrl-Z suspend the supervisor: a parent such as `deno task` would keep running, so the shell would
+  // not get the terminal back.
   let isExplained = false;
   Deno.addSignalListener("SIGTSTP", () => {
     if (isExplained) return;

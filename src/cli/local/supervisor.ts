@@ -126,7 +126,10 @@ export async function superviseInBackground(setup: ClusterSetup): Promise<void> 
   );
 }
 
-/** The supervisor must outlive a closed terminal or a full disk, or its replicas would stay behind. */
+/**
+ * Prints a line, and ignores a failed write. The supervisor must survive a closed terminal or a full disk,
+ * because its replicas would otherwise keep running without it.
+ */
 function tell(text: string): void {
   attempt(() => writeAll(Deno.stdout, `${text}\n`));
 }
@@ -183,14 +186,16 @@ class Supervisor {
       if (!wasExpected) report(`${id} ${ending}; start it again: ${clusterCommand} start ${id}`);
     };
     const onLost = ({ id, dataDirectory }: ReplicaProcess): void => {
-      // Without `cluster.json`, only `stop` finds this supervisor.
+      // If `cluster.json` is lost too, suggest `stop`: no other verb can find this supervisor without that file.
       const verb = readSupervisorState(setup.dataDirectory) ? `restart ${id}` : "stop";
       const problem = `has lost its data directory ${shortPath(dataDirectory)} and refuses all requests`;
       report(`${id} ${problem}; next: ${clusterCommand} ${verb}`);
     };
     this.#replicas = config.members.map(({ id }) => new ReplicaProcess(id, setup, onEnd, onLost));
     this.#save();
-    // Touch the lock, and not `cluster.json`: nodemon restarts an application whenever a JSON file gets a new time.
+    // Touch the lock file periodically, to show other machines that this supervisor runs. Do not touch
+    // `cluster.json` instead: nodemon restarts an application whenever the modification time of a JSON file
+    // changes.
     const lock = join(setup.dataDirectory, SUPERVISOR_LOCK);
     const touch = (): void => Deno.utimeSync(lock, new Date(), new Date());
     Deno.unrefTimer(setInterval(() => attempt(touch), TOUCH_MS));
@@ -235,7 +240,8 @@ class Supervisor {
 
   async #stopAll(): Promise<ControlReply> {
     const { ok, text } = await this.#each("stop");
-    // Members that were added since the start are not in `#replicas`.
+    // Also stop the members that were added to the cluster after this supervisor started. They are not in
+    // `#replicas`.
     const added = await Promise.all([...this.#startedByHand().values()].map(stopReplica));
     const reply = { ok, text: [text, ...added].join("\n") };
     ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(clusterFilePath(this.setup.dataDirectory))));
@@ -252,7 +258,7 @@ class Supervisor {
   ): Promise<ControlReply> {
     const isOfAll = (id: string): boolean => verb !== "start" || !this.claim.removed.includes(id);
     const chosen = this.#replicas.filter(({ id }) => ids.length === 0 ? isOfAll(id) : ids.includes(id));
-    // `start` first reports the replicas that are already running.
+    // For `start`, list the replicas that are already running first in the reply.
     if (verb === "start") chosen.sort((a, b) => Number(!a.process) - Number(!b.process));
     const byHand = this.#startedByHand();
     const replies = await Promise.all(
@@ -306,7 +312,7 @@ class Supervisor {
     byHand: ListedReplica,
   ): Promise<string> {
     if (verb === "start") return `${replica.id} is already running`;
-    // How the last supervised process has ended is out of date.
+    // Reset the state, which describes an earlier supervised process and not the one that was started by hand.
     replica.state = "idle";
     if (verb === "stop" || verb === "restart") {
       const stopped = await stopReplica(byHand);
@@ -397,7 +403,8 @@ class Supervisor {
     };
     const path = clusterFilePath(this.setup.dataDirectory);
     try {
-      // A reader must not see an incomplete file. If the directory no longer exists, no file is written.
+      // Write a temporary file and rename it, so that no reader sees an incomplete file. If the directory no
+      // longer exists, write nothing.
       ignoreMissing(() => {
         Deno.writeTextFileSync(`${path}.new`, JSON.stringify(content, undefined, 2) + "\n", { mode: 0o600 });
         retryIfBusySync(() => Deno.renameSync(`${path}.new`, path));
