@@ -63,7 +63,8 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const config = start.ok ? runningConfig(start.value) : file;
   const self = config.members.find((member) => member.id === id);
   if (self === undefined) {
-    // A command may have added the replica, which only the stored configuration would tell.
+    // If the stored configuration is unreadable, report that instead of an unknown id: a command may have added
+    // this replica, and only the stored configuration would show that.
     const isUnread = !start.ok && start.failure instanceof UnreadableError;
     return [...findings, isUnread ? refusalFinding("config", start.failure) : unknown];
   }
@@ -78,7 +79,8 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   }
   const directory = await checkDirectory(dataDirectory, config, id, start.ok ? start.value : undefined);
   findings.push(...directory.findings);
-  // A data directory that belongs to another replica has already been reported as a failure.
+  // Report the failure only if the directory has passed its checks. Otherwise a directory that belongs to another
+  // replica would be reported twice.
   if (!start.ok && directory.findings.every(({ level }) => level !== "fail")) {
     findings.push(refusalFinding("config", start.failure));
   }
@@ -108,12 +110,16 @@ function refusalFinding(topic: Topic, problem: Problem): Finding {
   return failing(topic, ...causeAndFix(problem, "correct the cluster file"), refusalExit(problem));
 }
 
-/** Where the file differs from the agreed configuration, and whether the directory is too old for a rolling upgrade. */
+/**
+ * Warns if the cluster file differs from the agreed configuration, and if the data directory is too old for a
+ * rolling upgrade.
+ */
 function agreementFindings({ stored, file }: ConfigurationStart, config: ClusterConfig): Finding[] {
   const { content } = stored.vote.chosen.value;
   const differences = editsText(editsBetween(content, file.content));
   const text = `the file differs from the agreed configuration (${configText(config)}) in: ${differences}`;
-  // Since version 0.2.0, each start stores `voter`.
+  // Every start since version 0.2.0 stores `voter`, so a directory without it is older, unless it is new
+  // (`mayFound`).
   const isOld = stored.voter === undefined && !stored.mayFound;
   const old = `the directory was last used by quartet 0.1.0, or has lost ${CONFIGURATION_FILE}`;
   return [

@@ -74,7 +74,7 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
   const inspector = INSPECTORS.find(({ name }) => name === args[0]);
   if (inspector !== undefined) return await inspect(inspector, args.slice(1));
   try {
-    // The value of --local is optional.
+    // The value of --local is optional. If no value follows it, parse --local as a flag that takes none.
     const isBare = args.some((word, index) => word === "--local" && /^(-\D|$)/.test(args[index + 1] ?? ""));
     const given = parseArguments(args, {
       ...LOCAL_FLAGS,
@@ -101,7 +101,7 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Runs `--local`. */
+/** Runs `quartet replica --local`, and returns the exit code. */
 async function local(given: Arguments): Promise<number> {
   const flags = new Map(given.flags);
   const word = flags.get("local");
@@ -394,7 +394,11 @@ async function isDirectory(path: string): Promise<boolean> {
   }
 }
 
-/** What has failed with a path that does not show as a directory. If it does not show at all, it may still be one. */
+/**
+ * The verb for the message "the data directory cannot be …", for a path that was not found to be a directory. It
+ * is "created" if the path is absent or a file. It is "read" if the path cannot be examined, and so may be a
+ * directory.
+ */
 function verbForUnseen(path: string): "created" | "read" {
   return isAbsent(path) || attempt(() => Deno.statSync(path).isFile) ? "created" : "read";
 }

@@ -72,7 +72,7 @@ export async function checkDirectory(
         FAIL_EXIT.passes,
       ));
     } else {
-      // Why: the replica opens these files for writing at startup. The `catch` below reports any error.
+      // Try to open these files for writing, as the replica does at startup. The `catch` below reports any error.
       for (const name of [LOCK_FILE, ...IDENTITY_FILES].filter((each) => names.includes(each))) {
         (await Deno.open(join(directory, name), { read: true, write: true })).close();
       }

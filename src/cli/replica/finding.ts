@@ -47,7 +47,7 @@ export function failing(topic: Topic, text: string, mend: string, exit: number):
   return { level: "fail", topic, text, mend, exit };
 }
 
-/** `otherwise` is the fix for a problem without advice. */
+/** Splits a problem into its cause and its fix. `otherwise` is the fix if the problem has no advice. */
 export function causeAndFix(problem: Problem, otherwise: string): [text: string, mend: string] {
   return [causeOf(problem), problem.advice ?? otherwise];
 }

@@ -12,11 +12,14 @@ export interface ListenAddress {
   readonly place: HostAndPort;
   /** Source of the address, for messages: the cluster file, or an environment variable. */
   readonly source: string;
-  /** The host as the user has written it. */
+  /** The host as the user has written it, before a name is resolved to the address in `place`. */
   readonly named: string;
 }
 
-/** How long a start waits for an address. After that, a service manager may start the replica again. */
+/**
+ * How long a starting replica waits for its address to exist on this machine. The start then fails, and a service
+ * manager may try again.
+ */
 const WAIT_MS = 60_000;
 const POLL_MS = 250;
 
@@ -35,7 +38,10 @@ export function listenIn(flags: Arguments["flags"]): Listen {
   return { wire: parse("listen", "QUARTET_LISTEN"), http: parse("listen-http", "QUARTET_LISTEN_HTTP") };
 }
 
-/** The address for the wire, and then the one for HTTP, if any. `source` is that of the configuration. */
+/**
+ * The addresses to listen on: first the one for peers and clients, then the one for HTTP, if any. `source` names
+ * the origin of the configuration, for messages.
+ */
 export async function listenAddresses(
   member: Member,
   listen: Listen,
@@ -55,7 +61,8 @@ export async function listenAddresses(
     source: listen.wire ? "--listen" : source,
   }];
   if (http === undefined) return addresses;
-  // A host that both share is reported once.
+  // If HTTP uses the same host as the first address, give it no name of its own. Otherwise `loopbackFinding`
+  // would warn twice about one name.
   const namedHttp = http.host === wire.host ? http.host : (listen.http ?? member.http!).host;
   return [...addresses, {
     id,
@@ -66,7 +73,10 @@ export async function listenAddresses(
   }];
 }
 
-/** Waits for addresses and names that a booting machine does not have yet. Returns the last result of `find`. */
+/**
+ * Calls `find` until this machine has all the addresses, for at most `WAIT_MS`, and returns the last result. A
+ * machine that is still booting may not have its addresses yet, or may be unable to resolve names.
+ */
 export async function awaitAddresses(
   find: () => Promise<ListenAddress[]>,
   warn: (text: string) => void,
@@ -86,7 +96,10 @@ export async function awaitAddresses(
   }
 }
 
-/** Reports an address or a name that this machine does not have. */
+/**
+ * A failure if the host is not an address of this machine, or is a name that does not resolve; otherwise
+ * undefined.
+ */
 export function missingFinding(address: ListenAddress): Finding | undefined {
   try {
     tryListen({ host: address.place.host, port: 0 });
@@ -96,7 +109,10 @@ export function missingFinding(address: ListenAddress): Finding | undefined {
   }
 }
 
-/** Debian and Ubuntu map the name of a machine to 127.0.1.1. */
+/**
+ * A warning if a host name resolves to a loopback address, which other machines cannot reach. This is common,
+ * because Debian and Ubuntu map the machine's own name to 127.0.1.1.
+ */
 function loopbackFinding(address: ListenAddress): Finding | undefined {
   const { named, place: { host } } = address;
   if (isLoopback(named) || !isLoopback(host)) return undefined;
@@ -104,7 +120,10 @@ function loopbackFinding(address: ListenAddress): Finding | undefined {
   return warning(topicOf(address), text, `add ${flagOf(address)} 0.0.0.0, or correct /etc/hosts`);
 }
 
-/** Deno has no class for this error. */
+/**
+ * Whether an error means that a host name does not resolve. Matches the message, because Deno has no class for
+ * it.
+ */
 function isUnresolved(cause: unknown): boolean {
   return cause instanceof Error && /failed to lookup address|No such host/.test(cause.message);
 }

@@ -1,7 +1,14 @@
-/** Loads the help of all commands into a running replica, which must go on answering meanwhile. @module */
+/**
+ * Loads the help pages of all commands in small steps, so that a running replica keeps answering requests.
+ *
+ * @module
+ */
 import type { CommandHelp, LoadHelp } from "../../manual/command_help.ts";
 
-/** An import cannot be interrupted. These divide the modules of the commands into parts of similar size. */
+/**
+ * Modules to import one at a time, with a pause after each. An import cannot be interrupted, so importing all
+ * commands at once would block the replica for too long. These imports split the work into parts of similar size.
+ */
 const PARTS: readonly (() => Promise<unknown>)[] = [
   () => import("../workload/verb.ts"),
   () => import("../verb_table.ts"),

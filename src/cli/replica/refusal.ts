@@ -1,4 +1,4 @@
-/** The errors with which the checks before a start refuse it, for `quartet replica` and its `--check`. @module */
+/** Recognizes the errors that refuse the start of a replica, for `quartet replica` and its `--check`. @module */
 import { describeHalt } from "../../host/process.ts";
 import { UnreadableError } from "../../host/unreadable.ts";
 import { DamagedConfigurationError } from "../../start/find_cluster.ts";

@@ -1,4 +1,8 @@
-/** What the command line of a replica says about its start, and the command that repeats that start. @module */
+/**
+ * Reads the startup options from a replica's command line, and builds the command that starts the replica again.
+ *
+ * @module
+ */
 import { dirname, join, resolve } from "@std/path";
 import type { Consents } from "../../start/consent.ts";
 import { hasView, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
@@ -24,7 +28,10 @@ export function consentsIn(flags: Flags): Consents {
   return { isRebuilt: flags.has("rebuild"), acceptLoss };
 }
 
-/** Starts the same replica from any directory, without the flags that are meant for one start. */
+/**
+ * The shell command that starts this replica again from any working directory. It omits the flags that are meant
+ * for a single start, such as `--rebuild`.
+ */
 export function usualCommand(
   flags: Flags,
   environment: Environment,

@@ -119,7 +119,7 @@ async function showEntries(
 
 function linesOf({ kind, place, texts }: EntryView): string[] {
   return texts.map((text) => {
-    // Siblings may be a mix of deletes and values.
+    // Label a delete as a tombstone even in a `value` entry, because siblings may be a mix of deletes and values.
     const shown = kind === "value" && text.startsWith(DELETED_TEXT) ? "tombstone" : kind;
     return printable(`${shown.padEnd(KIND_WIDTH)}  ${place}  ${text}`).trimEnd();
   });

@@ -27,7 +27,8 @@ const EVERYTHING: KeyRange = { begin: "" as ByteString, end: "\u0100" as ByteStr
 
 /** The kind of each keyspace; empty if no kinds are stored. Throws `CorruptionError`. */
 export async function readKinds({ disk }: StoppedDirectory): Promise<Kinds> {
-  // A replica's merge function cannot be used here. Why: that function depends on the kinds of the keyspaces.
+  // Only `KEYS_KEY` is needed here, so use a trivial merge function: it keeps the newest value of that key, and
+  // ignores later writes of all other keys.
   const store = await readStore(disk, (key, held, incoming) => key === KEYS_KEY ? incoming : held);
   try {
     const stored = store.get(KEYS_KEY);

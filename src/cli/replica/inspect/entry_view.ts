@@ -45,7 +45,7 @@ export interface EntryView extends KeyView {
 /** The prefix of the text of a deleted version. The text of other versions begins with a quotation mark. */
 export const DELETED_TEXT = "deleted ";
 
-/** Describes a key. */
+/** Decodes a store key. Its first character determines the kind of the entry. */
 export function keyView(storeKey: ByteString, kinds: Kinds): KeyView {
   const rest = storeKey.slice(1) as ByteString;
   const [keyspace = ""] = rest.split("\0", 1);
@@ -103,7 +103,7 @@ export function keyView(storeKey: ByteString, kinds: Kinds): KeyView {
   }
 }
 
-/** Describes an entry. The value `DELETED` removes a key from older tables. */
+/** Decodes an entry of the store. The value `DELETED` is a marker that removes the key from older tables. */
 export function entryView(storeKey: ByteString, value: Uint8Array, kinds: Kinds, nowMs: number): EntryView {
   try {
     return decodeEntry(storeKey, value, kinds, nowMs);

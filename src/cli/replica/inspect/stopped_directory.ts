@@ -43,10 +43,14 @@ export class StoppedDirectory implements Disposable {
     this.#lock = lock;
   }
 
-  /** Throws `InspectionRefusedError` if the directory is in use, unreadable, or not a data directory. */
+  /**
+   * Opens and locks a directory. Throws `InspectionRefusedError` if it is in use, unreadable, or not a data
+   * directory.
+   */
   static async open(path: string): Promise<StoppedDirectory> {
     try {
-      // Systems differ in the error for listing a file.
+      // Check for a directory explicitly, because operating systems give different errors for listing a regular
+      // file.
       if (!(await Deno.stat(path)).isDirectory) throw new Deno.errors.NotADirectory();
       const names = await new ReadOnlyDisk(path).list();
       requireStore(path, names);
@@ -138,7 +142,7 @@ async function holderOf(file: Deno.FsFile): Promise<number | undefined> {
     const { dev, ino } = await file.stat();
     return lockHolder(await Deno.readTextFile("/proc/locks"), { dev, ino });
   } catch {
-    // Only Linux has `/proc/locks`, and a container may hide it.
+    // Leave the holder unknown: only Linux has `/proc/locks`, and a container may hide it.
     return undefined;
   }
 }

@@ -46,7 +46,8 @@ export class Verification {
     let manifest: Manifest | undefined;
     try {
       manifest = await readManifest(disk, names);
-      // Without a manifest there must be no data.
+      // A missing manifest is normal only if the replica has stored nothing yet. Report damage if there is any
+      // data.
       if (manifest === undefined) {
         const isOwn = (key: string): boolean => key[0] === LEAF_STATE_KEY || isIndexKey(key as ByteString);
         await refuseOrphanFrames(disk, names, { isOwn });
