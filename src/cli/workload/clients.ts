@@ -47,7 +47,7 @@ export interface ClientState {
   readonly contexts?: ClientContexts;
   /** Values of keys in a strong keyspace, for compare-and-set. */
   readonly values?: ClientValues;
-  /** Whether this request ignores contexts and values. */
+  /** Whether this request ignores `contexts` and `values`, as if the client had never read the key. */
   readonly isBlind?: boolean;
 }
 

@@ -65,7 +65,10 @@ export class WorkloadCluster {
     return this.#isMoving;
   }
 
-  /** Records the replicas of each key, unless all keys share them and the configuration has not changed. */
+  /**
+   * Records in the history which replicas store each key. Records nothing if all keys have the same replicas and
+   * the configuration has not changed.
+   */
   recordHolders(history: HistoryWriter): void {
     if (this.#holders.isUniform && this.#number === 0) return;
     for (const key of this.#keys) history.write(encodeHolders(String(key), this.#holders.of(key)));
@@ -89,7 +92,7 @@ export class WorkloadCluster {
     }
     for (const id of this.ids.filter((each) => !ids.includes(each))) {
       history.write(encodeFault({ atMs, replicas: [id], text: "left the cluster" }));
-      // The replica has left without handing over its writes.
+      // A member that was declared lost has left without handing over its writes, so record that as a lost disk.
       if (gone.includes(id)) history.write(encodeDiskLoss({ replica: id, atMs }));
     }
     this.#call.caller.link.learn(members);

@@ -168,7 +168,7 @@ export class ClusterWatch {
       this.#leastMs = Math.min(this.#leastMs, wall_ms - answeredMs);
       this.#greatestMs = Math.max(this.#greatestMs, wall_ms - askedMs);
     }
-    // A replica that was not restarted has been up at least since its last answer.
+    // Detect a restart by the uptime: without a restart, the replica has been up at least since its last answer.
     const isRestarted = uptime_ms < askedMs - watched.answeredMs;
     if (isRestarted) this.#restarts++;
     if (watched.epoch !== undefined && watched.epoch !== epoch) {
@@ -189,7 +189,7 @@ export class ClusterWatch {
       status.peers.every(({ alive }) => alive);
   }
 
-  /** Records the faults of a replica that is no longer polled. */
+  /** Records the end of the outage and of all faults of a replica, when the replica is no longer polled. */
   #endAll(id: string, watched: Watched): void {
     const untilMs = this.#history.nowMs();
     this.#endDown(id, watched, untilMs, "");

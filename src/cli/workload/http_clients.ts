@@ -10,12 +10,15 @@ import { askStore, type Completion, type HttpStore, serverName } from "./http_st
 
 const WANDER_PER_MILLE = 50;
 
-/** Until a get has found nothing, one request in this many asks for a key that nobody puts. */
+/**
+ * Until some get has reported a missing key, every Nth request is a probe: a get of a key that no client puts.
+ * The probe shows whether the store's answer for a missing key is recognized.
+ */
 const PROBE_EVERY = 10;
 
 interface HttpClientsOptions extends Pick<WorkloadClientsOptions, "plan" | "seed" | "run" | "history"> {
   readonly store: HttpStore;
-  /** Gets each kind of failure once for each server. */
+  /** Prints a message for the user. Each kind of failure is reported only once for each server. */
   readonly note: (text: string) => void;
 }
 
@@ -24,7 +27,7 @@ export class HttpClients {
   /** The number of other operations in the history: values from earlier runs, and final reads. */
   readonly others = { before: 0, after: 0 };
   readonly evidence: HttpEvidence;
-  /** The end of the last put that may have happened. */
+  /** The time at which the last put ended that may have taken effect. */
   lastPutMs = 0;
   readonly #options: HttpClientsOptions;
   readonly #noted = new Set<string>();
@@ -70,7 +73,8 @@ export class HttpClients {
         isProbe ? { client, key: `${run}-missing` } : { client, key, value },
       );
       const isOk = outcome === "ok";
-      // Leaves a failing server. Why: if only a leader answers, most requests must still succeed.
+      // After a failure, and sometimes without one, pick a server at random. Otherwise most requests would fail
+      // in a store where only the leader answers.
       const other = servers[random.below(servers.length)]!;
       if (random.chance(WANDER_PER_MILLE) || !isOk) server = other;
       const gapMs = random.between(0, 2000) * plan.clients / plan.rate;

@@ -9,10 +9,10 @@ import type { Completion } from "./http_store.ts";
 /** The number of keys that are read at the same time. */
 const LANES = 3;
 
-/** While the servers have time to converge, keys that differ are read up to this many times. */
+/** During the wait for convergence, the keys that still differ are read up to this many times. */
 const EARLY_ROUNDS = 10;
 
-/** The attempts of one final get. */
+/** Maximum number of attempts for one final get. */
 const ATTEMPTS = 3;
 
 interface FinalReads {
@@ -24,7 +24,7 @@ interface FinalReads {
 }
 
 interface Round {
-  /** The keys on which all servers returned the same. */
+  /** The keys for which all servers returned the same value. */
   readonly agreed: Set<string>;
   /** A server that did not answer, which ended the round. */
   silent?: URL;

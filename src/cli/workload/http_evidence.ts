@@ -1,4 +1,9 @@
-/** Decides from the answers of another store whether a run proves anything, and picks examples if not. @module */
+/**
+ * Decides whether a workload on another store could have detected a lost write. If it could not, picks requests
+ * and answers that show the user why.
+ *
+ * @module
+ */
 import type { Operation } from "../../checker/history/history.ts";
 import type { Exchange } from "./http_store.ts";
 
@@ -9,11 +14,17 @@ export class HttpEvidence {
   readonly #canProbe: boolean;
   /** The last acknowledged put of each key. */
   readonly #acknowledged = new Map<string, Exchange>();
-  /** A failed put, if possible one with an answer. */
+  /** A put that failed. One that got an HTTP response is preferred to one that got a connection error. */
   #failedPut: Exchange | undefined;
-  /** For each server, what has failed since its last success: only gets, or also a put or a connection. */
+  /**
+   * The failures of each server since its last success. The value is "outage" if a put has failed or a connection
+   * was refused. Otherwise only gets have failed, and the value is the first of these gets.
+   */
   readonly #failing = new Map<string, Exchange | "outage">();
-  /** A get that failed outside an outage of its server. That may be how the store reports a missing key. */
+  /**
+   * A get that failed although its server had no outage. The failure may be the store's way to report a missing
+   * key.
+   */
   #suspectGet: Exchange | undefined;
   /** An acknowledged put, and a later get of its key. */
   #putAndGet: Exchange[] = [];
@@ -56,19 +67,23 @@ export class HttpEvidence {
     return this.#canProbe && !this.#hasFoundNothing;
   }
 
-  /** Why the run could not have shown a lost write, if so. */
+  /** The reason why the run could not have detected a lost write; undefined if it could have. */
   get inconclusive(): string | undefined {
     if (!this.#hasReadBack) {
       return "no get returned a value that was put: do --put, --get and --field fit this store?";
     }
     if (this.#hasFoundNothing) return undefined;
-    // Every integer key may have a value from an earlier run. Then only an error can hide a missing key.
+    // With integer keys it is normal that no key was missing, since each may have a value from an earlier run. So
+    // accept the run, unless a get has failed in a way that might mean "missing".
     if (!this.#canProbe && this.#suspectGet === undefined) return undefined;
     return "no get reported a missing key, so a lost key would go unnoticed: answer such a get with status 404" +
       (this.#canProbe ? "" : ", and start with an empty store");
   }
 
-  /** The requests that show best what is wrong with the templates; empty if nothing is. */
+  /**
+   * The requests and answers that best show why `--put`, `--get` or `--field` do not fit the store; empty if they
+   * fit.
+   */
   get examples(): readonly Exchange[] {
     if (this.#acknowledged.size === 0) return this.#failedPut ? [this.#failedPut] : [];
     if (!this.#hasReadBack) return this.#putAndGet;

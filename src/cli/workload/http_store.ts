@@ -7,10 +7,10 @@ import { durationFlag, type FlagRules } from "../text/syntax.ts";
 
 const ANSWER_CHARS_MAX = 65_536;
 
-/** An example shows this much of an answer. */
+/** Maximum number of characters of a response body that are shown to the user. */
 const SHOWN_CHARS_MAX = 200;
 
-/** `path` and `body` may contain `{key}` and `{value}`. */
+/** The form of a request, from `--put` or `--get`. `path` and `body` may contain `{key}` and `{value}`. */
 interface RequestTemplate {
   readonly method: string;
   readonly path: string;
@@ -28,7 +28,10 @@ export interface HttpStore {
 interface HttpResponse {
   readonly status: number;
   readonly text: string;
-  /** False if only the end of the connection ended the body. */
+  /**
+   * Whether the response marks the end of its body. If false, the body ended only because the connection closed,
+   * and may be truncated.
+   */
   readonly hasLength: boolean;
 }
 
@@ -38,7 +41,7 @@ export type Completion = Pick<Operation, "outcome" | "value" | "code">;
 export interface Exchange {
   readonly request: string;
   readonly answer: string;
-  /** False if `answer` is the error of a connection. */
+  /** False if no HTTP response arrived. `answer` is then the error code, such as `ECONNREFUSED` or `timeout`. */
   readonly isAnswered: boolean;
 }
 
@@ -134,7 +137,8 @@ function completionOf(
   if (op === "get" && answer.status === 404) return { outcome: "ok" };
   if (answer.status >= 300) return { outcome: "info", code: `HTTP ${answer.status}` };
   if (op === "put") return { outcome: "ok" };
-  // A server that is killed between its headers and its body looks just like this.
+  // Treat an empty body without a length as an unknown outcome, not as a missing key: a server that is killed
+  // between its headers and its body sends the same response.
   if (answer.text === "" && !answer.hasLength) {
     return { outcome: "info", code: "no body and no Content-Length" };
   }

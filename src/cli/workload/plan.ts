@@ -21,7 +21,7 @@ export interface WorkloadPlan {
   readonly getPerMille: number;
   /** The number of keys. */
   readonly keys: number;
-  /** Present if the keys of another store are consecutive integers. */
+  /** The lowest key, if `--keys` gives a range of integer keys for another store. */
   readonly firstKey?: number;
   /** Target operations per second across all clients. The actual rate is lower if answers are slow. */
   readonly rate: number;
@@ -65,7 +65,7 @@ export const WORKLOAD_FLAGS = {
   "no-final": { help: "skip the final reads and the comparison of the copies" },
 } satisfies FlagRules;
 
-/** Adds the defaults. Throws `UsageError`. */
+/** Builds the plan from the flags, with defaults for those that are absent. Throws `UsageError`. */
 export function parseWorkload(flags: Partial<FlagValues<typeof WORKLOAD_FLAGS>>): WorkloadPlan {
   const { history } = flags;
   if (history === undefined) {

@@ -23,7 +23,7 @@ import { keyspaceOf, parseWorkload, WORKLOAD_FLAGS, type WorkloadPlan } from "./
 
 const PROGRESS_MS = 5000;
 
-/** Flags that mean nothing to another store. */
+/** Flags that apply only to a quartet cluster, and are refused with `--servers`. */
 const QUARTET_FLAGS = [
   "config",
   "connect",
@@ -112,7 +112,7 @@ export interface WorkloadSummary {
   readonly comparison: Comparison;
   /** Why a run on another store proves nothing, although requests succeeded. */
   readonly inconclusive?: string;
-  /** Requests to another store that show why its templates do not fit. */
+  /** Requests and answers that show why `--put`, `--get` or `--field` do not fit another store. */
   readonly examples?: readonly Exchange[];
   /** The time that another store had to converge. */
   readonly convergeMs?: number;
@@ -157,7 +157,7 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
     keys,
     cluster,
   };
-  // The checkers need the replicas of each key before its first operation.
+  // Record the replicas of each key now, because the checkers need them before the key's first operation.
   cluster.recordHolders(history);
   const clients = new WorkloadClients({ plan, seed, run, keyspace, keys, cluster, caller, history });
   await watch.start();
@@ -246,7 +246,7 @@ function drawRun(plan: WorkloadPlan): { readonly seed: number; readonly run: str
   return { seed: plan.seed ?? seed!, run: run!.toString(16).padStart(8, "0") };
 }
 
-/** Also reports a history that could not be written. */
+/** The exit code of the workload. Also prints the error if the history could not be written. */
 function exitCodeOf(
   { plan, counts, inconclusive }: Pick<WorkloadSummary, "plan" | "counts" | "inconclusive">,
   { history, signal, output }: {
@@ -309,7 +309,10 @@ export function workloadObject(
   };
 }
 
-/** A model that can decide the history. `quorum` cannot without the final states of the copies. */
+/**
+ * The model to suggest for `check --model`. `quorum` is suggested only if the copies were compared, because that
+ * model needs their final states.
+ */
 function adviceFor(
   { plan, comparison, convergeMs }: WorkloadSummary,
   keyspace: KeyspaceConfig | undefined,
@@ -323,7 +326,7 @@ function adviceFor(
   }  # stricter than these levels; quorum needs compared copies`;
 }
 
-/** `keyspace` is absent for another store. */
+/** Prints the summary, and the command that checks the history. `keyspace` is absent for another store. */
 function print(summary: WorkloadSummary, output: Output, keyspace?: KeyspaceConfig): void {
   if (output.isJson) return output.json(workloadObject(summary, keyspace?.name ?? ""));
   const { plan, seed, seconds, counts, others, comparison } = summary;
