@@ -17,16 +17,19 @@ import { type ClusterConfig, parseClusterConfig, parseMembers } from "./cluster.
 import type { KeyspaceConfig, Placed } from "./keyspace.ts";
 import type { ConfigProblem } from "./table.ts";
 
-/** The content of a cluster file as JSON, without the secret. */
+/** The content of a cluster file as JSON, without the secret and the other keys in `LOCAL_KEYS`. */
 export type ClusterTable = Readonly<Record<string, unknown>>;
 
-/** The newest format of data that this release reads. The first change of the configuration sets it. */
+/**
+ * The newest data format that this release can read. Each change that this release proposes writes the number
+ * into the configuration. A cluster has no format until its first change.
+ */
 export const FORMAT = 5;
 
 /** The steps of a change that moves keys. */
 export type MoveStep = "copy" | "hand over";
 
-/** A placement with the ids of its replicas. */
+/** A placement whose list of replicas (`on`) is explicit. */
 type FullyPlaced = Required<Placed>;
 
 /** Whether two parsed cluster files or configurations are equal, ignoring the order of their fields. */
@@ -81,7 +84,8 @@ export function configOf(agreed: Agreed): Result<ClusterConfig, readonly ConfigP
       ...keyspace,
       ...counting,
       on: counting.on.join() === all.join() ? undefined : counting.on,
-      // A strong keyspace copies nothing beforehand: the new replicas join its Raft group in the step `hand over`.
+      // Only an eventual keyspace gets a `next` placement to copy its keys to. A strong keyspace copies nothing
+      // in advance: its new replicas join the Raft group in the step `hand over`.
       next: isMoving && keyspace.mode === "eventual" && step !== "hand over" ? other : undefined,
       former: isMoving && step === "hand over" ? other : undefined,
       isJoint: isMoving && joint === true && keyspace.mode === "eventual",
@@ -97,8 +101,8 @@ export function configOf(agreed: Agreed): Result<ClusterConfig, readonly ConfigP
 }
 
 /**
- * The placement of a keyspace, with an explicit list of the members of this configuration. Why: during a
- * move, members of another configuration may run too.
+ * The placement of a keyspace, with an explicit list of the members of this configuration. The default, all
+ * members, would be wrong during a move, when the cluster has the members of both configurations.
  */
 function placedIn(
   { members }: ClusterConfig,
@@ -118,20 +122,24 @@ export function droppedPlace(
 }
 
 /**
- * Whether clients must insist on TLS. This also reads the content of a newer release, which `configOf` may refuse.
- * A mode that this release does not know counts as required, so that it never weakens a token.
+ * Whether clients must insist on TLS. Reads the raw content, so that it also works for the configuration of a
+ * newer release, which `configOf` may refuse. An unknown mode counts as required, so that it never causes a token
+ * to be used without TLS.
  */
 export function isTlsRequired(content: ClusterTable): boolean {
   const { tls = "off" } = (content.settings ?? {}) as ClusterTable;
   return !["off", "preferred"].includes(plainWord(String(tls)));
 }
 
-/** The tables of the replicas in a valid content. */
+/** The `[[replica]]` tables of a cluster file. Requires: the content is valid. */
 export function memberTables(content: ClusterTable): readonly (ClusterTable & { readonly id: string })[] {
   return content.replica as (ClusterTable & { readonly id: string })[];
 }
 
-/** The ids of the members of a valid configuration, in order. */
+/**
+ * The sorted ids of the members of a valid configuration. During a move they include the replicas that are
+ * leaving, except those that are permanently lost.
+ */
 export function membersOf({ content, former, leaving = [], gone = [] }: Agreed): string[] {
   const staying = [...former === undefined ? [] : memberTables(former), ...leaving].map(({ id }) =>
     String(id)
@@ -142,12 +150,18 @@ export function membersOf({ content, former, leaving = [], gone = [] }: Agreed):
     .sort();
 }
 
-/** Whether a configuration may follow from the first one of a cluster. Those of version 0.2.0 name no founders. */
+/**
+ * Whether a configuration may descend from `first`, the initial configuration of a cluster: its founders must be
+ * the members of `first`. Also true if it names no founders, as is the case with version 0.2.0.
+ */
 export function mayStemFrom({ founders }: Agreed, first: Agreed): boolean {
   return founders === undefined || founders.join() === membersOf(first).join();
 }
 
-/** Tells two configurations with one number apart, which directories from different times may have. */
+/**
+ * A hash that tells apart two different configurations with the same number. Data directories from different
+ * times may have such configurations if their histories have diverged.
+ */
 export function branchOf({ content, former, step }: Agreed): string {
   return contentHash({ content, former, step });
 }

@@ -1,4 +1,9 @@
-/** What two replicas compare of their configurations when they connect. Wire format: only append. @module */
+/**
+ * The digest of a configuration, which two replicas compare when they connect. It is a wire format, so entries
+ * may only be added.
+ *
+ * @module
+ */
 import { TraceHash } from "../base/hash.ts";
 import type { ClusterConfig } from "./cluster.ts";
 import { type Placed, secondPlacementOf } from "./keyspace.ts";
@@ -6,7 +11,10 @@ import { type Placed, secondPlacementOf } from "./keyspace.ts";
 /** The settings that all members must share: `members`, and one entry for each keyspace. */
 export type Digest = Readonly<Record<string, string>>;
 
-/** The number of a replica's configuration, and whether that has a format. */
+/**
+ * The number of a replica's agreed configuration. `upgraded` is true if the configuration has a format, which the
+ * first change gives it; see `FORMAT`.
+ */
 export interface Standing {
   readonly number: number;
   readonly upgraded: boolean;
@@ -29,14 +37,15 @@ export function digestOf(config: ClusterConfig): Digest {
   return Object.fromEntries(entries);
 }
 
-/** Where a replica stands among the agreed configurations; undefined if it has only a file. */
+/** The `Standing` of an agreed configuration; undefined if the configuration was only read from a file. */
 export function standingOf({ agreement }: ClusterConfig): Standing | undefined {
   return agreement && { number: agreement.number, upgraded: agreement.identity !== undefined };
 }
 
 /**
- * Whether two replicas settle their differences by themselves (`replica/configuration/`), so that the handshake need
- * not compare their digests. Only replicas that have agreed on nothing but their files can be set up wrongly.
+ * Whether two replicas can resolve differences in their configurations by themselves (`replica/configuration/`),
+ * so that the handshake need not compare their digests. They can if either has seen an agreed change. Before
+ * that, each has only its own cluster file, and a difference means that the files do not match.
  */
 export function isReconcilable(one: Standing | undefined, other: Standing | undefined): boolean {
   return one !== undefined && other !== undefined &&

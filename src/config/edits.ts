@@ -1,21 +1,24 @@
 /**
- * The difference between two cluster files, as a list of edits. Applied to a third file, the edits change only what
- * they mention. The order of tables means nothing.
+ * The difference between two cluster files, as a list of edits. Applied to a third file, the edits change only
+ * the values that they name. The order of the tables in a file is ignored.
+ *
  * @module
  */
 import { isFields } from "../protocol/fields.ts";
 import type { ClusterTable } from "./agreed.ts";
 
 /**
- * One changed value, or `undefined` for a removed one. The path is `[field]`, `["settings", name]`, or `["replica", id]`
- * and `["keyspace", name]` with an optional field. Without that field, the edit adds (`true`) or removes the table.
+ * One changed value; `value` is undefined if the value was removed. The path has one of these forms:
+ * - `[field]` or `["settings", name]`;
+ * - `["replica", id, field]` or `["keyspace", name, field]`;
+ * - `["replica", id]` or `["keyspace", name]`, which adds the table (`value` is `true`) or removes it.
  */
 export interface Edit {
   readonly path: readonly string[];
   readonly value: unknown;
 }
 
-/** The value at the path of a table that exists. */
+/** The value that `flatten` stores under the path of a table, such as `["replica", id]`, to record that it exists. */
 const PRESENT = true;
 
 /** The options of a keyspace on which all replicas must agree. */
@@ -29,7 +32,7 @@ export function editsBetween(before: ClusterTable, after: ClusterTable): Edit[] 
     .map((name) => ({ path: JSON.parse(name), value: news.get(name) }));
 }
 
-/** Applies edits. Those inside a table that does not exist have no effect. */
+/** Applies edits to a cluster file. An edit of a field has no effect if the field's table does not exist. */
 export function withEdits(content: ClusterTable, edits: readonly Edit[]): ClusterTable {
   if (edits.length === 0) return content;
   const values = flatten(content);
@@ -41,7 +44,8 @@ export function withEdits(content: ClusterTable, edits: readonly Edit[]): Cluste
 }
 
 /**
- * Removes `leader_lease = false`. Replicas of 0.8.0 and later all do so, and must get the same content from the same
+ * Removes `leader_lease = false`, which is the default, from strong keyspaces. All releases since 0.8.0 remove
+ * it. This must not change, because replicas of different releases must derive the same content from the same
  * edit.
  */
 export function withoutUnusedKeys(content: ClusterTable): ClusterTable {
@@ -54,12 +58,15 @@ export function withoutUnusedKeys(content: ClusterTable): ClusterTable {
   return { ...content, keyspace: Object.fromEntries(keyspace) };
 }
 
-/** The value that an agreed content has after this edit: see `withoutUnusedKeys`. */
+/**
+ * The value that the agreed configuration has after this edit. That is the edit's own value, except that
+ * `leader_lease = false` becomes undefined; see `withoutUnusedKeys`.
+ */
 export function agreedValue({ path, value }: Edit): unknown {
   return path[0] === "keyspace" && path[2] === "leader_lease" && value === false ? undefined : value;
 }
 
-/** The edits whose values a content does not have. */
+/** The edits that are not applied in `content` yet, because it has a different value at their path. */
 export function unmetEdits(content: ClusterTable, edits: readonly Edit[]): Edit[] {
   const values = flatten(content);
   return edits.filter((edit) => {
@@ -78,7 +85,10 @@ export function placingEdits(edits: readonly Edit[]): Edit[] {
   );
 }
 
-/** Groups an edit that adds or removes a table with those of its fields, which follow it. Any other edit is alone. */
+/**
+ * Splits edits into groups. An edit that adds or removes a table forms one group with the edits of that table's
+ * fields, which follow it in the list. Every other edit is a group of its own.
+ */
 export function editGroups(edits: readonly Edit[]): Edit[][] {
   const groups = new Map<string, Edit[]>();
   for (const edit of edits) {
@@ -101,7 +111,7 @@ function isTable(path: readonly string[]): boolean {
   return path.length === 2 && path[0] !== "settings";
 }
 
-/** The values of a valid cluster file, by their paths as JSON. */
+/** Flattens a valid cluster file into a map. Each key is the path of a value, as in `Edit`, encoded as JSON. */
 function flatten({ replica = [], keyspace = {}, settings = {}, ...top }: ClusterTable): Map<string, unknown> {
   const values = new Map<string, unknown>();
   const add = (path: readonly string[], table: unknown): void => {

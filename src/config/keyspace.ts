@@ -38,8 +38,8 @@ const COORDINATIONS = ["asked", "spread"] as const;
 export type Coordination = typeof COORDINATIONS[number];
 
 /**
- * The keys of `[keyspace.NAME]`, with their values. The members narrow `replication`, and the mode narrows
- * `default_level`. The simulator draws its keyspaces from this table.
+ * The keys of `[keyspace.NAME]`, with their defaults and allowed values. `replication` is further limited by the
+ * number of members, and `default_level` by the mode. The simulator draws its random keyspaces from this table.
  */
 export const KEYSPACE_KEYS = {
   mode: { fallback: "eventual", allowed: MODES },
@@ -81,7 +81,10 @@ export interface KeyspaceConfig extends Placed {
    * that the current replicas lack. Invariant: `next` and `former` are never both set.
    */
   readonly former?: Placed | undefined;
-  /** Whether requests need their level among the replicas of `next` too. */
+  /**
+   * Whether a request must meet its consistency level among the replicas of `next` too, in the joint step of a
+   * move.
+   */
   readonly isJoint?: boolean;
   readonly defaultLevel: Level;
   readonly readRepair: "background" | "blocking" | "off";
@@ -106,7 +109,7 @@ export function secondPlacementOf({ next, former }: KeyspaceConfig): Placed | un
   return next ?? former;
 }
 
-/** Whether the keys are moving to other replicas. Those of a strong keyspace move only in the step `hand over`. */
+/** Whether the keys are moving to other replicas. The keys of a strong keyspace move only in the step `hand over`. */
 export function isMoving(keyspace: KeyspaceConfig): boolean {
   return secondPlacementOf(keyspace) !== undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * Changes the configuration of a running replica. Requires: all code reads it at the time of use, and keeps no copies
- * of anything but `START_SETTINGS`.
+ * Changes the configuration of a running replica in place.
+ * Requires: all code reads the configuration at the time of use, and caches only the values of `START_SETTINGS`.
+ *
  * @module
  */
 import type { ClusterConfig, Settings } from "./cluster.ts";
@@ -17,19 +18,20 @@ const START_SETTINGS = [
   "lineBytesMax",
 ] as const satisfies readonly (keyof Settings)[];
 
-/** Whether the replica `id` must start again to change from one configuration to the other. */
+/** Whether the replica `id` must restart to change from the configuration `before` to `after`. */
 export function needsRestart(before: ClusterConfig, after: ClusterConfig, id: string): boolean {
   const startOf = ({ settings, members, content }: ClusterConfig): string =>
     JSON.stringify([
       START_SETTINGS.map((name) => settings[name]),
       members.find((each) => each.id === id),
-      // `QUARTET_FAULTS` is not in the content, and follows the members without a restart.
+      // Compare `faults` in the content, not the effective `config.faults`. With `QUARTET_FAULTS`, the effective
+      // value changes as members join and leave, and that needs no restart.
       content.faults === true,
     ]);
   return startOf(before) !== startOf(after);
 }
 
-/** `after` with what the replica `id` reads only at its start taken from `before`. */
+/** The configuration `after`, but with `START_SETTINGS` and the addresses of replica `id` taken from `before`. */
 export function withStartOf(before: ClusterConfig, after: ClusterConfig, id: string): ClusterConfig {
   const own = before.members.find((member) => member.id === id)!;
   return {
@@ -42,7 +44,10 @@ export function withStartOf(before: ClusterConfig, after: ClusterConfig, id: str
   };
 }
 
-/** Makes `running` equal to `next`. The objects `running` and `running.settings` stay the same. */
+/**
+ * Updates `running` in place to equal `next`. `running` and `running.settings` remain the same objects, so code
+ * that holds a reference to either sees the new values.
+ */
 export function changeLive(running: ClusterConfig, next: ClusterConfig): void {
   const absent = Object.fromEntries(Object.keys(running).map((name) => [name, undefined]));
   Object.assign(running, absent, next, { settings: Object.assign(running.settings, next.settings) });

@@ -1,7 +1,8 @@
 /**
- * Tells local clusters apart, which `quartet replica --local` starts. On a shared machine they have the same name, ids
- * and first ports, so their replicas also show a mark in each hello. The mark prevents mistakes; only a secret keeps
- * others out.
+ * Tells apart the local clusters that `quartet replica --local` starts. On a shared machine, these clusters have
+ * the same name, replica ids and default ports. So each replica also sends a mark in its hello, which names the
+ * cluster's owner and cluster file. The mark only prevents mistakes; it takes a secret to keep other users out.
+ *
  * @module
  */
 import { printable } from "../base/printable.ts";
@@ -15,7 +16,10 @@ export interface LocalMark {
   readonly account: string;
   /** The real path of the cluster file. */
   readonly file: string;
-  /** Changes when the cluster starts without any data. It is still the same local cluster then. */
+  /**
+   * A random id that changes whenever the cluster starts without any data. `isSameMark` ignores it, because the
+   * cluster still counts as the same local cluster.
+   */
   readonly generation?: string | undefined;
 }
 

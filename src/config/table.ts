@@ -10,9 +10,12 @@ export interface ConfigProblem extends Problem {
   readonly path: string;
   /** For an unknown key: the keys that its table may have. */
   readonly known?: readonly string[];
-  /** Set for the problems that get other advice than a correction of their line. */
+  /**
+   * Set if a required key is missing, or if a value should be a table. Callers give special advice in these
+   * cases.
+   */
   readonly kind?: "missing" | "no table";
-  /** If several entries have the path: the value of the wrong one. */
+  /** The offending value, which identifies the entry if several entries have the same path, such as `replica.id`. */
   readonly value?: string;
 }
 
@@ -105,7 +108,10 @@ export class Table {
     return "";
   }
 
-  /** Reads the path of a file with `what`. Error messages omit the value, which may be the content of the file. */
+  /**
+   * Reads a file path. `what` describes the file's content for the error message. The message omits the value,
+   * because the user may have pasted the content, such as a private key, instead of the path.
+   */
   filePath(name: string, what: string): string {
     const value = this.#get(name);
     if (typeof value === "string" && /^[^\0]{1,4096}$/s.test(value) && !value.includes("-----BEGIN")) {

@@ -37,7 +37,7 @@ export interface LoadedConfig {
 }
 
 interface Reading {
-  /** Ignores the local cluster that another account has started from this file. */
+  /** Whether to ignore the record of a local cluster if another account has started that cluster from this file. */
   readonly isOwnOnly?: boolean;
 }
 
@@ -76,7 +76,10 @@ export async function loadConfigFile(
   });
 }
 
-/** Resolves the paths, and reads the authority. If it is missing, whoever needs it says so. */
+/**
+ * Resolves the TLS paths relative to the cluster file, and reads the certificate authority. An unreadable
+ * authority file is not an error here; the code that needs the authority reports it.
+ */
 async function withAuthority(
   given: TlsFiles,
   path: string,
@@ -88,12 +91,12 @@ async function withAuthority(
   return { tlsFiles, authority: await Deno.readFile(tlsFiles.authority).then(textOf).catch(() => undefined) };
 }
 
-/** Reads only what the file itself says. */
+/** Parses the cluster file alone, without the environment, the secret file, or the record of a local cluster. */
 export async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly FileProblem[]>> {
   let text: string;
   try {
     const { isFile, size } = await Deno.stat(path);
-    // Why: reading a device or a pipe may never end.
+    // Accept only a regular file, because reading a device or a pipe may never end.
     if (!isFile) return fail([advised(`${path}: not a regular file`, "name a file such as cluster.toml")]);
     if (size > FILE_BYTES_MAX) {
       return fail([

@@ -1,6 +1,8 @@
 /**
- * What `quartet replica --local` has recorded about a cluster file: its owner, other ports, and the secret of
- * `--private`. Replicas, commands and the library read the record with the file, which may be tracked or read-only.
+ * Reads the record that `quartet replica --local` keeps for a cluster file: the cluster's owner, any replacement
+ * ports, and the secret of `--private`. These are stored apart from the cluster file, because that file may be
+ * under version control or read-only. Replicas, commands and the library read the record together with the file.
+ *
  * @module
  */
 import { basename, dirname, join, resolve } from "@std/path";
@@ -11,18 +13,24 @@ import { isSameMark, type LocalMark, type Sender } from "../local.ts";
 import { attempt } from "../../base/attempt.ts";
 import { ifPermitted } from "../../base/permission.ts";
 
-/** Disk format: fields may only be added. */
+/** The content of `RECORD_FILE`. This is a disk format, so fields may only be added. */
 export interface LocalRecord extends Omit<LocalMark, "file"> {
   /** The directory that has the data directories of the replicas. */
   readonly data: string;
-  /** The addresses that replace those of the file. Present, perhaps empty, once a start has moved the ports. */
+  /**
+   * Maps addresses in the cluster file to their replacements. Present once any start has moved the ports. It is
+   * empty if the ports have moved back, or if the new ports were written into a generated cluster file.
+   */
   readonly moved?: Readonly<Record<string, string>> | undefined;
 }
 
 export const RECORD_FILE = "local.json";
 export const SECRET_FILE = "secret";
 
-/** The directories for the record of a cluster file. The one in the user's home serves if the other is read-only. */
+/**
+ * The two possible directories for the record of a cluster file: `beside` the file, and in the user's `home`. The
+ * second is used if the first cannot be written.
+ */
 export function recordDirectories(path: string): { readonly beside: string; readonly home?: string } {
   const file = realFile(path);
   const home = variable(Deno.build.os === "windows" ? "USERPROFILE" : "HOME");
@@ -46,18 +54,24 @@ export function findRecord(
   return undefined;
 }
 
-/** See `LocalMark.account`. Undefined if the runtime does not tell it. */
+/** The account of this process, as in `LocalMark.account`; undefined if the runtime does not report it. */
 export function ownAccount(): string | undefined {
   if (Deno.build.os === "windows") return variable("USERNAME");
   return ifPermitted({ name: "sys", kind: "uid" }, () => Deno.uid()?.toString());
 }
 
-/** Other machines rely on the addresses in any other file, so such a file has no record. */
+/**
+ * Whether all members have loopback addresses. Only such a cluster file gets a record: with any other file, other
+ * machines rely on the addresses as written, so the ports must not move.
+ */
 export function isOnLoopback({ members }: ClusterConfig): boolean {
   return members.every(({ host }) => isLoopback(host));
 }
 
-/** Applies the record of the cluster file at `path`. `hasSecret` says whether the file or the environment sets one. */
+/**
+ * Applies the record of the cluster file at `path`: moves the ports, and adds the cluster's mark and the secret
+ * file of `--private`. `hasSecret` says whether the file or the environment already sets a secret.
+ */
 export function withRecord(
   config: ClusterConfig,
   path: string,
@@ -67,7 +81,8 @@ export function withRecord(
   const found = findRecord(path);
   const own = ownAccount() ?? attempt(() => Deno.statSync(path).uid?.toString());
   if (found === undefined || (isOwnOnly && found.record.account !== own)) {
-    // The file may be a copy that an application uses to reach its owner's cluster.
+    // Without a record, reject only the local clusters of other accounts. The file may be a copy with which an
+    // application reaches a cluster that the same account has started from the original.
     const isStranger = ({ local }: Sender): boolean =>
       local !== undefined && local.account !== (own ?? local.account);
     return hasSecret ? config : { ...config, local: { account: own, chosen: [], isStranger } };
@@ -77,7 +92,9 @@ export function withRecord(
   const { members, content } = withMoved(config, moved);
   const isStranger = (sender: Sender): boolean => {
     if (sender.local !== undefined) return !isSameMark(sender.local, mark);
-    // A replica has no mark if it runs an earlier release, or was started by hand with another file.
+    // The sender has no mark: it runs an earlier release, or was started by hand from another file. Accept it if
+    // a secret is set, if its id is not in the file (it was added later), if it runs under the owner's account,
+    // or if its data directory is among those of this cluster.
     const isAdded = !members.some(({ id }) => id === sender.id);
     return !hasSecret && !isAdded && sender.account !== account && !hasDirectoryIn(data, sender);
   };
@@ -92,7 +109,10 @@ export function withRecord(
   };
 }
 
-/** To the replicas, other ports are an edit of the file, on which they agree like on any other. */
+/**
+ * Replaces the addresses in the configuration as `moved` says. The replicas treat the new ports as an edit of the
+ * cluster file, and agree on it as on any other edit.
+ */
 function withMoved(config: ClusterConfig, moved: LocalRecord["moved"]): ClusterConfig {
   if (moved === undefined) return config;
   const movedTo = (address: unknown): unknown => moved[placeText(splitAddress(String(address)))] ?? address;
@@ -102,7 +122,8 @@ function withMoved(config: ClusterConfig, moved: LocalRecord["moved"]): ClusterC
     ...(table.http !== undefined && { http: movedTo(table.http) }),
   }));
   const parsed = parseClusterConfig({ ...config.content, replica });
-  // A later edit may collide with a moved port. The next start chooses again.
+  // Ignore the moved ports if they make the configuration invalid, as when a later edit of the file uses one of
+  // them. The next start chooses new ports.
   return parsed.ok ? parsed.value : config;
 }
 
@@ -111,7 +132,10 @@ function hasDirectoryIn(data: string, { id, epoch }: Sender): boolean {
     false;
 }
 
-/** Resolves links only in the directory, because everybody's file may be a link to the same one. */
+/**
+ * The absolute path of a file, with links resolved in its directory but not in the file's own name. The cluster
+ * files of several users may be links to one shared file, and must still count as different clusters.
+ */
 export function realFile(path: string): string {
   const directory = resolve(dirname(path));
   return join(ifReadable(directory, () => Deno.realPathSync(directory)) ?? directory, basename(path));

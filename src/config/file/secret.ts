@@ -18,8 +18,8 @@ export interface Secret {
 }
 
 /**
- * Looks for the secret in the environment, then in the configuration that was read from `path`. Returns
- * undefined if no secret is set. With `old_secret`, the same for the secret that is being replaced.
+ * Looks for the secret in the environment, then in the configuration that was read from `path`. Returns undefined
+ * if no secret is set. If `name` is `old_secret`, looks for the secret that is being replaced instead.
  */
 export async function findSecret(
   config?: Pick<ClusterConfig, "secret" | "secretFile">,
@@ -85,7 +85,10 @@ export function secretProblem(
   return isInsecure ? undefined : { text, mend };
 }
 
-/** Windows has access lists instead, and reports mode 0666 for every writable file. */
+/**
+ * Whether file modes are meaningful here. Windows uses access lists instead, and reports 0666 for every writable
+ * file.
+ */
 function hasModes(): boolean {
   return Deno.build.os !== "windows";
 }
@@ -113,7 +116,10 @@ function variable(name: string): Result<string | undefined, Problem> {
   }
 }
 
-/** `given` is the path as the user has written it, under the name `by`. */
+/**
+ * Reads the secret from the file at `path`. For error messages, `by` is the variable or key that names the file,
+ * and `given` is the path as the user has written it.
+ */
 async function readSecret(
   path: string,
   { by, given }: { readonly by: string; readonly given: string },
@@ -124,7 +130,8 @@ async function readSecret(
     if (file.isDirectory) {
       return fail(advised(`${by}: ${path} is a directory`, "name the file that holds the secret"));
     }
-    // Container platforms mount secrets read-only, owned by root, and readable by the group of the process.
+    // Allow mode 0440 too, because container platforms mount secrets that way: read-only, owned by root, and
+    // readable by the group of the process.
     if (isOpenToOthers(file) && (file.mode! & 0o777) !== 0o440) {
       return fail(
         advised(
@@ -135,7 +142,8 @@ async function readSecret(
     }
     bytes = await Deno.readFile(path);
   } catch (cause) {
-    // The user may have given the secret itself instead of a path.
+    // Do not print the path if it looks like a secret, because the user may have given the secret itself by
+    // mistake.
     const shown = mayBeSecret(given) ? "the file" : path;
     if (cause instanceof Deno.errors.NotFound) {
       const hint = mayBeSecret(given) ? ", and give its path, not the secret" : "";
@@ -147,7 +155,8 @@ async function readSecret(
         ),
       );
     }
-    // The runtime's message has the path after a colon.
+    // Keep only the text before the first colon. The rest of the runtime's message has the path, which may be the
+    // secret.
     const reason = (cause instanceof Error ? cause.message : String(cause)).split(":")[0];
     return fail(
       advised(`${by}: ${shown} cannot be read: ${reason}`, "its owner must be the user who runs quartet"),
