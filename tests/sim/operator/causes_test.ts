@@ -295,6 +295,7 @@ Deno.test("causes: damage and unknown warnings are causes of their own, and dama
   await cluster.pass(3000);
   const warnings = ["of_a_later_version", "keys_lost", "copies_differ:ledger"].map((name) => ({
     name,
+    kind: name.split(":")[0]!,
     text: name,
   }));
   const views = cluster.views.map((view, at) =>
