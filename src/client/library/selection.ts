@@ -157,8 +157,8 @@ export class Selection<Options extends object> {
     if (!isKnown(name)) {
       return !isBlank(value) && (isDelete || isForeignSelector(method, name.toLowerCase(), value, scope));
     }
-    // Never refuse a watch for its `after`, which is a cursor and not a bound on the keys.
-    if (method === "watch" && name === "after") return false;
+    // A watch drops an `after` that looks like a time. Refuse it only if it is a key, which the caller meant as a bound.
+    if (method === "watch" && name === "after" && !isKeyOfPrefix(value, scope)) return false;
     const isJudged = isDelete || isFirst || takes(method, name) || name === "keyspace" ||
       name === "separator";
     return isJudged && excludesKeys(name, value, scope);
@@ -318,6 +318,10 @@ function isForeignSelector(method: Method, name: string, value: unknown, scope: 
     return !isAboveAll(value, scope, { isExclusive: name === "lt" });
   }
   return false;
+}
+
+function isKeyOfPrefix(value: unknown, { prefix }: Scope): boolean {
+  return typeof value === "string" && !NOW.test(value) && !!prefix && value.startsWith(prefix);
 }
 
 /** Whether a value is a text that continues the prefix with a letter or a digit. */

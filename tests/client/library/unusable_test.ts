@@ -158,7 +158,7 @@ const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Ro
   watch: [
     ...SELECTING,
     ...[{ key: no }, inherited({ before: "a/2" })].map((first) => refused(first)),
-    ...[{ key: "a/1" }, { separator: "/" }].map((second) => refused("a/", second)),
+    ...[{ key: "a/1" }, { separator: "/" }, { after: "a/5 10:00:00" }].map((second) => refused("a/", second)),
     ...[...BOUNDS, { since: "now", from: "now", limit: 1 }].map((
       second,
     ): Row => ["warned", ["a/", second], BOTH]),
