@@ -17,7 +17,7 @@ import { type Arguments, UsageError } from "../text/arguments.ts";
 import { showHelp } from "../text/help_text.ts";
 import { Output } from "../text/output.ts";
 import { CLUSTER_VERBS, clusterCommand } from "./cluster_command.ts";
-import { type ClusterSetup, createDirectory } from "./data_directory.ts";
+import { type ClusterSetup, createDirectory, isInUse, SUPERVISOR_LOCK } from "./data_directory.ts";
 import { LOCAL_FLAGS, localPage, REPLICAS_DEFAULT } from "./help.ts";
 import { attempt } from "../../base/attempt.ts";
 import { type Program, typedDeno, typedPath } from "./program.ts";
@@ -69,8 +69,8 @@ export async function localCommand(
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isGenerated = path === LOCAL_FILE && given === undefined;
+  const named = { file: realFile(path), data: dataDirectoryOf(path, flags) };
   if (!await exists(path)) {
-    const named = { file: realFile(path), data: dataDirectoryOf(path, flags) };
     const running = isStart ? undefined : findSelected(flags);
     if (running && verb === "stop" && words.length === 0) return await stopWithoutFile(running);
     if (!isStart && (running || await canRewrite(named))) {
@@ -94,6 +94,10 @@ export async function localCommand(
   }
   if (isGenerated && !await exists(path)) {
     if (!isStart) throw new UsageError(await noClusterText(entrance.typed));
+    // Write no default file for a start that will be refused, because the next start would take it for an edit.
+    if (await isInUse(named.data, SUPERVISOR_LOCK)) {
+      throw new Error(`cannot start: ${await missingFileText(named, entrance.typed)}`);
+    }
     const made = [count ?? REPLICAS_DEFAULT, { hasFaults: true }] as const;
     const text = from === undefined
       ? newClusterFile(...made) + smallDiskSetting(".", made[0])

@@ -81,6 +81,8 @@ Deno.test({
 
     Deno.removeSync(path);
     await wayOut(machine, app, "replica --local restart r1", FILE);
+    await wayOut(machine, app, "replica --local 3 -d", FILE);
+    assert(!existsSync(path), "a refused start has left a default file");
     await follow(machine, below, await wayOut(machine, below, "client get 7", FILE));
     assertEquals(await configuration(), before);
 
