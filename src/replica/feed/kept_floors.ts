@@ -146,7 +146,8 @@ export class KeptFloors {
     assert(this.#storedLowest <= this.#lowest, "the lowest position has fallen");
     for (const [name, { keptFloor, highestKeptFloor, commonFloor, localFloor }] of this.#floors) {
       assert(keptFloor <= highestKeptFloor, () => `the floors of ${name} are out of order`);
-      // After damage, the local floor begins again at 0, while the common floor stays.
+      // Check both floors, because the common floor can exceed the local one: after a table is lost to damage,
+      // `placement/lost_keys.ts` resets the local floor to 0, and keeps the common floor.
       assert(
         Math.max(localFloor, commonFloor) <= this.#lowest,
         () => `a floor of ${name} is above the lowest position`,
