@@ -39,7 +39,10 @@ export function judgeAgreement(history: History): Judgement {
   return { violations, unknown, measured };
 }
 
-/** A write that ends at time 0 stands for data from before the run. */
+/**
+ * Whether the operation is a write of this run that may have taken effect. A write that ends at time 0 is left out,
+ * because it stands for data that existed before the run.
+ */
 function isWriteOfRun({ op, outcome, endedMs }: Operation): boolean {
   return op !== "get" && outcome !== "fail" && endedMs > 0;
 }

@@ -14,8 +14,9 @@ import { describeOperation } from "./history/operation_text.ts";
 import type { Judgement, Violation } from "./verdict.ts";
 
 /**
- * The errors that must not occur while enough replicas are live. Our other codes report an answer, a mistake of the
- * client or a limit, such as a full disk. Unknown codes are allowed, because a history may come from another store.
+ * The error codes that must not occur while enough replicas are live. quartet's other codes are allowed, because they
+ * report a result, a mistake of the client, or a limit such as a full disk. Unknown codes are allowed too, because a
+ * history may come from another store.
  */
 const UNEXCUSED = ["unavailable", "no_leader", "timeout", "connection_lost", "internal", "corrupt"];
 

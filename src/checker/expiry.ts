@@ -10,13 +10,15 @@ import { describeOperation } from "./history/operation_text.ts";
 import { isLostWithDisks } from "./kept_writes.ts";
 import type { Violation } from "./verdict.ts";
 
-/** What the store has promised. */
+/** What the store has promised about the expiry of values. */
 export interface Lifetimes {
   /** The TTL of each key whose value expires, in milliseconds. */
   readonly ttls: ReadonlyMap<string, number>;
   /** How early a value may expire. */
   readonly earlyMsMax: number;
-  /** The skew that the clocks accumulate in each millisecond of the history. It adds to `earlyMsMax`. */
+  /**
+   * The clock skew that accumulates in each millisecond of the history. The accumulated skew is added to `earlyMsMax`.
+   */
   readonly drift?: number;
 }
 
@@ -28,7 +30,7 @@ export function judgeExpiry(history: History, { ttls, earlyMsMax, drift = 0 }: L
     const ttlMs = ttls.get(key);
     const [put, ...others] = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
     if (ttlMs === undefined || put?.value === undefined || others.length > 0) continue;
-    // The TTL starts at some time during the put, so the value must live at least until then.
+    // Count the TTL from the invocation of the put, which is the earliest time at which the TTL can have started.
     const deadlineMs = put.invokedMs + ttlMs;
     const get = operations.find((each) =>
       showsRemoval(each, put, history) && each.endedMs < deadlineMs - allowedMs(each)

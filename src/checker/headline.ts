@@ -1,6 +1,6 @@
 /**
- * The parts of headlines. A headline tells a violation in one short sentence without times and versions, for
- * `check`, `sim`, the timeline and the playground.
+ * Builds the phrases of headlines. A headline describes a violation in one short sentence without times and versions,
+ * for `check`, `sim`, the timeline and the playground.
  * @module
  */
 import { listed } from "../base/counted.ts";
@@ -17,7 +17,7 @@ export function headlineOf({ headline, sentence }: Pick<Violation, "headline" | 
   return headline ?? sentence;
 }
 
-/** Such as `A client of r1 got blue for key 7`. */
+/** Describes one operation, such as `A client of r1 got blue for key 7`. */
 export function tell(operation: Operation, name: Namer = brief): string {
   const { op, outcome, expected } = operation;
   const [who, key] = [`A ${clientOf(operation)}`, keyName(operation.key)];
@@ -30,19 +30,25 @@ export function tell(operation: Operation, name: Namer = brief): string {
   return `${who} ${deedOf(operation, name, key)}${op === "get" || op === "put" ? ` for ${key}` : ""}`;
 }
 
-/** Such as `A client of r1 got blue for key 7, after a client of r2 had already put red`. */
+/**
+ * Describes an operation and an earlier one, such as
+ * `A client of r1 got blue for key 7, after a client of r2 had already put red`.
+ */
 export function tellAfter(later: Operation, earlier: Operation, who = `a ${clientOf(earlier)}`): string {
   const name = namerOf(later, earlier);
   return `${tell(later, name)}, after ${who} had already ${deedOf(earlier, name)}`;
 }
 
-/** Such as `A client of r1 got blue for key 7, but a client of r2 got red`. */
+/** Describes two operations that disagree, such as `A client of r1 got blue for key 7, but a client of r2 got red`. */
 export function tellBoth(one: Operation, other: Operation): string {
   const name = namerOf(one, other);
   return `${tell(one, name)}, but a ${clientOf(other)} ${deedOf(other, name)}`;
 }
 
-/** Such as `A client of r1 got the new value red for key 7, and then a client of r2 got the old value blue`. */
+/**
+ * Describes two gets of which the second returned the older value, such as
+ * `A client of r1 got the new value red for key 7, and then a client of r2 got the old value blue`.
+ */
 export function tellNewThenOld(first: Operation, second: Operation): string {
   const name = namerOf(first, second);
   const earlier = first.value === undefined
@@ -53,7 +59,10 @@ export function tellNewThenOld(first: Operation, second: Operation): string {
   }`;
 }
 
-/** Such as `Clients got blue for key 7 both before and after a client of r2 put red`. */
+/**
+ * Describes gets that returned the same value although a write lay between them, such as
+ * `Clients got blue for key 7 both before and after a client of r2 put red`.
+ */
 export function tellAround(get: Operation, write: Operation): string {
   const name = namerOf(get, write);
   return `Clients ${deedOf(get, name)} for ${keyName(get.key)} both before and after a ${clientOf(write)} ${
@@ -61,13 +70,16 @@ export function tellAround(get: Operation, write: Operation): string {
   }`;
 }
 
-/** Shortens the values, unless two of them would then look the same. */
+/**
+ * Returns the function that formats the values of these operations. It shortens the values, unless two different values
+ * would then look the same.
+ */
 function namerOf(...operations: Operation[]): Namer {
   const values = [...new Set(operations.flatMap(touchedValues))];
   return new Set(values.map(brief)).size === values.length ? brief : showValue;
 }
 
-/** Such as `got blue`. */
+/** Describes what an operation did, without its client, such as `got blue`. */
 export function deedOf(operation: Operation, name: Namer = brief, key = "it"): string {
   const { op, expected } = operation;
   if (op === "delete") return `deleted ${key}`;
@@ -76,13 +88,13 @@ export function deedOf(operation: Operation, name: Namer = brief, key = "it"): s
   return `changed ${key} from ${expected === undefined ? "nothing" : name(expected)} to ${content}`;
 }
 
-/** What a replica holds for a key; undefined if the history has only the versions. */
+/** Describes the values that a replica stores for a key; undefined if the history has only their versions. */
 export function heldContent(held: readonly HeldVersion[]): string | undefined {
   if (held.some(({ value }) => value === undefined)) return undefined;
   return contentOf(held.flatMap(({ value }) => value ?? []), brief);
 }
 
-/** A name stands alone, and a number becomes `key 7`. */
+/** Formats a key for a headline. A number such as 7 becomes `key 7`; any other key gets no such prefix. */
 export function keyName(key: string): string {
   return brief(key).replace(/^\d+$/, "key $&");
 }
@@ -93,7 +105,7 @@ export function impossibleRead(
   value: string,
   kind: "unwritten" | "failed" | "early",
 ): string {
-  // A value that nobody wrote may come from an earlier run, so it keeps the id of its run.
+  // Show the value with the id of its run, because a value that nobody wrote in this run may come from an earlier run.
   if (kind === "unwritten") return `${tell(read, showValue)}, but no put had stored ${showValue(value)}.`;
   return `${tell(read)}, but the put of ${brief(value)} ${
     kind === "failed" ? "had failed" : "began only later"

@@ -59,7 +59,8 @@ export function judgeHistory(history: History, model: Model): Verdict {
 }
 
 /**
- * If fewer than half of the operations succeeded, passing every check proves nothing (HAZARD H24). A conflict
+ * The reason why passing every check would prove nothing; empty if there is no such reason. That is the case if the
+ * recorder says so, if the history is empty, or if fewer than half of the operations succeeded (HAZARD H24). A conflict
  * counts as a success.
  */
 function proofless({ operations, inconclusive }: History): string[] {

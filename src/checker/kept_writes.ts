@@ -92,7 +92,8 @@ function exemptIn(history: History, writes: readonly Operation[]): string[] {
   const mayMiss = history.operations.some(({ op, required }) =>
     op === "get" && required + least <= history.copies
   );
-  // With fewer copies than any level needs, all levels overlap, so each stale get is one violation.
+  // Count the stale gets by checking again with `copies: -1`, which makes all levels overlap. The real check has found
+  // no violation, so each violation of this second check is a get that the model excuses.
   const staleCount = mayMiss ? judgeKeptWrites({ ...history, copies: -1 }, new Map()).length : 0;
   const lostCount = writes.filter((write) => isLostWithDisks(write, history)).length;
   const exempt: string[] = [];
@@ -137,7 +138,8 @@ function lostWrites(
     if (anywhere && losses.some(({ lost }) => !lost)) continue;
     for (const { replica, held, lost } of losses) {
       if (!lost) continue;
-      // Without causal contexts, the order of the versions is enough to show that the write was not replaced.
+      // Add "which did not replace" only if the key has causal contexts or siblings. Otherwise the order of the
+      // versions already shows that the write was not replaced.
       const isPlain = held.length === 0 || !descent.hasContexts && !operation.siblings;
       const sentence = `${describeOperation(operation)}, but in the end ${replica} holds ${
         nameVersions(held)
@@ -172,10 +174,12 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
   for (const later of [...writes].sort((a, b) => a.invokedMs - b.invokedMs)) {
     const { invokedMs, version } = later;
     const spreadMs = history.clockSpreadMs;
-    // Each origin has one clock, which never goes backwards, even after a restart.
+    // Allow no clock skew between two writes of the same origin. An origin has one clock, which never goes backwards,
+    // even after a restart.
     const own = byOrigin.get(version!.origin)!.endedBefore(invokedMs);
     const any = byAll.endedBefore(invokedMs - spreadMs);
-    // The exception is a directory that went back to a copy, which does not know the later stamps.
+    // Do allow skew if the origin's data directory was replaced with an older copy between the two writes. The copy
+    // does not know the stamps that were issued after it was made.
     const isForgotten = own !== undefined && isLostWithDisks(own, history) &&
       history.diskLosses.some(({ copiedMs, atMs }) =>
         copiedMs !== undefined && own.invokedMs <= atMs && atMs <= invokedMs
@@ -269,7 +273,7 @@ function staleReads(
     for (const read of sorted) {
       const due = ended.allBefore(read.invokedMs);
       const found = touchedVersions(read);
-      // The history has no version for this value, so the get may have returned any version.
+      // Skip a get that returned a value without a version, because it may have returned any version.
       if (found.length === 0 && read.value !== undefined) continue;
       const owed = due.map((write) => write.version!);
       const missed = found.length > 0
@@ -314,7 +318,9 @@ class Unreplaced {
 
 /** Whether lost disks may explain that the version of an operation is missing. */
 export function isLostWithDisks(operation: Operation, history: History): boolean {
-  // A later copy may lack a collected tombstone, so that an earlier copy brings back any version of its key.
+  // A disk loss excuses nothing if the disk was replaced with a copy that was made after the operation, unless the key
+  // was deleted at some time. In that case the copy may lack a tombstone that was already collected, so that an even
+  // earlier copy can bring back any version of the key.
   const isCopied = ({ copiedMs = -Infinity }: DiskLoss): boolean =>
     operation.endedMs < copiedMs &&
     !history.operations.some(({ op, key }) => op === "delete" && key === operation.key);
@@ -325,7 +331,8 @@ export function isLostWithDisks(operation: Operation, history: History): boolean
   // If the history does not name the replicas that acknowledged the operation, any later disk loss may
   // explain why the version is missing.
   if (operation.acked.length === 0) return history.diskLosses.some(({ replica }) => isLost(replica));
-  // A read may have returned a version that only one of its replicas held.
+  // For a get, one lost disk is enough, because only one of the answering replicas may have had the version. A write is
+  // excused only if all replicas that acknowledged it have lost their disks.
   return operation.op === "get" ? operation.acked.some(isLost) : operation.acked.every(isLost);
 }
 

@@ -2,8 +2,9 @@
  * Checks that a cluster comes to rest: some time after the last request, it sends and writes about as little as an idle
  * cluster with the same configuration.
  *
- * The checker looks for one quiet stretch of a given length. So work that ends passes, and so do retries whose pauses
- * keep growing. Work that repeats with shorter pauses than the stretch fails, however long the cluster is watched.
+ * The checker looks for one quiet period of a given length, the *stretch*. So background work passes the check if it
+ * ends, or if it is retried with ever longer pauses. Work that repeats with pauses shorter than the stretch fails the
+ * check, however long the cluster is watched.
  * @module
  */
 
@@ -15,15 +16,15 @@ export interface Amount {
 
 /** What a cluster has done in one second. */
 export interface Activity {
-  /** By sender, receiver and kind of message, such as `r1>r3 snapshot`. */
+  /** The messages sent, by sender, receiver and kind of message, such as `r1>r3 snapshot`. */
   readonly sent: ReadonlyMap<string, Amount>;
-  /** By replica. */
+  /** The writes to disk, by replica. */
   readonly written: ReadonlyMap<string, Amount>;
 }
 
 /**
- * A cluster at rest may do this many times as much as an idle one. An idle cluster lets one message serve several
- * purposes, which is not possible with a member that is away or behind.
+ * A cluster at rest may send and write this many times as much as an idle cluster. An idle cluster lets one message
+ * serve several purposes, which is not possible while a member is unreachable or lags behind.
  */
 export const IDLE_TIMES = 3;
 
@@ -35,7 +36,7 @@ const MEASURES = [
 
 type Measure = typeof MEASURES[number];
 
-/** A finding names this many of the largest sources. */
+/** A report names this many of the sources (keys of `sent` or `written`) with the most activity. */
 const SOURCES_SHOWN = 4;
 
 /**

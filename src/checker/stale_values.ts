@@ -1,9 +1,9 @@
 /**
  * Finds stale gets on keys without versions, where only values identify the writes.
  *
- * A get is stale if an earlier write overlaps its quorum, and has certainly replaced every write that the get
- * may have read. That is certain only if the replaced write had ended before, on the same clock or by more than
- * the clocks differ.
+ * A get is stale if its quorum overlaps that of an earlier write W, and W has certainly replaced every write that the
+ * get may have read. W has certainly replaced another write only if that write had ended before W began. If different
+ * clocks stamped the two writes, the time between them must also exceed the clock skew.
  * @module
  */
 import { groupBy } from "../base/group_by.ts";
@@ -12,7 +12,7 @@ import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import type { Violation } from "./verdict.ts";
 
-/** Reports one stale get for each key at most. `isKept` is false for a write that lost disks excuse. */
+/** Reports at most one stale get for each key. `isKept` is false for a write that may have been lost with a disk. */
 export function staleValues(history: History, isKept: (write: Operation) => boolean): Violation[] {
   return [...groupBy(history.operations, ({ key }) => key).values()]
     .filter((operations) =>
@@ -32,7 +32,8 @@ function firstStale(
     b.endedMs - a.endedMs
   );
   const gets = operations.filter(({ op, outcome }) => op === "get" && outcome === "ok");
-  // Of the ended writes with the same level and coordinator, the one that began last replaces the most.
+  // For each level and coordinator, keep only the write that began last among those that have ended. That write has
+  // certainly replaced everything that the others have.
   const latest = new Map<string, Operation>();
   for (const get of gets.sort((a, b) => a.invokedMs - b.invokedMs)) {
     while ((pending.at(-1)?.endedMs ?? Infinity) < get.invokedMs) {
@@ -41,7 +42,7 @@ function firstStale(
       if (write.invokedMs >= (latest.get(group) ?? write).invokedMs) latest.set(group, write);
     }
     const sources = (byValue.get(get.value) ?? []).filter(({ invokedMs }) => invokedMs <= get.endedMs);
-    // `judgeReadValues` reports a value that nobody wrote.
+    // Skip a get of a value that nobody wrote, because `judgeReadValues` reports it.
     if (sources.length === 0 && get.value !== undefined) continue;
     const missed = [...latest.values()].find((write) =>
       write.required + get.required > history.copies &&

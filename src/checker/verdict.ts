@@ -22,7 +22,7 @@ export type JudgeName = typeof JUDGES[number];
 /** One violation of the model. */
 export interface Violation {
   readonly judge: JudgeName;
-  /** Tells the violations of one checker apart; absent for its only or most common kind. */
+  /** The kind of violation, if the checker reports several kinds. Absent for the checker's only or most common kind. */
   readonly kind?: string;
   /** The violation in one short sentence. */
   readonly headline?: string;

@@ -1,11 +1,15 @@
-/** What a program has asked of the client library, and what became of it. @module */
+/**
+ * The record of the calls that simulated programs make to the client library, and helpers for the checkers that read
+ * it.
+ * @module
+ */
 import { groupBy } from "../../base/group_by.ts";
 import type { HeldVersion, Operation } from "../history/history.ts";
 import { describeOperation } from "../history/operation_text.ts";
 
-/** One call of the library. The times of one program never repeat, so they order its calls. */
+/** One call of the client library. No two events of one program have the same time, so the times order its calls. */
 export interface Call {
-  /** The program, which may make several calls at a time. */
+  /** The number of the program that made the call. A program may have several calls in progress. */
   readonly program: number;
   readonly keyspace: string;
   readonly operation: Operation;
@@ -15,27 +19,33 @@ export interface Call {
   readonly hasSteps?: boolean;
   /** For how long the program was paused during the call. */
   readonly pausedMs: number;
-  /** Those pauses, in order. */
+  /** The pauses of the program during the call, in chronological order. */
   readonly standstills: readonly Standstill[];
   readonly abortedMs?: number | undefined;
   /** Whether the call may have waited in the library's queue. */
   readonly isQueued: boolean;
   /**
-   * When the library first handed the call, or a probe for the leader in its place, to a connection, which may have held
-   * it; Infinity if it never did.
+   * When the library first handed the call to a connection; Infinity if it never did. A probe that looks for the leader
+   * on behalf of the call counts too. The connection may have delayed the request, so `sentMs` can be later.
    */
   readonly releasedMs: number;
   /** When the first request of the call left; Infinity if none did. */
   readonly sentMs: number;
   /** The replicas that got a request for the key during the call. */
   readonly sentTo: readonly string[];
-  /** Whether a get was sent at a higher level first, and then at its own. */
+  /**
+   * Whether the library first sent a get at a higher level than the program had asked for, and then fell back to the
+   * requested level.
+   */
   readonly hasFallenBack: boolean;
-  /** The replica behind the balancer, if it lacked a majority at both ends of the call while another had one. */
+  /**
+   * The replica to which the load balancer had connected the program. Set only if, both at the beginning and at the end
+   * of the call, that replica reached no majority while another replica did.
+   */
   readonly cutOff?: string | undefined;
 }
 
-/** A time in which a program ran no timers and read no answers. */
+/** A pause of a program: an interval in which it ran no timers and read no answers. */
 export interface Standstill {
   readonly beginMs: number;
   readonly endMs: number;
@@ -44,7 +54,7 @@ export interface Standstill {
 /** A version that a replica has stored, or that a Raft group has committed. A delete has the value null. */
 export interface StoredWrite extends HeldVersion {
   readonly value: string | null;
-  /** When it was first stored. */
+  /** When the version was first stored. */
   readonly atMs: number;
 }
 
@@ -54,7 +64,7 @@ export interface KeyCalls {
   readonly stored: readonly StoredWrite[];
 }
 
-/** A promise to programs that was broken. */
+/** A violation of a guarantee that the client library gives to programs. */
 export interface BrokenPromise {
   readonly kind: string;
   readonly sentence: string;
@@ -62,7 +72,10 @@ export interface BrokenPromise {
   readonly operations: readonly Operation[];
 }
 
-/** Reports `call`. The sentence is its description, followed by `problem`. */
+/**
+ * Builds a violation whose sentence describes `call` and then `problem`. `others` are further calls that show the
+ * violation.
+ */
 export function accuse(kind: string, call: Call, problem: string, ...others: readonly Call[]): BrokenPromise {
   return {
     kind,

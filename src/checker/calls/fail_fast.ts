@@ -1,6 +1,7 @@
 /**
- * Checks the streams of a program with `fail_fast`. In a lasting outage its calls are refused at once, and after a freeze
- * they are not refused because of an outage that is over.
+ * Checks the streams of calls (`outage.ts`) of a program that has set `fail_fast`. In a lasting outage, the library
+ * must refuse the calls at once. After a freeze (a long pause of the program), the library must not refuse calls
+ * because of an outage that has ended meanwhile.
  * @module
  */
 import type { BrokenPromise, Standstill } from "./call.ts";
@@ -8,10 +9,10 @@ import { isServable, type Outage, report, type StreamCall, type StreamOutcome } 
 
 const REFUSAL = "not sent (fail_fast)";
 
-/** A refused call ends within a tick of the library. */
+/** The longest time that a refusal "at once" may take: one tick of the library's timer. */
 const AT_ONCE_MS = 30;
 
-/** Enough for the replicas to miss each other, and for the pauses between a client's probes. */
+/** Extra time in which the replicas detect that their peers are gone, and for the pauses between a client's probes. */
 const SLACK_MS = 2000;
 
 /** After the faults, replicas have started and elected a leader within this time. */
@@ -21,11 +22,11 @@ const RECOVERY_MS = 3000;
 const FREEZE_MS_MIN = 1000;
 
 export interface TimeLimits {
-  /** The setting of the replicas. */
+  /** The replicas' setting `request_timeout_ms`. */
   readonly requestTimeoutMs: number;
-  /** The time that the client gives to one attempt. Its default limit is twice that. */
+  /** The time that the client gives to one attempt. The default time limit of a call is twice this time. */
   readonly attemptMs: number;
-  /** The limit of a call that has none of its own. */
+  /** The time limit of a call that sets no limit of its own. */
   readonly callMs: number;
 }
 
@@ -35,14 +36,20 @@ export interface FailFastOutcome extends StreamOutcome {
 }
 
 /**
- * For how long calls may fail slowly. They must have failed for the default limit, or for a longer `timeout_ms`. The client
- * also gets the time for two probes, which a replica may hold for its whole `request_timeout_ms`.
+ * The time after the first call of an outage from which calls must be refused at once.
+ *
+ * The library begins to refuse only after calls have failed for the default time limit, or for `timeout_ms` if that is
+ * longer. The client also gets the time for two probes, because a replica may take its whole `request_timeout_ms` to
+ * answer each probe.
  */
 export function failFastDueMs({ requestTimeoutMs, attemptMs, callMs }: TimeLimits): number {
   return Math.max(callMs, 2 * attemptMs) + 2 * Math.max(requestTimeoutMs, attemptMs) + SLACK_MS;
 }
 
-/** The time counts from the first call of the outage, and only while the stream makes calls often. */
+/**
+ * Reports calls that were not refused at once although the outage had lasted for `failFastDueMs`, counted from the
+ * stream's first call in the outage. Reports nothing if the stream paused for `SLACK_MS` or more between two calls.
+ */
 export function judgeRefusals(stream: FailFastOutcome, outage: Outage, limits: TimeLimits): BrokenPromise[] {
   const { beginMs, endMs, sides } = outage;
   const isOutOfReach = sides.every((side) => side.length === 0);
@@ -59,7 +66,10 @@ export function judgeRefusals(stream: FailFastOutcome, outage: Outage, limits: T
   return report("not_refused", stream, slow, "were not refused at once, in spite of fail_fast");
 }
 
-/** If a freeze ends when the cluster has recovered, any later refusal rests on what the client knew before. */
+/**
+ * Reports calls that were refused after a freeze that ended when the cluster had already recovered. Such a refusal can
+ * only be based on what the client knew before the freeze.
+ */
 export function judgeRefusalsAfterFreezes(stream: FailFastOutcome, faultsEndMs: number): BrokenPromise[] {
   const freeze = stream.freezes.find(({ beginMs, endMs }) =>
     endMs - beginMs >= FREEZE_MS_MIN && endMs >= faultsEndMs + RECOVERY_MS

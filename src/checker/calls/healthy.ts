@@ -1,18 +1,20 @@
 /** Checks that in a healthy cluster no call fails and no lease is lost, however many calls a program makes. @module */
 import { accuse, type BrokenPromise, type Call } from "./call.ts";
 
-/** What became of a backlog: many calls that one program has begun at once. */
+/** The outcome of a backlog, which is a large number of calls that one program has begun at once. */
 export interface BacklogOutcome {
   readonly keyspace: string;
   /** The backlog in words, such as "2000 increments of client 1". */
   readonly name: string;
   /** The messages of the calls that threw. */
   readonly errors: readonly string[];
-  /** The number of transactions whose condition, that of the lease, did not hold. */
+  /**
+   * The number of transactions that were rejected because their condition, that the program holds the lease, was false.
+   */
   readonly rejectedCount: number;
-  /** Why the lease ended before its release. */
+  /** Why the program lost its lease before releasing it; absent if the lease was not lost. */
   readonly lostLease?: string | undefined;
-  /** The first call that has returned something else than it should, in words. */
+  /** A description of the first call that returned a wrong result. */
   readonly wrongResult?: string | undefined;
   /** The value of each key that follows from the acknowledged writes. */
   readonly expected: ReadonlyMap<string, string>;
@@ -20,10 +22,16 @@ export interface BacklogOutcome {
   readonly found?: ReadonlyMap<string, string> | undefined;
 }
 
-/** Replicas that start together may need a second dial, and so this long, until each reaches all others. */
+/**
+ * The time after which all replicas are connected to each other. Replicas that start together may have to dial twice,
+ * so calls may fail with `unavailable` until then.
+ */
 const CONNECTED_MS = 1000;
 
-/** A call may fail if its program has aborted it, or has given it less than the usual limit. */
+/**
+ * Reports the calls that failed although the cluster was healthy. A call is allowed to fail if its program aborted it,
+ * or gave it a time limit below `usualLimitMs`.
+ */
 export function judgeHealthyCalls(calls: readonly Call[], usualLimitMs: number): BrokenPromise[] {
   return calls.flatMap((call) => {
     const { outcome, code, invokedMs } = call.operation;

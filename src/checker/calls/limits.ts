@@ -1,11 +1,17 @@
 /** Checks that each call ends within its time limit, and an aborted call at once. @module */
 import { accuse, type BrokenPromise, type Call, endOf, isWriting } from "./call.ts";
 
-/** The library checks its deadlines on a timer, and gives a waiting answer one more tick. */
+/**
+ * A call may end `TICK_COUNT` ticks after its deadline. The library checks its deadlines only once per tick, and then
+ * waits one more tick for an answer that has arrived but is still unread.
+ */
 export const TICK_MS = 30;
 export const TICK_COUNT = 2;
 
-/** A longer standstill of the program is a freeze. The library measures it with its timer, and may add a tick. */
+/**
+ * A pause of the program that is longer than this counts as a freeze. The library measures pauses with its timer, so it
+ * may overestimate a pause by one tick.
+ */
 const FREEZE_MS = 300;
 const FREEZES_MAX = 5;
 
@@ -25,7 +31,10 @@ export function judgeLimits(calls: readonly Call[]): BrokenPromise[] {
   });
 }
 
-/** The default limit leaves out the longest freezes, and no others. `timeout_ms` counts real time. */
+/**
+ * The time that does not count towards the call's limit. The default limit excludes the `FREEZES_MAX` longest freezes.
+ * An explicit `timeout_ms` counts real time, and so excludes nothing.
+ */
 function excusedMs({ hasDefaultLimit, standstills }: Call): number {
   if (!hasDefaultLimit) return 0;
   const freezesMs = standstills.map(({ beginMs, endMs }) => endMs - beginMs + TICK_MS).filter((ms) =>
@@ -34,7 +43,10 @@ function excusedMs({ hasDefaultLimit, standstills }: Call): number {
   return freezesMs.sort((a, b) => b - a).slice(0, FREEZES_MAX).reduce((sum, ms) => sum + ms, 0);
 }
 
-/** When the library has noticed a deadline at the latest. A tick that is due during a standstill comes at its end. */
+/**
+ * The latest time at which the library notices that a deadline has passed. If a tick is due while the program is
+ * paused, the tick runs at the end of the pause.
+ */
 function noticedMs({ standstills }: Call, deadlineMs: number): number {
   let atMs = deadlineMs;
   for (let tick = 0; tick < TICK_COUNT; tick++) {
@@ -44,18 +56,26 @@ function noticedMs({ standstills }: Call, deadlineMs: number): number {
   return atMs;
 }
 
-/** Until a call is sent, its limit begins again whenever a call ahead of it is answered. */
+/**
+ * The time from which the call's limit counts. Until the call is sent, its limit restarts whenever a call ahead of it
+ * is answered.
+ */
 function beginOf(call: Call, calls: readonly Call[]): number {
   const { op, invokedMs } = call.operation;
-  // The requests of equal calls cannot be told apart, so `sentMs` may belong to an earlier one. Puts are never equal.
+  // Ignore `sentMs` if it may belong to an earlier call with an identical request. That cannot happen to a put, because
+  // each put has a unique value.
   const isAmbiguous = call.hasSteps || (call.isQueued && op !== "put");
-  // The library sends the next call before the program learns that the last one has ended.
+  // Add `AT_ONCE_MS`, because the library sends the next call just before the program learns that the previous call has
+  // ended.
   const releasedMs = Math.min(isAmbiguous ? Infinity : call.sentMs, endOf(call)) + AT_ONCE_MS;
   const answeredMs = calls.filter((other) => isAhead(other, call) && isAnswered(other)).map(endOf);
   return Math.max(invokedMs, ...answeredMs.filter((ms) => ms <= releasedMs));
 }
 
-/** A queued call waits for any call of its keyspace, and a write for the earlier writes of its key. */
+/**
+ * Whether `call` may have to wait for `other`. A queued call may wait for any call of its program in the same keyspace,
+ * and a write waits for the program's earlier writes of the same key.
+ */
 function isAhead(other: Call, call: Call): boolean {
   if (other === call || other.program !== call.program || other.keyspace !== call.keyspace) return false;
   const { key, invokedMs } = call.operation;
@@ -63,7 +83,10 @@ function isAhead(other: Call, call: Call): boolean {
   return call.isQueued || (isEarlierOfKey && isWriting(other) && isWriting(call));
 }
 
-/** A call with steps may fail although its first request was answered. */
+/**
+ * Whether a replica may have answered a request of the call. A call of several requests always counts, because it may
+ * fail after its first request was answered.
+ */
 function isAnswered({ operation, hasSteps = false }: Call): boolean {
   return hasSteps || operation.outcome === "ok" || operation.code === "conflict";
 }

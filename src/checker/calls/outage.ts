@@ -1,25 +1,33 @@
 /**
- * Checks the calls of programs during a lasting outage. A call that the reachable replicas can serve is not delayed by
- * failing calls of other keys. A call that they cannot serve ends within its limit, whatever other calls succeed, and
- * names the true cause.
+ * Checks the calls of programs during a lasting outage. If the reachable replicas can serve a call, failing calls of
+ * other keys must not delay it. If they cannot serve a call, the call must end within its time limit even while other
+ * calls succeed, and its error must name the true cause.
  * @module
  */
 import type { BrokenPromise } from "./call.ts";
 import { TICK_COUNT, TICK_MS } from "./limits.ts";
 
-/** Replicas and clients have noticed an outage after this time, which is a second more than the default limit. */
+/**
+ * Replicas and clients have noticed an outage after this time, which is a second more than a call's default time limit.
+ */
 const NOTICED_MS = 6000;
 
-/** If `request_timeout_ms` is raised, they need twice that time, and this much more. */
+/** With a long `request_timeout_ms`, noticing an outage takes twice that timeout plus this time. */
 const NOTICED_EXTRA_MS = 2000;
 
-/** With a longer `request_timeout_ms` than this default, an attempt may end before its refusal. */
+/**
+ * The default of `request_timeout_ms`. With a longer setting, the client may give up an attempt before the replica
+ * refuses it, so the error code is not checked.
+ */
 const REFUSAL_MS_MAX = 2000;
 
-/** Enough to be refused by some replicas and to try the others, but not to wait for a timeout. */
+/**
+ * The time within which a call must end if the reachable replicas can serve it. The time is enough to be refused by
+ * some replicas and to try the others, but not to wait for a timeout.
+ */
 const PROMPT_MS = 500;
 
-/** A time in which no fault begins or ends. */
+/** A period of an outage in which no fault begins or ends. */
 export interface Outage {
   readonly beginMs: number;
   readonly endMs: number;
@@ -31,7 +39,7 @@ export interface Outage {
 export interface StreamCall {
   /** The key of a put. */
   readonly writtenKey?: string | undefined;
-  /** The replicas of its key, of which it needs `requiredCount`. */
+  /** The replicas of the call's key. The call needs answers from `requiredCount` of them. */
   readonly holders: readonly string[];
   readonly requiredCount: number;
   readonly invokedMs: number;
@@ -41,10 +49,13 @@ export interface StreamCall {
   code?: string;
 }
 
-/** What became of a stream: calls of one kind that a program has begun at a steady rate. */
+/** The outcome of a stream, which is a series of calls of one kind that a program has begun at a steady rate. */
 export interface StreamOutcome {
   readonly keyspace: string;
-  /** The stream in words, such as "gets at ONE of client 1". Streams of one keyspace and name share a queue. */
+  /**
+   * A description, such as "gets at ONE of client 1". Streams with the same keyspace and name share a queue in the
+   * client library.
+   */
   readonly name: string;
   readonly limitMs: number;
   /** Whether the calls need the majority of a strong keyspace. */
@@ -54,7 +65,8 @@ export interface StreamOutcome {
 
 export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage): BrokenPromise[] {
   const servable = streams.flatMap(({ calls }) => calls).filter((call) => isServable(call, outage.sides));
-  // A client has one coordinator at a time. If its keys lie on different sides of a partition, its calls take turns.
+  // Demand prompt answers only if one side of the partition can serve all servable calls. A client uses one coordinator
+  // at a time, so calls that need different sides have to wait for each other.
   const isOneSideEnough = outage.sides.some((side) => servable.every((call) => isServable(call, [side])));
   // Until this time, a call may be refused first and served later.
   const retriedUntilMs = isOneSideEnough ? noticedMsOf(outage) : outage.endMs;
@@ -70,8 +82,9 @@ function noticedMsOf({ beginMs, requestTimeoutMs }: Outage): number {
 }
 
 /**
- * The times of the answers in the queue of a stream before `untilMs`, in order. The answer to a call that was
- * refused at first restarts the limits of the other refused calls, also of earlier ones.
+ * The times before `untilMs` at which calls succeeded that share a queue with `stream`, in ascending order. These times
+ * matter because, when a call succeeds after being refused at first, the library restarts the time limits of all other
+ * refused calls in the queue, even of calls that began earlier.
  */
 function answersInQueueOf(
   stream: StreamOutcome,
@@ -87,7 +100,8 @@ function answersInQueueOf(
 function judgeServable(stream: StreamOutcome, outage: Outage): BrokenPromise[] {
   const { endMs, sides } = outage;
   const noticedMs = noticedMsOf(outage);
-  // A put waits for the earlier puts of its key, which may still be at a frozen replica.
+  // Exempt a put that overlaps a failed put of the same key from before the outage was noticed. The library makes it
+  // wait for that earlier put, which may be stuck at a frozen replica.
   const stuck = stream.calls.filter(({ writtenKey, invokedMs, error }) =>
     writtenKey && error && invokedMs < noticedMs
   );
@@ -111,7 +125,8 @@ function judgeUnservable(
 ): BrokenPromise[] {
   const late: StreamCall[] = [];
   const allowedMs = stream.limitMs + TICK_COUNT * TICK_MS;
-  // A call may queue behind the earlier ones of its stream, and then their answers restart its limit.
+  // Count each call's limit from the last answer to an earlier call of the stream. The call may have been queued behind
+  // those calls, and each of their answers restarts its limit.
   let answeredMs = -Infinity;
   for (const call of stream.calls) {
     const { invokedMs, endedMs, error } = call;
@@ -126,7 +141,10 @@ function judgeUnservable(
   return report("late", stream, late, `exceeded their limit of ${stream.limitMs} ms`);
 }
 
-/** Once a replica has had the time to say that the majority is gone, calls fail with that cause. */
+/**
+ * Reports calls that need a leader and end with anything but `no_leader`, once the replicas have had time to notice
+ * that they have no majority.
+ */
 function judgeCauses(
   stream: StreamOutcome,
   { beginMs, endMs, requestTimeoutMs, sides }: Outage,

@@ -10,13 +10,22 @@ import {
   isWriting,
 } from "./call.ts";
 
-/** A program must leave a replica without a majority before this many calls in a row have failed there. */
+/**
+ * A program must switch to another replica before this many consecutive calls have failed at a replica that reaches no
+ * majority.
+ */
 const CUT_OFF_CALLS_MAX = 3;
 
-/** Calls with a shorter limit may end before the library has tried another connection. */
+/**
+ * Calls with a shorter time limit than this do not count towards `CUT_OFF_CALLS_MAX`, because they may end before the
+ * library has tried another connection.
+ */
 const LIMIT_MS_MIN = 1000;
 
-/** A write that is released this much later than a later call has waited for something. */
+/**
+ * A write counts as held back if the library still had not handed it to a connection this long after a later write had
+ * succeeded.
+ */
 const HELD_MS_MAX = 300;
 
 /** A write with an unknown outcome may hold back later writes of its key for this long after its end. */
@@ -49,7 +58,8 @@ function waitForOtherKeyspace(call: Call, own: readonly Call[]): BrokenPromise[]
   const heldUntilMs = Math.min(call.releasedMs, endOf(call));
   if (!isWriting(call) || call.isQueued || heldUntilMs - invokedMs - call.pausedMs <= HELD_MS_MAX) return [];
   const open = own.filter((other) => other.operation.key === key && mayHoldBack(other, invokedMs));
-  // A call that is late although those writes ended soon has waited for something else, such as its registration.
+  // Blame only a write of the same key that was still open `HELD_MS_MAX` after this call began. If all of those writes
+  // ended sooner, the call has waited for something else, such as the registration of its client.
   const stuck = open.find((other) => mayHoldBack(other, invokedMs + HELD_MS_MAX));
   if (stuck === undefined || open.some((other) => other.keyspace === keyspace)) return [];
   const passing = own.find((other) =>

@@ -1,6 +1,7 @@
 /**
- * Checks calls against the versions that replicas have stored. A put is known by its value, which is unique. A delete
- * is known only by its receipt, so a tombstone without a receipt may come from any delete with an unknown outcome.
+ * Checks calls against the versions that replicas have stored. A stored value identifies its put, because each put has
+ * a unique value. A tombstone identifies its delete only if the delete's answer (its receipt) named that version. Any
+ * other tombstone may come from any delete with an unknown outcome.
  * @module
  */
 import { compareVersions } from "../history/history.ts";
@@ -17,7 +18,10 @@ import {
   type StoredWrite,
 } from "./call.ts";
 
-/** A call writes at most once, and not at all if its failure is definite. With siblings, a delete may write twice. */
+/**
+ * Checks that each call has written at most once, and not at all if its failure was definite. With `siblings`, deletes
+ * are not checked, because a delete may then write twice.
+ */
 export function judgeAtMostOnce(
   key: KeyCalls,
   { siblings }: { readonly siblings: boolean },
@@ -49,7 +53,7 @@ function surplusTombstones(key: KeyCalls): BrokenPromise[] {
   return [accuse("surplus_delete", last, problem)];
 }
 
-/** The tombstones that no receipt names, oldest first. */
+/** The stored tombstones whose version no answer to a delete has named, oldest first. */
 function unclaimedTombstones({ calls, stored }: KeyCalls): StoredWrite[] {
   const claimed = new Set(
     calls.filter(({ operation }) => operation.op === "delete").map(({ operation }) =>
@@ -59,7 +63,10 @@ function unclaimedTombstones({ calls, stored }: KeyCalls): StoredWrite[] {
   return stored.filter(({ value, stamp }) => value === null && !claimed.has(stamp));
 }
 
-/** An acknowledged write wins over each write of its program that had ended before it began, with any outcome. */
+/**
+ * Checks that an acknowledged write has a greater version than each write of the same program that had ended before it
+ * began, whatever the outcome of that earlier write.
+ */
 export function judgeWriteOrder(
   key: KeyCalls,
   isExcused: (later: Call, write: StoredWrite) => boolean = () => false,
@@ -95,7 +102,10 @@ function losesTo(later: Call, writer: Call, write: StoredWrite): boolean {
   return isLater && isAcknowledged(later) && version !== undefined && compareVersions(version, write) < 0;
 }
 
-/** Overlapping writes of a program keep the order of their calls, if the replica that got both coordinated both. */
+/**
+ * Checks that overlapping writes of one program get their versions in the order of the calls. This is required only if
+ * both writes were sent to the same replica, and that replica coordinated them itself.
+ */
 export function judgeCallOrder({ calls }: KeyCalls): BrokenPromise[] {
   return [...byProgram(calls.filter(isCoordinatedByEntry))].flatMap((own) =>
     own.flatMap((later, index) => {

@@ -50,7 +50,10 @@ export class Descent {
     return !this.#hasContexts && !this.#hasSiblings;
   }
 
-  /** Adds the writer of a version, if the writer has a context. */
+  /**
+   * Records that `writer` wrote `version`, and which versions it had seen. Does nothing if the writer has no causal
+   * context.
+   */
   learn(version: HistoryVersion, writer: Operation): void {
     if (!writer.context) return;
     this.#hasContexts = true;

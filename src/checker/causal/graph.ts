@@ -95,7 +95,10 @@ export function pathBack<T>(
   return undefined;
 }
 
-/** The path that `via` describes; a cycle if both ends are the same vertex. */
+/**
+ * Builds the path from `from` to `to`. `via` maps each vertex to the previous vertex on the path. The path is a cycle
+ * if `from` and `to` are the same vertex.
+ */
 function pathTo<T>(from: T, to: T, via: ReadonlyMap<T, T>): readonly T[] {
   const path = [to];
   do path.push(via.get(path.at(-1)!)!); while (path.at(-1) !== from);

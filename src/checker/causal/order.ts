@@ -88,7 +88,7 @@ export class CausalOrder {
 
   #placeAll(): boolean {
     const lines = new Map<string, { readonly line: number; count: number }>();
-    /** Lines of writes with unknown outcome, with their lengths. */
+    /** The length of each line that consists of writes with an unknown outcome, by line. */
     const unknownLines = new Map<number, number>();
     let numbersLeft = NUMBERS_MAX;
     for (const operation of this.sorted) {
@@ -168,7 +168,7 @@ function linksOf(operations: readonly Operation[], touches: Touches): Map<Operat
     const before: Operation[] = [];
     for (const [other, line] of lines) {
       const last = line.findLast(({ endedMs }) => endedMs <= invokedMs);
-      // The client's own operation comes first, because its clock can be shared.
+      // Put the client's own previous operation first, so that `#pastOf` can reuse its vector clock without a copy.
       if (last) other === client ? before.unshift(last) : before.push(last);
     }
     if (op === "get") before.push(...touches.of(operation)?.sources ?? []);

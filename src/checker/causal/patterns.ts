@@ -83,7 +83,7 @@ export function findPattern(operations: readonly Operation[]): Search {
   return { pattern: new PatternSearch(operations, touches, order).first(), unknown };
 }
 
-/** Keys with a broken session guarantee, which `sessions.ts` reports. */
+/** The keys on which a session guarantee is broken. The search skips these keys, because `sessions.ts` reports them. */
 function keysBroken(operations: readonly Operation[], touches: Touches): ReadonlySet<string> {
   const broken = [...writeOrders(operations, touches)].filter(([, order]) =>
     order.broken.length > 0 || order.shortestCycle()
@@ -133,7 +133,8 @@ class PatternSearch {
     const touch = this.#touches.of(operation);
     if (!touch) return this.#missingBefore(operation);
     const [source] = operation.op === "get" ? touch.sources : [];
-    // Writes that precede `source` have already been compared with `source`, unless its outcome is unknown.
+    // Skip the writes that precede `source`, because they were compared with `source` when `source` itself was checked.
+    // A `source` with an unknown outcome is never checked, so in that case include those writes.
     const isSourceUnknown = source?.outcome === "info";
     const lasts = this.#lines.lastBefore(operation, isSourceUnknown ? undefined : source);
     if (isSourceUnknown) lasts.push(...this.#lines.lastBefore(source));
@@ -168,7 +169,7 @@ class PatternSearch {
     const { op, value, version } = operation;
     if (!write || op !== "get" || value !== undefined || version) return undefined;
     for (const deletion of this.#touches.maybeDeletedBy(operation)) {
-      // The outcome of the deletion is unknown, so the get may have read it.
+      // Report nothing if the deletion is not in the causal order. Its outcome is unknown, so the get may have read it.
       if (!this.#order.before.has(deletion)) return undefined;
       const isGone = this.#order.precedes(operation, deletion) ||
         lasts.some((last) => last !== deletion && this.#order.precedes(deletion, last));

@@ -45,8 +45,8 @@ export function judgeSessions({ operations }: Pick<History, "operations">): Judg
 }
 
 /**
- * Minimises a cycle and describes the result. Why: removing operations merges several steps of a session into
- * one step.
+ * Reduces a cycle of constraints to as few operations as possible, and describes the result. The cycle can become
+ * shorter, because removing an operation from the middle of a session merges two constraints into one.
  */
 function cycleViolation(cycle: readonly Demand[]): Violation {
   const cycleOf = (operations: readonly Operation[]): readonly Demand[] | undefined =>
@@ -60,7 +60,7 @@ function cycleViolation(cycle: readonly Demand[]): Violation {
   };
 }
 
-/** The session of an operation. */
+/** The name of an operation's session. If the operation names no session, its client counts as the session. */
 export function sessionOf({ session, client }: Operation): string {
   return session === undefined ? `client ${client}` : `session ${session}`;
 }

@@ -99,7 +99,8 @@ export class Touches {
       } else if (op !== "get") {
         this.#add({ operation, write: sources.nameOf(operation), sources: [operation], descent });
       } else if (versions.length === 0 && value === undefined) {
-        // This get may have read a deletion, but the deletion cannot be identified.
+        // The get found nothing. Record that it read the initial state only if no deletion can explain the result.
+        // Otherwise record nothing, because it is unknown which deletion the get has read.
         const isDeleted = deletions.some(({ invokedMs }) => invokedMs <= operation.endedMs);
         if (!isDeleted) this.#add({ operation, write: NOTHING_YET, sources: [], descent });
       } else {
@@ -188,7 +189,7 @@ class Sources {
  * result, and the result has no replacement of that version.
  */
 export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
-  // A get also finds nothing after a deletion.
+  // A get that found nothing is older only if `earlier` had a value, because a get also finds nothing after a deletion.
   if (later.write === NOTHING_YET) return earlier.operation.value !== undefined;
   if (!later.versions || !earlier.versions) return undefined;
   const [greatest, ...others] = later.versions;

@@ -54,12 +54,10 @@ export function encodeHolders(key: string, replicas: Iterable<string>): string {
   return line({ type: "holders", key, replicas: [...replicas] });
 }
 
-/** Encodes a fault. */
 export function encodeFault({ atMs, untilMs, replicas, text }: HistoryFault): string {
   return line({ type: "fault", time_ms: atMs, until_ms: untilMs, replicas: unlessEmpty(replicas), text });
 }
 
-/** Encodes the loss of a disk. */
 export function encodeDiskLoss({ replica, atMs, copiedMs }: History["diskLosses"][number]): string {
   return line({ type: "disk_loss", time_ms: atMs, replica, copied_ms: copiedMs });
 }

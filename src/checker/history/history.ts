@@ -5,8 +5,8 @@
  */
 
 /**
- * The most that one restart adds to the `clockSpreadMs` of a history. A restarted replica begins its timestamps
- * up to a second ahead, so that it uses none twice (`replica/core/clock.ts`).
+ * The most that one restart adds to the `clockSpreadMs` of a history. A restarted replica issues stamps up to a second
+ * ahead of its clock, so that it never issues a stamp twice (`replica/core/clock.ts`).
  */
 export const RESTART_SPREAD_MS = 1100;
 
@@ -88,7 +88,7 @@ export interface Operation {
 export interface DiskLoss {
   readonly replica: string;
   readonly atMs: number;
-  /** If a copy took the place of the disk, the time at which the copy was made. */
+  /** If the disk was replaced with an earlier copy of itself, the time at which that copy was made. */
   readonly copiedMs?: number;
 }
 
@@ -141,7 +141,10 @@ export interface History {
   readonly collectsTombstones?: boolean;
   /** The replicas of each key. A key may be omitted if all replicas in `snapshots` hold it. */
   readonly holders?: Holders;
-  /** Why the run proves nothing unless it shows a violation, according to its recorder. */
+  /**
+   * The reason, given by the recorder of the history, why this run cannot pass. If set, the verdict is `unknown` unless
+   * the history shows a violation.
+   */
   readonly inconclusive?: string;
 }
 

@@ -30,7 +30,6 @@ export const MILLISECONDS: FieldKind<number> = {
   blank: 0,
 };
 
-/** A count. */
 export const COUNT: FieldKind<number> = {
   is: (value): value is number => isInteger(value) && value >= 0 && value <= COUNT_MAX,
   allowed: `an integer from 0 to ${COUNT_MAX}`,
@@ -83,7 +82,6 @@ export const TRUE: FieldKind<true> = {
   blank: true,
 };
 
-/** A version. */
 export const VERSION: FieldKind<HistoryVersion> = {
   is: (value): value is HistoryVersion =>
     isObject(value) && Object.keys(value).length === 2 && isInteger(value["stamp"]) &&
@@ -92,14 +90,12 @@ export const VERSION: FieldKind<HistoryVersion> = {
   blank: { stamp: 0, origin: "" },
 };
 
-/** A boolean. */
 export const FLAG: FieldKind<boolean> = {
   is: (value): value is boolean => typeof value === "boolean",
   allowed: "true or false",
   blank: false,
 };
 
-/** Several versions. */
 export const VERSIONS: FieldKind<readonly HistoryVersion[]> = {
   is: (value): value is readonly HistoryVersion[] =>
     Array.isArray(value) && value.length <= VERSIONS_MAX && value.every(VERSION.is),

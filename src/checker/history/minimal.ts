@@ -44,7 +44,7 @@ export function smallestWrong(
           begin = end;
           continue;
         }
-        // Skips the operations that `close` restored.
+        // Continue after the range that was just tried, and so skip the writes in that range that `close` has put back.
         begin = end - (kept.length - rest.length);
         kept = rest;
         hasShrunk = true;
@@ -84,7 +84,8 @@ class Writers {
   /** The writes that this operation may have read. */
   of(operation: Operation): readonly Operation[] {
     const { op, key, expected, outcome, endedMs } = operation;
-    // A compare-and-set that failed with a conflict may have read any value except the expected one.
+    // For a compare-and-set that failed with a conflict, return all writes of the key that had begun by its end,
+    // because it may have read any value except the expected one.
     const isLost = hasLost(operation);
     if (!isLost && (outcome !== "ok" || op !== "get" && op !== "compare_and_set")) return [];
     if (isLost) return this.#upTo(endedMs, this.#byKey.get(key));
@@ -93,8 +94,8 @@ class Writers {
     return [found].flat().flatMap((value) => {
       const all = this.#byContent.get(contentName(key, value)) ?? [];
       const early = this.#upTo(endedMs, all);
-      // A get of a value that was put only later is a different violation from a get of a value that was
-      // never put.
+      // If the value was put only after the get, keep those later puts. Without them the violation would turn into a
+      // different one: a get of a value that was never put.
       return early.length === 0 ? all : early;
     });
   }

@@ -4,7 +4,7 @@ import type { HistoryVersion, Operation } from "./history.ts";
 
 const VALUE_CHARS_MAX = 20;
 
-/** A value of `workload`: the id of the run, a number, and padding. */
+/** Matches a padded value that the `workload` command has written: the id of the run, a number, and the padding. */
 const PADDED = /^([0-9a-f]{8}\.\d{1,11})[.\p{Cc}]+$/u;
 
 /**
@@ -64,7 +64,7 @@ export function unpadded(value: string): string {
   return value.replace(PADDED, "$1…");
 }
 
-/** Of a key or value of `workload`, keeps only the number after the id of the run. */
+/** Shortens a key or value of the `workload` command to the number after the id of the run. Other text is unchanged. */
 export function shortName(text: string): string {
   return unpadded(text).replace(/^[0-9a-f]{8}[.-](\d+)…?$/, "$1");
 }

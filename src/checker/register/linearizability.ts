@@ -68,7 +68,7 @@ const STEPS_MAX = 5_000_000;
 /** Limit on the total steps of all attempts to reduce one violation. */
 const TRIAL_STEPS_MAX = 5_000_000;
 
-/** Maximum number of keys to report. */
+/** Maximum number of keys for which a violation is reported. */
 const REPORTED_MAX = 3;
 
 /** Reports the first keys that are not linearizable, with one violation for each. */

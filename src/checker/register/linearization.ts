@@ -170,8 +170,8 @@ class Search {
     if ((placed & bit) !== 0n || !mayFollow(step, content)) return undefined;
     if (needsReader && step.reads === undefined) return undefined;
     const writes = step.writes!;
-    // Why: a write that no step will read can wait until its end, or be placed just before another write. A
-    // successful compare-and-set cannot wait, because its expected value may be overwritten.
+    // Do not place a write early if no step will read it: it can wait until its end, or be placed just before another
+    // write. A successful compare-and-set cannot wait, because its expected value may be overwritten.
     const canWait = step.reads === undefined || step.isOptional;
     if (!isDue && canWait && this.#isUseless(step, placed)) return undefined;
     let now = placed | bit;
@@ -208,7 +208,9 @@ class Search {
     const uses = this.#usesOf(writes!);
     if (uses.optionalReaders > 0 || uses.readersLeft > countBits(placed & uses.readers)) return false;
     if ((this.#conflicts & ~placed) !== 0n) return false;
-    // A later step that fails with a conflict may read this write. An optional write can wait for that step.
+    // The write is still needed if a conflict begins before the write is certainly overwritten, because the write may
+    // explain that conflict. An optional write is not needed yet, because it can still be placed when the conflict
+    // begins.
     const nextConflictMs = this.#conflictBeginsMs.at(-1) ?? Infinity;
     return isOptional || nextConflictMs > this.#overwritten.afterMs(operation.endedMs);
   }

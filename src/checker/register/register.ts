@@ -14,7 +14,10 @@ export type Content = number;
 /** The content before the first write and after a deletion. */
 export const NOTHING: Content = 0;
 
-/** The code of a delete that stands for an expiry. Its outcome is unknown, but it cannot happen after its end. */
+/**
+ * The `code` of a delete that models the expiry of a value. Its outcome is unknown, but unlike other such operations it
+ * cannot take effect after its `endedMs`.
+ */
 export const EXPIRY = "expiry";
 
 /** An operation that reads or writes the register. */
@@ -50,7 +53,8 @@ export function registerSteps(operations: readonly Operation[]): RegisterStep[] 
     const { op, value, expected, outcome } = operation;
     const isOptional = outcome === "info";
     if (hasLost(operation)) {
-      // Why: if no operation writes the expected value, a conflict is always possible and needs no check.
+      // Omit the conflict if no operation writes the expected value. The register then never has that value, so the
+      // conflict is always legal.
       const isPossible = expected === undefined || written.has(expected);
       if (isPossible) steps.push({ operation, readsOtherThan: contentOf(expected), isOptional });
     } else if (outcome === "fail" || isOptional && op === "get") {

@@ -1,6 +1,6 @@
 /**
- * Explains a violation of linearizability that needs several gets. Each of these gets is legal by itself,
- * because the writes overlap with it or with each other, so the explanation must name two of them.
+ * Explains a violation of linearizability that needs several gets. Each of these gets is legal by itself, because the
+ * writes overlap with the get or with each other. So the explanation must name two gets that contradict each other.
  * @module
  */
 import { tellAround, tellBoth, tellNewThenOld } from "../headline.ts";
@@ -11,8 +11,9 @@ import type { Violation } from "../verdict.ts";
 type Explanation = Pick<Violation, "headline" | "sentence">;
 
 /**
- * Undefined unless the operations are gets, puts and deletes of two values, where nothing counts as a value.
- * Requires: a smallest set that is not linearizable, in order of invocation.
+ * Explains the violation by a pair of gets. Undefined unless the operations are gets, puts and deletes of exactly two
+ * values, where "no value" counts as a value. Requires: `operations` is a smallest set that is not linearizable, in
+ * order of invocation.
  */
 export function explainTwoValues(operations: readonly Operation[]): Explanation | undefined {
   const values = new Set(operations.map(({ value }) => value));
@@ -30,12 +31,14 @@ export function explainTwoValues(operations: readonly Operation[]): Explanation 
   });
 
   const differing = pairs.filter(([first, second]) => first.value !== second.value);
-  // The other operations show that the later get has the older value, or the set would be linearizable. But
-  // if several writes had all ended before the first get, neither value is the newer one.
+  // Find the pairs in which one get ended before the other began. In such a pair the later get has the older value,
+  // because otherwise the set would be linearizable. Leave out a pair if there are several writes and all of them ended
+  // before the first get, because then neither value is known to be the newer one.
   const ordered = differing.filter(([first, second]) =>
     precedes(first, second) && (writes.length === 1 || !writes.every((write) => precedes(write, first)))
   );
-  // Gets of a, b and a again leave the choice. Call the value new whose write began later.
+  // If gets returned a, then b, then a again, either value could be called the new one. Prefer the pair in which the
+  // "new" value is the one whose write began later.
   const beganMs = ({ value }: Operation): number =>
     writes.findLast((write) => write.value === value)?.invokedMs ?? -Infinity;
   const inverted = ordered.findLast(([first, second]) => beganMs(first) > beganMs(second)) ?? ordered.at(-1);

@@ -9,7 +9,7 @@ import { TimeAxis } from "./axis.ts";
 import { columnCount, visibleText } from "./markup.ts";
 import { byTime, type TimelineStory } from "./story.ts";
 
-/** The scale of a picture. */
+/** The dimensions of a picture's elements, in pixels. */
 export interface PictureSize {
   readonly stretches: { readonly first: number; readonly median: number; readonly last: number };
   readonly barHeight: number;
@@ -60,7 +60,7 @@ export interface FaultBar {
 /** The smallest width at which a bar is visible and the mouse can hover over it. */
 const BAR_PX_MIN = 5;
 
-/** Space for ticks, and for the lane of faults below them. */
+/** The height of the area above the lanes, which holds the time labels and, below them, the marks of the faults. */
 const HEAD_PX = 44;
 
 const MARGIN_PX = 24;

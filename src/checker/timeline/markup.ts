@@ -52,7 +52,6 @@ export function trustedMarkup(text: string): Markup {
   return text as Markup;
 }
 
-/** Joins markup. */
 export function joinMarkup(pieces: readonly Markup[], separator = ""): Markup {
   return pieces.join(separator) as Markup;
 }

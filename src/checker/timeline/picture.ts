@@ -38,7 +38,6 @@ export const WIDE_SIZE: PictureSize = {
   openWidth: 34,
 };
 
-/** Options for a picture. */
 export interface PictureOptions extends BarOptions {
   readonly name: string;
   readonly operations: readonly Operation[];
@@ -137,7 +136,7 @@ function laneGrounds(layout: Layout, width: number): Markup {
 
 function laneName({ height, name: id, y }: Lane): Markup {
   const name = readableId(id);
-  // Addresses differ at their ends.
+  // If the replica is named by a long address, cut off the beginning, because addresses differ at their ends.
   const label = name !== id && name.length > LABEL_COLUMNS ? `…${name.slice(1 - LABEL_COLUMNS)}` : name;
   return element(
     "text",

@@ -38,7 +38,7 @@ const CLOSE_MAX = 40;
 /** Limit on the violations listed after the first one. */
 const OTHERS_MAX = 20;
 
-/** A close-up picture of a violation that shows more than this many keys omits the final versions. */
+/** The close-up picture shows each replica's final versions only if the violation has at most this many keys. */
 const NOTED_KEYS_MAX = 2;
 
 const STAMPS = { ok: "✓ OK", violated: "✗ VIOLATED", unknown: "? UNKNOWN" } as const;
