@@ -5,12 +5,15 @@ import { isMajority } from "./quorum.ts";
 /** A candidate repeats an unanswered request after one fifth of the election timeout. */
 const AGAIN_PARTS = 5;
 
-/** A member's part in elections, for pictures. */
+/** A member's election state, as the pictures of a cluster show it. */
 export interface ElectionView {
-  /** The rest of the election timer, as a part of its longest wait; undefined if it cannot start an election. */
+  /**
+   * The time left on the election timer, as a fraction of the longest wait; undefined if the member cannot start an
+   * election.
+   */
   readonly timerPart: number | undefined;
   readonly vote: MemberName | undefined;
-  /** During a campaign, the answer of each voter; undefined where it is missing. */
+  /** During a campaign, whether each voter has granted its vote; undefined for a voter that has not answered. */
   readonly answers: readonly (boolean | undefined)[];
 }
 

@@ -46,7 +46,7 @@ export class ElectionTimer {
     return this.#expiresMs === Infinity ? 0 : this.#expiresMs;
   }
 
-  /** The time that is left, as a part of the longest wait. */
+  /** The time until the timer expires, as a fraction of the longest wait, which is two timeouts. */
   partLeft(nowMs: number): number {
     return Math.max(0, this.expiresMs - nowMs) / (2 * this.#timeoutMs);
   }
@@ -69,7 +69,7 @@ export class ElectionTimer {
     this.#expiresMs = Math.max(this.#expiresMs, nowMs + partMs + this.#random.below(partMs + 1));
   }
 
-  /** Moves the end of the wait to shortly after `untilMs`. */
+  /** Makes the timer expire at a random time shortly after `untilMs`. */
   waitUntil(untilMs: number): void {
     this.#expiresMs = untilMs + this.#random.below(Math.floor(this.#timeoutMs / SHORTENED_BY / 2) + 1);
   }

@@ -17,7 +17,8 @@ const HEARTBEATS_PER_TIMEOUT = 3;
 
 /**
  * The pause between the heartbeats of an idle group, as a fraction of the election timeout. Two pauses fit into one
- * timeout. With the default settings, the failure detector then sends its heartbeats at the same moments.
+ * timeout. With the default settings, this pause also makes the group's heartbeats coincide with those of the failure
+ * detector.
  */
 export const IDLE_PAUSE_SHARE = 0.45;
 
@@ -28,42 +29,59 @@ export const IDLE_PAUSE_SHARE = 0.45;
 const TRANSFER_PAUSE_TIMEOUTS = 5;
 
 /**
- * A member that is down counts as dead after this many election timeouts without an answer. Until then it gets its
- * messages, which find the end of a short partition sooner than the failure detector does.
+ * A member that the failure detector reports as down counts as dead after this many election timeouts without an
+ * answer. Until then the leader keeps sending to the member, because these messages detect the end of a short partition
+ * sooner than the failure detector does.
  */
 const DEAD_TIMEOUTS = 10;
 
 /**
- * A spare follower gets its entries when it lacks this many, or one heartbeat interval after its last entries. In a
- * group of up to four, where a follower serves a larger share of the gets at `ONE`, it waits for `SHORT_WAIT_MS`.
- * A watched follower waits only while it has an append in flight.
+ * A spare follower, which no commit needs, gets its entries in batches: when it lacks this many entries, or one
+ * heartbeat interval after its last batch. In a group of up to four voters, the wait is only `SHORT_WAIT_MS`, because
+ * each follower there serves a larger share of the gets at `ONE`. A follower that serves watches waits only while it
+ * has an append in flight.
  */
 const SPARE_ENTRIES_MAX = 16;
 
-/** Larger entries do not wait. Why: the log may drop them, and the follower would then need a snapshot. */
+/**
+ * A spare follower gets its entries at once when they reach this total size. Otherwise the log might drop them during
+ * the wait, and the follower would then need a snapshot.
+ */
 const SPARE_BYTES_MAX = 16 * 1024;
 
 /** The time in which a slow member receives and stores one MiB. */
 const MIB_MS = 250;
 
-/** Entries in flight get extra time for their size if they have at least this many bytes. */
+/**
+ * If the entries in flight to a member have at least this many bytes, the leader waits longer before sending them
+ * again: `ANSWER_MS`, plus `MIB_MS` for each MiB.
+ */
 const BACKLOG_BYTES = 128 * 1024;
 
-/** The time for which their acknowledgement may wait behind the large requests that the member forwards. */
+/** The time for which a member's acknowledgement may be queued behind large requests that the member forwards. */
 const ANSWER_MS = 500;
 
 const SHORT_WAIT_MS = 5;
 
-/** Another follower stands in for one whose answer has taken this long, and twice as long as usual. */
+/**
+ * A follower is late when its answer has taken at least this long, and at least twice as long as usual. The leader then
+ * uses another follower for the commit or the ReadIndex round.
+ */
 const LATE_MS_MIN = 10;
 
-/** Reads avoid a follower that takes this much more than twice the time of a majority. */
+/**
+ * A ReadIndex round does not count on a follower whose expected time to answer exceeds twice the time of the fastest
+ * majority by more than this margin.
+ */
 const SLOW_MARGIN_MS = 50;
 
-/** A read renews a lease that has less than this part of a grant left. */
+/** A read starts a round that renews the lease if less than this fraction of a grant's duration is left. */
 const RENEWAL_SHARE = 0.25;
 
-/** A member that may lack room also gets heartbeats once its entries were sent again this often. It may ignore those. */
+/**
+ * After this many retransmissions, a member that may lack disk space or memory gets heartbeats in addition to its
+ * entries. Such a member may ignore appends with entries, and the leader would otherwise get no answer from it.
+ */
 const RESENDS_BEFORE_HEARTBEATS = 3;
 
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
@@ -116,7 +134,7 @@ export class Leadership<C> {
   /** The time when the last transfer began. */
   #transferMs = -Infinity;
   #hasSentTimeoutNow = false;
-  /** The followers that no commit needs at present, and the time when they are chosen again. */
+  /** The spare followers, which no commit needs at present. They are chosen again at `#choiceMs`. */
   #spares: readonly MemberName[] = [];
   #choiceMs = -Infinity;
 
@@ -221,8 +239,9 @@ export class Leadership<C> {
   }
 
   /**
-   * Counts a message of the owner, which only restarts the member's election timer, as a heartbeat. Returns false if
-   * the member needs a real one, because the group is not idle or the member has missed a ReadIndex round.
+   * Lets a beat (`replica/strong/beats.ts`), which only restarts the member's election timer, replace the member's next
+   * heartbeat. Returns false if the member needs a real heartbeat, because the group is not idle or the member has
+   * missed a ReadIndex round. Also returns false for a dead member.
    */
   skipHeartbeat(name: MemberName, nowMs: number): boolean {
     const progress = this.#progress.get(name);
@@ -239,13 +258,16 @@ export class Leadership<C> {
     if (progress !== undefined) progress.sentMs = -Infinity;
   }
 
-  /** The member has answered the message that stood for a heartbeat. */
+  /** Records that the member has answered a beat that replaced its heartbeat (`skipHeartbeat`). */
   onHeard(name: MemberName, nowMs: number): void {
     const progress = this.#progress.get(name);
     if (progress !== undefined) progress.heardMs = nowMs;
   }
 
-  /** The time of the next heartbeat; 0 while a member lacks entries, or anything else is under way. */
+  /**
+   * The time at which `tick` must next run, which is the time of the next heartbeat. 0, meaning now, while a member
+   * lacks entries, or while a leadership transfer or a ReadIndex round is in progress.
+   */
   get deadlineMs(): number {
     let sentMs = Infinity;
     for (const [name, progress] of this.#progress) {
@@ -259,8 +281,8 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether all live members answer and have all entries, none was sent for an election timeout, and nothing waits.
-   * Paused members do not count.
+   * Whether the group is idle: each member has all entries, has answered within the last election timeout, and was sent
+   * no entries in that time, and no transfer or ReadIndex round is in progress. Dead and paused members are ignored.
    */
   get isIdle(): boolean {
     return this.#isIdleAt(this.#options.nowMs());
@@ -277,7 +299,10 @@ export class Leadership<C> {
     return !this.isTransferring && !reads.isWaiting;
   }
 
-  /** A dead member gets no messages until the failure detector reports its return. */
+  /**
+   * Whether the member has been silent for `DEAD_TIMEOUTS` election timeouts, and the failure detector reports it as
+   * down. A dead member gets no messages until the failure detector reports its return.
+   */
   #isDead(name: MemberName, { heardMs }: Progress, nowMs: number = this.#options.nowMs()): boolean {
     return nowMs - heardMs >= DEAD_TIMEOUTS * this.#options.timeoutMs && this.#options.isDown(name);
   }
@@ -286,7 +311,10 @@ export class Leadership<C> {
     this.#options.reads.add(ticket);
   }
 
-  /** Whether a read may be answered at this moment, from the state at the commit index (HAZARD H37). */
+  /**
+   * Whether the leader holds a lease, so that a read may be answered at this moment from the state at the commit index
+   * (HAZARD H37). If the lease is about to end, also requests a round that renews it.
+   */
   useLease(): boolean {
     const { lease, self, reads, timeoutMs } = this.#options;
     if (!lease.isOn() || !this.hasCommitted || this.#hasSentTimeoutNow) return false;
@@ -406,7 +434,10 @@ export class Leadership<C> {
     return true;
   }
 
-  /** Chooses the spare followers: all but the fastest, which are just enough for a commit, unless one of these is late. */
+  /**
+   * Chooses the spare followers. The fastest followers that are not late, just enough for a majority, get each entry at
+   * once, and all others are spare. If too few followers are on time, none is spare, and the next tick chooses again.
+   */
   #chooseSpares(): void {
     const { self, timeoutMs } = this.#options;
     const { voters } = this.#log.membership;
@@ -422,14 +453,18 @@ export class Leadership<C> {
     this.#choiceMs = isEnough ? nowMs + timeoutMs : nowMs;
   }
 
-  /** Whether a commit should not count on a follower. A dead one gets no entries, so none of them is ever overdue. */
+  /**
+   * Whether a commit should not count on a follower. A dead follower needs its own test: it is sent no entries, so it
+   * never has an overdue append.
+   */
   #isLate(name: MemberName, progress: Progress): boolean {
     return progress.isLate(this.#options.nowMs(), LATE_MS_MIN) || this.#isDead(name, progress);
   }
 
   /** Whether new entries for a follower may wait, so that they share a message with later ones. */
   #mayWait(name: MemberName, { entriesMs, match, next, isWatched }: Progress): boolean {
-    // With an append in flight, single entries would use up the window of a far follower, and arrive later.
+    // A follower that serves watches gets new entries at once, but only if it has no append in flight. Otherwise
+    // appends of single entries would fill the window (`WINDOW`) of a distant follower, and delay the next entries.
     if (isWatched && match === next - 1) return false;
     const { timeoutMs, nowMs } = this.#options;
     const waitMs = this.#log.membership.voters.length < 5
@@ -440,7 +475,10 @@ export class Leadership<C> {
       !this.#isOwnDiskLate;
   }
 
-  /** Whether a commit waits only for the leader's own copy, for which a spare follower can stand in. */
+  /**
+   * Whether a commit waits only for the leader's own disk write. A spare follower's copy can then complete the majority
+   * instead, so its entries should not wait.
+   */
   get #isOwnDiskLate(): boolean {
     const { self, savedIndex, commit } = this.#options;
     const matchOf = (voter: MemberName): number =>
@@ -492,13 +530,13 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether a round would save the follower's next heartbeat, without delaying the reads. A follower that lacks
-   * entries gets those in place of a heartbeat.
+   * Whether to prefer this follower for a ReadIndex round, because the round would replace its next heartbeat without
+   * delaying the reads. False for a follower that lacks entries, because the entries will replace its heartbeat.
    */
   #hasTurn({ sentMs, heardMs, match, confirmMs }: Progress, majorityMs: number): boolean {
     const { nowMs, timeoutMs } = this.#options;
     const isHeartbeatNear = nowMs() - sentMs >= timeoutMs / HEARTBEATS_PER_TIMEOUT / 2;
-    // On a fast network, a difference of a millisecond is noise.
+    // Allow one extra millisecond, because on a fast network such a difference is noise.
     const isFast = confirmMs <= 2 * majorityMs + 1;
     return isHeartbeatNear && isFast && heardMs >= sentMs && match === this.#log.lastIndex;
   }
@@ -576,8 +614,9 @@ export class Leadership<C> {
   }
 
   /**
-   * Tells watched followers of a commit that no append has carried. Nobody answers the notice, so it does not count as
-   * a heartbeat. If it is lost, the next append brings the commit index.
+   * Sends the commit index to the followers that serve watches, if no append has carried it to them yet. Followers do
+   * not answer this notice, so it does not count as a heartbeat. If the notice is lost, the next append carries the
+   * commit index.
    */
   #sendCommitNotice(): void {
     const { term, emit } = this.#options;
@@ -603,7 +642,10 @@ export class Leadership<C> {
     emit({ kind: "send", to, message });
   }
 
-  /** Whether a slow link may still be carrying the entries in flight. Sending them again would clog it. */
+  /**
+   * Whether a slow link may still be carrying the entries in flight. If so, they are not sent again yet, because the
+   * duplicates would congest the link.
+   */
   #isSending({ oldestInFlight: first, next, waitingSinceMs }: Progress): boolean {
     if (first === undefined || this.#log.termAt(first - 1) === undefined) return false;
     const { batch, nowMs } = this.#options;

@@ -26,10 +26,15 @@
  */
 import { GRANT_MS_MAX, type LeaseGrant, type LeaseRequest } from "./messages.ts";
 
-/** The part of a grant that the leader uses. The rest allows for clocks that run at different rates. */
+/**
+ * The fraction of a grant's duration that the leader relies on. The rest allows for clocks that run at different rates.
+ */
 export const LEASE_SHARE = 0.9;
 
-/** A wall clock that has lost more than this time was set back, and may hide a sleep. */
+/**
+ * If the wall clock has advanced less than the monotonic clock by more than this time, it was set back. The leader then
+ * does not rely on the grant, because the wall clock could no longer reveal that the machine has slept.
+ */
 const SET_BACK_MS = 20;
 
 /** The readings of a machine's two clocks. */
@@ -42,7 +47,7 @@ interface Now {
 export interface LeaseOptions {
   /** Whether leaders use a lease. May change at any time. */
   isOn(): boolean;
-  /** The time of the present event. `monotonicMs` is the clock that `Raft` gets too. */
+  /** The time of the present event. `monotonicMs` comes from the same clock as the `nowMs` that `Raft` gets. */
   now(): Now;
 }
 
@@ -50,7 +55,7 @@ export function leaseRequestAt({ monotonicMs, wallMs }: Now): LeaseRequest {
   return { monotonic_ms: Math.floor(monotonicMs), wall_ms: Math.floor(wallMs) };
 }
 
-/** For how much longer the leader may rely on a grant; not positive if it may not. */
+/** For how much longer the leader may rely on a grant; zero or negative if the leader may not rely on it. */
 export function leftMsOf(grant: LeaseGrant | undefined, now: Now): number {
   if (grant === undefined) return 0;
   const monotonicMs = now.monotonicMs - grant.sent.monotonic_ms;
@@ -59,14 +64,17 @@ export function leftMsOf(grant: LeaseGrant | undefined, now: Now): number {
   return LEASE_SHARE * grant.ms - Math.max(monotonicMs, wallMs);
 }
 
-/** The grants of one member, in any term. */
+/** Tracks until when a member is bound by the leases that it has granted, in any term. */
 export class LeaseGrants {
   readonly #ms: number;
   readonly #startedMs: number;
   readonly #mayHaveGranted: () => boolean;
   #untilMs = -Infinity;
 
-  /** `mayHaveGranted` is about the time before `startedMs`. */
+  /**
+   * `mayHaveGranted` tells whether the member may have granted a lease before it started at `startedMs`. If so, the
+   * member stays bound for `GRANT_MS_MAX` after the start.
+   */
   constructor({ electionTimeoutMs, startedMs, mayHaveGranted }: {
     readonly electionTimeoutMs: number;
     readonly startedMs: number;
@@ -77,12 +85,14 @@ export class LeaseGrants {
     this.#mayHaveGranted = mayHaveGranted;
   }
 
-  /** Until this time the member neither stands nor votes, except in a leadership transfer. */
+  /** Until this time the member neither starts an election nor votes, except in a leadership transfer. */
   get untilMs(): number {
     return Math.max(this.#untilMs, this.#mayHaveGranted() ? this.#startedMs + GRANT_MS_MAX : -Infinity);
   }
 
-  /** Binds this member from now on, and returns the grant for its answer. */
+  /**
+   * Grants a lease that binds this member from `nowMs` on. Returns the grant, which goes into the answer to the leader.
+   */
   make(sent: LeaseRequest, nowMs: number): LeaseGrant {
     this.#untilMs = nowMs + this.#ms;
     return { sent, ms: this.#ms };

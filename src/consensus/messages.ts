@@ -50,16 +50,25 @@ export interface Vote {
   readonly pre?: true;
 }
 
-/** Asks a follower to grant a lease (`lease.ts`). These are the leader's clocks before it sent the request. */
+/**
+ * Asks a follower to grant a lease (`lease.ts`). The fields are readings of the leader's two clocks, taken before the
+ * leader sent the request.
+ */
 export interface LeaseRequest {
   readonly monotonic_ms: number;
   readonly wall_ms: number;
 }
 
-/** The longest grant. Never raise it: a member that has just started relies on this limit. */
+/**
+ * The longest duration of a lease grant. Never raise it: a restarted member waits only this long for the grants that it
+ * may have made before the restart.
+ */
 export const GRANT_MS_MAX = 500;
 
-/** The sender neither stands nor votes for `ms` after the request `sent` has reached it. */
+/**
+ * A follower's promise that it will neither start an election nor vote for `ms` milliseconds after the request `sent`
+ * has reached it.
+ */
 export interface LeaseGrant {
   readonly sent: LeaseRequest;
   readonly ms: number;
@@ -79,7 +88,9 @@ export interface Append<C> {
   /** Set if all receivers have acknowledged the entry at `previous_index` in this term (HAZARD H29). */
   readonly known?: true;
   readonly lease?: LeaseRequest;
-  /** Marks a commit notice, which only brings `commit` to a watched follower, and needs no answer. */
+  /**
+   * Marks a commit notice: an append that only carries `commit` to a follower that serves watches, and is not answered.
+   */
   readonly notice?: true;
 }
 
@@ -94,7 +105,7 @@ export interface Appended {
   readonly rejected?: { readonly index: number; readonly next: number };
   /** The follower's lease grant. */
   readonly promise?: LeaseGrant;
-  /** Clients wait at the follower for changes, so it wants each entry and each commit at once. */
+  /** Set if the follower serves watches, and so wants each entry and each new commit index without delay. */
   readonly watched?: true;
 }
 

@@ -18,19 +18,22 @@ export class Progress {
   grant: LeaseGrant | undefined;
   /** The time of the member's last answer; before the first answer, the time when this object was created. */
   heardMs: number;
-  /** The time of the last append to the member. */
+  /** The time of the last append to the member, or of the last beat that replaced a heartbeat. */
   sentMs = -Infinity;
   /** The time of the last append with entries. */
   entriesMs = -Infinity;
-  /** Whether the owner of the group has sent the last heartbeat in its own way: see `Leadership.skipHeartbeat`. */
+  /** Whether a beat has replaced the last heartbeat to the member: see `Leadership.skipHeartbeat`. */
   isQuiet = false;
   /** Whether the member needs entries that the leader's log has dropped, and so gets a snapshot. */
   needsSnapshot = false;
-  /** Whether the member gets only heartbeats. The owner of the group sets this while the member has no room. */
+  /**
+   * Whether the member gets only heartbeats, and no entries. The code that drives `Raft` sets this field while the
+   * member lacks disk space or memory.
+   */
   isPaused = false;
   /** How often entries were sent again since the member last acknowledged a new one. */
   resendCount = 0;
-  /** Whether the member's last acknowledgement had `watched`. */
+  /** Whether the member serves watches, according to `watched` in its last acknowledgement. */
   isWatched = false;
   /** The commit index that the member reaches with the appends that were sent to it. */
   sentCommit = 0;
@@ -41,7 +44,7 @@ export class Progress {
   #matchedMs = -Infinity;
   /** Whether only one append at a time is sent, until the member acknowledges further entries. */
   #isProbing = false;
-  /** The unconfirmed ReadIndex round that is being timed, and how long the last two took. */
+  /** The unconfirmed ReadIndex round whose duration is being measured. `#confirmsMs` has the last two results. */
   #timed: { readonly round: number; readonly sentMs: number } | undefined;
   readonly #confirmsMs = [0, 0];
 
@@ -71,7 +74,10 @@ export class Progress {
     return this.#inFlight[0]?.first;
   }
 
-  /** Since when the oldest append in flight has had no earlier one ahead of it. */
+  /**
+   * The time since which the oldest append in flight has been first in line: the time when it was sent, or when the
+   * member last acknowledged new entries, whichever is later.
+   */
   get waitingSinceMs(): number {
     return Math.max(this.#matchedMs, this.#inFlight[0]?.sentMs ?? -Infinity);
   }
@@ -87,12 +93,15 @@ export class Progress {
     return this.needsSnapshot || this.isPaused || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
   }
 
-  /** How long the member takes to confirm a ReadIndex round. One late answer does not count. */
+  /**
+   * How long the member takes to confirm a ReadIndex round. This is the shorter of the last two measurements, so that a
+   * single late answer has no effect.
+   */
   get confirmMs(): number {
     return Math.min(...this.#confirmsMs);
   }
 
-  /** Whether the member has owed the confirmation of a round for `timeoutMs`, and for twice as long as usual. */
+  /** Whether a round has been unconfirmed for at least `timeoutMs`, and for at least twice the member's usual time. */
   isRoundOverdue(nowMs: number, timeoutMs: number): boolean {
     const usualMs = Math.max(...this.#confirmsMs, this.#roundTripMs);
     return this.#timed !== undefined && nowMs - this.#timed.sentMs >= Math.max(timeoutMs, 2 * usualMs);
@@ -106,7 +115,8 @@ export class Progress {
   onRoundConfirmed(round: number, nowMs: number): void {
     this.round = Math.max(this.round, round);
     if (this.#timed === undefined || round < this.#timed.round) return;
-    // An answer to a later round means that a message was lost, which says nothing about speed.
+    // Record the time only if the answer is for the measured round. An answer to a later round means that a message was
+    // lost, which says nothing about the member's speed.
     if (round === this.#timed.round) {
       this.#confirmsMs.shift();
       this.#confirmsMs.push(nowMs - this.#timed.sentMs);
@@ -114,7 +124,10 @@ export class Progress {
     this.#timed = undefined;
   }
 
-  /** An append that ends at `last` has carried `commit`. The member commits only entries that it has. */
+  /**
+   * Records that an append that ends at index `last` has carried the commit index `commit`. `sentCommit` may stay below
+   * `commit`, because the member commits only entries that it has.
+   */
   onCommitSent(commit: number, last: number): void {
     this.sentCommit = Math.max(this.sentCommit, Math.min(commit, Math.max(last, this.match)));
   }
@@ -149,7 +162,7 @@ export class Progress {
 
   /** The member's log does not match at `index`. Moves `next` back, but never to `match` or below. */
   onRejected({ index, next }: { readonly index: number; readonly next: number }): void {
-    // The rejection is stale: `next` has already moved back, or the entry has since been acknowledged.
+    // Ignore a stale rejection: `next` has already moved back, or the entry has since been acknowledged.
     if (index >= this.next || index <= this.match) return;
     this.next = Math.max(this.match + 1, Math.min(next, index));
     this.#inFlight = [];
@@ -172,7 +185,8 @@ export class Progress {
     this.resendCount = 0;
     this.#inFlight = [];
     if (isStored) this.onMatch(index, nowMs);
-    // A member that did not need the snapshot reports its last matching entry when the next entries arrive.
+    // Continue after the snapshot even if the member did not need it. Such a member reports its last matching entry
+    // when the next entries arrive.
     this.next = Math.max(this.match, index) + 1;
     this.#isProbing = true;
   }

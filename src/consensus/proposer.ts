@@ -1,7 +1,7 @@
 /**
  * The proposer of the register (`register.ts`), and the recovery of a lost vote. Both are generators that yield one
- * poll after the other. The caller sends the question, repeats it, and resumes the generator with the answers that it
- * has when `isDecided` holds or its patience ends.
+ * poll after the other. The caller sends the poll's question to the voters, and repeats it as needed. When `isDecided`
+ * holds, or when the caller's timeout ends, the caller resumes the generator with the answers so far.
  * @module
  */
 import {
@@ -30,7 +30,10 @@ export type Polls<Value, Result> = Generator<Poll<Value>, Result, VoterAnswers<V
 export type BallotOutcome<Value> =
   /** A majority has accepted this value, which may be that of another proposer. */
   | { readonly kind: "chosen"; readonly value: Value }
-  /** `round` is the greatest one that a voter has promised. With `mayHappen`, some voters may have accepted. */
+  /**
+   * The ballot has failed. `round` is the greatest round that a voter has promised. If `mayHappen` is true, some voters
+   * may have accepted the value, so a later ballot may still choose it.
+   */
   | {
     readonly kind: "failed";
     readonly granted: readonly string[];
@@ -39,9 +42,9 @@ export type BallotOutcome<Value> =
   };
 
 /**
- * The ballot that restores a vote is this many rounds above all known promises. The voter may have promised a greater
- * ballot that the others do not know yet; if that promise still counted, the ballot could win although another value
- * is chosen.
+ * The ballot that restores a vote is this many rounds above all known promises. Before losing its disk, the voter may
+ * have promised a ballot B that the other voters have not seen yet. The restoring ballot must be greater than B.
+ * Otherwise B could still win with the forgotten promise, although another value is chosen.
  */
 const RECOVERY_ROUNDS = 1000;
 
@@ -97,7 +100,8 @@ export function* recoverVote<Value>(
     needed: others.length,
     question: { kind: "prepare", number: chosen.number + 1, ballot },
   });
-  // This ballot is the lowest, so a voter with any other promise refuses it and reports that promise.
+  // First find out what the other voters have promised. This ballot is the lowest possible, so a voter with any other
+  // promise refuses it and reports that promise.
   const known = yield prepare({ round: 0, by: "" });
   if (known.size < others.length) return undefined;
   const ballot = { round: roundIn(known) + RECOVERY_ROUNDS, by };
@@ -105,8 +109,8 @@ export function* recoverVote<Value>(
   const isSafe = (id: string): boolean => promises.get(id)?.isGranted || promises.get(id)?.abstains === true;
   if (!others.every(isSafe)) return undefined;
   const accepted = lastAccepted(promises);
-  // An accepted value may have been chosen. This voter may then have learned it, voted on later changes, and forgotten
-  // those votes too. So the vote is restored only for the next change.
+  // If another voter has accepted a value, restore the vote only for the next change. That value may have been chosen,
+  // and this voter may then have learned it, voted on later changes, and forgotten those votes too.
   return { chosen, promised: ballot, ...(accepted && { accepted, abstainsLater: true }) };
 }
 

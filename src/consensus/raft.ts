@@ -51,7 +51,6 @@ import type { RaftOptions, Role } from "./raft_options.ts";
 import { ReadRounds, type ReadTicket } from "./read_rounds.ts";
 import { type HardState, Saves, type SaveTicket } from "./saves.ts";
 
-/** One member of a group. */
 export class Raft<C> {
   readonly #options: RaftOptions<C>;
   readonly #self: MemberName;
@@ -96,7 +95,8 @@ export class Raft<C> {
     this.#grants = new LeaseGrants({
       electionTimeoutMs: options.electionTimeoutMs,
       startedMs: lease.now().monotonicMs,
-      // A directory that was put back from a copy may not know that it has granted leases.
+      // Do not rely on the stored flag alone: a data directory that was restored from a copy may not know that this
+      // member has granted leases.
       mayHaveGranted: () => state.makesPromises === true || (state.term > 0 && lease.isOn()),
     });
     this.#saves = new Saves(this.state, log.lastIndex);
@@ -154,7 +154,7 @@ export class Raft<C> {
     return this.#leading;
   }
 
-  /** The next time at which `tick` has something to do, unless a message or a command comes before. */
+  /** The next time at which `tick` has something to do, unless a message or a command arrives first. */
   get deadlineMs(): number {
     if (this.#leading !== undefined) return this.#leading.deadlineMs;
     return this.#role === "follower" ? this.#timer.expiresMs : 0;
@@ -185,7 +185,10 @@ export class Raft<C> {
     else if (this.#role === "candidate" || this.#isFirstPreVote) this.#requestVotes();
   }
 
-  /** Only the first pre-vote of a group is repeated: no other member could start an election instead. */
+  /**
+   * Whether this member is running the pre-vote that founds the group. Only that pre-vote repeats its unanswered
+   * requests, because no other member could start an election instead.
+   */
   get #isFirstPreVote(): boolean {
     return this.#role === "pre_candidate" && this.cause === "founding" && this.#vote === undefined;
   }
@@ -267,7 +270,10 @@ export class Raft<C> {
     this.#timer.onLeaderHeard(nowMs);
   }
 
-  /** `isWatched` has become true. Tells the leader, which may be holding back entries or a commit. */
+  /**
+   * Call this when `isWatched` becomes true. Tells the leader at once, because the leader may be delaying entries or a
+   * commit index that the watches need.
+   */
   onWatched(): void {
     if (this.#role !== "follower") return;
     this.#following.hurryAnswer();
@@ -294,7 +300,10 @@ export class Raft<C> {
     else this.#answerLeader();
   }
 
-  /** The state machine has stored the effects of all entries up to `index`, so the log may drop them. */
+  /**
+   * Drops the entries up to `index` from the log, as far as they are committed and on disk. Call this when the state
+   * machine has stored the effects of these entries.
+   */
   compact(index: number): void {
     this.#log.compact(Math.min(index, this.#commit, this.#saves.index));
   }
@@ -344,7 +353,8 @@ export class Raft<C> {
       mark("raft: an election waits for the end of a lease grant");
       return this.#timer.waitUntil(this.#grants.untilMs);
     }
-    // An excluded member must notice too that nobody leads, because only an operator may be able to help.
+    // A member whose state is incomplete or wrong does not campaign, but must still forget the silent leader. It has to
+    // notice that the group has no leader, because only an operator may be able to fix that.
     if (!this.isComplete) this.#leader = undefined;
     this.#timer.restart(this.#nowMs);
     if (!this.#mayCampaign) return;
@@ -383,7 +393,8 @@ export class Raft<C> {
       mark("raft: a candidate refused because there is a leader");
       return this.#refuseVote(from, { isPre });
     }
-    // A grant also holds against a candidate of the present term, which this member may have entered since.
+    // While a lease grant lasts, refuse candidates of the current term too, because this member may have entered that
+    // term after making the grant.
     if (this.#isBoundByLease && request.transfer !== true) {
       mark("raft: a candidate refused because of a lease grant");
       return this.#refuseVote(from, { isPre });
@@ -391,12 +402,14 @@ export class Raft<C> {
     if (isNewer && !isPre) this.#follow(term, undefined);
     const isLogUpToDate = this.#log.isCoveredBy(request);
     if (isPre) {
-      // The candidate may be a spare follower. The election need not wait until this member's time is up too.
+      // If the candidate's log is behind, as that of a spare follower may be, start an election soon. This member must
+      // refuse the candidate, and the group need not stay without a leader until this member's timer expires too.
       if (isNewer && !isLogUpToDate && this.#role === "follower") this.campaignSoon(this.#timer.cause);
       if (!isNewer || !isLogUpToDate) return this.#refuseVote(from, { isPre });
       if (this.#following.givesWayTo(from)) {
         this.#timer.postpone(this.#nowMs);
-        // Two elections at the same time could split the votes.
+        // Give up this member's own pre-vote in favour of a candidate with a lesser name, because two elections at the
+        // same time could split the votes.
         if (this.#role === "pre_candidate" && from < this.#self) this.#role = "follower";
       }
       return this.#send([from], { kind: "vote", term, granted: true, pre: true });
@@ -574,7 +587,8 @@ export class Raft<C> {
     let answer = this.#following.answer(this.#saves.index);
     if (answer === undefined) return;
     if (this.#options.isWatched?.()) answer = { ...answer, watched: true };
-    // A grant may leave only if the next start will wait it out.
+    // Send the grant only once the disk records that this member grants leases. Otherwise the member could restart, and
+    // vote without waiting for the end of the grant.
     const grant = this.#saves.grantsLeases && this.#isBoundByLease ? this.#following.grant : undefined;
     this.#send([this.#leader], grant === undefined ? answer : { ...answer, promise: grant });
   }

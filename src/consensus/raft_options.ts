@@ -30,11 +30,11 @@ export interface RaftOptions<C> {
   /** A member waits one to two times this long for a leader. `campaignSoon` shortens the wait. */
   readonly electionTimeoutMs: number;
   readonly batch: BatchLimits<C>;
-  /** Whether a failure detector takes a member for dead. A wrong answer only delays that member. */
+  /** Whether the failure detector considers a member dead. A wrong answer only delays the messages to that member. */
   readonly isDown?: (name: MemberName) => boolean;
   /** Whether a member may ignore entries because its disk or memory is full. A wrong answer costs a few heartbeats. */
   readonly mayLackRoom?: (name: MemberName) => boolean;
-  /** Whether clients wait at this member for changes. A wrong answer only delays them, or costs messages. */
+  /** Whether this member serves watches. A wrong answer only delays the watches, or costs extra messages. */
   readonly isWatched?: () => boolean;
   readonly lease: LeaseOptions;
   readonly observer?: RaftObserver<C>;

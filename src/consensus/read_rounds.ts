@@ -42,7 +42,10 @@ export class ReadRounds {
     this.#collected.push(ticket);
   }
 
-  /** Asks for a round even without reads, unless one is in flight. Its answers renew a lease. */
+  /**
+   * Requests a round even if no read waits, so that the answers renew the leader's lease. Requests none while a round
+   * is in flight.
+   */
   want(): void {
     this.#isWanted = !this.isWaiting;
   }

@@ -18,7 +18,7 @@ export interface Ballot {
   readonly by: string;
 }
 
-/** A chosen value. */
+/** A value that a majority has accepted, with the sequence number of its change. */
 export interface Chosen<Value> {
   readonly number: number;
   readonly value: Value;

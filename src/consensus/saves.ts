@@ -5,7 +5,10 @@ import type { MemberName } from "./messages.ts";
 export interface HardState {
   readonly term: number;
   readonly vote: MemberName | undefined;
-  /** Set for good once a leader has asked this member to grant a lease (`lease.ts`). The name is on disk. */
+  /**
+   * Set permanently once a leader has asked this member to grant a lease (`lease.ts`). The field's name is part of the
+   * disk format, so do not rename it.
+   */
   readonly makesPromises?: true | undefined;
 }
 
@@ -69,7 +72,7 @@ export class Saves {
     this.#isDiskFull = false;
   }
 
-  /** Whether the disk says that this member grants leases. */
+  /** Whether the state on disk records that this member grants leases (`makesPromises`). */
   get grantsLeases(): boolean {
     return this.#state.makesPromises === true;
   }
@@ -119,9 +122,10 @@ export class Saves {
     if (!isStored) {
       this.#isDiskFull = true;
       if (state !== undefined) this.#submitted = this.#state;
-      // Entries up to `#index` are never written again. Why: a snapshot may have replaced the entries that
-      // the disk refused. The entries of later saves no longer count. Why: if such a save were refused after
-      // the retry began, a second retry would remove entries from the disk that the first had acknowledged.
+      // Write the refused entries again, but never those up to `#index`, because a snapshot may have replaced them.
+      // `truncate` also discards the entries of later saves that are still pending. Otherwise, if such a save were
+      // refused after the retry began, a second retry would remove entries from the disk that were acknowledged after
+      // the first retry.
       if (last >= first) this.truncate(Math.max(first, this.#index + 1));
       return;
     }
