@@ -1,7 +1,14 @@
-/** One message in place of the Raft heartbeats of all quiet groups: see `replica/strong/beats.ts`. @module */
+/**
+ * The beat, which is one message that replaces the Raft heartbeats of all idle groups between two replicas, and its
+ * answer. See `replica/strong/beats.ts`.
+ * @module
+ */
 import { count, oneOf, record, text, type TypeOf, where } from "../protocol/shape.ts";
 
-/** A set of slots, as a bitmap in hexadecimal digits. Slot 0 is the lowest bit of the first digit. */
+/**
+ * A set of slots, which are the small numbers that a leader's replica gives to its groups. The set is a bitmap in
+ * hexadecimal digits, and slot 0 is the lowest bit of the first digit.
+ */
 const SLOTS = where(text(), (digits) => /^[0-9a-f]{0,4096}$/.test(digits));
 
 /** The sender still leads the groups in `slots`, and has no news about them. */
@@ -11,13 +18,16 @@ export const BEAT = record({
   slots: SLOTS,
 });
 
-/** The sender still follows in the groups in `slots`, and needs an ordinary heartbeat for those in `refused`. */
+/**
+ * The answer to a beat. The sender still follows this leader in the groups in `slots`, and needs an ordinary heartbeat
+ * for the groups in `refused`.
+ */
 export type BeatAck = TypeOf<typeof BEAT_ACK>;
 export const BEAT_ACK = record({
   type: oneOf(["beat_ack"]),
   slots: SLOTS,
   refused: SLOTS,
-  /** As in `GroupMessage`. */
+  /** How many more bytes of puts the sender's disk can take; absent while the disk has plenty of space. */
   "room?": count(),
 });
 

@@ -57,7 +57,6 @@ export interface TransactionCommand extends Transaction {
   readonly once?: Once;
 }
 
-/** One command. */
 export type Command = WriteCommand | RegisterCommand | TransactionCommand | ExpireCommand;
 
 /** The value of a key. */
@@ -129,7 +128,7 @@ export type CommandResult =
   | { readonly kind: "expired" };
 
 /**
- * The result of a proposal. After `lost`, `full` or `short`, the proposal will never be applied. After
+ * The result of a proposal. After `lost`, `full`, `short` or `no_space`, the proposal will never be applied. After
  * `unknown`, the proposal may or may not be applied.
  */
 export type Decision =

@@ -32,7 +32,7 @@ export function parseEntries(input: unknown, countMax: number): readonly Entry[]
   return entries;
 }
 
-/** Versions of one key. */
+/** A key with some or all of its versions. */
 export interface Entry {
   readonly key: WireKey;
   readonly versions: readonly Version[];

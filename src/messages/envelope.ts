@@ -22,7 +22,10 @@ import {
 } from "./reads_and_writes.ts";
 import { type GroupMessage, isGroupAnswer } from "./group.ts";
 
-/** The messages whose type and parser follow from a shape. */
+/**
+ * The messages that are defined by a shape (`protocol/shape.ts`), from which both their type and their parser are
+ * derived.
+ */
 export const DESCRIBED = [
   HEARTBEAT,
   BEAT,
@@ -54,11 +57,11 @@ export type Message =
 export interface Envelope {
   readonly to: readonly ReplicaId[];
   readonly message: Message;
-  /** A heartbeat that the message carries to its only recipient. */
+  /** A heartbeat that is piggybacked on the message. Set only if the message has a single recipient. */
   readonly heartbeat?: Heartbeat;
 }
 
-/** A message as it arrives. */
+/** A received message, with the heartbeat that was piggybacked on it, if any. */
 export type Arrival = Message & { readonly heartbeat?: Heartbeat };
 
 /**

@@ -1,7 +1,8 @@
 /**
  * Messages between replicas about the copies of keys. Wire format: only append.
  *
- * Those that every put or get sends are plain types, with codecs by hand in `transport/codec/`. The others are shapes.
+ * The messages that every put or get sends are plain types, with handwritten codecs in `transport/codec/`. The other
+ * messages are defined as shapes (`protocol/shape.ts`).
  * @module
  */
 import type { Result } from "../base/failure.ts";
@@ -92,7 +93,10 @@ export interface AnswerMessage {
 /** What a replica says about its copy of one key. */
 export type Copy = Omit<AnswerMessage, "type" | "round">;
 
-/** Asks for the versions of several keys, unless they equal the sender's. */
+/**
+ * Asks for the versions of several keys. The receiver leaves out the versions of each key whose digest equals the
+ * sender's digest.
+ */
 export interface ReadManyMessage {
   readonly type: "read_many";
   readonly round: number;
@@ -108,7 +112,10 @@ export interface ReadManyMessage {
 export interface AnswerManyMessage {
   readonly type: "answer_many";
   readonly round: number;
-  /** For each key: true if the digest matches, else the copy, or false if that does not fit and needs a `read`. */
+  /**
+   * For each key: `true` if the digest in the request matches the sender's record, and otherwise the sender's copy.
+   * `false` means that the copy does not fit into this message, and must be fetched with a `read`.
+   */
   readonly copies: readonly (boolean | Pick<Copy, "versions" | "floor">)[];
   /** The sender is recovering, so the answer does not count towards any level. */
   readonly recovering?: true;
@@ -137,7 +144,10 @@ export interface ForwardedMessage {
     Extract<Reply, { kind: "written" | "value" | "transacted" | "page" | "changes" | "registered" | "led" }>,
     Failure
   >;
-  /** Whether the request was a get, whose reply the sender's transport may replace under load. Never sent. */
+  /**
+   * Whether the request was a get. Under load, the sender's transport may replace a large reply to a get with the error
+   * `overloaded`. This field stays in the sending process, and is never encoded.
+   */
   readonly isGet?: boolean;
 }
 
@@ -193,16 +203,21 @@ export const SCAN = record({
   limit: where(count(), (limit) => limit >= 1 && limit <= PAGE_COUNT_MAX),
   /** Whether each value in the page is replaced by "". */
   "keys_only?": marker,
-  /** The keys descend from `before`, and `last` is the least one. */
+  /** Asks for the keys in descending order, starting below `before`. `last` is then the least key of the page. */
   "reverse?": marker,
   "before?": key,
   /** Raises `limit` to `SCAN_COUNT_MAX`. */
   "wide?": marker,
   /** The digest of the sender's records that both replicas should have; see `replica/eventual/scan_digest.ts`. */
   "digest?": count(),
-  /** With `digest`: the last key of the sender's page, if it has more. No later key is needed. */
+  /**
+   * Sent with `digest` if the sender has more keys than fit into its own page: the last key of that page. The receiver
+   * need not return any key after it.
+   */
   "last?": key,
-  /** The sender has no room for a page that is larger than this; see `replica/eventual/scan_admission.ts`. */
+  /**
+   * The size of the largest page for which the sender has reserved memory; see `replica/eventual/scan_admission.ts`.
+   */
   "bytes_max?": count(),
 });
 
@@ -211,7 +226,7 @@ export type ScannedMessage = TypeOf<typeof SCANNED>;
 export const SCANNED = record({
   ...head("scanned"),
   entries: entries(SCAN_COUNT_MAX),
-  /** The sender also has exactly the records of `digest`, and has left them out. */
+  /** The sender's records match the request's `digest`, so it has left these records out of `entries`. */
   "same?": marker,
   more: flag(),
   /** The sender is recovering, so the page does not count towards any level. */
@@ -220,6 +235,6 @@ export const SCANNED = record({
   "floor?": stamp,
   /** The page exceeds `bytes_max`, and was left out. */
   "too_large?": marker,
-  /** The sender has obeyed `reverse`. */
+  /** Confirms that the keys are in descending order, as the request's `reverse` has asked. */
   "reverse?": marker,
 });
