@@ -1,4 +1,8 @@
-/** The challenges. Each is judged by what clients and disks have seen, and not by the actions. @module */
+/**
+ * The challenges of the playground. A challenge is judged by what clients have seen and disks have stored, and not by
+ * which actions the user took.
+ * @module
+ */
 import { compareVersions, type Operation } from "../checker/history/history.ts";
 import type { Kind } from "./plan.ts";
 import type { Asked, Run } from "./run.ts";
@@ -12,7 +16,10 @@ export interface Challenge {
   /** A page of the manual, and a heading in it. */
   readonly manual: readonly [page: string, heading: string];
   isMet(run: Run): boolean;
-  /** What an attempt lacks; undefined before any attempt. Requires: the challenge is not met. */
+  /**
+   * Tells the user why the last attempt did not meet the challenge; undefined before any attempt. Requires: the
+   * challenge is not met.
+   */
   nearMiss(run: Run): string | undefined;
 }
 
@@ -140,13 +147,19 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   },
 };
 
-/** Whether a run has just met its challenge. It is judged ten times in a simulated second. */
+/**
+ * Whether a run meets its challenge at this moment. The challenge is checked only every 100 ms of simulated time, and
+ * the result is false in between.
+ */
 export function meetsChallenge(run: Run): boolean {
   const challenge = CHALLENGES[run.plan.challenge];
   return run.nowMs % 100 === 0 && challenge?.kind === run.plan.kind && challenge.isMet(run);
 }
 
-/** Why a get gave no deposed leader the chance to lie; undefined if it did. */
+/**
+ * Tells the user why a get did not test whether a deposed leader returns a stale value; undefined if the get did test
+ * that.
+ */
 function missedLie({ isDeposed, level, copy, operation: get }: Asked, run: Run): string | undefined {
   const id = get.coordinator;
   if (!isDeposed) {
@@ -186,7 +199,10 @@ function lastGet(run: Run): Asked | undefined {
   return run.asked.findLast(isEndedGet);
 }
 
-/** The person's last put that has ended. The first request is the page's own. */
+/**
+ * The user's last put that has ended. Skips the first request, which is the put that the page itself makes at the
+ * start.
+ */
 function lastPut(run: Run): Operation | undefined {
   return run.asked.slice(1).findLast(({ operation, endedMs }) =>
     operation.op === "put" && endedMs !== undefined
@@ -211,14 +227,15 @@ function inOrder(
 function isOlder(get: Operation, earlier: Operation, run: Run): boolean {
   if (get.value === earlier.value || earlier.version === undefined) return false;
   if (get.version !== undefined) return compareVersions(get.version, earlier.version) < 0;
-  // The get found nothing. That is the older state, unless a delete explains it, whose tombstone may be gone.
+  // The get found nothing. Count that as older, unless a later delete may explain it: the get has no version if the
+  // tombstone was already removed.
   return run.verdicts.operationsOn(get.key).every(({ op, outcome, version }) =>
     op !== "delete" || outcome === "fail" ||
     (version !== undefined && compareVersions(version, earlier.version!) < 0)
   );
 }
 
-/** Whether a put is the last write of its key, and neither on a disk nor on the way to one. */
+/** Whether a put is lost: it is the last write of its key, and is neither on any disk nor in a message in flight. */
 function isLost(put: Operation, run: Run): boolean {
   const isLast = run.verdicts.operationsOn(put.key).every((other) =>
     other === put || other.op === "get" || other.outcome === "fail" || other.endedMs < put.invokedMs

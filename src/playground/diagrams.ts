@@ -1,4 +1,7 @@
-/** Operations over time: the messages of one request, and the proof of a violation. @module */
+/**
+ * Draws two diagrams of operations over time: the messages of one request, and the operations that prove a violation.
+ * @module
+ */
 import { listed } from "../base/counted.ts";
 import { deedOf } from "../checker/headline.ts";
 import type { Operation } from "../checker/history/history.ts";
@@ -8,7 +11,10 @@ import { type Flight, MESSAGE_KINDS } from "./traffic.ts";
 
 const WIDTH = 400;
 
-/** Time runs between these two. The copies before and after the request are outside them. */
+/**
+ * The x coordinates at which the time axis begins and ends. The replicas' copies before the request are drawn left of
+ * `LEFT`, and the copies after it right of `RIGHT`.
+ */
 const LEFT = 86;
 const RIGHT = 336;
 const COPY_WIDTH = 54;
@@ -18,7 +24,10 @@ const AFTER_X = WIDTH - COPY_WIDTH / 2;
 const TOP = 24;
 const LANE = 42;
 
-/** A lost message is crossed out this far before the line of its recipient, whatever lines it has passed. */
+/**
+ * A lost message ends in a cross at this distance from its recipient's line, however many other lines the arrow has
+ * passed.
+ */
 const CROSS_GAP = 7;
 
 interface Point {
@@ -26,7 +35,9 @@ interface Point {
   readonly y: number;
 }
 
-/** The point of a time on the line of a replica, or of the client `you`. */
+/**
+ * Returns the position of a time on a lane. A lane is the line of a replica, or of the client, which is called `you`.
+ */
 type Locate = (ms: number, lane: string) => Point;
 
 export function requestDiagram(asked: Asked, run: Run): Markup {
@@ -90,7 +101,7 @@ function valuesText(values: readonly (string | undefined)[]): string {
   return values.length > 0 ? "deleted" : "no copy";
 }
 
-/** The request of the client, and the answer once it has come. */
+/** Draws the arrow of the client's request, and the arrow of the answer once the answer has arrived. */
 function clientArrows({ operation, level, endedMs }: Asked, locate: Locate): Markup[] {
   const { op, key, value, invokedMs, coordinator, outcome } = operation;
   const start = locate(invokedMs, "you");
@@ -139,7 +150,7 @@ function line(from: Point, to: Point, { isAnswer }: { readonly isAnswer: boolean
   return h(isAnswer ? "line.message.answer" : "line.message", { x1: from.x, y1: from.y, x2: to.x, y2: to.y });
 }
 
-/** Where a message is after this part of its way. */
+/** The position of a message that has travelled the fraction `part` of its way. */
 function pointOf({ from, to, sentMs, dueMs }: Flight, part: number, locate: Locate): Point {
   const start = locate(sentMs, from);
   const end = locate(dueMs, to);
@@ -166,14 +177,17 @@ function messageArrow(flight: Flight, nowMs: number, locate: Locate): Markup {
   );
 }
 
-/** Questions fan out from one replica and answers return to it, so there is room at the other end. */
+/**
+ * Draws a message's label near the recipient of a request, or near the sender of an answer. Requests fan out from one
+ * replica and answers return to it, so the labels would overlap at that replica's end.
+ */
 function messageLabel(flight: Flight, nowMs: number, locate: Locate): Markup | undefined {
   const { sentMs, dueMs, kind, isAnswer } = flight;
   const halfLane = LANE / 2 / heightOf(flight, locate);
   const part = isAnswer ? halfLane : 1 - halfLane;
   if (nowMs < sentMs + part * (dueMs - sentMs)) return undefined;
   const { x, y } = pointOf(flight, part, locate);
-  // The labels of a question and its answer move apart.
+  // Shift the labels of a request and its answer in opposite directions, so that they do not overlap.
   return h(`text.label.small.${kind}`, { x: x + (isAnswer ? 4 : -4), y }, messageText(flight));
 }
 
@@ -186,7 +200,10 @@ function messageText({ message, kind, isAnswer }: Flight): string {
 
 const BAR_ROW = 42;
 
-/** One bar for each operation. Only the order of the times is kept, because that is all that the proof needs. */
+/**
+ * Draws one bar for each operation. The bars show the order of the times but not their distances, because the proof
+ * needs only the order.
+ */
 export function violationDiagram(operations: readonly Operation[]): Markup {
   const times = [...new Set(operations.flatMap(({ invokedMs, endedMs }) => [invokedMs, endedMs]))]
     .sort((a, b) => a - b);

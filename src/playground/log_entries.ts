@@ -6,7 +6,7 @@ import { indexOf, logKey } from "../replica/strong/state/stored_log.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import type { DrawnEntry } from "../view/pictures/raft.ts";
 
-/** By index. */
+/** The last entries of a replica's stored Raft log, by index; empty if the replica is down or has no group. */
 export function storedEntries({ groups: [group], engine }: SimReplica): Map<number, DrawnEntry> {
   const entries = new Map<number, DrawnEntry>();
   if (group === undefined || engine === undefined) return entries;

@@ -1,4 +1,8 @@
-/** The mechanisms of a run, drawn from the stores and statuses of its replicas. @module */
+/**
+ * Draws the panels that show how the cluster works inside (Raft logs, ring, versions and storage), from the stores and
+ * statuses of the replicas.
+ * @module
+ */
 import { type ByteString, utf8ByteString } from "../base/bytes.ts";
 import { SIM_EPOCH_MS } from "../sim/world/sim_clock.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
@@ -19,7 +23,7 @@ function panel(title: string, note: string, ...content: Child[]): Markup {
   return h("section", {}, h("h2", {}, title), ...content, h("p.note", {}, note));
 }
 
-/** The labels that are no values. */
+/** Explains the labels of log entries that do not show a written value. */
 const ENTRY_NOTES = new Map([
   ["client", "registers a client, so that a repeated write counts once"],
   ["leader", "begins the term of a leader"],
@@ -114,14 +118,17 @@ function versions(run: Run, key: string): Markup {
   return panel(`The versions of ${key}`, note, h("ul.versions", {}, rows));
 }
 
-/** The first key is written before the time of the page begins, and a clock may be behind. */
+/**
+ * Formats a stamp as a time since the start of the run. The time can be negative, because the first key is written
+ * before the start, and because a replica's clock may be behind.
+ */
 function timeOf(stamp: number, { originMs }: Run): string {
   const ms = wallMsOf(stamp) - SIM_EPOCH_MS - originMs;
   const seconds = `${(Math.abs(ms) / 1000).toFixed(2)} s`;
   return ms < 0 ? `${seconds} before the start` : `at ${seconds}`;
 }
 
-/** A value, or null for a tombstone. */
+/** Draws a value as a coloured label. `null` stands for a tombstone. */
 export function chip(value: string | null): Markup {
   return h(`span.chip.${value === null ? "forward" : tint(value)}`, {}, value ?? "deleted");
 }

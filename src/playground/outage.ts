@@ -8,7 +8,11 @@ interface Cluster {
   readonly isRefounded: boolean;
 }
 
-/** A wiped replica knows only who is live. The page sees all disks, and so can tell who has lost a vote. */
+/**
+ * Explains that no leader can be elected if at least half of the replicas have lost their votes with their disks;
+ * otherwise undefined. The page works this out itself because it sees all disks, whereas a wiped replica knows only
+ * which peers are live.
+ */
 export function lostMajority({ members, wiped }: Cluster): string | undefined {
   const lost = members.filter((each) => wiped.has(each.id) && each.groups[0]?.voter === false);
   if (2 * lost.length < members.length) return undefined;

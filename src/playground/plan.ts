@@ -1,4 +1,7 @@
-/** All that decides a run of the playground, and its form in the address of the page. @module */
+/**
+ * The plan, which holds everything that determines a run of the playground, and its encoding in the URL of the page.
+ * @module
+ */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Level } from "../protocol/level.ts";
 
@@ -23,7 +26,7 @@ export const REPLICAS_MAX = 6;
 export const TEXT_CHARS_MAX = 12;
 export const CLOCKS_S = [-60, -5, 0, 5, 60];
 
-/** Going back repeats the run from its start, so a run has limits. */
+/** Limits on the length of a run. They are needed because going back in time replays the run from its start. */
 export const RUN_MS_MAX = 600_000;
 export const ACTIONS_MAX = 500;
 
@@ -31,7 +34,10 @@ export function levelsOf(kind: Kind): Level[] {
   return kind === "strong" ? ["ONE", "LINEARIZABLE"] : ["ONE", "TWO", "THREE", "QUORUM", "ALL"];
 }
 
-/** `cut`, `isolate`, `kill`, `pause`, `slow` and `load` undo themselves when they are repeated. */
+/**
+ * One action of the user. `cut`, `isolate`, `kill`, `pause`, `slow` and `load` are toggles: repeating the action undoes
+ * it.
+ */
 export type Action =
   | readonly ["put", through: string, level: Level, key: string, value: string]
   | readonly ["get" | "delete", through: string, level: Level, key: string]
@@ -44,19 +50,22 @@ export interface Plan {
   readonly seed: number;
   readonly replicas: number;
   readonly kind: Kind;
-  /** Empty in free play. */
+  /** The name of the chosen challenge; empty in free play. */
   readonly challenge: string;
-  /** In the order of their times. */
+  /** The user's actions, in chronological order. */
   readonly actions: { readonly atMs: number; readonly action: Action }[];
 }
 
-/** Such as `seed=1&replicas=3&kind=quorum&challenge=&at=900&do=250,cut,r1,r2`. */
+/**
+ * Encodes a plan and the time to show as a link, such as
+ * `seed=1&replicas=3&kind=quorum&challenge=&at=900&do=250,cut,r1,r2`.
+ */
 export function encodeLink({ seed, replicas, kind, challenge, actions }: Plan, atMs: number): string {
   const done = actions.map(({ atMs, action }) => `&do=${atMs},${action.map(encodeURIComponent).join()}`);
   return `seed=${seed}&replicas=${replicas}&kind=${kind}&challenge=${challenge}&at=${atMs}${done.join("")}`;
 }
 
-/** The failure is the part that cannot be read. */
+/** Parses a link from `encodeLink`. On failure, returns the part of the link that cannot be read. */
 export function parseLink(
   link: string,
   challenges: readonly string[],

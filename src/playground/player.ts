@@ -1,4 +1,4 @@
-/** The state of the page: a run, the passing of its time, and what the person has chosen. @module */
+/** The state of the page: the current run, its playback, and the user's choices. @module */
 import type { Level } from "../protocol/level.ts";
 import { COLORS } from "../view/pictures/markup.ts";
 import { CHALLENGES, meetsChallenge } from "./challenges.ts";
@@ -11,7 +11,7 @@ const FIRST: Omit<Plan, "actions"> = { seed: 1, replicas: 3, kind: "quorum", cha
 
 /** The real time that one frame may spend on simulation. */
 const FRAME_MS = 25;
-/** The wait for the next message ends after this time. */
+/** "Next message" advances the run by at most this time if no message is sent. */
 const QUIET_MS = 5000;
 
 export interface Browser {
@@ -24,7 +24,7 @@ export interface Browser {
 export class Player {
   run!: Run;
   solved!: Solutions;
-  /** The message that is open. */
+  /** The message whose content the page shows, because the user has clicked it. */
   flight: Flight | undefined;
   /** Whether this run has met its challenge. */
   isMet = false;
@@ -39,11 +39,17 @@ export class Player {
   value = "";
   /** The index of the request whose diagram is open; by default the last one. */
   opened: number | undefined;
-  /** The time that the picture shows or hurries to. The run is at most one step ahead. */
+  /**
+   * The time of the run that the page shows, or that the run is still catching up with. The run is at most one step
+   * ahead of this time.
+   */
   shownMs = 0;
   furthestMs = 0;
   readonly browser: Browser;
-  /** A plan that the next frame starts. Only frames touch the run, because a step waits for promises. */
+  /**
+   * A plan that the next call of `frame` starts as a new run. Only `frame` starts or advances a run, because a step is
+   * asynchronous, and an event handler could otherwise change the run in the middle of a step.
+   */
   #next: Plan | undefined;
   readonly #actions: Action[] = [];
   #awaitsMessage = false;
@@ -113,7 +119,10 @@ export class Player {
     }
   }
 
-  /** Goes to a time, and pauses. Later actions happen again, unless a new one replaces them. */
+  /**
+   * Goes to a time, and pauses. The actions after that time stay in the plan and are replayed, unless the user takes a
+   * new action, which replaces them.
+   */
   seek(ms: number): void {
     [this.shownMs, this.isPlaying] = [Math.max(0, Math.min(ms, RUN_MS_MAX)), false];
     this.#awaitsMessage = false;
@@ -129,7 +138,10 @@ export class Player {
     this.#awaitsMessage = true;
   }
 
-  /** Lets this much real time pass. Requires: the last call has ended. */
+  /**
+   * Advances the page by one animation frame that stands for `realMs` of real time. Requires: the previous call has
+   * ended.
+   */
   async frame(realMs: number): Promise<void> {
     if (this.solved.isChecking && !await this.solved.checkNext()) {
       this.notice = "A solution in this link does not solve its challenge, so it does not count.";

@@ -1,8 +1,8 @@
 /**
  * Carries out a plan on a simulated cluster, and records what happens.
  *
- * Time passes in fixed steps, after each of which promises settle. So the run does not depend on how the frames of a
- * browser divide it, and a link repeats it exactly.
+ * Time advances in fixed steps, and pending promises settle after each step. So the run does not depend on how many
+ * steps the browser fits into each frame, and a link repeats the run exactly.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -32,31 +32,37 @@ export const KEYSPACE = "main";
 export const FIRST_KEY = "color";
 export const STEP_MS = 10;
 
-/** The links are slow enough for the eye. */
+/** The delay that is added to each link between replicas, so that the user can watch the messages travel. */
 const LINK_MS = 60;
 const SLOW_MS = 300;
 const LOAD_MS = 50;
 const LOAD_KEYS = 40;
-/** Read repair follows the answer within this time. */
+/**
+ * For this long after a request was answered, the page still attributes messages and changes of copies to the request.
+ * The time is enough for read repair.
+ */
 const AFTERMATH_MS = 400;
 
-/** By replica that is up: the values of one key. Undefined stands for a tombstone. */
+/** The values that each running replica stores for one key, by replica. Undefined stands for a tombstone. */
 export type StoredValues = ReadonlyMap<string, readonly (string | undefined)[]>;
 
-/** A request that a person has made. */
+/** A request that the user has made, with everything that its diagram shows. */
 export interface Asked {
   readonly level: Level;
   readonly flights: Flight[];
-  /** Whether the coordinator had been the leader before a later one. */
+  /**
+   * Whether the coordinator was a deposed leader when the request was made: it had led an earlier term, and another
+   * replica had led a later one.
+   */
   readonly isDeposed: boolean;
   /** The coordinator's copy when the request was made. */
   readonly copy: readonly Version[];
   /** What the replicas stored for the key when the request was made. */
   readonly before: StoredValues;
-  /** The same when its effects had settled, or so far. */
+  /** What the replicas stored for the key once the request's effects had settled; until then, what they store now. */
   after: StoredValues;
   operation: Operation;
-  /** Set with the answer. */
+  /** When the answer arrived; absent until then. */
   endedMs?: number;
   problem?: string | undefined;
 }
@@ -69,7 +75,10 @@ export class Run {
   readonly asked: Asked[] = [];
   readonly slowed = new Set<string>();
   readonly clocksS = new Map<string, number>();
-  /** The kinds of message that have brought a replica a version that it lacked, and then stored. */
+  /**
+   * The kinds of message that have repaired a copy: the message brought a version that its recipient lacked, and the
+   * recipient then stored that version.
+   */
   readonly repairedBy = new Set<MessageKind>();
   readonly wiped = new Set<string>();
   /** Whether Raft has begun a new group after the loss of all disks. */
@@ -85,7 +94,10 @@ export class Run {
   readonly #led = new Map<string, number>();
   #offers: { readonly flight: Flight; readonly key: string; readonly version: Version }[] = [];
   #firstGroup: string | undefined;
-  /** By index. Raft applies and drops its first entries before the page shows anything. */
+  /**
+   * The first entries of the Raft log, by index. They are recorded during startup, because Raft applies and drops them
+   * before the page shows anything.
+   */
   readonly #firstEntries = new Map<number, DrawnEntry>();
   readonly #busy = new Set<number>();
 
@@ -161,7 +173,8 @@ export class Run {
 
   async step(): Promise<void> {
     const { actions } = this.plan;
-    // Drawing reads the disks, which must not change when promises settle.
+    // Clear the flag, which drawing the page may have set by reading the simulated disks. Otherwise drawing would
+    // change the moments at which promises settle, and the run would not be repeatable.
     this.sim.world.queue.needsSettling = false;
     while ((actions[this.doneCount]?.atMs ?? Infinity) <= this.nowMs) {
       this.#act(actions[this.doneCount++]!.action);
@@ -179,7 +192,10 @@ export class Run {
     this.#followEffects(nowMs);
   }
 
-  /** An answered request is followed through its aftermath, unless a later one asks for the same key. */
+  /**
+   * Updates `after` of each request until `AFTERMATH_MS` after its answer. If a later request has the same key, the
+   * updates stop at the answer, so that the diagram does not show the later request's effects.
+   */
   #followEffects(nowMs: number): void {
     for (const asked of this.asked) {
       const { operation: { key }, endedMs = nowMs } = asked;
@@ -295,7 +311,11 @@ export class Run {
     this.asked.push(asked);
   }
 
-  /** Each replica has its own clients. The first one is the person's, and remembers the siblings that it has seen. */
+  /**
+   * Sends a request through the replica `id`, and records it for the checker. Each replica has its own simulated
+   * clients. The user's requests, which pass `done`, use the replica's first client if it is free, and that client
+   * remembers the siblings that it has seen.
+   */
   #send(
     id: string,
     request: KeyRequest,
@@ -325,7 +345,10 @@ export class Run {
     return open;
   }
 
-  /** A coordinator repairs its own copy from the answers to a get, without a further message. */
+  /**
+   * Notes an answer to a read as a possible read repair if it brings the coordinator a version that the coordinator
+   * lacks. A coordinator repairs its own copy from such answers, so no repair message would show it.
+   */
   #onCopy(flight: Flight, recent: readonly Asked[]): void {
     const { from, to } = flight;
     for (const { operation: { op, key, coordinator } } of recent) {
@@ -349,7 +372,8 @@ export class Run {
     const flights = messages.map((message) => {
       const append = message.type === "group" && message.body.kind === "append" ? message.body : undefined;
       if (append !== undefined) this.#led.set(from, append.term);
-      // A linearizable get waits for the answers to any append.
+      // Find the request to which the message belongs. Any append of the leader belongs to a linearizable get that is
+      // still waiting, because the answers to any append can confirm that get.
       const asked = recent.findLast(({ operation, level, endedMs }) =>
         serves(message, operation) ||
         append && operation.op === "get" && level === "LINEARIZABLE" && endedMs === undefined &&

@@ -74,7 +74,10 @@ export function screen(player: Player): Markup[] {
   ].map(withPrintableTexts);
 }
 
-/** Keys and values appear in many texts, and a character that changes the direction would reverse what follows. */
+/**
+ * Makes all texts of the markup printable. Many texts contain the user's keys and values, and a Unicode direction
+ * control in one of them would otherwise reverse the text that follows.
+ */
 function withPrintableTexts(markup: Markup): Markup {
   const children = markup.children.map((child) =>
     typeof child === "string" ? printableLines(child) : withPrintableTexts(child)
@@ -134,7 +137,8 @@ function verdict(
   { run }: Player,
   { violation, isUnknown }: { readonly violation: Violation | undefined; readonly isUnknown: boolean },
 ): Markup {
-  // The simulator compares the terms and entries of a new group with those of the lost one.
+  // Ignore `agreement` complaints once all disks were wiped and Raft has founded a new group. They are false alarms,
+  // because the simulator compares the new group's terms and entries with those of the lost group.
   const complaint = run.sim.world.complaints.find(({ kind }) => kind !== "agreement" || !run.isRefounded);
   const outage = run.plan.kind === "strong" ? outageOf(run) : undefined;
   const [look, title, text] = complaint
@@ -300,7 +304,8 @@ function challenge(player: Player): Markup {
     })
   );
   const { task, hint, why, manual } = CHALLENGES[chosen] ?? {};
-  // The player notices a solution a moment later.
+  // Ask the challenge itself too, because `player.isMet` is updated only every 100 ms of the run. Otherwise the page
+  // could report a near miss for a challenge that is already met.
   const isOpen = !player.isMet && CHALLENGES[chosen]?.isMet(player.run) === false;
   const miss = isOpen && CHALLENGES[chosen]!.nearMiss(player.run);
   const next = names.find((name) => !player.solved.has(name));
@@ -350,7 +355,8 @@ function requestForm(player: Player): Markup {
         oninput: ({ target }) => player[name] = target.value,
       }),
     );
-  // Raft has one way to write.
+  // In a strong keyspace, send every write as LINEARIZABLE, because all writes go through Raft. The chosen level
+  // applies only to gets there.
   const send = (op: "put" | "get" | "delete") => (): void => {
     const head = [
       player.through,

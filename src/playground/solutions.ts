@@ -1,9 +1,13 @@
-/** The solved challenges. A link has the run that solved each one, and counts only when that run is repeated. @module */
+/**
+ * Tracks the solved challenges. The page's link contains the run that solved each challenge. A solution from a link
+ * counts only after its run has been replayed and has met the challenge again.
+ * @module
+ */
 import { CHALLENGES, meetsChallenge } from "./challenges.ts";
 import { encodeLink, parseLink } from "./plan.ts";
 import { Run } from "./run.ts";
 
-/** In a link, this precedes the link of each solution. */
+/** The separator that precedes each solution in the page's link. A solution is itself encoded as a link. */
 export const SOLVED = "&solved=";
 
 export class Solutions {
@@ -26,7 +30,7 @@ export class Solutions {
     return this.#links.has(challenge);
   }
 
-  /** Requires: the run has just met its challenge. */
+  /** Records the run so far as the solution of its challenge. Requires: the run has just met its challenge. */
   add({ plan, doneCount, nowMs }: Run): void {
     this.#links.set(
       plan.challenge,
@@ -34,7 +38,9 @@ export class Solutions {
     );
   }
 
-  /** Repeats the next run that the link claims as a solution. False if it is none. */
+  /**
+   * Replays the next run that the link claims as a solution. Returns false if that run does not solve its challenge.
+   */
   async checkNext(): Promise<boolean> {
     const parsed = parseLink(this.#claims.shift()!, Object.keys(CHALLENGES));
     if (!parsed.ok) return false;

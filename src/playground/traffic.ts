@@ -29,12 +29,15 @@ export interface Flight {
   hasArrived?: true;
 }
 
-/** No answer takes longer, unless its replica was paused. */
+/**
+ * The maximum number of unanswered requests between replicas that are remembered; beyond it, the oldest is forgotten.
+ * An answer arrives before this many further requests are sent, unless its replica was paused.
+ */
 const QUESTIONS_MAX = 2000;
 
 export class Traffic {
   flights: Flight[] = [];
-  /** The kinds that the run has had. */
+  /** The kinds of message that have occurred in the run. */
   readonly kinds = new Set<MessageKind>();
   #count = 0;
   readonly #questions = new Map<
@@ -42,7 +45,10 @@ export class Traffic {
     { readonly kind: MessageKind; readonly diagram: Flight[] | undefined }
   >();
 
-  /** Notes a message. A question goes into `diagram`, and an answer into that of its question. */
+  /**
+   * Records a message. A request is added to `diagram`, which lists the messages of one client request. An answer is
+   * added to the same diagram as the request that it answers.
+   */
   add(
     way: Pick<Flight, "from" | "to" | "sentMs" | "dueMs">,
     message: Message,
@@ -66,7 +72,7 @@ export class Traffic {
   }
 }
 
-/** What a question and its answer have in common. */
+/** A key that is the same for a request and its answer, so that the two can be matched. */
 function exchangeOf(message: Message): string {
   if (message.type !== "group") {
     return "round" in message ? `${message.type.startsWith("forward")} ${message.round}` : "";
@@ -76,7 +82,10 @@ function exchangeOf(message: Message): string {
   return body.kind === "appended" ? `${body.round} ${body.match}` : body.kind;
 }
 
-/** Routine that carries no data counts as a heartbeat, such as the comparison of equal trees. */
+/**
+ * The kind as which the page shows a message. Background traffic that carries no data, such as the comparison of equal
+ * Merkle trees, is shown as a heartbeat.
+ */
 function kindOf(message: Message, diagram: Flight[] | undefined): MessageKind {
   switch (message.type) {
     case "write":

@@ -15,7 +15,10 @@ export class Verdicts {
     this.#hasSiblings = hasSiblings;
   }
 
-  /** Adds an operation with an unknown outcome, because a get may see it already. The result replaces it. */
+  /**
+   * Adds an operation that has just begun, with an unknown outcome, because a get may already see its write. Returns a
+   * function that replaces the operation with its ended form.
+   */
   begin(open: Operation): (ended: Operation) => void {
     const all = this.#byKey.get(open.key) ?? [];
     this.#byKey.set(open.key, all);
@@ -31,7 +34,10 @@ export class Verdicts {
     return this.#byKey.get(key) ?? [];
   }
 
-  /** The first violation of a key, preferably of `chosen`, and whether the checker gave up on any key. */
+  /**
+   * Checks the keys that have changed. Returns one violation, preferably on the key `chosen`, and whether the checker
+   * gave up on any key.
+   */
   look(chosen: string): { readonly violation: Violation | undefined; readonly isUnknown: boolean } {
     for (const key of this.#changed) {
       const history: History = {

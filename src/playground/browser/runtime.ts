@@ -1,4 +1,4 @@
-/** What the simulator needs of the modules of Node, for a browser. @module */
+/** Browser replacements for the parts of Node's modules that the simulator uses. @module */
 export const { TextDecoder, TextEncoder, performance } = globalThis;
 const encoder = new TextEncoder();
 
@@ -13,7 +13,10 @@ export const Buffer = {
   },
 };
 
-/** The client library imports these for its real clock, which a simulated application does not use. */
+/**
+ * The client library imports `randomUUID` and `hostname` for its real clock. A simulated application does not use that
+ * clock, so these stubs only satisfy the import.
+ */
 export const randomUUID = (): string => crypto.randomUUID();
 export const hostname = (): string => "";
 
@@ -29,12 +32,13 @@ export function crc32(input: Uint8Array | string, seed: number): number {
   return ~sum >>> 0;
 }
 
-// In a browser a message is a task, which runs after all promises have settled.
+// Implement `setImmediate` with a `MessageChannel`. A browser delivers each message in a task of its own, which runs
+// only after all pending promise callbacks.
 const { port1, port2 } = new MessageChannel();
 const due: (() => void)[] = [];
 port1.onmessage = () => due.shift()!();
 
-/** Stands for both `node:timers` and `node:process`. */
+/** The default export, which replaces those of both `node:timers` and `node:process`. */
 export default {
   ...{ setTimeout, clearTimeout, setInterval, clearInterval },
   setImmediate: (run: () => void): void => port2.postMessage(due.push(run)),
