@@ -1,5 +1,8 @@
 /** The text of `quartet help notices`. @module */
 
-/** `scripts/compile/binary.ts` replaces this text with the notices of what it has bundled. */
+/**
+ * The licence notices of bundled software. This text is for a run from the sources; `scripts/compile/binary.ts`
+ * replaces it with the notices of the software in the binary.
+ */
 export const BUNDLED_NOTICES: string =
   "quartet runs from its sources, which bundle nothing. See their file LICENSE.";

@@ -10,14 +10,17 @@ import raftLogs from "./raft_logs.svg" with { type: "text" };
 import raftPut from "./raft_put.svg" with { type: "text" };
 import ring from "./ring.svg" with { type: "text" };
 
-/** The part of a link after `/playground#`. An action begins with its time; see `playground/plan.ts`. */
+/**
+ * Builds the part of a playground link after `/playground#`. Each action begins with its time; see
+ * `playground/plan.ts`.
+ */
 function link(replicas: number, kind: string, atMs: number, actions: readonly string[]): string {
   return [`seed=1&replicas=${replicas}&kind=${kind}&challenge=&at=${atMs}`, ...actions].join("&do=");
 }
 
 const R3_MISSES_A_PUT = ["0,put,r1,ALL,x,old", "300,isolate,r3", "300,put,r1,QUORUM,x,new"];
 
-/** By the name of the file. `playground` shows the same run at the same moment. */
+/** The pictures, by file name. `playground` is the link that shows the picture's run at the same moment. */
 export const PICTURES: Readonly<Record<string, { readonly svg: string; readonly playground?: string }>> = {
   put_quorum: { svg: putQuorum, playground: link(3, "reads", 600, R3_MISSES_A_PUT) },
   get_quorum: {
@@ -30,7 +33,7 @@ export const PICTURES: Readonly<Record<string, { readonly svg: string; readonly 
       "0,put,r1,ALL,x,old",
       "300,isolate,r1",
       "300,put,r1,QUORUM,x,new",
-      // A second cut heals the link.
+      // Reconnect r1 and r2: `cut` toggles a link, and `isolate` has already cut this one.
       "500,cut,r1,r2",
       "500,get,r1,QUORUM,x",
       "800,get,r3,QUORUM,x",
