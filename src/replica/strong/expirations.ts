@@ -86,11 +86,10 @@ export class Expirations {
   }
 
   /**
-   * Returns a failure if the proposal sets a TTL, and this leader has heard too few clocks to compute the
-   * expiry time, which could then be too early (HAZARD H34). A leader can be in that position because its
-   * group may contain only a few of the cluster's members.
-   *
-   * `isOpen` means that another leader may have logged the write, so the failure is not definite.
+   * Returns a failure if the proposal sets a TTL, and this leader has not heard the clocks of most members of
+   * the cluster. The expiry time could then be too early (HAZARD H34). Being elected does not rule this out,
+   * because the group may contain only a few of those members. `isOpen` means that another leader may have
+   * logged the write, so the failure is not definite.
    */
   refusalOf(proposal: Proposal, { isOpen }: { readonly isOpen: boolean }): Failure | undefined {
     const { peers, selfId } = this.#core;

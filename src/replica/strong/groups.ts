@@ -195,7 +195,7 @@ export class Groups {
     return this.#awake;
   }
 
-  /** By keyspace, the groups that are known to need their former replicas no longer (`Group.isHandedOver`). */
+  /** The groups that no longer need their former replicas (`Group.isHandedOver`), by keyspace. */
   get handedOver(): Record<string, GroupName> {
     return Object.fromEntries(
       [...this.#groups].filter(([, group]) => group.isHandedOver).map(([name, group]) => [name, group.name!]),
@@ -288,7 +288,7 @@ export class Groups {
     }
   }
 
-  /** Whether a group has nothing to do before the next sweep. If so, notes its deadline. */
+  /** Whether a group has nothing to do before the next sweep. If so, includes its deadline in `#sleepMs`. */
   #maySleep(group: Group, soonMs: number): boolean {
     const deadlineMs = this.#deadlineOf(group, soonMs);
     if (deadlineMs < this.#sweepMs || group.hasUnstoredChanges) return false;
@@ -313,7 +313,7 @@ export class Groups {
   }
 
   #deadlineOf(group: Group, soonMs: number): number {
-    // Only the leader removes expired values.
+    // Stay awake for expiring values only as the leader, because only the leader removes them.
     const isExpiring = group.isServing && this.#options.expiries.mayHave(group.keyspace.name, soonMs);
     return isExpiring ? 0 : group.deadlineMs;
   }

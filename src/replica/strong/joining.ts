@@ -179,7 +179,8 @@ export class Joining {
     const entries = [{ term: 0, membership: firstMembership(self, others, member.replicas) }];
     const log = new RaftLog<Command>(BEGIN, entries);
     member.enter("founding");
-    // The group is stored first: if this replica forgot it, its peers would wait forever.
+    // Store the group before contacting any peer. Otherwise this replica could forget the group in a restart,
+    // and the peers that had joined it would wait forever.
     member.store.saveLog({ member: record, log, first: 1, entries }, (isStored) => {
       if (isStored) {
         mark("group: a group created");

@@ -86,7 +86,8 @@ export class MemberSpace {
 
   /**
    * Reserves disk space for a proposal whose `addedBytes` is `bytes`. Returns false if this leader must
-   * refuse the proposal, because it or a majority has no room.
+   * refuse the proposal: either its own disk has no room, or some voters have none and the remaining live
+   * voters do not form a majority.
    */
   admitProposal(raft: Raft<Command>, bytes: number): boolean {
     if (bytes === 0) return true;

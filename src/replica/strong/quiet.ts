@@ -102,7 +102,7 @@ export class Quiet {
     return true;
   }
 
-  /** A follower has answered a beat. */
+  /** Handles a follower's answer to a beat: the leader has heard from that follower, and records its room. */
   onAck(from: ReplicaId, room: number | undefined): void {
     const { raft, space, nowMs } = this.#member;
     const agreement = this.#agreements.get(from);

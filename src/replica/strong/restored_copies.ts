@@ -103,12 +103,15 @@ export class RestoredCopies {
   }
 }
 
-/** The bases of a group that continues from this copy. */
+/** The bases of a group that continues from this copy: the earlier `bases`, and the end of the copy's log. */
 export function withBase({ generation, term, index }: Ranked, bases: Bases = []): Bases {
   return [...bases, { generation, term, index }].slice(-RESTORE_BASES_MAX);
 }
 
-/** Whether a copy has entries that a later generation with these bases lacks, and whose loss nobody has accepted. */
+/**
+ * Whether a copy has entries that a later generation with these bases lacks. False if no base applies to the
+ * copy, as after `--accept-loss`, with which an operator has given up such entries.
+ */
 export function exceedsBases({ generation, term, index }: Ranked, bases: Bases = []): boolean {
   const base = bases.findLast((each) => each.generation <= generation);
   if (base === undefined || index === 0) return false;

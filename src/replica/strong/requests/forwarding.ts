@@ -284,8 +284,9 @@ export class Forwarding {
   #onNotLeading(pending: Pending, sent: Sent, leader: ReplicaId | undefined): void {
     pending.closeAttempt(sent.round);
     const hint = leader === sent.to ? undefined : leader;
-    // On a link with a high latency, the refusal may arrive after the next attempt was sent. Follow its hint
-    // even then if that attempt was only a guess at another replica.
+    // Redirect the request if this refusal answers its current attempt. On a link with a high latency, the
+    // refusal may arrive after the next attempt was sent. Redirect then too if the refusal names a leader,
+    // and that next attempt went to a different replica that was only guessed.
     if (isAwaited(pending, sent) || hint !== undefined && hasGuessedWrong(pending, hint)) {
       this.#redirect(pending, hint);
     }
@@ -328,8 +329,9 @@ export class Forwarding {
     const group = this.#groups.get(asked.keyspace.name);
     if (group?.leaderId !== undefined) return;
     if (search.leader === undefined && mayQueue(asked)) search.waiting.add(pending);
-    // Lengthen the pauses only if this replica has a copy, because Raft then tells it of a new leader, which
-    // ends the pause. Frequent retries would gain nothing, since a partitioned member cannot name a leader.
+    // Lengthen the pauses only if this replica has a copy. Raft then tells it of a new leader, which ends the
+    // pause. Until then frequent retries gain nothing: in a partition they reach only members that know no
+    // leader either.
     if (group?.hasState) backoff.doubleNextPause(config.settings.electionTimeoutMs);
   }
 

@@ -90,8 +90,9 @@ export class LeaderSearch {
 
   /**
    * Handles a refusal that does not say who leads, as from a replica that is starting, overloaded or full.
-   * Stops asking that replica, because another one may serve. Also forgets any sign of an election, so that
-   * requests are sent together: if no replica serves, they must not queue up to be refused one by one.
+   * Stops asking that replica, because another one may serve. Also forgets any sign of an election, so that a
+   * replica without a copy sends its requests together. Otherwise, if no replica serves, the requests would
+   * queue up only to be refused one by one.
    */
   onUnable(id: ReplicaId): void {
     this.#newsMs = -Infinity;

@@ -47,8 +47,8 @@ export interface Sent {
 }
 
 /**
- * The record by which a `ForwardLink` tracks one attempt on the link. Only attempts that are large, or that
- * may be waiting behind large answers, have one.
+ * The record by which a `ForwardLink` tracks one attempt on the link. An attempt has a record if it carries
+ * at least `SMALL_CHARS` (`forward_link.ts`), or if it is overdue and may be waiting behind large answers.
  */
 export interface Flight {
   /** The total of characters sent on the link, up to and including this attempt. */
@@ -175,7 +175,7 @@ export class Pending {
     this.#queuedFor = target;
   }
 
-  /** The request waits for the answer to this attempt, which is new or still under way. */
+  /** Makes the request wait for the answer to this attempt, which is new or still under way. */
   onForwarded(sent: Sent): void {
     this.#sent = sent;
     this.#enter("forwarded");
@@ -194,7 +194,10 @@ export class Pending {
     if (flight !== undefined) this.#copies = [...this.#copies, { sent, flight }];
   }
 
-  /** An attempt has left the link: it has an answer, or none will come. It may still have applied the write. */
+  /**
+   * Stops tracking an attempt that has left the link: it has an answer, or none will come. The attempt may
+   * still have applied the write.
+   */
   onLanded(round: number): void {
     if (this.#copies.length > 0) this.#copies = this.#copies.filter(({ sent }) => sent.round !== round);
   }
@@ -214,7 +217,10 @@ export class Pending {
     this.#enter("local");
   }
 
-  /** This replica cannot handle the request after all. Requires: it has not applied the write, and never will. */
+  /**
+   * Takes the request out of the state `local`, because this replica cannot handle it after all. Requires:
+   * this replica has not applied the write, and never will.
+   */
   leaveLocal(): void {
     assert(this.#state === "local", "a request was given back twice");
     this.#enter(this.#sent === undefined ? "waiting" : "forwarded");

@@ -66,8 +66,9 @@ export class Targets {
     if (search.leader !== undefined) return search.leader;
     if (!mayQueue(asked)) return search.guess(this.#liveCopies(keyspace));
     search.waiting.add(pending);
-    // A replica without a copy, and without a recent failure or change of leader, has no sign of an election.
-    // It sends every request to its guess at once, because the guess may well be the leader.
+    // A replica has no sign of an election if it has no copy, and has neither found a leader nor seen a
+    // forward fail within the last election timeout. Such a replica sends every request to its guess at once,
+    // because the guess may well be the leader.
     const recentMs = this.#core.queue.now.monotonicMs - this.#core.config.settings.electionTimeoutMs;
     const isFirstGuess = search.isQuietSince(recentMs) && !this.#groups.get(keyspace.name)?.hasState;
     if (pending.chars >= LARGE_CHARS && !isFirstGuess) {

@@ -19,7 +19,7 @@ export type LogNeed = typeof NEEDS[number];
 
 /**
  * When the budget is used up, the logs shrink to this fraction of it, so that they need not shrink at every
- * tick.
+ * tick. Entries that a lagging member needs are dropped only while the budget itself is exceeded.
  */
 const SHRUNK_SHARE = 7 / 8;
 
@@ -41,8 +41,9 @@ export class LogBudget {
   }
 
   /**
-   * The limit on the total size of the logs. It is no more than what is still free for puts, so that the logs
-   * shrink before a put is refused. But it is always at least one segment.
+   * The limit on the total size of the logs. It is the space that is still free for puts, so that the logs
+   * shrink before a put is refused. But it is at least one segment, and at most `KEPT_FOR_LEARNERS_TIMES`
+   * segments.
    */
   get bytesMax(): number {
     const { segmentBytes } = this;

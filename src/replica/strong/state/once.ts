@@ -44,9 +44,7 @@ interface KnownClient {
   added: number[];
   /** The approximate total size of the transaction results in `outcomes`. */
   resultChars: number;
-  /**
-   * The hash of the client's name. The next field, `hash`, is this client's record hash in the state hash.
-   */
+  /** The hash of the client's name. `hash` is the hash of the client's record. `StateHash` gets both. */
   readonly nameHash: number;
   hash: number | undefined;
 }
