@@ -23,7 +23,7 @@ interface Index {
 
 export class ChangeFinder {
   readonly #history: WatchHistory;
-  /** The indexes by prefix length. The index for whole keys has the length `Infinity`. */
+  /** The indexes by prefix length. The index for whole keys is stored under `Infinity`. */
   readonly #indexes = new Map<number, Index>();
   readonly #passedMax: number;
   #passedCount = 0;

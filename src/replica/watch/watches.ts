@@ -47,8 +47,8 @@ import { Waiting, type Wanted } from "./waiting.ts";
 const IDLE_MS = 2 * WATCH_MS_MAX;
 
 /**
- * Limits how often `tick` scans all watches for timeouts. The minimum interval grows by one millisecond for this
- * many open watches.
+ * Limits how often `tick` scans all watches for timeouts. The minimum interval in milliseconds is the number
+ * of open watches divided by this number.
  */
 const WATCHES_SWEPT_PER_MS = 100;
 
@@ -180,8 +180,8 @@ export class Watches {
   }
 
   /**
-   * Answers the watches whose wait has timed out. Also answers all watches of a strong keyspace when this
-   * replica becomes stale or catches up again.
+   * Answers the watches whose wait has timed out. Also answers all waiting watches of a keyspace when this
+   * replica becomes stale for it, or catches up again.
    */
   tick(): void {
     const { monotonicMs: nowMs } = this.#core.queue.now;
