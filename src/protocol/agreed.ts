@@ -19,7 +19,7 @@ export type Grant = TypeOf<typeof GRANT>;
 export const GRANT = record({
   /** SHA-256 of the random part of the token, in hex. */
   hash: text(),
-  /** Keyspaces. `write` includes `read`. */
+  /** The keyspaces that the token may read, and those that it may write. The right to write includes reading. */
   read: list(text()),
   write: list(text()),
   monitor: flag(),
@@ -47,9 +47,12 @@ const AGREED_FIELDS = {
   /** The content before the change. Present only during a move. */
   "former?": object,
   "step?": oneOf(["copy", "hand over"]),
-  /** Set in the last part of the step `copy`. It is no step of its own, because earlier clients would reject that. */
+  /**
+   * Set in the last part of the step `copy`, when both the old and the new replicas count. This is a flag and not a
+   * third value of `step`, because clients of earlier releases would reject an unknown step.
+   */
   "joint?": marker,
-  /** The tables of members that an interrupted move has not removed yet. */
+  /** The `[[replica]]` tables of the members that an interrupted move has not removed yet. */
   "leaving?": list(object),
   /** Replicas that are permanently lost. They are no members, even if the former placement names them. */
   "gone?": list(text()),
@@ -63,30 +66,40 @@ const AGREED_FIELDS = {
    * their old placement, and its entry stays until the move has ended.
    */
   "dropped?": table(where(DROPPED, ({ replication, on }) => replication >= 1 && replication <= on.length)),
-  /** The keyspaces that got their old data back, so that a directory that does not know them lacks keys. */
+  /**
+   * The keyspaces that were dropped and then created again with their old data. Unlike a new keyspace, they do not
+   * begin empty, so a data directory that does not know one of them lacks its keys.
+   */
   "revived?": list(text()),
   /**
-   * For each name that was purged: the configuration in which that happened, and which every member has run. What a
-   * directory from before has under that name belongs to a keyspace that no longer exists.
+   * For each purged keyspace name: the number of the configuration in which it was purged, which every member has
+   * run. If a data directory is older than that, its data under this name belongs to a keyspace that no longer
+   * exists.
    */
   "purged?": table(count()),
-  /** The number of the last joint step that was completed. Lower numbers have an outdated placement. */
+  /**
+   * The number of the configuration whose joint step was completed last. Configurations with lower numbers have an
+   * outdated placement.
+   */
   "settled?": count(),
-  /** The last change that was made without a majority, and the number on which it was based. */
+  /** The last change that was made without a majority, and the number of the configuration on which it was based. */
   "forced?": record({ number: count(), after: count(), by: text() }),
   /** Members that were removed while they were silent, and may come back with writes of their own. */
   "absent?": table(record({ at_ms: count(), member: object })),
-  /** The keyspaces with an incomplete restore, each with a name that the client has chosen for it. */
+  /** The keyspaces with an incomplete restore, each with the name that the client has chosen for that restore. */
   "restores?": table(text()),
   /** The tokens, by name. */
   "tokens?": table(GRANT),
   /** For each change of the secret: the old authority's own certificate, and its certificate for the new one, as PEM. */
   "certificates?": list(text()),
-  /** Absent until the first change. */
+  /** The format version of the configuration. Absent until the first change. */
   "format?": count(),
-  /** Random, and chosen together with `format`. */
+  /** A random id that distinguishes clusters of the same name. Chosen together with `format`. */
   "identity?": text(),
-  /** The members before the first change. Until then they are all that tells a cluster from another of its name. */
+  /**
+   * The members before the first change. Until that change sets `identity`, only this list distinguishes the
+   * cluster from another of the same name.
+   */
   "founders?": list(text()),
 };
 
@@ -94,7 +107,7 @@ const AGREED_FIELDS = {
 export type Agreed = TypeOf<typeof AGREED>;
 export const AGREED = record(AGREED_FIELDS);
 
-/** What a replica says about itself beside the configuration. */
+/** The fields that a replica adds about itself when it reports the configuration. They are not agreed. */
 const OWN_FIELDS = {
   replica: word(),
   /** The number of the configuration, which increases with each change. */
@@ -103,25 +116,28 @@ const OWN_FIELDS = {
   running: count(),
   /** The members that ran an earlier release when this replica last connected to them. */
   "older?": list(text()),
-  /** What the cluster file of this replica had at its start that differs from `content`. */
+  /** How the cluster file that this replica read at startup differs from `content`. */
   "file_differs?": text(),
-  /** The replica has a new directory, and has not met enough members to know whether its file is right. */
+  /** The replica has a new data directory and knows only its own cluster file, not yet the agreed configuration. */
   "unjoined?": marker,
   /** The replica cannot vote on changes yet. */
   "abstains?": marker,
-  /** For a token: the default keyspace of the cluster, if the token has no right for it, so that `content` lacks it. */
+  /**
+   * Only in an answer to a token: the cluster's default keyspace, if `content` omits it because the token may not
+   * read it.
+   */
   "foreign_default?": text(),
-  /** For a token without `monitor`: the number of keyspaces that `content` lacks. */
+  /** Only in an answer to a token without the right `monitor`: the number of keyspaces that `content` omits. */
   "hidden_keyspaces?": count(),
   /** The reason why the current step of the move is not finished. */
   "waits_for?": text(),
 };
 
-/** The answer to `config`. It has tokens and certificates only with `whole`. */
+/** The answer to a `config` request. It has the tokens and certificates only if the request sets `whole`. */
 export type ConfigStatus = TypeOf<typeof CONFIG_STATUS>;
 export const CONFIG_STATUS = record({ ...OWN_FIELDS, ...AGREED_FIELDS });
 
-/** Leaves out what the replica says about itself. Fields of a later release stay. */
+/** The agreed part of a status, without the replica's own fields. Unknown fields from a later release are kept. */
 export function agreedIn(status: ConfigStatus): Agreed {
   const isOwn = (name: string): boolean =>
     Object.hasOwn(OWN_FIELDS, name) || Object.hasOwn(OWN_FIELDS, `${name}?`);

@@ -23,7 +23,6 @@ export interface Cursor {
 /** A watch from this cursor fails with `compacted`, which makes the client start from the current state. */
 export const FIRST_CURSOR = "0";
 
-/** Encodes a cursor. */
 export function encodeCursor({ revision, history, isStale }: Cursor): string {
   return `${revision}.${history}${isStale ? "~" : ""}`;
 }

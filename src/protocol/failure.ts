@@ -10,9 +10,9 @@ export interface Failure {
   readonly code: ErrorCode;
   /** A human-readable description of the problem and, usually, the remedy. */
   readonly message: string;
-  /** The end of `message` that says what to do, if the sender has set it apart. */
+  /** The last part of `message`, which says what to do. Present only if the sender has marked that part. */
   readonly advice?: string | undefined;
-  /** The way out, where it takes an operator. */
+  /** The command that fixes the problem, if an operator must act. */
   readonly remedy?: Remedy | undefined;
   /**
    * The number of replicas that the consistency level requires, and the number of live replicas that count.

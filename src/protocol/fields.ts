@@ -35,7 +35,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** Shorter text is parsed within milliseconds, however deep it is. */
+/** Text up to this length skips the check for nesting, because it is parsed within milliseconds at any depth. */
 const UNCHECKED_CHARS_MAX = 128 * 1024;
 const DEPTH_MAX = 1024;
 

@@ -1,6 +1,6 @@
 /** The lines of a cluster file that the agreed configuration lacks, and the advice to keep them. @module */
 
-/** The keys of the file that belong to one machine, and are never agreed. */
+/** The keys of a cluster file that apply to one machine only, and are never part of the agreed configuration. */
 export const LOCAL_KEYS: readonly string[] = [
   "secret",
   "secret_file",
@@ -12,7 +12,7 @@ export const LOCAL_KEYS: readonly string[] = [
   "http_origins",
 ];
 
-/** The lines must be at the top, because TOML assigns later ones to the last table. */
+/** The advice to copy the local keys. They must go at the top, because TOML assigns later lines to the last table. */
 export const KEEP_LOCAL_LINES =
   "give the new file mode 600, and copy to its top any of these lines that the old file has";
 

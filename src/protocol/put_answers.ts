@@ -4,7 +4,10 @@ import type { Failure } from "./failure.ts";
 import type { PutAnswer, Receipt, Reply } from "./reply.ts";
 import { versionName } from "./version_name.ts";
 
-/** Replaces each stamp with a whole receipt. Requires: a stamp follows only a put that succeeded. */
+/**
+ * Expands each answer that is only a stamp into a full receipt, based on the last full receipt before it. Requires:
+ * a stamp follows only a put that succeeded.
+ */
 export function wholeAnswers(answers: readonly PutAnswer[]): Result<Reply, Failure>[] {
   let last: Receipt | undefined;
   return answers.map((answer) => {
@@ -14,7 +17,7 @@ export function wholeAnswers(answers: readonly PutAnswer[]): Result<Reply, Failu
   });
 }
 
-/** The lists are copied, because callers may change them. */
+/** A copy of `receipt` with another stamp. The lists are copied too, because callers may modify them. */
 function withStamp(receipt: Receipt, stamp: number): Receipt {
   const { acked, owed, repaired } = receipt;
   const version = versionName({

@@ -1,7 +1,7 @@
 /**
- * The way out of a failure or a problem, as data. The simulated operator follows nothing else, and so tests it.
- * Every kind is made here, so that `tests/cluster/manual/remedies_test.ts` can demand a run of each in a
- * real shell.
+ * Remedies: the commands that fix a failure or a problem, as data. The simulator's operator acts only on remedies,
+ * so simulations test that they work. Every kind of remedy is built in this file, so that
+ * `tests/cluster/manual/remedies_test.ts` can require that each kind is run in a real shell.
  * @module
  */
 import { KEEP_LOCAL_KEYS } from "./local_keys.ts";
@@ -32,30 +32,36 @@ export function startWith(on: readonly string[], flags: "" | "--restore", text: 
   return startOnce(on, flags, text);
 }
 
-/** Without its `--data`, a replica would begin with a new, empty directory. */
+/**
+ * A remedy that starts replicas with `flags`. It always names `--data`, or a replica would use a new, empty
+ * directory.
+ */
 function startOnce(on: readonly string[], flags: string, text: string): Remedy {
   const id = on.length === 1 ? on[0] : "ID";
   return { text, command: `quartet replica --config FILE --id ${id} --data DIR ${flags}`.trimEnd(), on };
 }
 
-/** The flags for one start, each after a space; undefined if the remedy starts no replica. */
+/** The one-time flags of a remedy, such as ` --rebuild`, each after a space; undefined if it starts no replica. */
 export function startFlagsOf({ command }: Remedy): string | undefined {
   return /^(?:[A-Z_]+=.* )?quartet replica .*?((?: --rebuild| --restore| --accept-loss \S+)*)$/.exec(command)
     ?.[1];
 }
 
-/** Puts the usual command of a replica in the place of the general one. */
+/**
+ * Replaces the placeholder command of a remedy with `usual`, the command that really starts the replica, and keeps
+ * the one-time flags. A remedy that starts no replica is returned unchanged.
+ */
 export function startedBy(remedy: Remedy, usual: string): Remedy {
   const flags = startFlagsOf(remedy);
   return flags === undefined ? remedy : { ...remedy, command: usual + flags };
 }
 
-/** The assignments of secrets in the usual command of a replica, each before a space. */
+/** Extracts the assignments such as `QUARTET_SECRET=…` from a replica's start command, with a trailing space. */
 export function secretsIn(usual: string): string {
   return /(?:^| )(QUARTET_(?:OLD_)?SECRET.*? )quartet replica --/.exec(usual)?.[1] ?? "";
 }
 
-/** Puts such assignments before a command that starts a replica. */
+/** Prefixes the command with `secrets`, the result of `secretsIn`, if the remedy starts a replica. */
 export function withSecrets(remedy: Remedy, secrets: string): Remedy {
   return startFlagsOf(remedy) === undefined ? remedy : { ...remedy, command: secrets + remedy.command };
 }
@@ -82,7 +88,10 @@ export function acceptLoss(id: string, keyspace: string): Remedy {
   };
 }
 
-/** `accepted` are the keyspaces that the refused start has named already. */
+/**
+ * Rebuilds a replica although it has the last copy of `keyspaces`. `accepted` lists the keyspaces that the refused
+ * start had already passed to `--accept-loss`.
+ */
 export function giveUpLastCopy(
   id: string,
   keyspaces: readonly string[],
@@ -102,7 +111,10 @@ export function beginEmpty(id: string, keyspace: string): Remedy {
   };
 }
 
-/** A replica that kept the HTTP address of the lost machine could not listen. */
+/**
+ * Moves a replica to a new machine. If it has an HTTP address, the command replaces that too, because the replica
+ * could not listen on the address of the lost machine.
+ */
 export function replaceMachine(id: string, { hasHttp }: { readonly hasHttp: boolean }): Remedy {
   return {
     text: `gives ${id} the address of a new machine, where you then start it`,
@@ -138,7 +150,10 @@ export function keepFormer(former: readonly string[], command: string): Remedy {
   return { text: `cancels the move, and keeps ${former.join(" ")}`, command };
 }
 
-/** For a dropped keyspace, of whose replicas some have `left`. */
+/**
+ * Creates a dropped keyspace again from its remaining replicas. `left` lists its replicas that have left the
+ * cluster.
+ */
 export function createFromRest(keyspace: string, left: readonly string[], command: string): Remedy {
   return {
     text: `creates ${keyspace} with what its remaining replicas have`,
@@ -155,7 +170,10 @@ export function freeName(keyspace: string, command: string): Remedy {
   };
 }
 
-/** Writes another file, because the shell would empty the cluster file, and its secret, before the client reads it. */
+/**
+ * Replaces a replica's cluster file with the agreed configuration. The command writes to another file, because a
+ * redirection to the cluster file would empty that file before the client has read the secret from it.
+ */
 export function useAgreedFile(on: readonly string[]): Remedy {
   return {
     text: `saves the agreed configuration; ${KEEP_LOCAL_KEYS}; ` +
@@ -165,7 +183,10 @@ export function useAgreedFile(on: readonly string[]): Remedy {
   };
 }
 
-/** Until the first change, the client takes the members from its own file. */
+/**
+ * Replaces a client's cluster file that lists `strangers`, which are not members. Until the first change of the
+ * configuration, the client takes the members from its own file.
+ */
 export function updateClientFile(strangers: readonly string[]): Remedy {
   return {
     text: `saves the agreed configuration, which has no ${strangers.join(" ")}; ${KEEP_LOCAL_KEYS}; ` +
@@ -178,7 +199,7 @@ export function stopForeign(on: readonly string[]): Remedy {
   return { text: "stops the replicas of another cluster of the same name", command: "kill PID", on };
 }
 
-/** For a change that finds no majority. */
+/** The remedy for a change of the configuration that cannot reach a majority. */
 export const FORCE: Remedy = {
   text: "makes the change without a majority, which is right only if the others are lost for good",
   command: "quartet client apply --force",

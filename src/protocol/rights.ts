@@ -31,14 +31,14 @@ export function encodeToken({ name, random, fingerprint, requiresTls }: Token): 
   }`;
 }
 
-/** Undefined if the text is no whole token. */
+/** Parses a token; undefined if the text is not a complete, well-formed token. */
 export function parseToken(text: string): Token | undefined {
   const [, name = "", random = "", fingerprint, tls] =
     /^quartet-token\.([^.]+)\.([0-9a-f]{64})(?:\.([0-9a-f]{32})(\.tls)?)?$/.exec(text) ?? [];
   return TOKEN_NAME.test(name) ? { name, random, fingerprint, requiresTls: tls !== undefined } : undefined;
 }
 
-/** Whoever has shown a token. The token may be revoked at any time afterwards. */
+/** A client that has authenticated with a token. The token may be revoked at any time afterwards. */
 export interface Bearer {
   readonly name: string;
   readonly hash: string;
@@ -51,7 +51,11 @@ export interface Rules {
   readonly agreement?: { readonly tokens?: Readonly<Record<string, Grant>> | undefined };
 }
 
-/** `read` and `write` are for one keyspace. Every token is a `member` of the cluster's users, and none has the `secret`. */
+/**
+ * What a request can require. `read` and `write` apply to one keyspace, and `monitor` allows reading the full
+ * status. Every valid token has the right `member`. No token has the right `secret`, which needs the cluster's
+ * secret.
+ */
 export type Right = "member" | "read" | "write" | "monitor" | "secret";
 
 /** The right that each request needs. A transaction that writes needs `write`. */
@@ -67,7 +71,8 @@ export const REQUEST_RIGHTS: Readonly<Record<Request["op"], Right>> = {
   delete: "write",
   increment: "write",
   register: "write",
-  // Without `monitor`, the answers have only the members and the token's own keyspaces.
+  // Any token may send these two requests. Without `monitor`, the answers show only the members and the token's own
+  // keyspaces.
   status: "member",
   config: "member",
   transfer: "secret",
@@ -78,10 +83,14 @@ export const REQUEST_RIGHTS: Readonly<Record<Request["op"], Right>> = {
   fault: "secret",
 };
 
-/** The right that each HTTP route needs before the requests that it makes are checked, by path or by method and path. */
+/**
+ * The right that each HTTP route needs, by path or by method and path. The requests that a route then sends to the
+ * replica are checked separately.
+ */
 const ROUTE_RIGHTS: Readonly<Record<string, Right>> = {
   "/v1/keyspaces/{keyspace}/keys": "member",
-  // Also if no key has the prefix, so that no delete is sent.
+  // Require `write` for the route itself. If no key has the prefix, the route sends no delete, so no later check
+  // would refuse a token that may only read.
   "DELETE /v1/keyspaces/{keyspace}/keys": "write",
   "/v1/keyspaces/{keyspace}/count": "member",
   "/v1/keyspaces/{keyspace}/keys/{key}": "member",
@@ -162,11 +171,12 @@ export function requestProblem(bearer: Bearer, request: Request, rules: Rules): 
     ? "write"
     : listed;
   const keyspace = ("keyspace" in request ? request.keyspace : undefined) ?? rules.defaultKeyspace;
-  // The library registers before its first write.
+  // Call a `register` "a write" in the message, because the library sends it by itself before the user's first
+  // write.
   const what = request.op === "register" ? "a write" : request.op;
   const problem = rightProblem(bearer, rules, { right, what, keyspace });
   if (problem !== undefined || right === "member" || rules.keyspaces.has(keyspace)) return problem;
-  // The replica's own refusal would list all keyspaces.
+  // Report the unknown keyspace here, because the replica's own error would list all keyspaces to the token.
   return { code: "unknown_keyspace", message: `there is no keyspace ${JSON.stringify(keyspace)}` };
 }
 
@@ -210,12 +220,16 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
   };
 }
 
-/** Whether `visibleStatus` has left out parts. A whole status always has counters. */
+/**
+ * Whether `visibleStatus` has removed parts of this status. Empty `counters` show that, as a full status has some.
+ */
 export function isLimited({ counters, wall_ms }: Status): boolean {
   return wall_ms !== undefined && Object.keys(counters).length === 0;
 }
 
-/** The failure of a command that cannot tell the truth from a limited status. */
+/**
+ * The failure of a command that needs the full status, but has got the limited status of a token without `monitor`.
+ */
 export function lacksMonitor(what: string): Failure {
   return { code: "forbidden", message: `the token may not do this: ${what} needs the right monitor` };
 }

@@ -63,7 +63,6 @@ const NEW_SESSION: Session = { stamp: 0, vector: {} };
 
 const STAMP_DIGITS = 16;
 
-/** Encodes a session token. */
 export function encodeSession({ stamp, vector, logs = {}, expiredMs }: Session): string {
   const head = String(stamp).padStart(STAMP_DIGITS, "0");
   const seen = Object.keys(vector).length === 0 ? "" : `-${encodeVector(vector)}`;
