@@ -1,6 +1,7 @@
 /**
- * Dials one peer, and adds spare dials while it is silent. The first to get a hello wins. The others are closed before
- * they have sent anything, so they cannot replace the winner at the peer, and a slow link loses no time.
+ * Dials one peer, and starts extra ("spare") dials while the peer does not answer. The first dial to receive a
+ * hello wins. The other dials are closed before they have sent anything, so the peer cannot replace the winner's
+ * connection with one of them. Earlier dials keep running, so a link that is only slow loses no time.
  * @module
  */
 import { ok } from "../base/failure.ts";
@@ -68,7 +69,7 @@ export class DialRace {
     this.#dials.add(dial);
     const socket = await dialler.connect().catch(String);
     if (typeof socket === "string") {
-      // The failure ends the race, unless another dial has got further.
+      // End the race with this failure, unless another dial has already connected.
       const isLast = this.#dials.delete(dial) && ![...this.#dials].some(({ channel }) => channel);
       return isLast ? this.close(socket) : undefined;
     }
@@ -76,7 +77,7 @@ export class DialRace {
     dialler.onConnected();
     const greeting = await greet(socket, {
       channelOver: (over) => dial.channel = dialler.channelOver(over),
-      // The plain hello decides, so that only one dial pays for a TLS handshake.
+      // Pick the winner as soon as its unencrypted hello arrives, so that only one dial pays for a TLS handshake.
       secure: (plain, hello) => {
         if (!this.#dials.delete(dial)) return ok(undefined);
         this.#dropDials(TOO_LATE);

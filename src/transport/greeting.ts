@@ -1,4 +1,4 @@
-/** The beginning of a connection for the side that has dialled: the replica's hello, and any change to TLS. @module */
+/** Opens a connection on the dialling side: reads the replica's hello, and switches to TLS if needed. @module */
 import { ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { parseJson } from "../protocol/fields.ts";
@@ -14,9 +14,12 @@ export interface Securing {
 }
 
 export interface Greeter {
-  /** Makes the channel of the connection. A later one replaces the earlier, which must not be closed. */
+  /**
+   * Wraps a socket in a channel. Called again with the encrypted socket if TLS begins. The new channel then
+   * replaces the first one, which must not be closed because both use the same connection.
+   */
   channelOver(socket: Socket): LineChannel;
-  /** See `tls/dial.ts`. */
+  /** Begins TLS, or returns undefined if the connection stays unencrypted; see `tls/dial.ts`. */
   secure(socket: Socket, hello: ServerHello): Result<Securing | undefined, Failure>;
 }
 
@@ -24,9 +27,11 @@ export interface Greeting {
   readonly channel: LineChannel;
   /** The first line, as from `nextLine`. With TLS, it is the hello that the replica has repeated. */
   readonly first: unknown;
-  /** The lines that have arrived after it. */
+  /** The lines that have arrived after the first line. */
   readonly rest: Line[];
-  /** Set if the connection is encrypted. */
+  /**
+   * The certificate of the authority that vouches for the replica, as PEM. Set only if the connection is encrypted.
+   */
   readonly authority?: string;
 }
 

@@ -44,7 +44,7 @@ export interface Self {
   readonly claim?: () => ProcessClaim;
   /** The hash keyed with the cluster's secret; absent if the cluster has no secret. */
   readonly hmac?: Hmac;
-  /** The same for a secret that is being replaced. */
+  /** The hash keyed with the old secret, while that secret is being replaced. */
   readonly oldHmac?: Hmac;
 }
 
@@ -166,7 +166,11 @@ export function clientHello(server: ServerHello, nonce: string, keys: Keys): Cli
   return present({ role: "client", nonce, ...proofsOf(keys, clientEncounter(server, nonce)) });
 }
 
-/** A listener that has only one of two secrets may have either. Earlier releases have the old one, and read only `proof`. */
+/**
+ * The dialler's proofs. While the secret is being replaced, both secrets are proven, because the listener may know
+ * only one of them. `proof` is for the old secret, because earlier releases have that secret and read no other
+ * field.
+ */
 function proofsOf({ hmac, oldHmac }: Keys, encounter: Encounter): Pick<ClientHello, "proof" | "next_proof"> {
   const text = proofText("dialler", encounter);
   return { proof: (oldHmac ?? hmac)?.(text), next_proof: oldHmac && hmac?.(text) };
@@ -306,7 +310,7 @@ function encounterOf(server: ServerHello, hello: PeerHello | ClientHello): Encou
 
 type Proofs = Pick<ClientHello, "proof" | "next_proof">;
 
-/** The newest of the keys that the other side has proven. */
+/** The newest of this side's secrets that the other side has proven to know; undefined if there is none. */
 function provenKey(
   { hmac, oldHmac }: Keys,
   { proof, next_proof }: Proofs,

@@ -42,7 +42,7 @@ export interface ProcessClaim {
   readonly uptime_ms?: number;
   /** Present if the process belongs to a local cluster. */
   readonly local?: LocalMark;
-  /** Otherwise, on loopback and without a secret: the user id of the process. */
+  /** The user id of the process. Sent only without `local`, by a replica on loopback that has no secret. */
   readonly account?: string;
 }
 
@@ -54,7 +54,7 @@ export interface KnownVersions {
   readonly replicas_min?: number;
 }
 
-/** A replica accepts TLS after its hello, and then repeats the hello. */
+/** The part of a hello that offers TLS. The dialler may then begin a handshake, after which the hello is repeated. */
 export interface TlsOffer {
   /** The certificates of the authorities under which the replica's certificate is valid, as PEM. */
   readonly authorities: readonly string[];
@@ -66,7 +66,10 @@ export interface TlsOffer {
 /** The server's first line. */
 export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly cluster: string;
-  /** Tells clusters of the same name apart. Empty if the replica knows none yet; absent from 0.2.0. */
+  /**
+   * Distinguishes clusters of the same name. Empty if the replica knows no identity yet. Release 0.2.0 does not
+   * send it.
+   */
   readonly identity?: string;
   readonly id: ReplicaId;
   /** The server's directory epoch. */
@@ -93,7 +96,7 @@ export interface PeerHello extends ProcessClaim, KnownVersions {
   readonly standing?: Standing;
   /** The proof that the replica knows the secret; present if the cluster has a secret. */
   readonly proof?: string;
-  /** With two secrets: the proof of the new one. `proof` is then that of the old one. */
+  /** While the secret is being replaced: the proof of the new secret. `proof` is then the proof of the old secret. */
   readonly next_proof?: string;
 }
 
@@ -103,7 +106,7 @@ export interface ClientHello {
   readonly nonce: string;
   readonly proof?: string;
   readonly next_proof?: string;
-  /** In place of a proof. */
+  /** An access token, which a client may send instead of a proof. */
   readonly token?: string;
 }
 

@@ -50,7 +50,9 @@ export interface LinkContext {
   onState(member: Member, state: "up" | "down", version?: number): void;
   /** Called when bytes arrive from the peer, or when the peer closes the connection. */
   onHeard(id: ReplicaId): void;
-  /** Called with each sweep while the link is in danger of being closed for its silence. */
+  /**
+   * Called on each sweep once the link has waited for an answer for `SILENT_PART` of the time that would close it.
+   */
   onSilent(id: ReplicaId): void;
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   onSkipped(from: ReplicaId, count: number): void;
@@ -67,8 +69,9 @@ export interface LinkContext {
 
 const REDIAL_MIN_MS = 20;
 /**
- * After this part of the allowed silence the link needs a heartbeat. An answer may take long, as for a watch, and a
- * replica that hears its peer on the other connection sends none by itself.
+ * After this fraction of the allowed silence, the link asks for a heartbeat through `onSilent`. Otherwise a healthy
+ * link could time out: an answer may take long, as for a watch, and a replica sends no heartbeat by itself while it
+ * hears its peer on the inbound connection.
  */
 const SILENT_PART = 1 / 3;
 /**
@@ -82,9 +85,9 @@ const READ_BYTES_MAX = 64 * 1024;
  * address.
  */
 const CALL_BACK_MS_MAX = 500;
-/** A peer may learn later than this replica that TLS is on. It is asked again after this time. */
+/** How often an unencrypted link checks whether the peer offers TLS. The peer may learn later that TLS is on. */
 const ENCRYPT_AGAIN_MS = 3000;
-/** Ends a dial whose welcome is overdue. The spare dial in `#race` takes over. */
+/** The reason that ends a dial whose welcome is overdue. The spare dial in `#race` then takes over. */
 const OVERDUE = "the welcome is overdue";
 
 /** The link to one peer. After a connection breaks, the link opens another. */
@@ -99,11 +102,11 @@ export class PeerLink {
   #race: DialRace | undefined;
   /** Connections whose welcome is overdue. They stay open only to show whether the peer is slow. */
   readonly #overdue = new Set<LineChannel>();
-  /** The calls back that are under way, by the run id of their caller. */
+  /** The running checks of which process answers at the peer's address (`#callBack`), by the caller's run id. */
   readonly #callsBack = new Map<string, Promise<ServerHello | undefined>>();
-  /** Undefined until the hello of the present connection has been read. */
+  /** Whether the current connection uses TLS. Undefined until its hello has been read. */
   #isSecure: boolean | undefined;
-  /** When a plain connection is replaced. */
+  /** The time of the next attempt to replace an unencrypted connection with TLS. */
   #encryptMs = Infinity;
   #isUp = false;
   #isStopped = false;
@@ -188,7 +191,8 @@ export class PeerLink {
   async rivalOf(caller: InboundPeer): Promise<Failure | undefined> {
     const { run_id: runId } = caller.hello;
     if (runId === undefined) return undefined;
-    // The dials of one process share a call, so that an earlier one is not admitted after a later one.
+    // Let all connections from one process share one call back. With separate calls, an earlier connection could be
+    // admitted after a later one, and replace it.
     if (!this.#callsBack.has(runId)) {
       // Compares with the last hello instead of `this.runId`. Why: that is undefined until the link is up, but
       // the hello already shows which process listens at this address.
@@ -213,7 +217,7 @@ export class PeerLink {
     if (!this.#isUp || channel === undefined || channel.isClosed) return false;
     if (channel.outbox.isTooFull(encoded)) return false;
     channel.outbox.pushMessage(encoded);
-    // The end of a comparison gets no answer.
+    // Do not wait for an answer to `passed`, which ends an anti-entropy pass and is never answered.
     this.#isWaiting ||= type !== "passed";
     return true;
   }
@@ -231,13 +235,14 @@ export class PeerLink {
   /** Applies changes to the injected network faults. */
   obstruct(): void {
     const { faults } = this.#context;
-    // An obstructed channel reads ahead, and would take the bytes of the TLS handshake.
+    // Apply faults only after the hello has been read. A channel with faults reads ahead, and would consume the
+    // bytes of the TLS handshake.
     if (faults !== undefined && this.#isSecure !== undefined) {
       this.#channel?.obstruct(faults.obstacleTo(this.#member.id), { faults, hidesEnd: true });
     }
   }
 
-  /** From this time on, a plain connection is replaced as soon as the peer offers TLS. With 0 it ends at once. */
+  /** From `fromMs` on, replaces an unencrypted connection once the peer offers TLS. With 0, closes it immediately. */
   encryptFrom(fromMs: number): void {
     this.#encryptMs = fromMs;
     if (fromMs === 0) this.#endPlain();
@@ -249,7 +254,7 @@ export class PeerLink {
   }
 
   #endPlain(): void {
-    // This reason is not worth a warning.
+    // Set `#lastReason` too, so that `#note` logs no warning for this planned reconnect.
     if (this.#isSecure === false) this.#channel?.close(this.#lastReason = "dialling again for TLS");
   }
 
@@ -332,7 +337,10 @@ export class PeerLink {
     });
   }
 
-  /** Calls `dial` when the patience ends, which may grow meanwhile. The returned function cancels the call. */
+  /**
+   * Calls `dial` when a spare dial is due according to `pace`. The delay is checked again when it ends, because it
+   * may have grown meanwhile. The returned function cancels the call.
+   */
   #whenSpare(pace: DialPace, awaited: HandshakeLine, dial: () => void): () => void {
     const { self, settings: { redialCapMs } } = this.#context;
     let cancel = (): void => {};
@@ -396,7 +404,7 @@ export class PeerLink {
     this.#isSecure = undefined;
     this.#isWaiting = false;
     this.#silentMs = 0;
-    // After an overdue welcome, the spare dial has its hello already.
+    // Start a new dial, except after an overdue welcome: then the spare dial in `#race` already has its hello.
     if (this.#race === undefined || this.#overdue.size === 0) {
       this.#server = undefined;
       this.#race = this.#dial(this.#pace, timeoutMs, () => {
@@ -495,7 +503,8 @@ export class PeerLink {
   #watchAddress(): void {
     const { self, settings } = this.#context;
     const caller = this.#context.callerOf(this.#member);
-    // Dials that failed before this process of the peer connected say nothing about its address.
+    // Restart the failure timer when another process of the peer connects, because earlier failed dials say nothing
+    // about that process.
     if (this.#failing === undefined || this.#failing.runId !== caller?.hello.run_id) {
       this.#failing = { runId: caller?.hello.run_id, sinceMs: this.#context.nowMs() };
     }

@@ -22,7 +22,7 @@ export function keysOf({ secret, oldSecret }: Credentials): Keys {
   };
 }
 
-/** The name and hash of a token; undefined if the text is none. */
+/** The name and hash of a token; undefined if the text is not a token. */
 export function bearerOf(text: string): Bearer | undefined {
   const token = parseToken(text);
   return token && { name: token.name, hash: createHash("sha256").update(token.random).digest("hex") };

@@ -1,4 +1,4 @@
-/** Remembers who has proven the old secret, so that an operator knows when it can go. @module */
+/** Remembers who still authenticates with the old secret, so that an operator knows when to remove it. @module */
 
 const REMEMBERED_MS = 10 * 60_000;
 const USERS_MAX = 64;
@@ -13,7 +13,7 @@ export class OldSecretUsers {
     if (this.#usedMs.size > USERS_MAX) this.#usedMs.delete(this.#usedMs.keys().next().value!);
   }
 
-  /** Those of the last ten minutes. */
+  /** The peers and hosts that have used the old secret in the last ten minutes. */
   list(nowMs: number): string[] {
     return [...this.#usedMs].filter(([, usedMs]) => nowMs - usedMs < REMEMBERED_MS).map(([who]) => who);
   }

@@ -1,6 +1,6 @@
 /**
- * The network over TCP: one listener for peers and clients, and usually one outgoing link to every other
- * member. In this folder, only this file and `connection/dials.ts` open sockets or set timers.
+ * The network over TCP: one listener for peers and clients, and usually one outgoing link to every other member.
+ * Links and connections get their sockets and timers from this transport.
  * @module
  */
 import { randomBytes } from "node:crypto";
@@ -50,10 +50,13 @@ const SWEEP_INTERVAL_MS = 200;
 const HEARD_INTERVAL_MS = 20;
 /** Pause after an accept has failed for a lack of file descriptors. */
 const ACCEPT_PAUSE_MS = 50;
-/** Other errors cause a pause only when this many come in a row, so that one that lasts does not take a whole core. */
+/**
+ * After other errors, accepting pauses once per this many failures in a row, so that a lasting error cannot use a
+ * whole core.
+ */
 const FAILURES_PER_PAUSE = 256;
 
-/** When TLS is switched on, the links take this many turns to dial again. */
+/** When TLS is switched on, the links reconnect in this many time slots, each `ENCRYPT_TURN_MS` long. */
 const ENCRYPT_TURNS = 49;
 const ENCRYPT_TURN_MS = 400;
 
@@ -92,7 +95,7 @@ export class TcpTransport {
   /** Dials in progress, so that `stop` can abort them. */
   readonly #dials = new Dials();
   readonly #warningLog: WarningLog;
-  /** The setting that the links have been told of. */
+  /** The value of the setting `tls` that was last applied to the links. */
   #tls = "";
   #nextRequestId = 1;
   #isStopping = false;
@@ -139,7 +142,7 @@ export class TcpTransport {
       if (member.id === selfId || this.#links.has(member.id)) continue;
       const link = new PeerLink(member, this.#context);
       this.#links.set(member.id, link);
-      // A new member may connect before this replica learns of it.
+      // Count a connection that already exists, because a new member may connect before this replica learns of it.
       if (this.#inboundPeers.has(member.id)) this.#dialledBy.add(member.id);
       link.encryptFrom(this.#encryptionMs(member.id));
       this.#track(link.run());
@@ -160,7 +163,10 @@ export class TcpTransport {
     for (const [id, link] of this.#links) link.encryptFrom(this.#encryptionMs(id));
   }
 
-  /** The links of the cluster change to TLS one after the other, so that every request finds its quorum. */
+  /**
+   * The time at which the link to `peer` switches to TLS. With `preferred`, the links of the cluster reconnect one
+   * after the other, so that enough of them stay up for a quorum.
+   */
   #encryptionMs(peer: ReplicaId): number {
     const { config: { settings: { tls }, members }, selfId } = this.#options;
     const placeOf = (id: ReplicaId): number => members.findIndex((member) => member.id === id);
@@ -240,7 +246,7 @@ export class TcpTransport {
       ? this.#inboundPeers
       : this.#links;
     for (const id of to) {
-      // A peer closes the connection after a line that is too long for it.
+      // Drop a message that exceeds the peer's line limit, because the peer would close the connection.
       if (isLong && !fitsLine(encoded, this.#links.get(id)?.lineBytesMax ?? 0)) {
         this.#dropLong(id, message);
         continue;
@@ -342,7 +348,11 @@ export class TcpTransport {
     }
   }
 
-  /** Most errors concern one connection, such as a health check that was reset while it waited in the backlog. */
+  /**
+   * Logs a failed accept, and pauses if file descriptors have run out or failures persist. Other errors need no
+   * pause, because most concern one connection, such as a health check that was reset while it waited in the
+   * backlog.
+   */
   async #onAcceptFailed(error: unknown, countInRow: number): Promise<void> {
     this.#warningLog.warn("accept failed", { reason: String(error) });
     if (isShortage(error)) this.#room.onShortage(performance.now());
@@ -507,7 +517,7 @@ export class TcpTransport {
     this.#inboundPeers.get(id)?.close("replaced by a newer connection");
     this.#inboundPeers.set(id, connection);
     if (this.#links.has(id)) this.#dialledBy.add(id);
-    // A replica that is no member here counts like a client.
+    // Exempt only members from the limit on extra connections. Any other replica counts like a client.
     if (this.#links.has(id)) this.#beyond.delete(connection);
     this.#links.get(id)?.nudge();
     this.#onHeard(id);

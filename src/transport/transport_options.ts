@@ -54,7 +54,10 @@ export interface TransportOptions {
    * `version` is the newest protocol version that the peer supports.
    */
   onLink(peer: ReplicaId, state: "up" | "down" | "heard", version?: number): void;
-  /** Called while the outgoing link has long had no answer. It is closed unless a heartbeat brings one. */
+  /**
+   * Called while the outgoing link has long had no answer. The host should send a heartbeat, because the link is
+   * closed unless an answer arrives.
+   */
   onSilent?(peer: ReplicaId): void;
   /**
    * Called once if a peer rejects this process in favour of another process with the same id. All peers are
@@ -74,7 +77,7 @@ export interface TransportLog {
 
 /** Event counters since startup, which the replica's status reports. */
 export interface TransportCounters {
-  /** Messages that exceeded `line_bytes_max`, or were not sent because the peer was down or too slow. */
+  /** Messages that exceeded the peer's line limit, or were not sent because the peer was down or too slow. */
   dropped: number;
   /** Messages from peers that this version could not parse. */
   skipped: number;

@@ -52,12 +52,15 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
   }
 }
 
-/** A value up to this length is never replaced by a failure, which would be no shorter. */
+/**
+ * A reply whose value is at most this long is never replaced by a failure, because the failure would be no shorter.
+ */
 const SHORT_VALUE_CHARS_MAX = 20;
 
 /**
- * Whether a reply has a long value or siblings. Under load, a definite failure replaces such a reply to a get.
- * The reply to a write must stay, because a client would repeat the write that was applied (HAZARD H15).
+ * Whether a reply has a long value or siblings. Under load, a definite failure replaces such a reply to a get. The
+ * reply to a write is never replaced, because the client would then repeat a write that was already applied (HAZARD
+ * H15).
  */
 export function hasLongValue(reply: Reply): boolean {
   return reply.kind === "value" &&

@@ -31,7 +31,7 @@ import { BYTES_PER_CHAR_MAX, joinMessages, type Line, LineSplitter } from "./ndj
 import { parseAnswerMany, parseReadMany } from "./read_many.ts";
 import { encodeWrite, parseWrite, parseWritten } from "./write.ts";
 
-/** The shape of each described message, by its type. */
+/** The shape of each message in `DESCRIBED`, by message type. */
 const SHAPES = new Map<unknown, Shape<Message>>(
   DESCRIBED.flatMap((shape) =>
     (shape.fields!.type!.schema.enum as string[]).map((type) => [type, shape] as const)
@@ -51,7 +51,10 @@ export function encodeMessage(message: Message): string {
   return JSON.stringify(message);
 }
 
-/** Encodes a message with its heartbeat. They are two messages if the first is long, so that each fits into a line. */
+/**
+ * Encodes a message with a heartbeat piggybacked on it. If the two together are long, they are encoded as separate
+ * messages, so that the heartbeat cannot push the message over the line limit.
+ */
 export function encodeCarrying(message: Message, heartbeat: Heartbeat): string[] {
   const [encoded, carried] = [encodeMessage(message), JSON.stringify(heartbeat)];
   if (encoded.length + carried.length > SMALL_VALUE_BYTES) return [carried, encoded];
@@ -96,7 +99,7 @@ const ASCII_LINE = /^[\x20-\x7e]*\n$/;
  * simulator and tests.
  */
 export function carryLine(line: string, lineBytesMax: number, count: number): readonly Message[] {
-  // An ASCII line is not converted to bytes and back. Why: the conversion takes a third of the time.
+  // Skip the conversion of an ASCII line to bytes and back, because the conversion takes a third of the time.
   const isItsBytes = line.length <= lineBytesMax && ASCII_LINE.test(line);
   const carried = isItsBytes
     ? parseMessageLine(line.slice(0, -1))?.messages ?? []

@@ -1,4 +1,4 @@
-/** Parses the messages of gets that travel together. Each parser returns undefined for malformed input. @module */
+/** Parses the messages of batched gets. Each parser returns undefined for malformed input. @module */
 import type { AnswerManyMessage, Copy, ReadManyMessage } from "../../messages/reads_and_writes.ts";
 import { parseVersions } from "../../messages/entry.ts";
 import { type Fields, flag, isCount, isFields, isName, isWireKey } from "../../protocol/fields.ts";

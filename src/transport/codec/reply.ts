@@ -83,7 +83,8 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
       return `${head}"succeeded":${reply.succeeded},"results":${results},${encodeReceipt(reply.receipt)}`;
     }
     case "page":
-      // A page is long, and a concatenation would be copied once more before it is sent.
+      // Encode the page in one call. A page is long, and a concatenated string would be copied again before it is
+      // sent.
       return JSON.stringify({ id, ok: true, ...reply.page });
     case "changes":
       return head + JSON.stringify(reply.changes).slice(1);

@@ -285,7 +285,10 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   return ok({ op, key, value, ...present({ ...expiry, renews: dot }), ...optional });
 }
 
-/** Adds the `WriteStamps` to a parsed write. The library sends them with every write, so the write is not copied. */
+/**
+ * Adds the `WriteStamps` to a parsed write. Modifies the write in place, because the library sends stamps with
+ * every write and a copy would be wasteful.
+ */
 function addStamps(
   parsed: Result<KeyRequest | PutManyRequest, Failure>,
   { after_stamp, deadline_stamp }: Fields,
@@ -433,7 +436,10 @@ function parseFaultRequest({ action, fault, for_ms }: Fields): Result<Request, F
   return ok(present({ op: "fault", action, fault: parsed.value, for_ms }));
 }
 
-/** Whether a field is absent, null or empty. A client with one type for all requests may send unused fields so. */
+/**
+ * Whether a field is absent, null or empty. A client that uses one struct for all requests may send its unused
+ * fields with such values.
+ */
 function isEmpty(value: unknown): boolean {
   if (value === undefined || value === null || value === "") return true;
   return Array.isArray(value) ? value.length === 0 : isFields(value) && Object.keys(value).length === 0;

@@ -34,7 +34,7 @@ export function parseStrictRequest(input: Fields): Result<Request, Failure> {
   const first = parsed.value[0]!;
   if (!first.isRequest) return fail(first.failure);
   const { request } = first;
-  // A fault has no optional fields, so the parsed fault has all that its kind allows.
+  // Treat any field that the parser has not copied as unknown. That is safe because a fault has no optional fields.
   const surplus = "fault" in request && isFields(request.fault)
     ? unknownField(input.fault, Object.keys(request.fault), '"fault"')
     : undefined;

@@ -32,7 +32,6 @@ import {
   present,
 } from "../../protocol/fields.ts";
 
-/** Encodes a write. */
 export function encodeWrite({ type, round, cause, entries, after, epoch }: WriteMessage): string {
   const { origin } = entries[0]!.versions[0]!;
   const encoded: unknown[] = [];

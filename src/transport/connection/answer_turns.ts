@@ -67,9 +67,7 @@ export class AnswerTurns {
    */
   #freshCount = 0;
   #freshMax = FRESH_MAX;
-  /**
-   * Whether a large request was answered since the last `sweep`. The next field is the same for new clients.
-   */
+  /** Whether a large request, and whether a request of a new client, was answered since the last `sweep`. */
   #hasLargeProgress = false;
   #hasFreshProgress = false;
   #isArmed = false;

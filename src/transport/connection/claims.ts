@@ -78,7 +78,7 @@ export class Claims {
     };
   }
 
-  /** Follows another configuration. */
+  /** Applies a change of the configuration to this replica's identity in handshakes. */
   configure(): void {
     this.self = { ...this.self, ...sharedOf(this.#options.config) };
   }

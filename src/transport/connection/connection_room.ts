@@ -8,11 +8,16 @@ import type { InboundConnection } from "./inbound_connection.ts";
 
 /** Minimum time between two rounds of closing connections to free file descriptors. */
 const SHORTAGE_MS = 1000;
-/** In a shortage, this share of the connections that fit is served. */
+/**
+ * When file descriptors run out, the limit becomes this fraction of the connections that there are descriptors for.
+ */
 const SERVED_SHARE = 7 / 8;
 /** While the limit is lowered, the free file descriptors are counted this often. */
 const RECOUNT_MS = 2000;
-/** This many free descriptors raise no limit, because files and HTTP connections come and go. */
+/**
+ * This many free descriptors are ignored when the limit is raised, because files and HTTP connections need some
+ * too.
+ */
 const SPARE_DESCRIPTORS = 16;
 
 /** Closes connections when their number or their memory use is too high. */
@@ -110,8 +115,8 @@ export class ConnectionRoom {
   }
 
   /**
-   * Raises the limit as far as the free file descriptors allow. If it rose with time alone, a lasting shortage would
-   * admit and close clients again and again.
+   * Raises the limit as far as the free file descriptors allow. The descriptors are counted first: if the limit
+   * simply rose with time, the replica would admit and close clients again and again during a lasting shortage.
    */
   #raiseMax(count: number): void {
     const enough = Math.ceil(this.usualMax / SERVED_SHARE) - count + SPARE_DESCRIPTORS;

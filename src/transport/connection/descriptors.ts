@@ -1,7 +1,7 @@
 /** Finds out whether the process has run out of file descriptors. @module */
 import { devNull } from "node:os";
 
-/** ENFILE, EMFILE, and the latter's number for sockets on Windows. Deno has no class for them. */
+/** Matches ENFILE, EMFILE and WSAEMFILE (sockets on Windows) by number, because Deno has no error class for them. */
 const SHORTAGE = /\(os error (23|24|10024)\)/;
 
 /** Whether the error says that the process, or the whole machine, has no free file descriptor. */
@@ -9,7 +9,10 @@ export function isShortage(error: unknown): boolean {
   return error instanceof Error && SHORTAGE.test(error.message);
 }
 
-/** Counts the free file descriptors, up to `countMax`. No system call reports them, so it takes them for a moment. */
+/**
+ * Counts the free file descriptors, up to `countMax`. No system call reports that number, so this function opens
+ * files until that fails, and closes them again.
+ */
 export function countFreeDescriptors(countMax: number): number {
   const files: Deno.FsFile[] = [];
   try {

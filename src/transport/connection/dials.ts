@@ -8,7 +8,7 @@ import { connectToAny } from "./tcp_connect.ts";
 /** Tracks the connection attempts in progress, so that the attempts can be aborted. */
 export class Dials {
   readonly #attempts = new Set<AbortController>();
-  /** The names whose lookup has outlasted a dial, until one succeeds. */
+  /** The host names whose lookup took longer than the dial timeout. A name is removed when its lookup succeeds. */
   readonly #slowNames = new Set<string>();
 
   /** Connects to a replica. `obstacle` is the injected fault between the two replicas, if any. */
@@ -37,8 +37,9 @@ export class Dials {
   }
 
   /**
-   * The first dial that meets a slow lookup fails in time, so that the log names the cause and a start is not delayed.
-   * Later ones wait for the resolver: otherwise its answer could fall into the pause between two dials every time.
+   * Resolves a host name. The first slow lookup aborts its dial after `timeoutMs`, so that the log names the cause
+   * and startup is not delayed. Later dials to that host wait for the resolver without a timeout. Otherwise the
+   * answer could arrive between two dials every time, and never be used.
    */
   async #lookUp(host: string, timeoutMs: number, attempt: AbortController): Promise<readonly string[]> {
     const timer = this.#slowNames.has(host) ? undefined : setTimeout(() => {

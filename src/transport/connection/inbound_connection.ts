@@ -109,7 +109,7 @@ export class InboundConnection {
   /** The id of a peer, or the host of a client, that has proven only the old secret. */
   oldSecretUser: string | undefined;
   #isSecure = false;
-  /** Whether this connection alone accepts no more requests. */
+  /** Whether this connection accepts no more requests although the replica is not stopping; see `retire`. */
   #isRetired = false;
   readonly #context: InboundContext;
   readonly #channel: LineChannel;
@@ -194,7 +194,10 @@ export class InboundConnection {
     return !this.#isSecure && this.#role !== "unknown";
   }
 
-  /** Called after the TLS handshake. The plain hello may have been forged, so it is sent again. */
+  /**
+   * Called after the TLS handshake. Sends the hello again, because an attacker could have forged the unencrypted
+   * one.
+   */
   onSecure(): void {
     this.#isSecure = true;
     this.#channel.outbox.pushLine(encodeHello(this.#hello));
@@ -233,7 +236,7 @@ export class InboundConnection {
       const { lines, state } = await this.#channel.read();
       if (state === "lost") return;
       if (this.#role !== "peer") this.#account();
-      // EOF does not show that the peer is alive. Why: the kernel also closes a crashed peer's sockets.
+      // Do not count EOF as a sign that the peer is alive, because the kernel also closes a crashed peer's sockets.
       else if (state === "open" || lines.length > 0) this.#context.onHeard(this.#peerId);
       for (let i = 0; i < lines.length; i++) {
         const line = lines[i]!;

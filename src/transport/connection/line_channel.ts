@@ -66,7 +66,10 @@ export class LineChannel {
   #output = NOTHING;
   /** The bytes being written, if any. */
   #writing: Uint8Array | undefined;
-  /** The rest of the output being written, which is not encoded yet. The next text is the last. */
+  /**
+   * The rest of the output being written, which is not encoded yet. In reverse order, so `pop` yields the next
+   * text.
+   */
   #texts: string[] = [];
   #isClosed = false;
   /** Whether a read of the socket is pending. */
@@ -214,7 +217,7 @@ export class LineChannel {
    */
   stalledMs(nowMs: number): number {
     if (this.#hasProgress || this.#writing === undefined) this.#progressMs = nowMs;
-    // Idle connections keep no buffer.
+    // Release the output buffer of an idle connection.
     if (!this.#hasProgress && this.#writing === undefined) this.#output = NOTHING;
     this.#hasProgress = false;
     return this.#isClosed ? 0 : nowMs - this.#progressMs;

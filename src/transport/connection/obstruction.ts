@@ -108,7 +108,8 @@ export class Obstruction {
       const { isLost } = obstacle;
       if (isLost !== undefined) {
         input = { ...input, lines: input.lines.filter(() => !isLost()) };
-        // An incomplete line does not show that the peer is alive, because the line may be lost.
+        // Report no input if no complete line is left. Otherwise a part of a line that may yet be dropped would
+        // count as a sign that the peer is alive.
         if (input.lines.length === 0) return;
       }
     } else if (obstacle?.cutsIn) input = { ...input, lines: [] };

@@ -5,8 +5,9 @@
  * longer lets us read from it. A client that sends a long pipeline before it reads would then hang in its send. So
  * on that Deno, a dropped client's input is discarded, and `close` waits until the write has ended.
  *
- * No rule fits both versions. `close` cannot be tried out, because it cannot be undone. Closing after some silence
- * fails too: a client that only pauses in its pipeline looks like a frozen one, and would hang when it continues.
+ * The code checks the version because no single strategy works on both. It cannot call `close` to see what happens,
+ * because that cannot be undone. Nor can it close after a period of silence: a client that only pauses in its
+ * pipeline looks like a frozen client, and would hang when it continues.
  * @module
  */
 

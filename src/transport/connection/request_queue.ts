@@ -85,8 +85,8 @@ export class RequestQueue {
    */
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
-    // Watches have a separate limit. Why: watches wait for changes, and must not block other requests.
-    // One watch more than the replica has places gets through, so that the replica can end the oldest one.
+    // Watches have a separate limit. Why: watches wait for changes, and must not block other requests. Allow one
+    // watch beyond `WATCHES_MAX`, because its arrival makes the replica end the oldest watch.
     const expectedChars = (this.#inFlightCount - this.#watchCount) * (this.#expected ?? 0);
     return this.#weight - this.#watchCount >= countMax || this.#watchCount > WATCHES_MAX ||
       this.#options.untakenChars() + expectedChars > CLIENT_QUEUE_BYTES_MAX;
@@ -144,7 +144,7 @@ export class RequestQueue {
       this.#weight += weight;
       if (weight > 1) this.#options.turns.charge(weight - 1);
     }
-    // A watch waits for changes, and must not hold up other clients in the meantime.
+    // End a watch's turn at once, because it waits for changes and would hold up other clients in the meantime.
     const isWatch = parsed.isRequest && parsed.request.op === "watch";
     if (isWatch) {
       this.#watchCount++;

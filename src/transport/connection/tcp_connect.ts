@@ -14,7 +14,7 @@ export function connectTcp(place: HostAndPort, signal: AbortSignal): Promise<Den
   return connectWithHeadStart(place, findOthers, signal);
 }
 
-/** The same for a host whose addresses are known. Requires: there is at least one. */
+/** Connects to whichever of these addresses answers first. Requires: there is at least one address. */
 export function connectToAny(
   [first, ...others]: readonly string[],
   port: number,
@@ -75,8 +75,8 @@ async function connectOnce(
   onOpen?: () => void,
 ): Promise<Deno.TcpConn> {
   signal.throwIfAborted();
-  // If the signal aborts just as the connection opens, `Deno.connect` calls `throwIfAborted` and leaks the socket. So it
-  // gets a signal that cancels the attempt, but never throws.
+  // Give `Deno.connect` a signal that cancels the attempt but never throws. If an ordinary signal aborts just as
+  // the connection opens, `Deno.connect` calls `throwIfAborted` and leaks the socket.
   const own = new AbortController();
   own.signal.throwIfAborted = () => {};
   const cancel = (): void => own.abort();

@@ -1,5 +1,6 @@
 /**
- * The authority that follows from a generated secret, and the fingerprints by which clients recognize authorities.
+ * The certificate authority that is derived from a generated secret, and the fingerprints by which clients
+ * recognize authorities.
  *
  * A fingerprint covers only the public key. So each process can make its own certificate for the authority, and a
  * client can take that certificate from a replica that it does not trust yet.
@@ -10,7 +11,10 @@ import { Buffer } from "node:buffer";
 import { createECDH, createPublicKey, hkdfSync, X509Certificate } from "node:crypto";
 import { fingerprintOfKey } from "./certificate.ts";
 
-/** The name in every certificate of a derived authority. No public authority signs it, and it holds behind any NAT. */
+/**
+ * The host name in every replica certificate of a derived authority. No public authority signs this name, and it
+ * stays valid whatever address a replica is reached at, for example behind a NAT.
+ */
 export const REPLICA_NAME = "replica.quartet.invalid";
 
 /** The common name of a derived authority. */
@@ -37,13 +41,13 @@ export function fingerprintOfSecret(secret: string): string {
   return fingerprintOfKey(createPublicKey({ key, format: "jwk" }).export({ type: "spki", format: "der" }));
 }
 
-/** An earlier authority: its own certificate, and the one by which it has vouched for its successor. */
+/** An earlier authority: its self-signed certificate, and the certificate that it has signed for its successor. */
 export interface Ancestor {
   readonly own: string;
   readonly vouching: string;
 }
 
-/** The authorities before this one, the nearest first, as far as they are among `certificates`. */
+/** The predecessors of `authority` that can be found in `certificates`, the most recent first. */
 export function ancestorsOf(authority: string, certificates: readonly string[]): Ancestor[] {
   const find = (name: string, isOwn: boolean): string | undefined =>
     certificates.find((pem) => {
@@ -56,7 +60,7 @@ export function ancestorsOf(authority: string, certificates: readonly string[]):
   return own ? [{ own, vouching }, ...ancestorsOf(own, certificates.filter((pem) => pem !== vouching))] : [];
 }
 
-/** Why TLS cannot be used in this program; undefined if it can. Earlier versions of Deno trust any authority. */
+/** Why TLS cannot be used on this runtime; undefined if it can. Deno before 2.8 would trust any authority. */
 export function runtimeProblem(
   version = (globalThis as { Deno?: { version: { deno: string } } }).Deno?.version.deno,
 ): Problem | undefined {

@@ -1,9 +1,10 @@
 /**
- * Reads an X.509 certificate (RFC 5280) that may come from anybody.
+ * Parses an untrusted X.509 certificate (RFC 5280).
  *
- * `X509Certificate` does not serve: it shows neither the version nor the constraints, and on Deno its `verify` is false
- * for some valid signatures. Outside its signed part, a certificate has only one encoding here, so nobody can make a
- * second form of it that another parser reads differently.
+ * The platform's `X509Certificate` is not enough: it shows neither the version nor the constraints, and on Deno its
+ * `verify` is false for some valid signatures. This parser accepts only one encoding of the unsigned parts of a
+ * certificate. Otherwise an attacker could re-encode a valid certificate so that another parser reads it
+ * differently.
  * @module
  */
 import { Buffer } from "node:buffer";
@@ -35,7 +36,10 @@ const COMMON_NAME = "550403";
 const SERVER_PURPOSE = "2b06010505070301";
 const [ED25519, RSA_PSS] = ["2b6570", "2a864886f70d01010a"];
 
-/** The hashes of signatures with ECDSA and RSA, and the hashes themselves for RSA-PSS. */
+/**
+ * The hash function for each object identifier: those of ECDSA and RSA signature algorithms, and those of the hash
+ * functions themselves, which RSA-PSS names in its parameters.
+ */
 const HASHES: Readonly<Record<string, string>> = {
   "2a8648ce3d040302": "sha256",
   "2a8648ce3d040303": "sha384",
@@ -53,7 +57,7 @@ const RSA_BITS_MIN = 2048;
 /** The bits of the extension "key usage". */
 export const USAGE = { handshake: 0xa8, certificates: 0x04 };
 
-/** The names under an authority: domains, and addresses followed by their mask. */
+/** The name constraints of an authority: domains, and networks, each as an address followed by its mask. */
 export interface Subtrees {
   readonly domains: readonly string[];
   readonly networks: readonly Uint8Array[];
@@ -65,12 +69,12 @@ export interface Certificate {
   readonly version: number;
   /** The common name, or else the last part of the subject. */
   readonly name: string;
-  /** Encoded, for comparisons. */
+  /** The subject and the issuer as hex of their DER encoding, only for comparisons. */
   readonly subject: string;
   readonly issuer: string;
   readonly fromMs: number;
   readonly untilMs: number;
-  /** Covers only the public key. */
+  /** The hash of the public key. It covers no other part of the certificate. */
   readonly fingerprint: string;
   readonly isAuthority: boolean;
   /** How many intermediate authorities may follow. */
@@ -111,7 +115,7 @@ export function fingerprintOfKey(publicKey: Uint8Array): string {
   return createHash("sha256").update(publicKey).digest("hex").slice(0, 32);
 }
 
-/** Whether it names itself as its issuer, and not an earlier key of the same name. */
+/** Whether a certificate is self-issued: it names itself as its issuer, and not an earlier key of the same name. */
 export function isRoot({ subject, issuer, keyId, issuerKeyId }: Certificate): boolean {
   return subject === issuer && agree(keyId, issuerKeyId);
 }
@@ -146,7 +150,10 @@ export function isIssuedBy(certificate: Certificate, issuer: Certificate): boole
   }
 }
 
-/** The same certificate as PEM, with another key, and so with a wrong signature. Throws if its own key is malformed. */
+/**
+ * A copy of a certificate as PEM, with its public key replaced by `other`, which invalidates the signature. Throws
+ * if the original key is malformed.
+ */
 export function withOtherKey({ der, publicKey }: Certificate, other: Buffer): string {
   const [own] = elementsOf(publicKey);
   const tags = [own!, ...partsOf(own)].map(({ tag }) => tag).join();
@@ -158,7 +165,7 @@ export function withOtherKey({ der, publicKey }: Certificate, other: Buffer): st
   return decode(encode(TAG.sequence, [encode(body!.tag, fields), ...rest.map(({ whole }) => whole)])).pem;
 }
 
-/** Requires: the parts have at least 128 bytes. */
+/** Encodes one DER value. Requires: the parts together have at least 128 bytes. */
 function encode(tag: number, parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   const length = Buffer.alloc(content.length < 256 ? 1 : 2);

@@ -1,9 +1,10 @@
 /**
  * Decides whether the certificates that a server has shown lead to a trusted authority (RFC 5280, section 6).
  *
- * The platform's handshake checks this too, and both must agree. It cannot be left to the platform: for a certificate
- * that it cannot parse, such as one of version 1, Deno compares only the names of the issuers, and does not even ask
- * whether the server has the key. It also checks nothing about a root, so that it would accept what Node rejects.
+ * The platform's handshake checks the chain too, and both checks must pass. The platform's check alone is not
+ * enough. If Deno cannot parse a certificate, such as one of version 1, it compares only the names of the issuers,
+ * and does not even check that the server has the private key. Deno also checks nothing about a root, so it would
+ * accept chains that Node rejects.
  * @module
  */
 import { advised, prefixed, type Problem } from "../../base/problem.ts";
@@ -25,9 +26,12 @@ const SHOWN_MAX = 10;
 
 /** Whom the dialling side trusts. */
 export interface Trust {
-  /** The operator's file. A path ends at one of its roots, or if it reaches none, at another of its certificates. */
+  /**
+   * The certificates in the operator's authority file. A path must end at a root among them. If no path reaches a
+   * root, it may end at any of them.
+   */
   readonly authorities: readonly Certificate[];
-  /** Certificates of keys whose fingerprint is known. Anybody may have written the rest of them. */
+  /** Certificates whose public key has a known fingerprint. Their other fields are not authenticated. */
   readonly pinned: readonly Certificate[];
   /** The host that was dialled. */
   readonly host: string;
@@ -40,7 +44,10 @@ export interface Verified {
   readonly name: string;
 }
 
-/** `shown` begins with the server's own certificate. A failure continues the words "the certificate of r1". */
+/**
+ * Verifies the chain `shown`, which begins with the server's own certificate. The message of a failure has no
+ * subject: the caller prefixes it with words such as "the certificate of r1".
+ */
 export function verifyChain(
   shown: readonly Uint8Array[],
   trust: Trust,
@@ -80,8 +87,8 @@ export function verifyChain(
 }
 
 /**
- * The trusted certificates that the platform gets. It follows the names of their issuers without end, so they must
- * form no circle.
+ * The trusted certificates to pass to the platform's TLS, as PEM. Omits any certificate that would close a cycle of
+ * issuer names, because the platform would follow that cycle forever.
  */
 export function forPlatform({ authorities, pinned }: Trust): string[] {
   const [roots, others] = [[], []] as [Certificate[], Certificate[]];
@@ -96,7 +103,10 @@ export function forPlatform({ authorities, pinned }: Trust): string[] {
   return [...roots, ...others].map(({ pem }) => pem);
 }
 
-/** The shortest paths of signatures to anchors. Each has at least one signature, even that of a lone certificate. */
+/**
+ * The shortest certification paths from `own` to the trusted `anchors`. Each path has at least one verified
+ * signature: even a certificate that is itself an anchor must be validly signed.
+ */
 function pathsOf(
   own: Certificate,
   anchors: readonly Certificate[],
@@ -113,7 +123,7 @@ function pathsOf(
     const last = path.at(-1)!;
     const trusted = anchors.filter((each) => isIssuedBy(last, each));
     complete.push(...trusted.map((anchor) => anchor.pem === last.pem ? path : [...path, anchor]));
-    // As in openssl, a trusted issuer hides those that the server shows.
+    // As OpenSSL does, ignore the issuers that the server has sent if a trusted issuer exists.
     for (const next of trusted.length > 0 ? trusted : shown.filter((each) => isIssuedBy(last, each))) {
       if (!used.has(next) && !isRoot(next)) open.push([...path, next]);
       used.add(next);
@@ -157,7 +167,9 @@ function ownProblem(certificate: Certificate, nowMs: number): Problem | undefine
     : undefined;
 }
 
-/** `below` has the intermediate authorities between `issuer` and the server. */
+/**
+ * Why `issuer` may not sign this chain, if so. `below` has the intermediate authorities between it and the server.
+ */
 function issuerProblem(
   issuer: Certificate,
   below: readonly Certificate[],
@@ -175,7 +187,7 @@ function issuerProblem(
   return isAllowed ? undefined : advised(`may not sign for ${name}`, "use a name within its constraints");
 }
 
-/** Undefined if the subtrees have no name of this kind. */
+/** Whether `name` lies within the subtrees; undefined if they have no entry of its kind (domain or IP address). */
 function covers({ domains, networks }: Subtrees, name: string): boolean | undefined {
   if (isIP(name) === 0) {
     const isUnder = (domain: string): boolean =>

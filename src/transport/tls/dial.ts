@@ -73,7 +73,10 @@ export function secure(
   return fail({ code: "unauthorized", ...problem });
 }
 
-/** `trust` is undefined unless the offer has the key of a known authority. */
+/**
+ * What the dialler trusts. `trust` is undefined unless the offer includes an authority whose key is known here.
+ * `knowsAny` says whether the credentials identify any authority; it is false without an offer.
+ */
 function trustIn(
   offer: TlsOffer | undefined,
   { secret = "", oldSecret = "", authority = "" }: Credentials,
@@ -92,7 +95,10 @@ function trustIn(
   return { trust: { authorities, pinned }, knowsAny: true };
 }
 
-/** Deno may reject a certificate before it shows it, with one code for most faults. So the hello helps to name them. */
+/**
+ * Converts an error of the TLS handshake to a failure. Deno may reject a certificate without exposing it, and uses
+ * one error code for most causes. So the expiry time in the hello is used to recognize an expired certificate.
+ */
 function failureOf(error: unknown, { id, tls }: ServerHello): Failure {
   const code = String(Object(error).code);
   if (!(error instanceof CertificateError) && !/CERT|VERIFY|SIGNATURE|PURPOSE|^INVALID_CA/.test(code)) {

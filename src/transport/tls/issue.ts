@@ -1,4 +1,4 @@
-/** Issues the certificates of authorities that follow from secrets, as PEM. @module */
+/** Issues the certificates of authorities that are derived from secrets, and of their replicas, as PEM. @module */
 import { Buffer } from "node:buffer";
 import { authorityKey, authorityName, fingerprintOfSecret, REPLICA_NAME } from "./authority.ts";
 
@@ -10,7 +10,7 @@ const VALID_MS = 30 * DAY_MS;
 
 type Library = typeof import("@peculiar/x509");
 
-/** The library is loaded on first use, because that takes a third of the time to start. */
+/** Loads the X.509 library on first use, because loading it takes a third of the startup time. */
 async function library(): Promise<Library> {
   await import("reflect-metadata");
   return await import("@peculiar/x509");
@@ -22,7 +22,10 @@ interface Party {
   readonly privateKey: CryptoKey;
 }
 
-/** The certificate of a secret's authority. With `signer`, the authority of that secret vouches for it. */
+/**
+ * The certificate of the authority of `secret`. It is self-signed, or signed by the authority of the secret
+ * `signer`.
+ */
 export async function authorityCertificate(secret: string, signer = secret): Promise<string> {
   const { BasicConstraintsExtension, KeyUsageFlags, KeyUsagesExtension } = await library();
   const extensions = [
@@ -56,7 +59,10 @@ export async function replicaCertificate(
   return { certificate, key: `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n` };
 }
 
-/** Checks each number: the X.509 library throws on an address such as `10.0.0.256`, so that counts as a name. */
+/**
+ * Whether a host is an IP address. Text such as `10.0.0.256` counts as a name, because the X.509 library would
+ * throw if given it as an address.
+ */
 function isValidIpAddress(host: string): boolean {
   return host.includes(":") || /^\d+(\.\d+){3}$/.test(host) && host.split(".").every((part) => +part < 256);
 }

@@ -6,7 +6,7 @@ import { HANDSHAKE_BYTE, type Side, TlsStream } from "./stream.ts";
 
 const READ_BYTES = 32 * 1024;
 
-/** An encrypted socket. It reads from the real one only while a read or the handshake waits. */
+/** An encrypted socket. It reads from the underlying socket only while a `read` or the handshake waits for data. */
 export class SecureSocket implements Socket {
   /** Rejects if the handshake fails. */
   readonly secured: Promise<void>;
@@ -19,7 +19,7 @@ export class SecureSocket implements Socket {
   #isReading = false;
   #wake: (() => void) | undefined;
 
-  /** `first` is what has been read of the handshake. */
+  /** `first` holds the bytes of the handshake that the caller has already read from `socket`. */
   constructor(socket: Socket, side: Side, first?: Uint8Array) {
     this.#socket = socket;
     this.#stream = new TlsStream(side, {
@@ -84,7 +84,10 @@ export class SecureSocket implements Socket {
     wake?.();
   }
 
-  /** Resolves when something has changed. */
+  /**
+   * Reads from the socket, and resolves when data has been decrypted, the handshake is done, or the input has
+   * ended.
+   */
   #more(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;

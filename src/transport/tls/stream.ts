@@ -1,8 +1,10 @@
 /**
- * The platform's TLS over any bytes: the caller feeds in what arrives, and carries what is to be sent.
+ * Runs the platform's TLS over any byte stream: the caller feeds in the bytes that arrive, and sends the bytes that
+ * this stream produces.
  *
- * `Deno.listenTls` cannot share a port with plain connections, nor change its certificate. And a `TLSSocket` of Deno
- * must never be paused, because it then reads without limit. So flow control stays with the owner of the real socket.
+ * `Deno.listenTls` is not used, because it can neither share a port with plain connections nor change its
+ * certificate. Flow control is left to the owner of the real socket, because a paused `TLSSocket` of Deno reads
+ * without limit.
  * @module
  */
 import { clearTimeout, Date, nextTick, setTimeout } from "../../base/real_time.ts";
@@ -21,10 +23,10 @@ export type { SecureContext };
 /** The first byte of a TLS handshake. No line of JSON and no HTTP request begins with it. */
 export const HANDSHAKE_BYTE = 0x16;
 
-/** A server with its certificate, or a client with those whom it trusts. */
+/** The role in a handshake: a server with its certificate, or a client with the authorities that it trusts. */
 export type Side = { readonly context: SecureContext } | Trust;
 
-/** The client has rejected the server. The message continues the words "the certificate of r1". */
+/** The client has rejected the server's certificate. The message is to be prefixed with "the certificate of r1". */
 export class CertificateError extends ProblemError {}
 
 type Socket = ConstructorParameters<typeof TLSSocket>[0];
@@ -39,7 +41,10 @@ export interface StreamPorts {
   onSecure(): void;
 }
 
-/** Clients that trust the same certificates share a context. They pass no `session`, so each handshake is a full one. */
+/**
+ * The TLS context for a set of trusted certificates, shared by all clients that trust this set. Clients pass no
+ * `session`, so no handshake is resumed and each one checks the certificate.
+ */
 const clientContext = memoized((pems) => {
   const options = { ca: certificatesIn(pems), allowPartialTrustChain: true };
   return createSecureContext(options);
@@ -80,10 +85,11 @@ export class TlsStream {
 
   /** Takes bytes from the real socket, or null at their end. Requires: the caller does not change them. */
   feed(bytes: Uint8Array | null): void {
-    // Deno starts a server in the next tick, and throws an uncaught error if garbage has arrived before.
+    // Delay input until the next tick. Deno starts a TLS server only then, and throws an uncaught error if invalid
+    // bytes have arrived earlier.
     if (!this.#isStarted) return nextTick(() => this.feed(bytes));
     if (bytes !== null) return void this.#inner.push(bytes);
-    // What has arrived is decrypted first.
+    // Report the end after a timer, so that the bytes that have already arrived are decrypted first.
     if (!this.#isEnded) this.#ending ??= setTimeout(() => this.#end());
   }
 
@@ -110,7 +116,7 @@ export class TlsStream {
     const tls = connect({
       socket,
       secureContext: clientContext(forPlatform(trust).join("")),
-      // Otherwise NODE_TLS_REJECT_UNAUTHORIZED decides.
+      // Set this explicitly, or the environment variable NODE_TLS_REJECT_UNAUTHORIZED could turn the check off.
       rejectUnauthorized: true,
       checkServerIdentity: (_host, certificate) =>
         checkServerIdentity(verified!.name, certificate) && new CertificateError(
@@ -120,8 +126,8 @@ export class TlsStream {
           ),
         ),
     });
-    // The platform's listener parses the certificates, and would throw where nobody can catch it. So it is called
-    // only for a chain that has passed here.
+    // Run the platform's own listener only after `verifyChain` has accepted the chain. That listener parses the
+    // certificates, and a malformed one would make it throw an exception that nobody can catch.
     const platform = tls.listeners("secure");
     tls.removeAllListeners("secure").once("secure", () => {
       try {
@@ -134,7 +140,8 @@ export class TlsStream {
       }
     });
     return tls.once("secureConnect", async () => {
-      // The certificates of a derived authority are written by quartet, in a form that Deno reads.
+      // Skip the `isReadable` test for certificates of a derived authority, because quartet writes them in a form
+      // that Deno can parse.
       const needsTrial = "Deno" in globalThis && verified!.name !== REPLICA_NAME;
       if (needsTrial && !await isReadable(verified!.path[0]!, trust)) {
         const problem = advised(
@@ -161,10 +168,12 @@ export class TlsStream {
 const TRIED = new Map<string, Promise<boolean>>();
 
 /**
- * Whether Deno can read a certificate. If not, it does not ask a server to prove that it has the key.
+ * Whether Deno can parse a certificate. If it cannot, it does not make the server prove that it has the private
+ * key.
  *
- * Imitating its parser would miss cases, so the parser is asked: a server of Deno uses it to compare its certificate
- * with its key. It must serve this certificate once the keys match, and refuse while they do not.
+ * Imitating Deno's parser would miss cases, so this function tests the parser itself. A Deno server uses it to
+ * check that its certificate matches its private key. So the certificate is readable if an in-memory server with a
+ * fresh key accepts a copy that has the matching public key, and refuses the original.
  */
 function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
   const ask = async (): Promise<boolean> => {
@@ -179,7 +188,7 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
   return TRIED.get(certificate.pem)!;
 }
 
-/** Whether a server in memory begins a handshake. */
+/** Whether an in-memory server with this certificate and key answers a client's handshake. */
 async function isServed(cert: string, key: string, trust: Trust): Promise<boolean> {
   const context = attempt(() => createSecureContext({ cert, key }));
   if (context === undefined) return false;
@@ -201,7 +210,8 @@ async function isServed(cert: string, key: string, trust: Trust): Promise<boolea
 
 /** The certificates of the server, its own first. */
 function shownTo(tls: TLSSocket): Uint8Array[] {
-  // Deno's handle has the bytes as they were sent, which is what its own check has seen.
+  // Prefer Deno's internal handle, because it has the certificates exactly as they were sent and as Deno has
+  // checked them.
   const { _handle } = tls as { _handle?: { getPeerCertificateChain?(): { certificates: Uint8Array[] } } };
   if (_handle?.getPeerCertificateChain) return _handle.getPeerCertificateChain().certificates;
   const isDetailed = true;
