@@ -21,7 +21,7 @@ import {
 /** The HTTP access checks of one replica. */
 export class Access {
   readonly #backend: Backend;
-  /** Of the secret and of the old one, as far as they are set. */
+  /** The hashes of the secret and of the old secret, for those that are set. */
   readonly #secretHashes: readonly Uint8Array[];
   /** Host names allowed besides loopback and wildcard addresses; undefined if any name is allowed. */
   readonly #hosts: ReadonlySet<string> | undefined;
@@ -55,9 +55,9 @@ export class Access {
   /**
    * Returns an error for a request from a page of another origin that `http_origins` does not name.
    *
-   * Without that list only POST is checked, because the dashboard looks foreign behind a proxy that changes
-   * `Host`. That is enough: a browser hides the response to a GET, and sends a PUT or DELETE only after a
-   * successful preflight.
+   * Without that list only POST is checked, because behind a proxy that changes `Host`, the dashboard's own
+   * requests seem to come from another origin. Checking POST is enough: a browser hides the response to a GET, and
+   * sends a PUT or DELETE only after a successful preflight.
    */
   originProblem({ method, headers }: Pick<HttpRequest, "method" | "headers">): HttpResponse | undefined {
     const origin = headers.get("origin");
@@ -75,12 +75,13 @@ export class Access {
   /** Answers the preflight of a browser. Returns undefined for other requests, and without `http_origins`. */
   preflight(request: HttpRequest): HttpResponse | undefined {
     if (this.#backend.config.httpOrigins === undefined || !isPreflight(request)) return undefined;
-    // Refusing a plain preflight keeps the browser from sending its token without TLS.
+    // Refuse a preflight without TLS if TLS is required, so that the browser does not go on to send its token
+    // unencrypted.
     return this.hostProblem(request) ?? this.plainProblem(request) ?? this.originProblem(request) ??
       PREFLIGHT_RESPONSE;
   }
 
-  /** Returns an error for a request without TLS, if the cluster requires it. Probes need none. */
+  /** Returns an error for a request without TLS, if the cluster requires TLS. Health probes are exempt. */
   plainProblem({ path, from }: HttpHead): HttpResponse | undefined {
     if (this.#backend.config.settings.tls !== "required" || from?.isSecure || PROBES.includes(path)) {
       return undefined;
@@ -91,14 +92,14 @@ export class Access {
   }
 
   /**
-   * Returns who has sent a request: the holder of a token, or undefined for anybody who may do everything. If `isOpen`
-   * is true, the request needs no secret, but must not have a body.
+   * Authenticates a request. Returns the holder of a token, or undefined if no token limits the request: it has the
+   * secret, or needs none. If `isOpen` is true, the request needs no secret, but must not have a body.
    */
   identify({ headers, from }: HttpHead, isOpen: boolean): Result<Bearer | undefined, HttpResponse> {
     const [secretHash, oldHash] = this.#secretHashes;
     if (secretHash === undefined) return ok(undefined);
     if (isOpen) {
-      // An unauthenticated client must not be able to exhaust the replica's memory.
+      // Refuse a body, so that an unauthenticated client cannot exhaust the replica's memory.
       const isEmpty = headers.get("transfer-encoding") === undefined &&
         Number(headers.get("content-length") ?? 0) === 0;
       return isEmpty ? ok(undefined) : fail(malformed("this path does not accept a body", 413));

@@ -120,7 +120,7 @@ export class HttpApi {
     return sender.ok ? sender : fail(errorInFormatOf(head, sender.failure));
   }
 
-  /** Answers for the holder of a token, with a twin of the route that can do only what the token allows. */
+  /** Answers for the holder of a token, using a copy of the route whose backend has only the token's rights. */
   #answerLimited(
     bearer: Bearer,
     { route, parameters }: Match,
@@ -182,8 +182,8 @@ function takesNoFields({ path, isOpen, described: { parameters = [], requestBody
 }
 
 /**
- * Says how to send a key with slashes, which a proxy may have decoded. Such a path is never served: nginx also merges
- * `//` and resolves `..`, so it may name another key.
+ * The advice for a path whose key has unescaped slashes, which a proxy may have decoded. The server does not guess
+ * the key from such a path, because nginx also merges `//` and resolves `..`, so the path may name another key.
  */
 function slashAdvice({ before, parameter, text, after }: SplitPath): string {
   const escaped = text.replaceAll("/", "%2F");
@@ -192,7 +192,7 @@ function slashAdvice({ before, parameter, text, after }: SplitPath): string {
   const advice =
     `a slash within a ${parameter} is written %2F: ${before.slice(0, PATH_CHARS_SHOWN)}${shown}${after}. ` +
     "If you wrote that, a proxy has decoded it: in nginx, let proxy_pass end with the host or port, without a slash";
-  // `?key=` stands only for the last segment of a path.
+  // Suggest `?key=` only if the key is the last segment of the path, because it works only there.
   if (after !== "") return advice;
   const inQuery = shown.replaceAll(/[&+]/g, encodeURIComponent);
   return `${advice}, or send the key in the query: ${

@@ -19,14 +19,15 @@ export function corsHeaders(config: Origins, headers: HttpRequest["headers"]): H
   };
 }
 
-/** Whether a browser asks if it may send a request. It sends no token with this question. */
+/** Whether a request is a CORS preflight, in which a browser asks for permission. A preflight carries no token. */
 export function isPreflight({ method, headers }: HttpRequest): boolean {
   return method === "OPTIONS" && headers.has("origin") && headers.has("access-control-request-method");
 }
 
 /**
- * The answer is the same for all paths, so that a page can read the error for a wrong one. It has no
- * `Access-Control-Max-Age`, which would let a page go on writing after `http_origins` has been removed.
+ * The response to an allowed preflight. It is the same for all paths, so that a page can read the error for a wrong
+ * path. It has no `Access-Control-Max-Age`, because a cached preflight would let a page go on writing after
+ * `http_origins` has been removed.
  */
 export const PREFLIGHT_RESPONSE: HttpResponse = {
   status: 200,

@@ -1,12 +1,16 @@
-/** Lets a request wait while its replica is starting, because a proxy does not repeat a write that got an answer. @module */
+/**
+ * Retries a request while its replica is starting, instead of answering with an error. A proxy would not repeat a
+ * write that has got an answer.
+ * @module
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import type { HttpRequest, HttpResponse } from "./server/exchange.ts";
 
 const RETRY_MS = 25;
 
 /**
- * Repeats a request while it is refused and `mayRetry` holds. A write whose client has left is not repeated, because it
- * could undo that client's next one.
+ * Repeats a request while it is refused with a definite 503 and `mayRetry` holds. Stops once the client has
+ * disconnected, because a late write could overwrite that client's next write.
  */
 export async function retryRefused(
   request: HttpRequest,

@@ -75,7 +75,7 @@ export interface ClusterState {
   };
 }
 
-/** What the page may offer. `read` and `write` name keyspaces. */
+/** The actions that the page may offer to this user. `read` and `write` list keyspaces. */
 interface Rights {
   readonly read: readonly string[];
   readonly write: readonly string[];
@@ -87,11 +87,14 @@ type TableName = "links" | "agreement" | "timing" | "groups" | "faults" | "rates
 
 interface Texts extends Readonly<Record<TableName, Table["rows"]>> {
   readonly health: Health;
-  /** By id. Running members have one too, because the page cannot ask once its own replica is down. */
+  /**
+   * The command that starts each member, by id. Running members are included, because the page can no longer ask
+   * for a command once the replica that serves it is down.
+   */
   readonly start_commands: Readonly<Record<string, string>>;
-  /** By member. A fact is a name and a text. */
+  /** One card for each member. Each fact is a pair of a label and its text. */
   readonly cards: readonly { readonly state?: string; readonly facts: readonly [string, string][] }[];
-  /** By row of `rates`. */
+  /** The requests per second for each row of `rates`. */
   readonly per_second: readonly number[];
   readonly move: string | undefined;
 }

@@ -17,7 +17,7 @@ import { errorBody } from "../server/exchange.ts";
 /** Timeout for the answer of another member. */
 export const MEMBER_MS = 1000;
 
-/** A page has only the beginning of each value. */
+/** In a page of keys, values are truncated to this many characters. */
 export const VALUE_CHARS_LISTED = 200;
 
 /** A page ends early after this many deleted keys. */
@@ -134,7 +134,10 @@ function hasValue({ copies }: KeyCopies): boolean {
   return copies.some(({ versions = [] }) => versions.some(({ value }) => value !== undefined));
 }
 
-/** Repeats the first failure of a member, so that a silent one costs only one timeout. */
+/**
+ * Wraps `askMember` so that a member that has failed once is not asked again, and its failure is returned instead.
+ * An unresponsive member then costs only one timeout.
+ */
 function askingUntilFailure({ askMember }: Backend): Backend["askMember"] {
   const failures = new Map<string, Failure>();
   return async (id, request, timeoutMs) => {
@@ -179,14 +182,15 @@ async function firstEntries(backend: Backend, id: string, range: CopiesRange): P
   const { keyspace, prefix, limit } = range;
   const entries: Held[] = [];
   let after: WireKey | undefined = range.after;
-  // `inspect` knows no prefixes, and a page after the prefix leaves out the key that equals it.
+  // Fetch the key that equals the prefix separately. `inspect` has no prefix option, so the listing starts after
+  // the prefix, which would skip that key.
   if (prefix !== "" && (after === undefined || compareKeys(after, prefix) < 0)) {
     const exact = await inspect(backend, id, { keyspace, keys: [prefix] });
     if (!exact.ok) return exact;
     entries.push(...exact.value.filter(({ versions }) => versions.length > 0).map(truncated));
     after = prefix;
   }
-  // Large values make the pages of `inspect` short.
+  // Keep reading pages until there are enough keys, because `inspect` returns short pages if values are large.
   while (entries.length <= limit) {
     const page = await inspect(backend, id, {
       keyspace,
@@ -226,7 +230,8 @@ async function compare(
   const rows = keys.map((key) => compareKey(keyspace, key, answers, []));
   const isAnyMissing = rows.some(({ copies }) => copies.some(({ state }) => state === "missing"));
   if (keyspace.config.mode !== "strong" || !isAnyMissing) return rows;
-  // A strong keyspace keeps no tombstones, so only the log tells a missed put from a missed delete.
+  // Let the members that have applied the most log entries decide. A strong keyspace keeps no tombstones, so the
+  // copies alone do not show whether one member has missed a put or another has missed a delete.
   const ahead = await furthestInLog(backend, keyspace.name, answers);
   return keys.map((key) => compareKey(keyspace, key, answers, ahead));
 }
@@ -246,7 +251,9 @@ async function furthestInLog(
   return ids.filter((_, index) => applied[index] === Math.max(...applied));
 }
 
-/** If `ahead` names members, only their copies decide which versions are the newest. */
+/**
+ * Compares the copies of one key. If `ahead` names members, only their copies decide which versions are the newest.
+ */
 function compareKey(
   keyspace: Keyspace,
   key: WireKey,

@@ -27,7 +27,9 @@ import state from "./page/state.js" with { type: "text" };
 import tabs from "./page/tabs.js" with { type: "text" };
 import trace from "./page/trace.js" with { type: "text" };
 
-/** The modules of the script. Each module comes after its imports. A browser cannot load TypeScript itself. */
+/**
+ * The modules of the script, each after its imports. They are JavaScript, because a browser cannot load TypeScript.
+ */
 const MODULES: readonly string[] = [
   `const h = ${h};`,
   `const withReadableIds = ${withReadableIds};`,

@@ -10,7 +10,7 @@ import { h, type Markup } from "../../view/pictures/markup.ts";
 import { RAFT_NOTE, raftPicture } from "../../view/pictures/raft.ts";
 import { movePicture, ringPicture } from "../../view/pictures/ring.ts";
 
-/** Of each kind. The tables have all keyspaces. */
+/** Maximum number of ring pictures, and of Raft pictures. The tables still list all keyspaces. */
 const PICTURES_MAX = 3;
 
 export function picturesOf(
@@ -30,7 +30,7 @@ export function picturesOf(
     id,
     status,
     faults: active.get(id)!.flatMap(({ kind }) => kind === "cut" ? [] : kind),
-    // The page marks the replica that its buttons for faults apply to.
+    // Choose no replica here. The page itself marks the replica that its fault buttons apply to.
     isChosen: mayCut ? false : undefined,
   }));
   const all = [...keyspacesOf(config).values()];

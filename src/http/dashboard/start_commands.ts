@@ -4,14 +4,20 @@ import { startAgain } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import { typedRemedies } from "../../view/remedies.ts";
 
-/** `statuses` has the last status that each member has sent. A member without one may get placeholders. */
+/**
+ * The command that starts the replica `id`. `statuses` has the last status that each member has sent. If the member
+ * has sent none, the command may contain placeholders.
+ */
 export function startCommand(id: string, { local }: ClusterConfig, statuses: readonly Status[]): string {
   const flags = local?.mark && statuses.map(localFlags).find(Boolean);
   if (flags) return `quartet replica --local restart ${id} ${flags}`;
   return typedRemedies([startAgain(id)], statuses)[0]!.command;
 }
 
-/** The flags that name a local cluster, from the command of one of its replicas, whose data is in `DIR/ID`. */
+/**
+ * The `--config` and `--data` flags of a local cluster, derived from the start command of one of its replicas. That
+ * replica's data is in `DIR/ID`, and the cluster's in `DIR`.
+ */
 function localFlags({ start }: Status): string | undefined {
   const match = / (--config .+) --id (\S+) (--data .+?)[\\/]\2(['"]?)(?: --|$)/.exec(start?.command ?? "");
   if (match === null) return undefined;

@@ -10,7 +10,7 @@ export interface BookPage {
   readonly name: string;
   /** Its short name in the list of pages, such as `Tour` or `get`. */
   readonly label: string;
-  /** Its name anywhere else, such as `Tour` or `quartet client get`. */
+  /** Its full name, used outside that list, such as `Tour` or `quartet client get`. */
   readonly title: string;
   readonly summary?: string;
   readonly section: string;
@@ -43,7 +43,7 @@ export function findPage(pages: readonly BookPage[], target: string): BookPage |
   return pages.find(({ name }) => name === wanted);
 }
 
-/** Resolves what the page `own` refers to. */
+/** Resolves the links, code spans and pictures in the page `own`. */
 export function targetsOf(pages: readonly BookPage[], own: BookPage): Targets {
   return {
     link: (target) => {
@@ -63,7 +63,7 @@ function nameOf(command: string): string {
   return command.replaceAll(/[ -]+/g, "-");
 }
 
-/** The names of the pages that a piece of code may ask for, the best first. */
+/** The names of the pages that a code span such as `quartet help tour` may link to, the best match first. */
 function namesFor(code: string): string[] {
   const topic = /^quartet help (\w+)$/.exec(code)?.[1];
   if (topic !== undefined) return [nameOf(code), `quartet-${topic}`, topic];

@@ -11,8 +11,8 @@ import style from "./manual.css" with { type: "text" };
 export const QUERY_CHARS_MAX = 200;
 
 /**
- * Unfolds the lists that stand at the side, keeps the current page in sight there, and marks the heading that is
- * being read. All else works without a script.
+ * Expands the lists when they are shown as sidebars, scrolls the current page's entry into view, and highlights the
+ * heading that is being read. Everything else works without a script.
  */
 const SCRIPT = `
 "use strict";
@@ -92,12 +92,12 @@ function bySection(pages: readonly BookPage[]): [section: string, pages: BookPag
   return [...Map.groupBy(pages, ({ section }) => section)];
 }
 
-/** The names of the verbs are short and many, so they share lines. */
+/** The CSS class for a list of pages. A long list, such as that of the verbs, puts several short names on a line. */
 function classOf(pages: readonly BookPage[]): string {
   return pages.length > 20 ? ' class="many"' : "";
 }
 
-/** A list that stands at the side, or on a narrow screen is folded above the text. */
+/** A navigation list: a sidebar on a wide screen, and collapsed above the text on a narrow one. */
 function folded(name: string, label: string, html: string): string {
   return `<nav class="${name}" aria-label="${label}"><details><summary>${label}</summary>\n${html}\n</details></nav>`;
 }

@@ -9,7 +9,10 @@ import type { BookPage } from "./book.ts";
 import type { Job } from "../pages/sliced_jobs.ts";
 import { namesOf, synonymsOf, termsOf } from "./terms.ts";
 
-/** Further terms are ignored, because anybody may search. */
+/**
+ * Maximum number of terms in a query. Further terms are ignored to limit the work, because searching needs no
+ * secret.
+ */
 const TERMS_MAX = 12;
 const HITS_MAX = 20;
 
@@ -19,13 +22,13 @@ const BOOST = { heading: 2, title: 0.7 };
 /** How much a synonym counts, compared with the term itself. */
 const SYNONYM_WEIGHT = 0.6;
 
-/** The gain for each two terms that stand side by side, in the query and in the passage or its heading. */
+/** The score bonus for each pair of terms that are adjacent both in the query and in the passage or its heading. */
 const PAIR_GAIN = 0.3;
 
 /** How much more a passage counts if it defines what the query asks for, or has its name, such as `no_leader`. */
 const EXACT_WEIGHT = 3;
 
-/** These pages are long and mention everything, but are seldom the place to begin. */
+/** These pages rank lower, because they are long and mention everything, but are seldom the place to begin. */
 const SPECIAL_PAGES = ["protocol", "reference", "http_reference", "upgrade", "changelog"];
 const SPECIAL_WEIGHT = 0.7;
 
@@ -56,7 +59,7 @@ interface Scored {
 /** An index of all pages. */
 export class ManualSearch {
   readonly #passages: Passage[] = [];
-  /** Its fields and queries are terms already, with spaces between them. */
+  /** The index. It only splits at spaces, because `termsOf` has already turned its fields and queries into terms. */
   readonly #index = new MiniSearch({
     fields: ["heading", "title", "text"],
     tokenize: (terms) => terms.split(" "),

@@ -15,7 +15,7 @@ const INDEX_KEPT_MS = 300_000;
 export class ManualSite {
   readonly #pages: readonly BookPage[];
   readonly #made = new Map<BookPage, Promise<HttpResponse>>();
-  /** Searches have a queue of their own, so that many of them hold up no page. */
+  /** Searches have their own queue, so that many searches cannot delay the conversion of a page. */
   readonly #searches = new SlicedJobs();
   readonly #conversions = new SlicedJobs();
   readonly #indexKeptMs: number;
@@ -62,7 +62,10 @@ export class ManualSite {
     return layout(this.#pages, { title: query, query, html: resultsHtml(query, hits) });
   }
 
-  /** The timer of a signal keeps no process alive, so a site needs no `close`. */
+  /**
+   * Frees the index after a period without searches. Uses `AbortSignal.timeout`, whose timer does not keep the
+   * process alive, so a site needs no `close`.
+   */
   #freeIndexWhenUnused(): void {
     const searchCount = this.#searchCount;
     AbortSignal.timeout(this.#indexKeptMs).addEventListener("abort", () => {

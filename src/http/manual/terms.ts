@@ -5,14 +5,17 @@ import { stemmer } from "stemmer";
 export const WORD =
   /\btim(?:e|es|ed|ing)\s+out\b|\bback\s+up\b|[\p{L}\p{N}]+(?:(?<=\d)\.\d+)*(?:['’][a-z]+)?/giu;
 
-/** Words that say nothing about the subject. "get", "one", "all", "once" and "not" do say something here. */
+/**
+ * Words that the search ignores. "get", "one", "all", "once" and "not" are not among them, as they matter in
+ * quartet.
+ */
 const STOP_WORDS: ReadonlySet<string> = new Set(
   (`a about am an and any are as at be been but by can could data did do does for from happen happens has have how i if in
   into is it its make me mean means my now of on or our please should so than that the their them then there these they
   this to us want was we were what when where which who why will with would you your`).split(/\s+/),
 );
 
-/** Words that a reader may use for each other. */
+/** Groups of words that the search treats as synonyms. */
 const SYNONYMS: readonly (readonly string[])[] = [
   "delete drop remove",
   "get read",

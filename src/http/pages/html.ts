@@ -22,7 +22,7 @@ export interface Page {
   readonly body: string;
   readonly style?: string;
   readonly script?: string;
-  /** Keeps the page away from the API, and from the storage in which the dashboard has the secret. */
+  /** Denies the page access to the API, and to the browser storage in which the dashboard keeps the secret. */
   readonly isSandboxed?: true;
   /** Lets the page send a form to this replica. */
   readonly hasForm?: true;

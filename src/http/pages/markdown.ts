@@ -21,7 +21,7 @@ export interface Figure {
   readonly href?: string | undefined;
 }
 
-/** What a page refers to. Without a function, or where it returns undefined, only the text is shown. */
+/** Resolves the references in a page. If a function is absent or returns undefined, only the text is shown. */
 export interface Targets {
   /** The address for the target of a link. */
   readonly link?: (target: string) => string | undefined;
@@ -74,8 +74,9 @@ export function sectionsOf(markdown: Markdown): Section[] {
 }
 
 /**
- * V8 compiles a regular expression in its first two uses, for narrow and for wide text. Those of the library are large,
- * and one paragraph would need most of them at once.
+ * Warms up the library's regular expressions, and yields after each use. V8 compiles an expression during its first
+ * two uses, separately for one-byte and two-byte strings. The expressions are large, so otherwise the first
+ * paragraph would block the replica while most of them are compiled.
  */
 function* compileRules(): Generator<void> {
   for (const rule of [Lexer.rules.block.gfm, Lexer.rules.inline.gfm].flatMap(Object.values)) {
@@ -119,7 +120,7 @@ function rendererFor({ link, code, picture }: Targets): RendererObject {
       return linked(label, link?.(href));
     },
     codespan: ({ text }) => linked(`<code>${escapeHtml(text)}</code>`, isInLink ? undefined : code?.(text)),
-    // Whatever scrolls takes the focus, so that the keyboard can scroll it.
+    // Make scrollable blocks focusable, so that the keyboard can scroll them.
     code: ({ text }) => `<pre tabindex="0">${escapeHtml(text)}</pre>\n`,
     table({ header, rows }): string {
       const row = (cells: readonly Tokens.TableCell[], tag: string): string =>

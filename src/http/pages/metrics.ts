@@ -284,7 +284,7 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
   );
 }
 
-/** Adds the metrics that the description of the status names, for all values of one shape. */
+/** Adds the metrics that a shape of the status declares, and recursively those of its fields and list items. */
 function described(
   text: MetricsText,
   { metrics = [], schema, fields = {}, item, label }: Shape<unknown>,

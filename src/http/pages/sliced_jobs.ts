@@ -1,4 +1,7 @@
-/** Runs long computations in turn, and in short slices, between which the replica does its real work. @module */
+/**
+ * Runs long computations one after the other, in short time slices, so that the replica keeps serving requests.
+ * @module
+ */
 
 const SLICE_MS = 5;
 
@@ -16,7 +19,7 @@ export class SlicedJobs {
   /** Begins the job when all earlier ones have ended. */
   run<Result>(job: Job<Result>): Promise<Result> {
     const result = this.#last.then(() => runInSlices(job));
-    // A failure is the business of the job's caller.
+    // Ignore a failure here, so that later jobs still run. The caller gets the failure through `result`.
     this.#last = result.then(() => {}, () => {});
     return result;
   }

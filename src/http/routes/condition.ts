@@ -56,8 +56,8 @@ export function readCondition(
     return fail(malformed(`If-None-Match is ${shownOf(none)}; allowed: * for a key that does not exist`));
   }
   if (match === undefined) return ok({});
-  // A proxy that compresses a response weakens its ETag: nginx turns "5" into W/"5". The tags of eventual keys never
-  // fit here, because they also have an origin.
+  // Accept a weak ETag too, because a proxy that compresses a response weakens the tag: nginx turns "5" into W/"5".
+  // The tags of eventual keyspaces still never match, because they also contain an origin.
   const version = Number(/^(?:W\/)?"(\d{1,16})"$/.exec(match)?.[1] ?? NaN);
   if (Number.isSafeInteger(version)) return ok({ expect: { version } });
   return fail(malformed(`If-Match is ${shownOf(match)}; allowed: one ETag of a key in a strong keyspace`));

@@ -1,6 +1,6 @@
 /**
- * The routes for locks. They run the client library against the local replica. Between two requests a lock is only
- * its key, so any replica can renew or release it.
+ * The routes for locks. They run the client library against the local replica. Between two requests, the only state
+ * of a lock is its key in the keyspace, so any replica can renew or release it.
  * @module
  */
 import { parseSpan } from "../../base/span_text.ts";
@@ -24,10 +24,12 @@ import type { Backend, Route } from "./route.ts";
 
 const PATH = "/v1/keyspaces/{keyspace}/locks/{name}";
 
-/** Proxies commonly end a request that is silent for longer. */
+/** The longest wait for a lock, because proxies commonly end a request that gets no response for longer. */
 const WAIT_MS_MAX = 60_000;
 
-/** The replica's own answer to a request that times out arrives within this time. */
+/**
+ * Extra time beyond `request_timeout_ms`, so that the replica's own timeout error arrives before the call gives up.
+ */
 const GRACE_MS = 500;
 
 const ACQUIRING = [
@@ -146,8 +148,8 @@ const release: Action = async (place, name, { holder }) => {
 };
 
 /**
- * A holder is named by its ticket and its time to live. The key has no suffix with a host and a process, because every
- * replica must be able to compute the key from the ticket.
+ * Rebuilds the lease of a lock from `holder`, which consists of the ticket and the time to live. The lock's key has
+ * no suffix with a host and a process, because every replica must be able to compute the key from the ticket alone.
  */
 function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
   const [, ticket, ttlMs] = /^(\d{1,16})-(\d{1,8})$/.exec(String(holder))?.map(Number) ?? [];

@@ -52,7 +52,7 @@ export function manualRoutes({ loadHelp }: Backend): Route[] {
   ];
 }
 
-/** A site outlasts the routes, which are made anew for each configuration and each token. */
+/** The loaded sites. They are cached here because the routes are rebuilt for each configuration and each token. */
 const sites = new Map<Backend["loadHelp"], Promise<ManualSite>>();
 
 function siteWith(loadHelp: Backend["loadHelp"]): Promise<ManualSite> {
@@ -60,7 +60,7 @@ function siteWith(loadHelp: Backend["loadHelp"]): Promise<ManualSite> {
   return sites.get(loadHelp)!;
 }
 
-/** An import cannot be interrupted, so the libraries come one at a time. */
+/** Loads the site and its libraries in steps, and yields in between, because each import blocks the event loop. */
 async function loadSite(loadHelp: Backend["loadHelp"]): Promise<ManualSite> {
   await import("../pages/markdown.ts");
   await nextTurn();

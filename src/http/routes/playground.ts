@@ -6,7 +6,10 @@ import { textResponse } from "../pages/openapi_responses.ts";
 import type { HttpResponse } from "../server/exchange.ts";
 import type { Route } from "./route.ts";
 
-/** A replica does not make the page itself. Why: anybody could then make it download and run the bundler. */
+/**
+ * The page that is served if the playground has not been built. A replica does not build it on request, because
+ * anybody could then make the replica download and run the bundler.
+ */
 const FROM_SOURCES = `<h1>The playground</h1>
 <p>The playground is a simulated cluster in one web page. The binary and the npm package serve it here, but this
 replica runs from the sources. In their directory, run:</p>
@@ -19,7 +22,7 @@ export function builtPlaygroundUrl(): URL {
   return new URL("../../../dist/.playground", import.meta.url);
 }
 
-/** The last response, and the time of the file that it came from, if any. */
+/** The cached response, and the modification time of the file that it came from, if any. */
 let cached: { readonly builtMs?: number; readonly response: Promise<HttpResponse> } | undefined;
 
 /** The route of the playground. No secret is needed: the page is the same for every cluster. */

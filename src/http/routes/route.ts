@@ -46,7 +46,7 @@ export interface Backend {
   readonly selfId: string;
   /** Absent if a cluster file lists the members. */
   readonly view?: LiveView | undefined;
-  /** Without it, the manual lacks the help of the commands. */
+  /** Loads the help of the commands. If absent, the served manual omits that help. */
   readonly loadHelp?: LoadHelp | undefined;
   /** Sends a request to the local replica. */
   ask(request: Request): Promise<Result<Reply, Failure>>;

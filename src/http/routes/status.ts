@@ -123,7 +123,7 @@ export function statusRoutes(backend: Backend): Route[] {
   ];
 }
 
-/** Peers that the replica has not dialled yet may all be up. */
+/** Says that the replica is still starting, if so. Peers that it has not dialled yet count as down, but may be up. */
 function startingReason({ status, isDialling }: Backend): string | undefined {
   if (!status().ready) return NOT_READY;
   return isDialling?.() ? "the replica is starting" : undefined;
@@ -150,8 +150,9 @@ function majorityProblem({ peers }: Status): string | undefined {
 }
 
 /**
- * Every live peer must have dialled, because a rolling restart may stop any of them next. Once is enough: otherwise
- * one peer that loses its name service would make all the others unready.
+ * Reports a problem unless every live peer has connected to this replica. All are required, because a rolling
+ * restart may stop any of them next. One connection since startup is enough: otherwise a peer that loses its name
+ * service would make all the other replicas unready.
  */
 function dialProblem({ peers }: Status, { wasDialledBy }: Backend): string | undefined {
   if (peers.every(({ id, alive }) => !alive || wasDialledBy(id))) return undefined;

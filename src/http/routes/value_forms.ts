@@ -64,7 +64,7 @@ export function jsonProblem(fields: RequestFields): HttpResponse | undefined {
   return malformed(`"${name}" holds a number beyond ${Number.MAX_VALUE}; send it as text`);
 }
 
-/** Requires: `readFields` has limited the nesting of the value. */
+/** Whether a value contains an infinite number at any depth. Requires: `readFields` has limited its nesting. */
 function hasInfinity(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return value === Infinity || value === -Infinity;
   return (Array.isArray(value) ? value : Object.values(value)).some(hasInfinity);

@@ -17,7 +17,10 @@ import { batchEvents } from "./watch_events.ts";
  * many pending watches that the replica stops answering HTTP requests.
  */
 const WAIT_MS_MIN = 1000;
-/** Each request ends with an event. By default, Python's httpx gives up after 5 s without a byte. */
+/**
+ * Each watch request ends with an event, so this limit keeps the stream from being silent for long. By default,
+ * Python's httpx gives up after 5 s without a byte.
+ */
 const WAIT_MS_MAX = 4000;
 
 /** The reasons for which the server ends a stream. */

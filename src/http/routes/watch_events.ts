@@ -29,7 +29,8 @@ export function* batchEvents(
   for (const { revision, text } of groupsOf(batch.changes, { isListing })) {
     const size = Buffer.byteLength(text) + 1;
     if (texts.length > 0 && bytes + size > CHANGES_BYTES_MAX) {
-      // A client that resumes within the current values needs all of them again.
+      // Within a listing of the current values, send `FIRST_CURSOR`, because a client that resumes there needs all
+      // of them again.
       const next = isListing
         ? FIRST_CURSOR
         : encodeCursor({ ...parseCursor(batch.next)!, revision: revision! - 1 });
@@ -45,8 +46,9 @@ export function* batchEvents(
 }
 
 /**
- * The changes of one revision, such as a transaction, form a group. Those of a forwarded watch have no
- * revisions, and so form a single group. Each of the current values is a group of its own.
+ * Groups the changes that must stay in one event: those of one revision, such as a transaction. The changes of a
+ * forwarded watch have no revisions, and so form a single group. In a listing of the current values, each value is
+ * a group of its own.
  */
 function groupsOf(
   changes: readonly NumberedChange[],

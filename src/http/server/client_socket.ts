@@ -77,8 +77,9 @@ export class ClientSocket {
 }
 
 /**
- * Deno 2.8.3 never frees a socket that is destroyed while it reads (denoland/deno#35876), which leaks 2.4 kB for each
- * connection. The hook is in `_destroy` because a socket also destroys itself, for example after a failed write.
+ * Makes a socket stop reading before it is destroyed. Deno 2.8.3 never frees a socket that is destroyed while it
+ * reads (denoland/deno#35876), which leaks 2.4 kB for each connection. The hook is in `_destroy` because a socket
+ * also destroys itself, for example after a failed write.
  */
 function stopReadingOnDestroy(socket: Socket & { _handle?: { readStop?(): void } | null }): void {
   const destroy = socket._destroy;

@@ -144,11 +144,14 @@ export class HttpConnection {
   #toldMs = -Infinity;
   /** The response to the first request, if the server has no room for this connection. */
   #refusal: HttpResponse | undefined;
-  /** The client is known to have been connected at this time or later. If a pause ends after it, a write is checked. */
+  /**
+   * The latest time at which the client is known to have been connected. If a pause of the replica has ended since
+   * then, the next write request first checks whether the client has hung up.
+   */
   #connectedMs = -Infinity;
-  /** Whether the next write is checked even without a pause. */
+  /** Whether the next write request checks for a hang-up even if there was no pause. */
   #isHangUpSuspected = false;
-  /** The running or finished check of the current request. */
+  /** The running or finished hang-up check of the current request. */
   #hangUpCheck: HangUpCheck | undefined;
   /** Number of bytes of the next response that `#hangUpCheck` has already sent. */
   #probeBytes = 0;
@@ -221,7 +224,8 @@ export class HttpConnection {
   dismiss(): void {
     this.#isEnded = true;
     this.#refuseRest(this.#refusal!, this.#begun());
-    // A write over TLS waits for the handshake, which the client could delay forever.
+    // Close a TLS connection at once, because its write waits for the handshake, which the client could delay
+    // forever.
     if (this.#socket.isSecure) this.close();
     else this.#closeIfSent();
   }
@@ -299,7 +303,8 @@ export class HttpConnection {
     if (this.#state === "closed" || this.#state === "lingering") return;
     if (this.#input.length === 0) this.#headSinceMs = this.#context.nowMs();
     if (this.idleSinceMs !== undefined) {
-      // A request begins. Its first bytes may have waited in the socket, but not for longer than `BACKLOG_MS`.
+      // A new request begins, so the client was connected recently. Subtract `BACKLOG_MS`, because the first bytes
+      // may have waited in the socket for that long.
       this.#connectedMs = Math.max(this.#connectedMs, this.#headSinceMs - BACKLOG_MS);
     }
     if (this.#head !== undefined) this.#bodyBytes += piece.length;
@@ -410,7 +415,7 @@ export class HttpConnection {
     const next = this.#next;
     this.#next = undefined;
     if (this.#state !== "answering" || next === undefined) return false;
-    // A request is checked only once, so that a replica that stalls again and again still serves it.
+    // Check a request for a hang-up only once, so that a replica that stalls again and again still serves it.
     const isUncheckedWrite = this.#hangUpCheck === undefined && !SAFE_METHODS.has(next.head.method);
     if (isUncheckedWrite && this.#mayHaveHungUp()) {
       this.#next = next;
@@ -437,7 +442,10 @@ export class HttpConnection {
     return true;
   };
 
-  /** Treats the first write like one after a pause. The client may have given up before its connection was accepted. */
+  /**
+   * Makes the first write request check for a hang-up, as after a pause. For a connection that waited in the
+   * backlog, whose client may have given up before it was accepted.
+   */
   suspectHangUp(): void {
     this.#isHangUpSuspected = true;
   }
@@ -622,7 +630,7 @@ export class HttpConnection {
   }
 }
 
-/** An empty text gets no chunk, because an empty chunk ends the body. */
+/** Encodes text as one chunk. An empty text gets no chunk, because an empty chunk would end the body. */
 function chunkOf(text: string): string {
   return text === "" ? "" : `${Buffer.byteLength(text).toString(16)}\r\n${text}\r\n`;
 }

@@ -1,7 +1,7 @@
 /** Server-sent events (HTML standard, 9.2): the parts of an event stream that the server itself needs. @module */
 import type { HttpRequest, HttpResponse } from "./exchange.ts";
 
-/** The head of a response with events. Without the header, nginx holds events back until its buffer is full. */
+/** The head of an event stream. Without `X-Accel-Buffering`, nginx holds events back until its buffer is full. */
 export const EVENT_STREAM = {
   status: 200,
   // Without the charset, Python's `requests` decodes the events as Latin-1.
@@ -12,7 +12,7 @@ export const EVENT_STREAM = {
 /** Makes an `EventSource` wait for a second before it connects again. */
 export const RETRY_LINE = "retry: 1000\n";
 
-/** The statuses of failures that may pass, such as a full disk or an election. */
+/** The statuses of temporary failures, such as a full disk or an election. */
 const TEMPORARY: ReadonlySet<number> = new Set([503, 504, 507]);
 
 const WATCH_PATH = /^\/v1\/keyspaces\/[^/]+\/watch$/;
@@ -40,7 +40,7 @@ export function forEventSource(
 ): HttpResponse {
   if (!TEMPORARY.has(response.status) || method !== "GET" || !WATCH_PATH.test(path)) return response;
   if (!headers?.get("accept")?.toLowerCase().includes("text/event-stream")) return response;
-  // The id is repeated, because by the standard an event without one would clear the client's cursor.
+  // Send the client's last event id back, because by the standard an event without an id would clear its cursor.
   const id = headers.get("last-event-id");
   const idLine = id === undefined ? "" : `id: ${id}\n`;
   return { ...EVENT_STREAM, body: `${RETRY_LINE}${idLine}${endEvent(response.body)}` };

@@ -75,7 +75,7 @@ export function errorBody(failure: Failure): Omit<Failure, "definite"> & { reado
   return { code, message, definite: isDefinite(failure), ...withStepTexts(details) };
 }
 
-/** Gives each step of a trace its sentence. */
+/** Adds a human-readable `text` to each step of a trace. */
 export function withStepTexts<T extends { readonly trace?: readonly TraceStep[] }>(traced: T): T {
   return traced.trace
     ? { ...traced, trace: traced.trace.map((step) => ({ ...step, text: stepText(step) })) }

@@ -142,10 +142,11 @@ function addJson(
   text: string,
   { rules, isTyped }: { readonly rules: FieldRules; readonly isTyped: boolean },
 ): HttpResponse | undefined {
-  // A value lies within the body, and in a list also within its request, and perhaps within the field `list`.
+  // Count the levels of JSON around a value, so that the depth limit applies to the value alone: 1 for an object, 2
+  // for an array of requests, and 3 for such an array inside an object.
   const envelope = rules.list === undefined ? 1 : text.trimStart().startsWith("[") ? 2 : 3;
   const input = parseJsonInput(text, { depthMax: HTTP_JSON_DEPTH_MAX, envelope });
-  // `curl -T` sends a file without a media type.
+  // Without a media type, the body may be meant as text, because `curl -T` sends a file that way.
   const mayBeText = !isTyped && rules.body.includes("text");
   if (!input.ok) {
     const isJson = input.failure.kind !== "syntax";

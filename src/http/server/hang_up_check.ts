@@ -5,13 +5,17 @@
  * another replica, the old write would overwrite the newer one. So the server drops it.
  *
  * The end of the input does not prove a hang-up: `nc -N` half-closes its connection and still reads the response.
- * But a closed socket answers data with a TCP reset, which fails the next write. So the check sends the bytes that
- * begin every response, one at a time. A client that still reads receives an ordinary response.
+ * But a closed socket answers data with a TCP reset, which makes the next socket write fail. So the check sends the
+ * bytes that begin every response ("HTTP/1.1 "), one at a time. A client that still reads receives an ordinary
+ * response.
  * @module
  */
 import { STATUS_LINE_PREFIX } from "./response_head.ts";
 
-/** The end of the input is read after the request, and TLS reports it later still. This many timers cover both. */
+/**
+ * The check first waits for this many short timers, so that an end of input has time to be noticed. The end is read
+ * after the request, and TLS reports it later still.
+ */
 const READ_TURNS = 4;
 const READ_TURN_MS = 2;
 /** The delay after each byte. The reset must arrive before the last byte is sent, 400 ms after the first. */

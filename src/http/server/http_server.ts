@@ -64,7 +64,8 @@ const TIMEOUTS: Timeouts = {
   headMs: 10_000,
   bodyMs: 10_000,
   bodyBytesPerSecond: 64 * 1024,
-  // No common period: a job that runs every minute would send its request just as its connection closes.
+  // Deliberately not a round number. With 60 s, for example, a job that runs every minute would send its request
+  // just as its connection closes.
   idleMs: 97_000,
   displaceMs: 1000,
   stallMs: 10_000,
@@ -186,7 +187,10 @@ export class HttpServer {
     await closed;
   }
 
-  /** Ends the kept-alive connections without a request. A new connection stays, since its request is due. */
+  /**
+   * Ends the idle keep-alive connections. A new connection stays open, because its first request is probably on the
+   * way.
+   */
   #drainIdle(): void {
     for (const connection of this.#connections) {
       if (connection.idleSinceMs !== undefined && !connection.isSilent) connection.drain();
@@ -233,7 +237,7 @@ export class HttpServer {
       turns,
       nowMs: () => performance.now(),
       resumedMs: () => {
-        // After a pause, a request may be read before the next sweep runs.
+        // Detect a pause here too, because after a pause a request may be read before the next sweep runs.
         this.#detectPause(performance.now());
         return this.#resumedMs;
       },

@@ -1,9 +1,10 @@
 /**
  * Accepts connections at one address.
  *
- * On Deno, a `node:net` listener ignores a failed accept, for example for a lack of file descriptors, and then never
- * looks at its socket again. So a listener that has accepted nothing since the last sweep is woken. That makes no
- * difference to a healthy one, and the clients in the backlog of a stalled one keep their connections.
+ * On Deno, a `node:net` listener ignores a failed accept, for example for a lack of file descriptors, and then
+ * never looks at its socket again. So each sweep wakes a listener that has accepted nothing since the last sweep.
+ * Waking does not affect a healthy listener, and the clients in the backlog of a stalled listener keep their
+ * connections.
  * @module
  */
 import { createServer, type Server, type Socket } from "node:net";
@@ -17,7 +18,9 @@ const BACKLOG_TURNS_MAX = 10;
 /** Options of a listener. */
 export interface ListenerOptions {
   readonly place: HostAndPort;
-  /** With `mayHaveWaited`, the connection may have been in the backlog for long. */
+  /**
+   * Called for each accepted connection. `mayHaveWaited` is set if it may have been in the backlog for a long time.
+   */
   onSocket(socket: Socket, arrival: { readonly mayHaveWaited: boolean }): void;
   /** Called with each sweep that finds no file descriptor for a new connection. */
   onShortage(): void;
@@ -30,7 +33,10 @@ export class Listener {
   #port = 0;
   #acceptedCount = 0;
   #countAtSweep = 0;
-  /** Set from a lack of descriptors until the backlog is empty. At other times no connection has waited for a wake. */
+  /**
+   * Set when file descriptors run out, and cleared once the backlog is empty. Only while it is set can a connection
+   * have waited in the backlog for the listener to be woken.
+   */
   #isBehind = false;
   /** Set for the turn of the event loop in which a woken listener accepts its backlog. */
   #waking: ReturnType<typeof setImmediate> | undefined;
@@ -41,7 +47,8 @@ export class Listener {
     // response.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (socket) => {
       this.#acceptedCount++;
-      // If this connection has taken the last descriptor, it may be free again before a sweep can notice.
+      // Check for a shortage now. If this connection has taken the last descriptor, that descriptor may be free
+      // again before a sweep can notice the shortage.
       this.#isBehind ||= countFreeDescriptors(1) === 0;
       options.onSocket(socket, { mayHaveWaited: this.#waking !== undefined });
     });
@@ -72,7 +79,8 @@ export class Listener {
       this.#isBehind = true;
       return this.#options.onShortage();
     }
-    // As in libuv, listening again only makes the event loop poll the socket. `Server` has no public method for that.
+    // Wake the listener by calling `listen` on its handle. As in libuv, listening again only makes the event loop
+    // poll the socket. `Server` has no public method for that.
     this.#server._handle?.listen(BACKLOG);
     if (!this.#isBehind) return;
     this.#waking ??= setImmediate(() => {
@@ -88,7 +96,7 @@ export class Listener {
   async acceptBacklog(): Promise<void> {
     for (let turn = 0; turn < BACKLOG_TURNS_MAX; turn++) {
       const count = this.#acceptedCount;
-      // The event loop polls for connections between its timers and `setImmediate`.
+      // Wait for a timer and then for `setImmediate`, because the event loop polls for connections between the two.
       await new Promise((resolve) => setTimeout(() => setImmediate(resolve)));
       if (this.#acceptedCount === count) return;
     }

@@ -30,7 +30,7 @@ export const form = (name, submit, ...children) =>
   }, children);
 
 /**
- * A table whose first row is the header. The last cell of a short row takes the rest of it.
+ * A table whose first row is the header. The last cell of a short row spans the remaining columns.
  * @param {readonly (readonly (string | Markup)[])[]} rows
  * @param {(text: string, column: number) => string | false} lookOf the class of a cell
  */

@@ -8,7 +8,7 @@ import { clusterNowMs } from "./state.js";
 
 const VALUE_CHARS_SHOWN = 2000;
 
-/** Large copies are read less often. */
+/** The polling interval is at least 1 ms per this many characters of values, so large copies are read less often. */
 const CHARS_PER_MS = 1000;
 
 const STATE_WORDS = {
@@ -48,7 +48,7 @@ export function expiryText(expiresMs) {
 }
 
 /**
- * A value, or a word in its place.
+ * Shows a value, or the word "deleted", "expired" or "empty" in its place.
  * @type {(version: ListedVersion) => Markup}
  */
 function valueOf({ value, expires_ms, value_length = value?.length ?? 0 }) {

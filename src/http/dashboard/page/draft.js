@@ -4,7 +4,8 @@ import { visible } from "./copies.js";
 import { clusterNowMs } from "./state.js";
 
 /**
- * A text field turns CR into LF and hides control characters, so some values need another spelling in it.
+ * A value as the text field shows it. A text field turns CR into LF and hides control characters, so `spelling`
+ * says how the stored value was converted.
  * @typedef {{ text: string, spelling: "plain" | "crlf" | "escaped" }} Field
  */
 /**
@@ -12,8 +13,9 @@ import { clusterNowMs } from "./state.js";
  * @typedef {{ field: Field, live: readonly ListedVersion[], name: string }} Base
  */
 /**
- * `edit` is set once the value is edited, and `ttl` is empty while the expiry is to stay. A write with `context`
- * replaces the versions of the last answer. `isCarriedOver` is set if the key was typed after the last edit.
+ * The state of the form. `edit` is set once the value is edited, and `ttl` is empty if the expiry time is to be
+ * kept. A write with `context` replaces the versions of the last answer. `isCarriedOver` is set if the key was
+ * typed after the last edit.
  * @typedef {{ base?: Base, edit?: Field, ttl: string, context?: string, isCarriedOver?: boolean }} Draft
  */
 
@@ -56,7 +58,7 @@ export function baseOf(versions) {
 }
 
 /**
- * Undefined if the value is truncated, or if none of the key's replicas has answered.
+ * The base for editing a key. Undefined if the value is truncated, or if none of the key's replicas has answered.
  * @type {(row: KeyCopies) => Base | undefined}
  */
 export function baseOfCopies({ newest, copies }) {
@@ -67,7 +69,7 @@ export function baseOfCopies({ newest, copies }) {
 }
 
 /**
- * The time to live of a put: the one that was typed, or else what is left of the present one.
+ * The TTL fields of a put: the TTL that the user has typed, or else the remaining TTL of the stored value.
  * @type {(ttl: string, base: Base | undefined) => { ttl?: string, ttl_ms?: number }}
  */
 export function ttlFields(ttl, base) {

@@ -11,7 +11,7 @@ import { state, update } from "./state.js";
 const DURATIONS = new Map([[10_000, "for 10 s"], [60_000, "for 1 min"], [300_000, "for 5 min"]]);
 const SLOW_MS = 200;
 
-/** Setting a fault again with this duration ends it almost at once. */
+/** There is no request that ends a single fault, so the page sets the fault again with this short duration. */
 const END_MS = 1;
 
 /** @type {(id: string, fault: Fault, forMs?: number) => FaultRequest} */

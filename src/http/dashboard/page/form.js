@@ -54,7 +54,10 @@ function moveKeyTo(keyspace) {
   if (!isEdited(state.draft)) update({ draft: { edit, ttl, isCarriedOver: true }, isLoading: false });
 }
 
-/** Enter stores an edit, unless the key was typed after it: then the user may only want to look that key up. */
+/**
+ * Whether Enter sends a put instead of a get. It does after an edit, unless the key was typed after that edit: then
+ * the user may only want to look that key up.
+ */
 function enterPuts() {
   return may("write") && isEdited(state.draft) && !state.draft.isCarriedOver;
 }
@@ -66,7 +69,7 @@ function submit() {
 }
 
 /**
- * In the value, Enter alone begins a new line.
+ * Submits the form on Ctrl+Enter or Cmd+Enter, because Enter alone begins a new line in the value field.
  * @param {import("../../../view/pictures/markup.ts").PageEvent} event
  */
 function submitOnCtrlEnter(event) {
@@ -89,7 +92,7 @@ function fields() {
   const { text, spelling } = shownField(draft);
   const keyField = h("input", {
     ...VERBATIM,
-    // The field would drop line breaks, and so show another key.
+    // Escape line breaks, because the input field would drop them and so show another key.
     value: key.replaceAll("\n", "\\u000a").replaceAll("\r", "\\u000d"),
     placeholder: chosenKeyspace()?.keys === "byte" && "0 to 255",
     oninput: ({ target }) => typeKey(target.value),

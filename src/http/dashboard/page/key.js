@@ -15,7 +15,7 @@ let requestSerial = 0;
 /** The serial of the last write, until it has ended. */
 let writeSerial = -1;
 
-/** The name of the newest versions at the last poll. The answer to a get stays in the form until it changes. */
+/** Identifies the newest versions at the last poll. A value from a get stays in the form until they change. */
 let polledName = /** @type {string | undefined} */ (undefined);
 
 /** @type {Poll<KeyCopies>} */
@@ -30,7 +30,7 @@ export const copiesPoll = new Poll({
 });
 
 /**
- * The form follows the stored value until the user edits it.
+ * Updates the form with the stored value, unless the user has edited the form.
  * @param {Base} base
  */
 function follow(base) {
@@ -40,7 +40,8 @@ function follow(base) {
   if (draft.base !== undefined && (isEdited(draft) || !isNews)) return;
   const context = base.name === draft.base?.name ? draft.context : undefined;
   update({ draft: { ...draft, base, context }, isLoading: false });
-  // Whoever has typed a key and moved to the empty field is about to type a whole value.
+  // Select the loaded value if the cursor is already in the empty value field. The user is about to type a whole
+  // value, which should replace the loaded text.
   const field = document.activeElement;
   if (field instanceof HTMLTextAreaElement && !draft.base && !draft.edit && !isLoading) field.select();
 }
@@ -50,7 +51,8 @@ export function keyspacePath() {
 }
 
 /**
- * The key is in the query, because browsers remove the segments `.` and `..` from a path.
+ * The URL of the chosen key. The key is in the query, because browsers remove the segments `.` and `..` from a
+ * path.
  * @param {string} collection
  */
 function keyPath(collection) {
@@ -71,7 +73,8 @@ export function chooseKey(keyspace, key, base) {
 }
 
 /**
- * What the user has typed into the other fields stays. The value of the previous key does not.
+ * Switches to a key that the user has typed. Keeps the edits in the other fields, but drops the value that was
+ * loaded for the previous key.
  * @param {string} key
  */
 export function typeKey(key) {
@@ -138,7 +141,8 @@ export async function writeKey(method) {
   /** @type {import("./requests.js").Answer<KeyCopies>} */
   const { json: copies, error } = await ask("GET", keyPath("copies"));
   const stored = copies && baseOfCopies(copies);
-  // A key and a value that were typed faster than the page loads replace the value in an eventual keyspace.
+  // In an eventual keyspace, skip the check for changes if the user has typed or deleted before the stored value
+  // was loaded. The write then simply replaces that value.
   const isBlind = !draft.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
   const isUnseen = stored && stored.name !== (draft.base?.name ?? "") && !isBlind &&
     !(losesNothing && draft.base?.live[0] && stored.live[0]);
@@ -146,7 +150,8 @@ export async function writeKey(method) {
   if (base === undefined || isUnseen) {
     const reason = base ? changeText(base, method) : error?.message ?? "no replica of the key has answered.";
     const receipt = { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad", trace: [] };
-    // The form has the last copy of a value that is gone, and the next Put stores it again.
+    // If the key was deleted or has expired, keep the shown value as an edit. The form may have its last copy, and
+    // the next Put stores it again.
     const isGone = method === "PUT" && isUnseen && stored.live[0] === undefined;
     return endWrite(serial, receipt, { base, ...isGone && { edit: shownField(state.draft) } }, copies);
   }
@@ -173,15 +178,17 @@ function sendWrite(method, target, draft, isStrong) {
   const condition = stamp === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${stamp}"` };
   const headers = isStrong ? condition : {};
   if (method === "DELETE" && isStrong) return ask(method, target, { headers });
-  // The context may cover fewer siblings than the form shows.
+  // With siblings, let `deleteKey` fetch a fresh context, because the form's context may cover fewer siblings than
+  // the form shows.
   if (method === "DELETE") return deleteKey(target, hasSiblings() ? undefined : context);
   const body = { value: storedText(shownField(draft)), context, ...ttlFields(ttl, base) };
   return ask(method, target, { body, headers });
 }
 
 /**
- * With siblings, a delete without a context replaces nothing, so a get and a second delete follow, as in
- * `client/delete.ts`. Only such a keyspace answers with a context and no session.
+ * Deletes a key. In a keyspace with siblings, a delete without a context removes nothing, so a get fetches the
+ * context and a second delete follows, as in `client/delete.ts`. Such a keyspace is recognized by an answer that
+ * has a context but no session.
  * @type {(target: string, context: string | undefined) => Promise<KeyAnswer>}
  */
 async function deleteKey(target, context) {

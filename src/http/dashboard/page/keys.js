@@ -11,7 +11,7 @@ import { chosenKeyspace, may, state, update } from "./state.js";
 
 const PAGE_KEYS = 10;
 
-/** A page behind many deleted keys is read less often. */
+/** Each deleted key that a page has skipped adds this much to the polling interval, because such pages are costly. */
 const MS_PER_SKIPPED_KEY = 2;
 
 /** @type {Poll<CopiesPage>} */
@@ -31,7 +31,10 @@ export const pagePoll = new Poll({
 
 let counting = new AbortController();
 
-/** Numeric keys have no prefix, so their search begins at a number. The replica refuses other text. */
+/**
+ * The query for the current search. Numeric keys have no prefix, so their listing starts at the number that was
+ * typed. Other text is passed on, for the replica to refuse.
+ */
 function searchQuery() {
   const { search } = state;
   if (search === "") return new URLSearchParams();
@@ -62,7 +65,8 @@ export function chooseKeyspace(keyspace, key = "") {
 }
 
 /**
- * If the chosen keyspace takes only numbers, and `text` is none: the way to a keyspace with text keys.
+ * A hint that points to a keyspace with text keys, if the chosen keyspace takes only numbers and `text` is not a
+ * number.
  * @type {(text: string, choose: (keyspace: string) => void) => ReturnType<typeof h> | undefined}
  */
 export function textKeyAdvice(text, choose) {
@@ -87,7 +91,7 @@ function toggleDeleted() {
   turnTo([]);
 }
 
-/** Counting reads all keys, so only a click starts it. */
+/** Counts the keys that match the search. Runs only on a click, because counting reads all those keys. */
 async function countKeys() {
   counting.abort();
   const { signal } = counting = new AbortController();
@@ -157,11 +161,11 @@ export function keyTable({ keyspaces, replicas }) {
     "tr",
     {},
     ["Key", "Value", "Expires"].map((text) => h("th", { scope: "col" }, text)),
-    // An address breaks before its port.
+    // Let a long address wrap before its port.
     ids.map((id) => h("th.name", { scope: "col" }, id.split(/(?=:)/).flatMap((part) => [h("wbr"), part]))),
   );
   const label = chosenKeyspace()?.keys === "byte" ? "From key, 0 to 255" : "Search by prefix";
-  // `disabled` would take the focus from the button on the last page.
+  // Use `aria-disabled`, because `disabled` would take the focus from the button on the last page.
   /** @type {(label: string, isPossible: boolean, cursors: string[]) => ReturnType<typeof h>} */
   const turner = (label, isPossible, to) =>
     button(label, () => isPossible && turnTo(to), { "aria-disabled": String(!isPossible) });

@@ -11,7 +11,7 @@ import { expiryText, timeText, visible } from "./copies.js";
 const RECEIPT_VALUE_CHARS = 40;
 
 /**
- * `before` has the copies that the page showed before a get.
+ * Builds the receipt for an answer. `before` has the copies that the page showed before a get.
  * @type {(method: string, answer: KeyAnswer, begunMs: number, before?: KeyCopies) => { text: string, look: string, trace: Step[] }}
  */
 export function receiptOf(method, { json, error }, begunMs, before) {

@@ -8,11 +8,11 @@ import { state, update } from "./state.js";
  * @typedef {{ json: T, error?: undefined } | { json?: undefined, error: Problem }} Answer
  */
 
-/** The name in `sessionStorage`, which the browser forgets when the tab is closed. */
+/** The key of the secret in `sessionStorage`, which the browser clears when the tab is closed. */
 export const SECRET = "quartet secret";
 export const POLL_MS = 1000;
 
-/** The pause in typing after which the page asks. */
+/** The page sends its request once the user has stopped typing for this long. */
 export const TYPING_MS = 200;
 
 /**
@@ -46,7 +46,8 @@ export async function ask(method, target, { body, headers: more, timeoutMs = 10_
     }
     return response.ok ? { json } : { error: json.error ?? { code: response.status, message: "no reason" } };
   } catch {
-    // The browser's own message, such as "Failed to fetch", names neither the replica nor a reason.
+    // Use our own message, because the browser's, such as "Failed to fetch", names neither the replica nor a
+    // reason.
     const outcome = method === "GET" ? "" : " The request may have taken effect.";
     return {
       error: { code: "no answer", message: `The replica at ${location.host} does not answer.${outcome}` },
@@ -70,7 +71,7 @@ export class Poll {
     this.#options = options;
   }
 
-  /** Aborts the earlier request, so that a late answer never replaces a newer one. */
+  /** Polls again after `delayMs`. Aborts the earlier request, so that a late answer never replaces a newer one. */
   restart(delayMs = 0) {
     this.#running.abort();
     const { signal } = this.#running = new AbortController();

@@ -37,9 +37,10 @@ export function wholePage(logIn) {
 
 /** @param {ClusterState | undefined} view */
 function header(view) {
-  // These links help when the replica of this page is down or paused.
+  // Link to this page on every replica, for use when the replica that serves it is down or paused.
   const links = (view?.replicas ?? []).map(({ id, http }) => {
-    // At 0.0.0.0 a browser connects to its own machine.
+    // Replace a wildcard address with the page's host, because at 0.0.0.0 a browser would connect to its own
+    // machine.
     const address = http?.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, location.hostname);
     const current = id === view?.asked && "page";
     const href = `${location.protocol}//${address}/${location.hash}`;
@@ -89,7 +90,8 @@ function loginForm({ text, problem }, logIn) {
 }
 
 /**
- * Its height is fixed, so that nothing moves from under the pointer when the health changes.
+ * The banner with the cluster's health. Its height is fixed, so that the controls below do not move when the health
+ * changes.
  * @param {ClusterState} view
  */
 function verdict({ shown: { health, move } }) {
@@ -148,7 +150,7 @@ function causeList(view) {
 }
 
 /**
- * The replica draws one picture for all browsers, so the page marks its own choice in it.
+ * Marks the chosen replica in the picture. The page does this itself, because all browsers get the same picture.
  * @type {(markup: Markup | string) => Markup | string}
  */
 function withChosenReplica(markup) {

@@ -52,7 +52,7 @@ function openAddress() {
   else chooseKeyspace(may("read", usual) ? usual : rights.read[0] ?? usual);
 }
 
-/** The key is in the fragment, which reaches no log of a proxy. */
+/** Saves the keyspace and key in the URL. They go into the fragment, which never reaches the log of a proxy. */
 function saveAddress() {
   const { keyspace, key } = state;
   const hash = `#${new URLSearchParams(key === "" ? { keyspace } : { keyspace, key })}`;
@@ -75,7 +75,8 @@ document.addEventListener("update", () => {
   const subject = JSON.stringify([state.tab, state.keyspace, state.tab === "Vector clocks" && state.key]);
   if (subject !== tablesSubject) resetTables();
   tablesSubject = subject;
-  // A request may have changed a key of the table, which is read seldom if its values are large.
+  // Reload the table after a request, which may have changed one of its keys. The next poll could be far off if the
+  // values are large.
   if (state.receipt !== undefined && state.receipt !== shownReceipt) pagePoll.restart();
   shownReceipt = state.receipt;
   saveAddress();

@@ -18,7 +18,7 @@ export const state = {
   faultMs: 60_000,
   faultResult: "",
   keyspace: "",
-  /** A prefix, or the first of numeric keys. */
+  /** The search text: a prefix or, for numeric keys, the first key to list. */
   search: "",
   /** The last key of each earlier page. */
   cursors: /** @type {string[]} */ ([]),

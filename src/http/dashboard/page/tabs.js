@@ -11,7 +11,8 @@ import { state, update } from "./state.js";
 export const RATE_POINTS = 60;
 
 /**
- * `mechanism` names the tables of `/v1/show` that follow the parts.
+ * The tabs, by title. `parts` draws a tab's own content. `mechanism` selects the tables of `/v1/show` to show below
+ * it.
  * @type {Record<string, { parts?: (view: ClusterState) => Child[], mechanism?: string }>}
  */
 const TABS = {
@@ -34,7 +35,7 @@ const TABS = {
 const DISK_NOTE =
   "“disk used” includes the space that a replica reserves for its log, even while it has no keys.";
 
-/** A comparison of Merkle trees is work for all replicas, so only a click starts one. */
+/** Whether a comparison of Merkle trees was requested. Only a click starts one, because it loads all replicas. */
 let isComparing = false;
 
 /** @type {Poll<{ tables: Table[] }>} */
