@@ -5,13 +5,16 @@ import { checkDeno } from "./src/cli/deno_version.ts";
 
 checkDeno({ runsReplicas: Deno.args[0] === "replica" });
 
-// A replica reopens its log on SIGHUP, even under `nohup`. Until it does, log rotation must not kill it.
+// Keep SIGHUP from ending a replica, even under `nohup`, because a replica uses that signal to reopen its log. The
+// empty handler covers the startup, when log rotation would otherwise kill the process.
 if (Deno.args[0] !== "replica") preserveNohup();
 else if (Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => {});
 keepDebuggerClosed();
 
-// The bundle cannot have an `await` here; see `scripts/compile/binary.ts`. Without one, Deno would exit with 0 if the
-// command waited for something that can no longer happen. `Deno.exit` does not fire `beforeunload`.
+// Report a failure if the event loop runs empty before the command is done. Otherwise Deno would exit with 0 when
+// the command waits for something that can no longer happen. A top-level `await` would detect that, but the bundle
+// cannot have one (see `scripts/compile/binary.ts`). A finished command calls `Deno.exit`, which does not fire
+// `beforeunload`.
 Deno.exitCode = 1;
 addEventListener("beforeunload", () => {
   const message = "error: quartet ended before its command was done, because nothing was left to wait for; " +
