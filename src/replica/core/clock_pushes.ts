@@ -117,9 +117,9 @@ export class ClockPushes {
   }
 
   /**
-   * Called when this replica gives up on a forwarded write. Pushes the local clock past the write's deadline, and
-   * tells the peers to do the same. The client may send its next write through any replica, and that write must get a
-   * greater stamp than the abandoned write can get.
+   * Called when this replica gives up on a forwarded write whose deadline is still ahead of the wall clock. Pushes
+   * the local clock past that deadline, and tells the peers to do the same. The client may send its next write
+   * through any replica, and that write must get a greater stamp than the abandoned write can get.
    */
   abandon(deadline: Stamp): void {
     const { peers } = this.#options;

@@ -1,4 +1,7 @@
-/** Warnings about what piles up while a member is away: tombstones that wait, and dropped hints. @module */
+/**
+ * Warns about two effects of a member's long absence: tombstones that cannot be removed yet, and dropped hints.
+ * @module
+ */
 import type { Warnings } from "../../base/warnings.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { PILE_COUNT_MIN } from "../../protocol/limits.ts";

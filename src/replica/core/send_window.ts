@@ -44,7 +44,8 @@ const IDLE_MS = 2000;
 const TIMEOUT_MS_MAX = 2000;
 
 /**
- * The lowest limit on the bytes that the peer has not stored yet. It lets a slow disk store much data with each sync.
+ * The limit on the bytes that the peer has not stored yet never falls below this value. A slow disk can thus store
+ * much data with each sync.
  */
 const UNCONFIRMED_BYTES_MIN = WINDOW_BYTES_MAX / 4;
 

@@ -18,7 +18,7 @@ const REMOVED_PER_ADDED = 2;
 /** Bounds the memory of the batches in flight. */
 const BATCHES_MAX = 256;
 
-/** Writes that are stored together, and that fit into the smallest segment. */
+/** Writes that are stored atomically. Together they fit into the smallest segment of the write-ahead log. */
 export interface SweepBatch {
   readonly writes: readonly StoreWrite[];
   readonly onApplied: (changes: readonly StoreChange[]) => void;
