@@ -36,10 +36,10 @@ export class Learner {
    * keys. See `#isOrphanedBy`.
    */
   #orphaned: Known | undefined;
-  /** The last replica of another cluster that has claimed this one as a member. */
+  /** The last sender from another cluster whose configuration also lists this replica as a member. */
   #rival: { readonly id: ReplicaId; readonly heardMs: number } | undefined;
   #isJoining = false;
-  /** The last replica that has sent a configuration without this one. */
+  /** The last sender of a configuration that does not list this replica. */
   #unlistedBy: ReplicaId | undefined;
 
   constructor(options: LearnerOptions, parts: { readonly voter: Voter; readonly reports: Reports }) {

@@ -23,7 +23,10 @@ export interface PendingEdit {
   readonly report: Pick<ConfigurationReport, "edit" | "wish">;
 }
 
-/** Applies the open edits of the cluster file to the agreed `content`. Returns undefined if there are no open edits. */
+/**
+ * Applies to the agreed `content` the edits of the cluster file that are not agreed yet. Returns undefined if there
+ * are no such edits.
+ */
 export function pendingEditOf(content: ClusterTable, start: ConfigurationStart): PendingEdit | undefined {
   const edits = openEdits(start);
   if (edits.length === 0) return undefined;

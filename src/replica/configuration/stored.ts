@@ -191,7 +191,7 @@ export function lostSecretText(id: ReplicaId): string {
     "without a token; unless you intend that, stop it, and start it with its secret or QUARTET_SECRET";
 }
 
-/** Whether a directory has never been part of a cluster, so that its file counts in full. */
+/** Whether a directory has never been part of a cluster. If so, its whole cluster file applies, not just edits. */
 export function isUnjoined(stored: StoredConfiguration | undefined): boolean {
   return stored === undefined || stored.mayFound === true && stored.vote.chosen.number === 0;
 }
@@ -321,8 +321,9 @@ export function localEdits({ content }: Agreed, edits: readonly Edit[]): Edit[] 
 }
 
 /**
- * Whether `QUARTET_FAULTS` is in effect. The start checks only the addresses in `VIEW`, and members that join
- * later may have others.
+ * Whether `QUARTET_FAULTS` is in effect. Without a secret, all members must be on loopback addresses. This is checked
+ * for each configuration, because the startup checks only the addresses in `VIEW`, and members that join later may
+ * have other addresses.
  */
 function environmentAllowsFaults(file: ClusterConfig, { members }: ClusterConfig): boolean {
   if (!file.isFromEnvironment || !file.faults) return false;

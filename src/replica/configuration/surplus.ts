@@ -39,7 +39,7 @@ const BATCH_COUNT = 256;
 /**
  * A batch of moved keys of eventual keyspaces ends after this many keys, but never within a cell. These keys are
  * scattered, so each costs a read. To keep clients from noticing, the batches are small, and each is followed by a
- * pause of `REST_FACTOR` times its duration.
+ * pause of `REST_FACTOR` times its duration, up to `REST_MS_MAX`.
  */
 const KEYS_COUNT = 64;
 const REST_FACTOR = 4;
