@@ -2,7 +2,8 @@
 import type { DirectoryState } from "../../protocol/status.ts";
 
 /**
- * The states that a directory cannot leave by itself. An operator must restart the replica, usually with `--rebuild`.
+ * The states that a directory cannot leave by itself. An operator must restart the replica with `--rebuild`. For
+ * "left out", restarting all replicas with `--restore` works too.
  */
 const FINAL = ["left out", "astray"] as const;
 

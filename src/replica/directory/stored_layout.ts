@@ -22,8 +22,9 @@ export class StoredLayout {
   }
 
   /**
-   * Reads the record. In data format 1 it may be a list of key ranges instead of a layout. Such a list stands for the
-   * `present` layout if it covers all `held` keyspaces, and otherwise for an outdated layout.
+   * Reads the record. In data format 1 it may be a list instead of a layout, with a string for each keyspace that
+   * identifies the stored cells (`Keyspace.holdingOf`). Such a list stands for the `present` layout if it matches all
+   * `held` keyspaces, and otherwise for an outdated layout.
    */
   recover(present: Layout, held: readonly Keyspace[]): void {
     const { store, selfId } = this.#core;
