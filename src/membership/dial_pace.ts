@@ -34,7 +34,7 @@ const PEERS_MAX = 4;
 /** A welcome counts as lost when it has taken this many times as long as the hello of a later dial. */
 const HELLOS_PER_WELCOME = 3;
 
-/** The settings that determine when a spare dial begins. Both may change at run time. */
+/** The values that determine when a spare dial begins. Both may change at run time. */
 export interface DialTerms {
   readonly redialCapMs: number;
   readonly peerCount: number;

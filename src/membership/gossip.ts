@@ -95,8 +95,8 @@ export class Gossip {
     for (let i = 0; i < ids.length; i++) {
       // Tries the same index first. Why: the sender nearly always has the same members, in the same order.
       const index = ids[i] === this.#ids[i] ? i : this.#indexes.get(ids[i]!);
-      // Adopt any greater count, even for the local member. Such a count is from before this member's restart, and
-      // its next count must be higher still.
+      // Adopt any greater count, even for the local member. A greater count for the local member is from before its
+      // restart, and its next count must be higher still.
       if (index === undefined || counts[i]! <= this.#counts[index]!) continue;
       this.#counts[index] = counts[i]!;
       this.#lastHeartbeatMs[index] = nowMs - ages[i]!;
