@@ -38,7 +38,10 @@ export type AttemptEnd =
   | { readonly kind: "answered"; readonly result: Result<Reply, Failure> }
   /** One side has refused the other in the handshake, so the request was not sent. */
   | { readonly kind: "refused"; readonly failure: Failure }
-  /** The connection was replaced, and the request has had no effect. A new connection may take it. */
+  /**
+   * The connection was replaced, and the request has had no effect. The client sends the request again over a new
+   * connection.
+   */
   | { readonly kind: "replaced" }
   /** No connection could be made, so the request was not sent. `reason` is a short phrase. */
   | { readonly kind: "unreachable"; readonly reason: string; readonly isPortClosed?: boolean };
@@ -60,13 +63,19 @@ export interface Opening {
 /** Opens connections without sending a request. */
 export interface Dialer {
   isOpen(replica: string): boolean;
-  /** Calls `done` at most once, after returning. `failed` is absent if the connection is open. */
+  /**
+   * Starts to connect. Calls `done` at most once, and never synchronously. `failed` is absent if the connection is
+   * open.
+   */
   open(replica: string, timeoutMs: number, done: (nowMs: number, failed?: AttemptEnd) => void): Opening;
 }
 
 /** Carries requests to replicas. */
 export interface Link {
-  /** With a dialer, `attempt` needs an open connection. Without one, it connects, and replicas are tried in turn. */
+  /**
+   * If the link has a dialer, the client opens a connection with it before calling `attempt`. Otherwise `attempt`
+   * itself connects, and the client tries the replicas one after another.
+   */
   readonly dialer?: Dialer;
   /**
    * The time at which a part of a large answer last arrived from this replica. Other answers may be queued behind the
@@ -490,7 +499,7 @@ function unreachable({ request, candidates, at, misses }: Pending, wayOut: strin
   const reasons = misses.map(({ replica, reason }) => (hasSeveral ? `${replica}: ` : "") + reason).join("; ");
   const untried = candidates.slice(at + 1);
   const rest = untried.length === 0 ? "" : `; no time was left for ${untried.join(" ")}`;
-  // With --connect, the id of a replica is its address.
+  // Name the replica in the advice, unless its id is just its address, as with --connect.
   const running = isAddress(candidates[at]!) ? "a replica running there" : `${candidates[at]} running`;
   const unsent = isWrite(request) ? " Nothing was sent." : "";
   return {

@@ -133,7 +133,8 @@ export class TcpLink implements Link {
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
-    // If the connection has closed since it was opened, the request fails with the reason that the replica gave.
+    // Use the connection even if it has closed meanwhile. The request then fails with the reason that the replica
+    // gave.
     const open = this.#open.get(attempt.replica)!;
     // Uses no promise, and does not read the clock after a success: both cost too much with many requests in flight.
     open.send(attempt.request, attempt, (result) => {
@@ -324,7 +325,8 @@ async function speaksHttp(place: ReplicaAddress): Promise<boolean> {
   const exchange = socket?.write(encodeText("HEAD / HTTP/1.0\r\n\r\n")).then(() => socket.read(answer));
   if (exchange !== undefined) await unlessAborted(exchange.catch(() => {}), end.signal);
   clearTimeout(timer);
-  // In Deno 2.8, `close` alone neither ends a pending read nor tells the other side.
+  // Unref the socket after a timeout, and shut down its writing side. In Deno 2.8, `close` alone neither ends a
+  // pending read nor tells the other side.
   if (end.signal.aborted && socket !== undefined) unrefSoon(socket);
   await socket?.closeWrite().catch(() => {});
   socket?.close();

@@ -158,7 +158,10 @@ export function cursorsOf(batch: WatchBatch): (string | undefined)[] {
   });
 }
 
-/** Whether an answer has a reason to come early: the first cursor, changes, or a change of `maybe_stale`. */
+/**
+ * Whether an answer has news for which a replica ends its wait early: the first cursor of a watch, changes, or a
+ * different `maybe_stale`.
+ */
 function hasNews({ changes, maybe_stale }: Changes, after: string | undefined): boolean {
   return after === undefined || changes.length > 0 || parseCursor(after)?.isStale !== (maybe_stale === true);
 }
@@ -278,7 +281,7 @@ class StateReader {
     if (!this.#isByteKey) {
       const page = await scan({ prefix: String(key), limit: 1 });
       if (page?.ok !== false || page.failure.code !== "malformed_request") return page;
-      // The key may be a byte key that was given as text.
+      // The keyspace has refused the prefix, so try the key as a number: it may be a byte key that was given as text.
       this.#isByteKey = true;
     }
     return await scan({ after: Number(key) === 0 ? undefined : Number(key) - 1, limit: 1 });

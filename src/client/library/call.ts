@@ -111,8 +111,8 @@ export interface Execution {
   readonly timeoutMs: number;
   readonly deadline: Deadline | undefined;
   /**
-   * Whether the client knows if the write has happened. Set when the replica answers, even if the call was aborted
-   * before.
+   * Whether the client knows if the write has happened. Set after a definite failure, or after the success of a
+   * request for a single call, even if the call was aborted before.
    */
   readonly outcome: { isKnown: boolean };
 }
@@ -268,8 +268,8 @@ export class Call {
   }
 
   /**
-   * Whether no attempt has failed yet, and the call does not bypass the window. While such a call waits, it waits
-   * only for other calls, so their answers restart its time limit.
+   * Whether no attempt has failed yet, and the call does not bypass the window. While such a call is queued or held,
+   * it waits only for other calls, so their answers restart its time limit.
    */
   get isUntried(): boolean {
     return this.failedCount === 0 && !this.isUrgent;

@@ -28,12 +28,12 @@ export interface WatchOptions {
    *
    * If the options are the second argument of `watch`, an `after` that is not a cursor causes a warning, and is
    * treated as "0". But an empty value or a time, such as `null`, "", "now" or a `Date`, is treated as if `after`
-   * were absent.
+   * were absent. A time as text that starts with the watch's prefix is taken for a key, and is refused.
    */
   readonly after?: string;
   /**
-   * With `false`, the watch does not report renewals. A renewal is a write after which the key has an expiry time,
-   * and still has the value that was last reported.
+   * With `false`, the watch does not report renewals. A write is a renewal if the key's last reported change had the
+   * same value, and both have an expiry time.
    */
   readonly renewals?: boolean;
   /** Ends the watch, which then yields nothing more. */
@@ -256,7 +256,10 @@ function warnOfAsyncReset(result: unknown): void {
   );
 }
 
-/** Whether a change is more than a renewal. Keeps the values of the keys that expire in `expiring`. */
+/**
+ * Whether a change is more than a renewal. Also updates `expiring`, which has the last value of each key with an
+ * expiry time.
+ */
 function isNews({ key, value, version, siblings }: Change, expiring: Map<WireKey, string>): boolean {
   const before = expiring.get(key);
   expiring.delete(key);

@@ -27,9 +27,9 @@ export interface ConnectOptions {
    */
   readonly discover?: boolean;
   /**
-   * With `true`, `connect` returns without waiting for the cluster, which may be down. The client connects as soon as
-   * it can. Until then, each call waits for up to its time limit, and then fails with the cause, such as
-   * `unavailable` or `unauthorized`.
+   * With `true`, `connect` returns without waiting for the cluster, which may be down. The client connects in the
+   * background. Until it has connected, each call waits for up to its time limit, and then fails with the cause, such
+   * as `unavailable` or `unauthorized`.
    *
    * Locks and watches keep trying. A watch misses the changes made before it reaches a replica, unless its `after` is
    * "0".
@@ -42,15 +42,15 @@ export interface ConnectOptions {
    * fail with a `definite` error.
    *
    * The client learns of a lost majority only after the replicas' `request_timeout_ms`. If the program has been
-   * suspended or blocked for about a second, the client sends calls again, because the outage may be over. Locks,
-   * registrations and watches still wait, and so do calls to an eventual keyspace that has too few live replicas for
-   * their level.
+   * suspended or blocked for about a second, new calls are sent as usual, until the client has confirmed the outage
+   * again. Locks, registrations and watches still wait, and so do calls to an eventual keyspace that has too few live
+   * replicas for their level.
    */
   readonly fail_fast?: boolean;
   /**
    * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set in these
    * options or in the environment. If the file belongs to a local cluster, the client follows that cluster when it
-   * restarts on other ports, and does not connect to other people's local clusters.
+   * restarts on other ports, and does not use other people's local clusters.
    */
   readonly config?: string;
   /** The secret of the cluster, if it has one. White space around the secret is ignored. */
@@ -84,8 +84,8 @@ export interface ConnectOptions {
    * The maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it is
    * twice `request_timeout_ms`, plus 1000.
    *
-   * Unlike a limit that you set, the default limit does not count up to five pauses in which the program itself was
-   * suspended or blocked. It is also extended while a large answer is still arriving.
+   * Unlike a limit that you set, the default limit is extended by pauses in which the program itself was suspended or
+   * blocked, for up to five such pauses. It is also extended while a large answer is still arriving.
    */
   readonly timeout_ms?: number;
 }

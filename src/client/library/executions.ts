@@ -71,7 +71,7 @@ export class Executions {
   readonly #own: OwnWrites;
   readonly #onHedgeFailed: OnHedgeFailed;
   readonly #policy = new HedgePolicy();
-  /** In the order in which they were sent. */
+  /** The executions that may be hedged, in the order in which they were sent. */
   readonly #inFlight = new PassingMap<InFlight, InFlight>();
   /**
    * `#hedging` has the replicas with a hedged request in flight. `#lastHedged` is the last replica that was sent one.
@@ -93,7 +93,7 @@ export class Executions {
     this.#onHedgeFailed = onHedgeFailed;
   }
 
-  /** Calls `done` once, possibly before returning. */
+  /** Sends the request of an execution. Calls `done` once, possibly before returning. */
   start(execution: Execution, { mayHedge }: { readonly mayHedge: boolean }, done: OnExecuted): void {
     const { request, route, sentMs, timeoutMs, calls } = execution;
     const isHedged = mayHedge && HEDGED[request.op] === true;
@@ -142,8 +142,8 @@ export class Executions {
   }
 
   /**
-   * Marks the requests in flight to this replica as stranded. Called when the client has left a replica that is slow
-   * or silent.
+   * Marks the requests in flight to this replica as stranded. Called when the client leaves a replica because it is
+   * slow or silent, or to follow the leader.
    */
   strand(replica: string): void {
     for (const [entry] of this.#inFlight) entry.isStranded ||= entry.execution.route.replica === replica;
@@ -282,7 +282,7 @@ export class Executions {
   }
 
   /**
-   * Sends a stranded request to the new coordinator. If the request gets a key with a weak write, which the new
+   * Sends a stranded request to the new coordinator. If the request reads a key with a weak write, which the new
    * coordinator may lack, fails the attempt instead. The retry then asks the replica that has the write.
    */
   #resend(nowMs: number, entry: InFlight, coordinator: string): void {

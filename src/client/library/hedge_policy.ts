@@ -130,7 +130,7 @@ export class HedgePolicy {
     return nowMs < (this.#avoided.get(replica)?.untilMs ?? -Infinity);
   }
 
-  /** Called for the requests that are still at a replica which the client has left. */
+  /** Records how long a request has waited at a replica that the client has left, for `pickReplica`. */
   onStranded(replica: string, waitedMs: number): void {
     const avoided = this.#avoided.get(replica);
     if (avoided) avoided.waitedMs = Math.max(avoided.waitedMs, waitedMs);

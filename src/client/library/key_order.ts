@@ -90,8 +90,8 @@ export class KeyOrder {
   }
 
   /**
-   * Notes the answer to a write. If the write may have happened, earlier writes of its key count as overtaken. If its
-   * outcome is unknown, it leaves a fence.
+   * Notes the answer to a write. If the write may have happened, and the last write wins in its keyspace, earlier
+   * writes of its key count as overtaken. If the outcome is unknown, the write leaves a fence; see `fenceAfter`.
    */
   onAnswer(nowMs: number, call: Call, answer: Answer): void {
     if (!answer.ok && isDefinite(answer.failure)) return;

@@ -31,7 +31,7 @@ export interface PutOptions extends WriteOptions {
 
 /**
  * Options of an increment. The time to live applies only if the increment creates the counter. An existing counter
- * keeps its expiry time.
+ * keeps its expiry time. `keepAlive` and `register` take these options too, for the key that they renew.
  */
 export type IncrementOptions = CallOptions & Pick<PutOptions, "ttl" | "ttl_ms">;
 

@@ -41,8 +41,8 @@ export interface Lease extends AsyncDisposable {
    * Aborted when the key may have expired, that is, when the time to live has passed since the last successful
    * renewal was sent. Both the wall clock and the monotonic clock count for this.
    *
-   * The signal is also aborted when a renewal finds the key deleted or overwritten, when you call `release`, and when
-   * the client is closed.
+   * The signal is also aborted when a renewal finds the key deleted, when you call `release`, and when the client is
+   * closed. For a lease from `keepAlive`, it is also aborted when a renewal finds the key overwritten.
    */
   readonly signal: AbortSignal;
   /**
@@ -152,7 +152,10 @@ export class RenewedKey implements Lease {
     return !this.signal.aborted || (this.#isDraining && !this.#silence.signal.aborted);
   }
 
-  /** Writes the key together with `more`, and begins to renew it. Resolves to the stamp. Throws `QuartetError`. */
+  /**
+   * Writes the key, in a transaction that also has the conditions and operations of `more`, and begins to renew the
+   * key. Resolves to the stamp. Throws `QuartetError`.
+   */
   async begin(options: CallOptions, more: Partial<Transaction> = {}): Promise<number> {
     const stamp = orThrow(await this.#write(more, options));
     onAbort(this.#end.signal, onAbort(this.#place.calls.closed, () => this.#lose("the client was closed")));

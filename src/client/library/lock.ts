@@ -46,8 +46,8 @@ export interface Lock extends Lease {
 /** Options of a lock. */
 export interface LockOptions {
   /**
-   * The time to live of the lock in milliseconds: if the holder dies, the lock is freed after at most this long. The
-   * default is 10,000.
+   * The time to live of the lock's key in milliseconds. If the holder dies, the lock stays taken until the key
+   * expires, this long after its last renewal. The default is 10,000.
    */
   readonly ttl_ms?: number;
   /** The time to live as a duration, such as "30s", instead of `ttl_ms`. */
@@ -110,8 +110,8 @@ export async function acquire(
   } finally {
     for (const stop of stops) stop();
   }
-  // Leave the line. Success also shows that the cluster still answers, which `held` requires: the cluster may have
-  // failed during the wait.
+  // Leave the line. After a wait, report `held` only if leaving succeeds, because the cluster may have failed during
+  // the wait.
   const hasLeft = await contender?.leave() === true;
   if (signal?.aborted) {
     const error = new QuartetError(aborted(signal));

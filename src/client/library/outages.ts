@@ -88,7 +88,8 @@ export class Outages {
 
   /**
    * Called when a call of the program has used up its time, and turns on failing fast if the outage has lasted long
-   * enough. The test allows for one backoff less, because a call gives up early if it has no time left for the pause.
+   * enough. Long enough is `failFastMs` minus the longest backoff, because a call gives up before its deadline if it
+   * has no time left for the next backoff.
    */
   onGivenUp(nowMs: number, keyspace: KnownKeyspace, call: Call): void {
     for (const scope of scopesOf(keyspace, call.request)) {

@@ -23,7 +23,7 @@ export class SessionToken {
 function joined(one: string, other: string): string {
   const [earlier, later] = one < other ? [one, other] : [other, one];
   const [a, b] = [parseSession(earlier), parseSession(later)];
-  // Replicas of a later version may issue tokens in another format.
+  // Do not merge if a token is empty or cannot be parsed. Replicas of a later release may use another format.
   if (earlier === "" || a === undefined || b === undefined) return later;
   const session = greatest({ ...a }, { ...b }) as unknown as Session;
   const token = encodeSession({ ...session, vector: cutSession(foldOlder(session.vector)) });

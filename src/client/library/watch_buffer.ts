@@ -189,7 +189,8 @@ export class WatchBuffer {
   async room(): Promise<void> {
     if (this.#pace === "paused") await this.#pause();
     if (this.isRefreshing && this.#isFull) {
-      // No request is sent without room, so the program must not wait for an answer.
+      // End the refresh, because the watch sends no request while the buffer is full. Otherwise `first` would wait
+      // for an answer that never comes.
       this.#pace = "eager";
       this.#wake();
     }
