@@ -112,8 +112,9 @@ export class KeyvStore {
   }
 
   /**
-   * Adds a listener for the event "error". A failed call always rejects its promise. Keyv 5 treats a failed `get` as
-   * a miss, so the store also emits that failure as "error".
+   * Adds a listener for the event "error". A failed call rejects its promise. Keyv 5 treats a failed `get` as a miss,
+   * so the store also emits that failure as "error". Under Keyv 6, `deleteMany` does not reject, but emits "error"
+   * for each key that it fails to delete.
    */
   on(event?: string, listener?: (error: unknown) => void): this {
     this.#hasNewListener = true;
@@ -159,7 +160,7 @@ export class KeyvStore {
       await this.#client.deletePrefix(folder);
       return;
     }
-    // Note that the calling instance has no namespace. Keyv 6 calls `clear` only for such an instance, and clears a
+    // Record that the calling instance has no namespace. Keyv 6 calls `clear` only for such an instance, and clears a
     // namespace through the iterator.
     this.#keyv6.onCall("");
     const leftCount = await asOneCall(

@@ -67,7 +67,7 @@ export async function writeIfPresent(
 }
 
 /**
- * Like `deletePrefix`, but deletes only the entries that match. Like `deletePrefix`, it reads from a majority, so
+ * Like `deletePrefix`, but deletes only the entries that match. It lists and deletes at the level of a majority, so
  * that it misses no key. Resolves to the number of entries that did not match.
  */
 export async function deleteMatching(

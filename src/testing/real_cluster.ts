@@ -238,8 +238,8 @@ export class RealCluster implements AsyncDisposable {
   }
 
   /**
-   * Injects a fault that lasts for `forMs`, or until `heal`. Stopped replicas are not affected. Resolves when the
-   * fault is active. The other replicas detect a partition or a pause only after a timeout.
+   * Injects a fault that lasts for `forMs`, or until `heal`. Only a `wipe` affects stopped replicas. Resolves when
+   * the fault is active. The other replicas detect a partition or a pause only after a timeout.
    */
   async fault(fault: RealFault): Promise<void> {
     const { kind, replicas, forMs = 0 } = fault;
