@@ -43,7 +43,10 @@ export class PutBatch {
     return this.#queue.internalId((answer) => this.#set(at, answer));
   }
 
-  /** Answers a put that succeeded. Writes of one write batch that are answered together share the list `acked`. */
+  /**
+   * Records the answer to a put that succeeded. `acked` is compared with that of the previous put by identity,
+   * because the writes of one write batch that are answered together share one list.
+   */
   onWritten(
     { at, measure }: BatchEntry,
     { version, isNew, supersededBy }: WrittenPut,

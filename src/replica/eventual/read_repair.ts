@@ -33,7 +33,7 @@ const COMPARISONS_BURST = 256;
 interface RepairListener {
   onRepaired(pending: Pending, id: ReplicaId, copy: { readonly counts: boolean }): void;
   onFailure(pending: Pending, id: ReplicaId, why: QuestionFailure): void;
-  /** The local disk has refused the repair. */
+  /** Called when the repair of the local copy could not be stored. */
   onUnstored(pending: Pending): void;
 }
 

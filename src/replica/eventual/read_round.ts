@@ -42,8 +42,8 @@ export interface ReadRoundOptions {
   /** How concurrent versions are resolved. */
   readonly resolution?: Resolution;
   /**
-   * Whether keys are being handed over after a move, so that former replicas may have versions that all
-   * replicas in `asked` lack.
+   * Whether the keyspace is in the last step of a move (hand over). Former replicas may then still have versions
+   * that all replicas in `asked` lack.
    */
   readonly isHandedOver?: boolean | undefined;
   /**

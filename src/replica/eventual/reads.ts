@@ -34,9 +34,9 @@ import { type Dot, reaches, ReadRound } from "./read_round.ts";
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
 /**
- * A get that the local copy has answered may cause a comparison of all copies, for read repair. Comparisons
- * wait this long, so that they are sent together. With the wait for the next tick, the delay is at most 100
- * ms.
+ * A get that the local copy has answered may cause a comparison of all copies, for read repair. Comparisons wait
+ * this long, so that they are sent together. Including the wait for the next tick, a comparison is delayed by at
+ * most 100 ms.
  */
 const COMPARISON_WAIT_MS = 75;
 
@@ -452,7 +452,8 @@ export class Reads {
     const ids = needsFresh && keyspace.config.siblings ? round.askAgain() : [];
     if (ids.length === 0) return false;
     const { store, peers, selfId, questions } = this.#core;
-    // Answers to earlier requests to these replicas are obsolete.
+    // Stop waiting for these replicas to answer an earlier repetition of the read, because the new request replaces
+    // it.
     for (const earlier of pending.again) for (const id of ids) questions.take(earlier, id);
     const asker = this.#askerFor(pending);
     const alive = ids.filter((id) => id !== selfId && peers.isAlive(id));

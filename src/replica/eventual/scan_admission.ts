@@ -24,8 +24,8 @@ const VERSION_BYTES = 100;
 const USUAL_PEERS = 3;
 
 /**
- * A scan that has to wait is refused unless this many times the usual duration of a scan will be left when it
- * starts.
+ * A scan that has to wait is refused unless, when it starts, the time left until its deadline will exceed the usual
+ * duration of a scan by this factor.
  */
 const TIME_FACTOR = 2;
 

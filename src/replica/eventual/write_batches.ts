@@ -173,7 +173,7 @@ export class WriteBatches {
     this.#unansweredBytes += value?.length ?? 0;
   }
 
-  /** Sends and stores the open batches after a commit, or after a turn of events if the disk is idle. */
+  /** Sends and stores the open batches. Called after each commit, and at the end of a turn if the disk is idle. */
   close(): void {
     if (this.#open.length === 0) return;
     const batches = this.#open;
@@ -351,7 +351,7 @@ export class WriteBatches {
         this.#window.onTimeout(write.request.value?.length ?? 0, time);
       }
     }
-    // An unsent batch stays unfinished. Why: only the local disk can still store it.
+    // Leave a batch that was not sent unfinished. It waits only for the local disk, which may still store it.
     if (!batch.isSent || batch.isTimedOut) return;
     batch.isTimedOut = true;
     if (batch.isSettled) return;
