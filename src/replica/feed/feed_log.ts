@@ -250,9 +250,9 @@ export class FeedLog {
     const dropped = new Map<ReplicaId, readonly ByteString[]>();
     for (const [id, own] of missed) {
       if (!this.#readers.has(id)) continue;
-      // This reader has the whole batch, but an older backlog keeps its cursor from passing the record. So
-      // let `tidy` take the reader off the record. Otherwise a restart would give the reader hints for keys
-      // that it already has.
+      // If this reader has the whole batch but also an older backlog, let `tidy` remove the reader from the record.
+      // The backlog keeps the reader's cursor from passing the record, so after a restart the reader would
+      // otherwise get hints for keys that it already has.
       if (own.length === 0 && this.backlogOf(id).size > 0) this.#sparse.add(record);
       const left = own.filter((name) => !this.#add(id, name, record));
       if (left.length < own.length) this.#counters.add("hints_kept", own.length - left.length);
@@ -349,8 +349,8 @@ export class FeedLog {
       Math.max(BACKLOG_MEMORY_BYTES, hintBytesMax / 2),
       BACKLOG_MEMORY_SHARE * this.#queue.memory.limitBytes,
     );
-    // When the memory for backlogs is used up, refuse only readers that already have an equal share of it.
-    // Otherwise the backlog of one dead member could leave no room for the hints of all others.
+    // When the memory for backlogs is used up, refuse only readers that already use at least their equal share of
+    // it. Otherwise the backlog of one dead member could leave no room for the hints of all others.
     if (this.#memoryBytes >= memoryMax && memoryBytesOf(reader) >= memoryMax / this.#readers.size) {
       return false;
     }

@@ -105,7 +105,7 @@ interface FloorsOptions {
   readonly isAlive: (peer: ReplicaId) => boolean;
   readonly isFull: (peer: ReplicaId) => boolean;
   readonly isRecovering: () => boolean;
-  /** Called after the clock has observed a stamp that its ceiling should cover. */
+  /** Called after the clock has been advanced, so that a higher clock ceiling can be stored. */
   readonly onObserved: () => void;
 }
 

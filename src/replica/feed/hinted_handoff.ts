@@ -104,9 +104,9 @@ export class HintedHandoff {
   }
 
   /**
-   * Removes the hints that a successful anti-entropy pass with `id` has made unnecessary. These are the hints
-   * up to the stamp `until`: all of this replica's writes up to it were on the local disk when the pass
-   * began.
+   * Removes the hints that a successful anti-entropy pass with `id` has made unnecessary. Only hints up to the
+   * stamp `until` qualify, because the writes of this replica up to that stamp were on the local disk when the pass
+   * began. A hint stays if it has versions of its own, or if passes do not compare its keyspace.
    */
   onCompared(id: ReplicaId, until: Stamp): void {
     const delivery = this.#deliveryTo(id);
@@ -160,7 +160,8 @@ export class HintedHandoff {
       onAnswer: (_from, answer) => this.#onDelivered(id, delivery, sent, answer),
       onFailure: (_from, why) => this.#onFailure(id, delivery, sent, why),
     });
-    // Skip the probe if this batch is the whole backlog. The probe only serves to time the next batches.
+    // Send no probe (`core/link_probe.ts`) if this batch is the whole backlog. A probe only tells the send window
+    // when the next batch may follow.
     if (this.#feedLog.backlogOf(id).size === sent.length) return;
     probeLink(this.#core, { peer: id, keyspace: entries[0]!.keyspace, transfer, page: sent });
   }

@@ -300,10 +300,10 @@ export class KeptFloors {
    * Filters the versions received in an anti-entropy pass. `theirs` is the sender's local floor at the time
    * when it read them.
    *
-   * A version up to the kept floor is normally dropped, because it was deleted and its tombstone is gone. The
-   * exception is a live value from a sender whose floor has reached the kept floor. That sender has every
-   * delete up to the kept floor and still has the value, so the value was not deleted, and this replica must
-   * have lost it.
+   * A version up to the kept floor is normally dropped, because it may have been deleted by a tombstone that is
+   * gone. The exception is a live value from a sender whose floor has reached the kept floor. That sender has every
+   * delete up to the kept floor and still has the value. So the value was not deleted, and is accepted in case this
+   * replica lacks it.
    */
   siftPassed(keyspace: Keyspace, versions: readonly Version[], theirs: Stamp): readonly Version[] {
     const { keptFloor } = this.of(keyspace.name);
