@@ -228,9 +228,9 @@ export class RepairAnswers {
   }
 
   /**
-   * Decides which replica lacks versions of a key. If the records differ, the replica with the older stamp is
-   * taken to lack versions. If it has versions that the other replica lacks too, it sends them back after the
-   * merge.
+   * Decides which replica lacks versions of a key. If the records differ, the replica with the older stamp is taken
+   * to lack versions; with equal stamps, the peer is. If the other replica lacks some versions too, the receiver
+   * sends these versions back after the merge.
    */
   #whoLacksVersions(
     keyspace: Keyspace,
