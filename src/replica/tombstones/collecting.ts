@@ -190,7 +190,8 @@ export class Collecting {
     const isSame = before?.epoch === epoch;
     this.#heard.set(peer, {
       epoch,
-      // The greatest position is kept. Why: heartbeats may arrive out of order.
+      // Keep the greatest position that this directory of the peer has reported, because heartbeats may arrive out
+      // of order.
       lowest: isSame ? Math.max(lowest, before.lowest) : lowest,
       isKnowing: collection !== undefined || !recovering,
       hasMetUs: known_epochs.includes(this.#options.epoch) || isSame && before.hasMetUs,
