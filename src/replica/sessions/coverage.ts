@@ -113,8 +113,8 @@ export class Coverage {
   #covers(name: string, until: Stamp, floor: Stamp): boolean {
     const { origin, after } = partsOf(name);
     if (floor === Infinity || this.#positions.has(origin, { after, until })) return true;
-    // The floor applies only to current origins. Why: a write that was lost with its origin's disk may be on
-    // no replica, and the floor does not account for such a write.
+    // Use the floor only if the origin is the current data directory of a member. A write that was lost with its
+    // origin's disk may be on no replica, and the floor does not account for such a write.
     if (floor <= after || !this.#isCurrent(origin)) return false;
     return until <= floor || this.#positions.has(origin, { after: floor, until });
   }
