@@ -24,8 +24,8 @@ const DATA = 0x64; // "d"
 const NOTHING = new Uint8Array();
 
 /**
- * The limits of one search. `passedMax` limits the entries that the search steps over, because it must also
- * skip deleted entries, which do not count towards the page's size.
+ * The limits of one search. `passedMax` limits the deleted entries that the search skips, because these entries
+ * take time to read but do not count towards the size of the page.
  */
 const PAGE = { bytesMax: 256 * 1024, passedMax: 2048 };
 

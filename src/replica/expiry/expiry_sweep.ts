@@ -36,9 +36,7 @@ export class ExpirySweep {
    * Why: a batch of that size always fits into a log segment.
    */
   readonly #batchBytesMax: number;
-  /**
-   * The keyspaces whose expired keys are all in batches that are still being stored. The sweep skips them.
-   */
+  /** The keyspaces that the sweep skips, because all their expired keys are in batches that are being stored. */
   readonly #taken = new Set<string>();
   readonly #sweeper: Sweeper;
 
