@@ -175,7 +175,10 @@ export class Application implements Clock, CallerLink {
     action();
   }
 
-  /** Works off the backlog, one event at a time. As in a real event loop, timers run before sockets are read. */
+  /**
+   * Runs the events that became due during a pause, one at a time. As in a real event loop, timers run before
+   * sockets are read.
+   */
   #resume(): void {
     const { queue } = this.#world;
     if (this.#backlog === undefined || queue.nowMs < this.#pausedUntilMs) return;

@@ -123,8 +123,9 @@ export class Nemesis extends Accidents {
   }
 
   /**
-   * Restarts with the original cluster file the founding members that run another configuration, if `apply` has
-   * had no effect. That happens if the other replicas have no majority without them.
+   * If `apply` has had no effect, gives the original cluster file back to each founding member that runs
+   * another configuration, and restarts that member. `apply` fails if the other replicas have no majority
+   * without these members.
    */
   #undoEditIfApart(): void {
     const { replicas, fileAfter } = this.#options;
@@ -196,8 +197,8 @@ export class Nemesis extends Accidents {
   }
 
   /**
-   * Why these members may not lose data now; undefined if all members are up, and the others have undamaged copies.
-   * New members that are still copying keys are ignored.
+   * Why the simulator must not destroy data of `victims` now; undefined if all members are up, and the other
+   * members have undamaged copies. New members that are still copying keys are ignored.
    */
   #obstacleToLoss(victims: readonly SimReplica[]): string | undefined {
     const members = this.#options.replicas.filter(({ id, isMember }) =>

@@ -9,7 +9,10 @@ import type { Condition } from "../../protocol/request.ts";
 import type { Backlog } from "../scenario/scenario.ts";
 import { failureOf } from "./invoke.ts";
 
-/** With `hasReads`, a backlog makes one get, or one scan, after this many writes. */
+/**
+ * With `hasReads`, a backlog makes one get per `WRITES_PER_GET` writes, and one scan per `WRITES_PER_SCAN`
+ * writes.
+ */
 const WRITES_PER_GET = 20;
 const WRITES_PER_SCAN = 500;
 

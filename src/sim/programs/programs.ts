@@ -66,8 +66,8 @@ export class Programs {
   }
 
   /**
-   * The operations whose availability can be judged like that of a plain client's. Each was sent at once and to
-   * a single replica, had the full time limit, and was neither paused nor aborted.
+   * The operations whose availability can be judged as for a client without the library. Each was sent at once
+   * and to a single replica, had the full time limit, and was neither paused nor aborted.
    */
   undisturbed(): Set<Operation> {
     const { timeoutMs } = this.#options.profile;

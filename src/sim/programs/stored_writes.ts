@@ -16,7 +16,7 @@ import type { EventQueue } from "../world/event_queue.ts";
 export class StoredWrites {
   readonly #queue: EventQueue;
   readonly #placedIn: (keyspace: string) => Keyspace | undefined;
-  /** By store key, and then by version. */
+  /** The collected writes, indexed by store key and then by version. */
   readonly #writes = new Map<string, Map<string, StoredWrite>>();
   /** When each replica last stored a version of an eventual keyspace. */
   readonly #holders = new Map<StoredWrite, Map<ReplicaId, number>>();

@@ -56,7 +56,10 @@ export interface DrawOptions {
   readonly coordination?: Coordination;
   readonly siblings?: boolean;
   readonly mode?: KeyspaceConfig["mode"];
-  /** Whether replicas join and leave, and keys move. By default never with `faults`, `expiry` or `restores`. */
+  /**
+   * Whether replicas join and leave, and keys move. If unset, the seed decides, but there are no moves with
+   * `faults`, `expiry` or `restores`.
+   */
   readonly moves?: boolean;
   /**
    * Whether the cluster runs without a cluster file, and so changes its members even without a majority. Needs
@@ -69,7 +72,10 @@ export interface DrawOptions {
   readonly restores?: boolean;
   /** Whether clients use sessions. */
   readonly sessions?: boolean;
-  /** Whether clients are programs that use the library. By default only if no option but `moves` is given. */
+  /**
+   * Whether clients are programs that use the library. If unset, the seed decides, provided that no option
+   * other than `moves` is given.
+   */
   readonly library?: boolean;
   /**
    * Makes programs issue many calls: `backlogs` in a healthy cluster, streams of calls during a lasting
@@ -84,25 +90,34 @@ export interface DrawOptions {
    */
   readonly shortage?: Shortage;
   /**
-   * Whether the replicas are in distant regions, and are wiped so that they must fetch their data again. By
-   * default only if no option but `moves` is given.
+   * Whether the replicas are in distant regions, and are wiped so that they must fetch their data again. If
+   * unset, the seed decides, provided that no option other than `moves` is given.
    */
   readonly regions?: boolean;
   /** Whether all keyspaces are strong and start with `leader_lease` on, and faults try to break the lease. */
   readonly lease?: boolean;
   /** Whether the only faults are clean stops, after which watches must resume from their cursors. */
   readonly restarts?: boolean;
-  /** Whether most seeds get a client that scans in both directions. By default only if no option is given. */
+  /** Whether most seeds get a client that scans in both directions. Also applies if no option is given at all. */
   readonly scans?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
-  /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
+  /**
+   * Whether values expire while some clocks are wrong. If unset, the seed decides, but nothing expires with
+   * `moves`, `mode`, `library` or `founder`.
+   */
   readonly expiry?: boolean;
-  /** Whether clients contend for expiring strong keys. Needs `expiry`. By default only if no option is given. */
+  /**
+   * Whether clients contend for expiring strong keys. Needs `expiry`. If unset, true only if no option is
+   * given.
+   */
   readonly locks?: boolean;
   /** Whether settings are drawn from their whole permitted ranges. Only safety is judged then, not liveness. */
   readonly extremes?: boolean;
-  /** The fewest copies of a key. By default all members but one, unless no option but `moves` is given. */
+  /**
+   * The lowest replication factor to draw; by default the number of members minus 1. If no option other than
+   * `moves` is given, some seeds pick a value from `COPIES_MIN` instead.
+   */
   readonly copiesMin?: number;
   /** The grace period of tombstones. */
   readonly graceMs?: number;
@@ -160,7 +175,7 @@ const CALM_WITHOUT_FILE_PER_MILLE = 30;
  */
 const LEASE_PER_MILLE = 60;
 
-/** Share of the other seeds without any option in which keys move in a healthy cluster. */
+/** Chance that `drawAnyKind` picks a scenario in which keys move in a healthy cluster. */
 const CALM_MOVES_PER_MILLE = 30;
 
 /** Share of seeds with values that expire, and with wrong clocks. */
@@ -172,23 +187,23 @@ const LIBRARY_PER_MILLE = 480;
 /** Share of the seeds without any option that have a healthy cluster, and programs with backlogs. */
 const HEALTHY_PER_MILLE = 125;
 
-/** Share of the other seeds without any option that have a lasting outage, and a program with streams of calls. */
+/** Chance that `drawAnyKind` picks a scenario with a lasting outage, and a program with streams of calls. */
 const OUTAGE_PER_MILLE = 80;
 
-/** Share of the other seeds without any option in which a program with `fail_fast` meets an outage, and freezes. */
+/** Chance that `drawAnyKind` picks a scenario in which a program with `fail_fast` meets an outage, and freezes. */
 const FAIL_FAST_PER_MILLE = 70;
 
 /**
- * Shares of the other seeds without any option that have a fault which outlasts the requests (`drawLasting`),
- * and that run short of memory or disk space (`drawCrowded`).
+ * The chances that `drawAnyKind` picks a scenario with a fault that outlasts the requests (`drawLasting`), and
+ * a scenario that runs short of memory or disk space (`drawCrowded`).
  */
 const LASTING_PER_MILLE = 80;
 const CROWDED_PER_MILLE = 40;
 
-/** Share of the other seeds without any option in which watches must resume after clean stops of replicas. */
+/** Chance that `drawAnyKind` picks a scenario in which watches must resume after clean stops of replicas. */
 const RESTARTS_PER_MILLE = 50;
 
-/** Share of the other seeds without any option in which only hints repair the copies, and all values have a TTL. */
+/** Chance that `drawAnyKind` picks a scenario in which only hints repair the copies, and all values have a TTL. */
 const ONLY_HINTS_PER_MILLE = 40;
 
 /**
@@ -203,7 +218,7 @@ const LONG_TTL_MS = 3_600_000;
  */
 const REST_MS = 120_000;
 
-/** Share of the remaining seeds with programs in which one program's event loop is busy during partitions. */
+/** Chance that an ordinary scenario with programs gets a program whose event loop is busy during partitions. */
 const BUSY_PER_MILLE = 600;
 
 /**

@@ -88,7 +88,7 @@ export function withBacklogs(scenario: Scenario): Scenario {
   const syncMs = Math.min(SYNC_MS_MAX, timeoutMs * syncPart);
   const isBusy = timeoutMs >= BUSY_LIMIT_MS_MIN && random.chance(600);
   const keptPerMille = Math.min(1000, Math.floor(1000 * STEPS_MAX / scenario.steps.length));
-  // Leaves out the steps with a pause, which may outlast a limit or a lease.
+  // Leave out the steps that pause their program, because a pause may outlast a call's time limit or a lease.
   const steps = scenario.steps.filter(({ pauseMs }) => !pauseMs && random.chance(keptPerMille));
   const bulk = { ...KEYSPACES.bulk, replication: cluster.replicas };
   const backlogCount = random.between(1, 2);

@@ -29,16 +29,16 @@ export interface DrawLimits {
   readonly extremes: boolean;
   /** The fewest copies of an eventual keyspace. Unless this is 1, a strong keyspace has at least three. */
   readonly copiesMin: number;
-  /** Values that are not drawn, by key. */
+  /** The values that the options of the seed prescribe, by configuration key. These keys are not drawn. */
   readonly fixed: Values;
 }
 
 type Bounds = Pick<Range, "min" | "max">;
 
-/** The keys that cannot change until a keyspace is purged. */
+/** The configuration keys that make up a keyspace's kind. They cannot change until the keyspace is purged. */
 export const KIND_KEYS = ["mode", "keys", "siblings"];
 
-/** The simulated network has no TLS. */
+/** The settings that are never drawn. `tls` is left out, because the simulated network has no TLS. */
 const UNDRAWN = ["tls"];
 
 /**
@@ -91,8 +91,8 @@ const RESTART_PER_MILLE = 400;
 const ATTEMPTS = 4;
 
 /**
- * The largest cluster of any seed. Drawn settings must be valid for it too, because a later change may add
- * members and keyspaces.
+ * A cluster that is at least as large as that of any seed. Drawn settings must be valid for this cluster too,
+ * because a later change may add members and keyspaces.
  */
 const LARGEST = { replicas: 8, spares: 0, keyspace: { any: {} } };
 
@@ -159,7 +159,7 @@ export class ConfigDraw {
     return next;
   }
 
-  /** Gives some of these keys other values, in each keyspace. */
+  /** In each keyspace, draws new values for some of the configuration keys in `keys`. */
   withOtherKeys(tables: Tables, keys: readonly string[] = Object.keys(KEYSPACE_KEYS)): Tables {
     const changing = keys.filter((key) => !KIND_KEYS.includes(key) && this.#limits.fixed[key] === undefined);
     let next = tables;

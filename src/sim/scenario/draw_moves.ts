@@ -75,7 +75,8 @@ export function drawMoves(random: Random, plan: MovePlan): DrawnChanges {
     const lost = { replicas: leaving.slice(0, plan.copiesMin === 1 ? 0 : 1) };
     const byFiles = { kind: "reconfigure", forMs: 200 + random.below(1000) } as const;
     log.add(next, { atMs, ...!withoutFile && random.pick([{}, {}, {}, byFiles, lost]) });
-    // The second change cancels the first, keeps its target, or has another one.
+    // Often interrupt the change with a second change, which returns to the previous configuration, repeats the
+    // same target, or has a new target.
     if (random.chance(INTERRUPTED_PER_MILLE)) {
       const second = random.pick([present, next, drawNext(present)]);
       log.add(second, { atMs: atMs + random.below(INTERRUPTED_MS_MAX) });

@@ -60,7 +60,10 @@ function drawInterruptions(random: Random, { faults }: Scenario, ids: readonly s
   return [...wipes, ...crashes];
 }
 
-/** Puts of large values at the beginning, at the levels of the other puts. */
+/**
+ * Generates puts of large values for the start of the run. In each keyspace, they use the level of its first
+ * put.
+ */
 function bulkSteps({ steps, cluster }: Scenario): Step[] {
   const firstClient = 1 + Math.max(...steps.map(({ client }) => client));
   return Object.keys(cluster.keyspace).flatMap((name) => {

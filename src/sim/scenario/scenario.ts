@@ -223,8 +223,9 @@ export const FAULT_KINDS = [
    * all members, they start with `--restore`. Happens only under the conditions of `wipe`, and once every other
    * member can recognize the copies as outdated.
    *
-   * A restored replica gets no requests until it has heard a peer. Unless `count` is 0, that peer must not be
-   * among `replicas`, and if several replicas are restored, an operator follows the advice in `status`.
+   * A restored replica gets no requests until it has heard a peer. If `count` is above 0, and some member was
+   * not restored, that peer must not be among `replicas`. If `count` is above 0, and several replicas are
+   * restored, an operator also follows the advice in `status`.
    */
   "restore",
   "pause",
@@ -355,8 +356,8 @@ export interface Step {
   readonly isBlind: boolean;
   readonly trace: boolean;
   /**
-   * The replica that the client tries first from this step on. If empty, the client keeps its current
-   * replica. A program uses only that of its first step.
+   * The replica that the client tries first from this step on. If empty, the client keeps its current replica.
+   * A program ignores this field in all steps but its first.
    */
   readonly coordinator: string;
   /**
@@ -379,7 +380,10 @@ export interface Step {
   readonly omitsKeyspace?: boolean;
   /** In place of a call, the program watches the key for this time, beginning with its current state. */
   readonly watchMs?: number;
-  /** Once it has a cursor, the watch ends for this time, and then resumes from the cursor. */
+  /**
+   * As soon as the watch has a cursor, the program ends the watch, waits for this time, and resumes from the
+   * cursor.
+   */
   readonly awayMs?: number;
   /** Whether the watch is for all keys of the keyspace. */
   readonly watchesAll?: boolean;

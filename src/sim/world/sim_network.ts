@@ -1,4 +1,8 @@
-/** The simulated network. Connections may be cut, and messages may be delayed, lost or duplicated. @module */
+/**
+ * The simulated network. Connections may be cut, and messages may be delayed, lost or duplicated. Messages
+ * travel in lines: a line is one or more encoded messages that arrive, or are lost, together.
+ * @module
+ */
 import { utf8ByteString } from "../../base/bytes.ts";
 import type { Random } from "../../base/random.ts";
 import { isSameContent } from "../../config/agreed.ts";
@@ -27,7 +31,10 @@ export interface SimEndpoint {
   readonly release?: Release;
   /** Receives messages. `line` is their encoded text. */
   onMessages(from: ReplicaId, messages: readonly Message[], line: string): void;
-  /** `version` is the replica protocol of a peer whose link has come up. */
+  /**
+   * Called when the connection to `peer` opens or closes. When it opens, `version` is the peer's protocol
+   * version.
+   */
   onLink(peer: ReplicaId, state: "up" | "down", version?: number): void;
 }
 
@@ -408,7 +415,10 @@ export class SimNetwork {
   }
 }
 
-/** Whether the first process would dial replica `to`, and their configurations would pass the handshake. */
+/**
+ * Whether the process in the first parameter would dial replica `to`, which is the process in the second
+ * parameter, and whether their configurations would pass the handshake.
+ */
 function mayLink({ config: own }: SimEndpoint, { config: other }: SimEndpoint, to: ReplicaId): boolean {
   if (own === undefined || other === undefined) return true;
   const [dialled, listening] = [own, other].map(({ members }) => members.find(({ id }) => id === to));

@@ -200,8 +200,8 @@ export class SimReplica implements SimEndpoint {
   /** Whether the directory is from before a removal of this replica. */
   #wasOutside = false;
   /**
-   * The replicas that were restored from old copies together with this one. They cannot tell this replica that
-   * its directory is outdated.
+   * The peers that cannot tell this replica that its directory is outdated, because they were restored from old
+   * copies at the same time.
    */
   #alsoOld: readonly ReplicaId[] = [];
   /**

@@ -16,7 +16,10 @@ import { BALANCER, type SimBalancer } from "./sim_balancer.ts";
 import { deliver, drawDelayMs, type LinkOptions } from "./sim_link.ts";
 import type { SimReplica } from "./sim_replica.ts";
 
-/** A connection is replaced if a request times out, and nothing has been received for at least this time. */
+/**
+ * A connection is replaced if a request times out, and nothing has been received for this time or for the time
+ * limit of that request, whichever is longer.
+ */
 const SILENT_MS = 1000;
 
 /**
@@ -25,7 +28,7 @@ const SILENT_MS = 1000;
  */
 const UNHEARD_MS = 3000;
 
-/** A connection that is younger than this is not retired. */
+/** `retire` keeps using a connection that was opened less than this time ago. */
 const RETIRE_MS_MIN = 500;
 
 const REFUSED: AttemptEnd = { kind: "unreachable", reason: "connection refused" };

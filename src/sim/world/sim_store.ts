@@ -94,8 +94,8 @@ export class SimStore implements Store {
     for (const { key } of removals) this.#onCollect(key);
     this.#store.apply(writes, (result) => {
       if (!this.#isAlive()) return;
-      // End the removal only now, and not at an earlier callback for the key: an earlier write of the same key
-      // may be reported first, although both are in the same commit.
+      // Remove the keys from `#collecting` only in the callback of the removal itself. An earlier write of the
+      // same key may be in the same commit, and its callback then runs first.
       for (const { key } of removals) this.#collecting.delete(key);
       if (result.kind === "applied") {
         this.#onStored?.(writes, result.changes);
