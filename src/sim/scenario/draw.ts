@@ -305,9 +305,17 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (Random.of(seed, "is crowded").chance(CROWDED_PER_MILLE)) return drawCrowded(seed);
   if (Random.of(seed, "has restarts").chance(RESTARTS_PER_MILLE)) return drawRestarts(seed);
   if (Random.of(seed, "has only hints").chance(ONLY_HINTS_PER_MILLE)) return drawOnlyHints(seed);
-  const scenario = withSomeKillsClean(drawWithOptions(seed, {}));
+  const scenario = withSomeKillsClean(drawWithOptions(seed, {}, { stepFactor: stepFactorOf(seed) }));
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   return isBusy ? withBusyProgram(scenario) : withScans(withPieces(scenario));
+}
+
+/**
+ * Gives one general seed in eight four times as many steps, which judges more requests for the same CPU time. The factor
+ * follows from the number of the seed, so that all other seeds keep their scenarios.
+ */
+function stepFactorOf(seed: number): number {
+  return seed % 8 === 5 ? 4 : 1;
 }
 
 function drawLoaded(seed: number, given: DrawOptions): Scenario {
@@ -367,7 +375,7 @@ export function drawCalmWithoutFile(seed: number): Scenario {
   };
 }
 
-function drawWithOptions(seed: number, given: DrawOptions): Scenario {
+function drawWithOptions(seed: number, given: DrawOptions, { stepFactor = 1 } = {}): Scenario {
   const mayMove = given.faults === undefined && !given.expiry && !given.restores;
   const moves = given.moves ?? (mayMove && Random.of(seed, "has moves").chance(MOVES_PER_MILLE));
   const isOpen = Object.keys(given).every((name) => name === "moves");
@@ -398,7 +406,7 @@ function drawWithOptions(seed: number, given: DrawOptions): Scenario {
     regions,
     expiry: hasExpiry,
   };
-  const unlimited = drawWithoutExpiry(seed, options);
+  const unlimited = drawWithoutExpiry(seed, options, stepFactor);
   const near = isOpen ? withWander(withBandwidth(unlimited)) : unlimited;
   const plain = regions ? withRegions(near) : near;
   if (hasFounder) return withFounder(plain);
@@ -418,7 +426,7 @@ function withBandwidth(scenario: Scenario): Scenario {
   return { ...scenario, network: { ...scenario.network, bytesPerSecond } };
 }
 
-function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
+function drawWithoutExpiry(seed: number, options: DrawOptions, stepFactor: number): Scenario {
   const random = Random.of(seed, "scenario");
   const sessions = options.sessions ?? Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
   const { cluster, keyspaces, ...drawn } = drawCluster(seed, options);
@@ -476,6 +484,7 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
         levels: options.levels,
         sessions,
         hasDeletes: options.hasDeletes,
+        stepFactor,
         copies: Math.min(cluster.replicas, ...eventual.map(({ replication }) => replication)),
       },
     ),
@@ -626,7 +635,8 @@ function drawSteps(
   seed: number,
   replicas: readonly string[],
   keyspaces: readonly DrawnKeyspace[],
-  { levels, sessions, hasDeletes, copies }: {
+  { levels, sessions, hasDeletes, stepFactor, copies }: {
+    readonly stepFactor: number;
     /** The fewest copies that an eventual keyspace ever has. */
     readonly copies: number;
     readonly levels: LevelPair | undefined;
@@ -646,7 +656,7 @@ function drawSteps(
   );
   const [writeLevels, readLevels] = levels ?? drawn;
   const clientCount = random.between(3, 8);
-  const stepCount = random.pick([330, 330, 420, 600, 1000]);
+  const stepCount = stepFactor * random.pick([330, 330, 420, 600, 1000]);
   const meanMs = (PHASES.faultsMs - FIRST_STEP_MS) / (stepCount / clientCount);
   const steps: Step[] = [];
   for (let client = 0; client < clientCount; client++) {
