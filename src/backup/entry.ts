@@ -61,7 +61,7 @@ function isValue(each: Partial<Value> | null): boolean {
     (each.expires_ms === undefined || Number.isSafeInteger(each.expires_ms));
 }
 
-/** The items that two sequences have for one key. */
+/** The items that two streams have for one key. An item is undefined if its stream lacks the key. */
 export type Pair<Item = Entry> = readonly [Item, Item | undefined] | readonly [undefined, Item];
 
 /** Merge-joins two streams by key. Yields a key only when both streams have been read up to that key. */

@@ -36,7 +36,7 @@ export interface Part {
 /** Receives the entries of a keyspace. `begin` starts an attempt, and discards the entries of any earlier attempt. */
 export interface Sink {
   begin(): void;
-  /** `total` is the number of keys in a strong keyspace. */
+  /** Adds the next entries. In a strong keyspace, `total` is the number of keys in the whole keyspace. */
   add(entries: readonly Entry[], total?: number): void;
 }
 
@@ -44,7 +44,7 @@ export interface Sink {
 export interface Reading {
   /** In a strong keyspace: the last entry of the log that the copy reflects. */
   readonly index?: number | undefined;
-  /** What the copy may lack, and why. */
+  /** Set if the read fell back to fewer replicas. Says which writes the copy may lack, and why. */
   readonly doubt?: string | undefined;
 }
 
@@ -163,7 +163,8 @@ async function* pagesAhead(send: Parameters<typeof scanPages>[0]): AsyncGenerato
     const { done, value } = await next;
     if (done) return;
     next = pages.next();
-    // Avoid an unhandled rejection if the caller stops iterating. Otherwise the `await` above throws the error.
+    // Avoid an unhandled rejection if the caller stops iterating. If the caller goes on, the `await` above still
+    // throws the error.
     next.catch(() => {});
     yield orThrow(value);
   }

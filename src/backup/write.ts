@@ -143,7 +143,10 @@ async function* storedKeys(cluster: Cluster, part: Part): AsyncGenerator<Entry[]
 
 async function* noEntries(): AsyncGenerator<Entry[]> {}
 
-/** Writes one entry at a time, with retries. An entry without values deletes its key. */
+/**
+ * Writes single entries, with retries. Many writes may be in flight at once. An entry without values deletes its
+ * key.
+ */
 class KeyWriter {
   readonly #cluster: Cluster;
   readonly #part: Part;

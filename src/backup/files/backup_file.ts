@@ -33,7 +33,7 @@ export interface Head {
   readonly provenance?: Provenance | undefined;
 }
 
-/** What the last line says of a keyspace. */
+/** The summary of a keyspace in the last line of a backup. */
 export interface Saved extends Reading {
   readonly name: string;
   readonly keys: number;
@@ -119,7 +119,7 @@ export class BackupReader implements AsyncDisposable {
   readonly #keyspaces: readonly Saved[];
   readonly #batches: AsyncGenerator<string[]>;
   #lines: readonly string[] = [];
-  /** The index of the first of `#lines` in the file. */
+  /** The position of `#lines[0]` among all lines of the file, counted from 0. */
   #index = 0;
 
   constructor(file: Deno.FsFile, { keyspaces }: Contents) {

@@ -7,7 +7,7 @@ import { InputError } from "./text.ts";
 /**
  * A keyspace may lose this many keys between two backups without that counting as a loss, because a small keyspace
  * such as a queue often runs empty. This applies only if the new backup has at least half as many keys in total as
- * the old one.
+ * the old one, not counting keys that expire.
  */
 const FEW_KEYS = 10;
 
@@ -39,7 +39,7 @@ export function leftOutLines(contents: Contents): string[] {
   return parts.length === 0 ? [] : [`left out: ${parts.join(", ")}`];
 }
 
-/** A keyspace that has keys in an old backup, and that the next one leaves out. */
+/** The first keyspace that has keys in the backup `old`, but that the backup `next` leaves out; undefined if none. */
 export function leftOutBetween(old: readonly Saved[], next: readonly Saved[]): Saved | undefined {
   return old.find(({ name, keys }) => keys > 0 && !next.some((saved) => saved.name === name));
 }
@@ -94,8 +94,9 @@ export async function* newerThan(
   const times = await writeTimes(own, last, saved.name);
   const mine = { ...saved, beganMs: Date.parse(own.contents.head.created) };
   const theirs = { ...known, beganMs };
-  // A base backup normally has all writes up to its start. If it has a doubt, use the time of its newest write
-  // instead, because it may have been read from a replica that had stopped receiving writes long before.
+  // A base backup normally has all writes up to its start. If it may lack writes (`Reading.doubt`), use the time of
+  // its newest write instead, because it may have been read from a replica that had stopped receiving writes long
+  // before.
   const endMs = known.doubt === undefined ? beganMs : times.lastEndMs || beganMs;
   const untilMs = mayPrecede(mine, theirs, times) ? beganMs + CLOSE_MS : endMs;
   const isLater = laterThan({ ...theirs, untilMs }, mine);
@@ -146,9 +147,9 @@ function laterThan(
 function mayPrecede(own: Snapshot, last: Snapshot, times: WriteTimes): boolean {
   if (own.index! >= last.index!) return false;
   if (times.lastEndMs > 0) return times.missedMs > times.ownEndMs;
-  // `last` has no write times, so rule out two cases in which `own` must come from another log. If `own` was made
-  // later and has no doubt, it would have all of the log of `last`, yet its index is lower. If all its keys were
-  // written after `last` began, they may come from a restore, which gives every key a new write time.
+  // `last` has no write times, so answer yes, except in two cases that point to another log:
+  // 1. `own` was made later, and has no `doubt`. From the same log, its index could not be lower.
+  // 2. All keys of `own` were written after `last` began, as after a restore, which gives each key a new time.
   return (own.doubt !== undefined || own.beganMs <= last.beganMs) && times.ownBeginMs < last.beganMs;
 }
 

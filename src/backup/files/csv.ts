@@ -278,7 +278,7 @@ function isHeader(line: string, delimiter: string, { keyColumn = "key" }: RowOpt
   return names.length > 1 && places.includes(plainName(keyColumn));
 }
 
-/** Advice if the header seems to be further down than `line`. */
+/** The advice to use `--skip-lines` if the header seems to be below `line`, for example because of a title. */
 function titleAdvice(lines: readonly string[], line: number, options: RowOptions): string | undefined {
   const { skipped, delimiter, hasNoHeader } = options;
   if (hasNoHeader) return undefined;
@@ -354,7 +354,8 @@ class Table {
     const { hasNoHeader, padsRows } = this.#options;
     this.#mayHaveRowNames &&= cells.length === this.#header.cells.length + 1;
     // Skip the checks for a row whose key is outside `--prefix`. If a row has too many cells, its key may have
-    // shifted, so skip the row only if none of its cells has the prefix. Never skip a short row, except with
+    // shifted to another column, unless the key is the first cell and no row names precede it. If the key may have
+    // shifted, skip the row only if none of its cells has the prefix. Never skip a short row, except with
     // `--pad-rows`, because it may be the continuation of the previous row.
     const isPlaced = cells.length === names.length || (this.#key === 0 && !this.#mayHaveRowNames);
     const keys = isPlaced ? [cells[this.#key]!] : cells;
@@ -378,7 +379,10 @@ class Table {
     return { key: cellAt(this.#key), values: [{ value }], line };
   }
 
-  /** Why cells of a row are missing, or would be lost. */
+  /**
+   * The error message for a row that lacks cells, or has cells that the import would lose; undefined for a good
+   * row.
+   */
   #shapeProblem(cells: readonly string[]): string | undefined {
     const names = this.#names;
     const { valueColumn, padsRows } = this.#options;

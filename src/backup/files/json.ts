@@ -205,7 +205,7 @@ class Items {
   readonly #nesting = new Nesting();
   #isOver = false;
   #count = 0;
-  /** The text since the last cut, and the line on which it begins. */
+  /** The text since the last top-level bracket or comma, and the line on which that text begins. */
   #text = "";
   #line: number;
 

@@ -7,7 +7,7 @@ import { isFields } from "../../protocol/fields.ts";
 
 /** What a backup records about its cluster, beside the configuration. */
 export interface Provenance {
-  /** The random id of the cluster. Absent until the first change of the configuration. */
+  /** The id that tells the cluster from others of the same name. Absent until the first change of the configuration. */
   readonly identity?: string | undefined;
   /** The epochs of the replicas that answered. An epoch identifies one data directory. */
   readonly epochs: readonly string[];

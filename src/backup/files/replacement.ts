@@ -17,7 +17,7 @@ import { leftOutBetween, leftOutLines, lossBetween } from "./coverage.ts";
 import { attempt, type Draft } from "./draft.ts";
 import { clusterNameIn, hasProvenance, isSameCluster } from "./provenance.ts";
 
-/** Why both files are kept, and where. */
+/** Why both the old and the new backup are kept. `path` is the numbered name that one of them gets. */
 export interface SetAside {
   /** What the old file contains that would have been lost, as a phrase that completes a message. */
   readonly loss: string;

@@ -4,7 +4,7 @@ import type { Entry } from "../entry.ts";
 /** An entry, and the line on which it begins. */
 export interface Row extends Entry {
   readonly line: number;
-  /** The keyspace that the file names for it. */
+  /** The keyspace that the file names for this entry, if any. */
   readonly keyspace?: string | undefined;
 }
 
