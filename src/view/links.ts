@@ -34,7 +34,10 @@ interface Boundary {
   readonly links: readonly Link[];
 }
 
-/** Divides links into few boundaries, each of which one failure of the network can explain. Ignores directions. */
+/**
+ * Divides links into a few groups, so that one network failure can explain each group. For example, the links r1–r3
+ * and r2–r3 form one boundary between r3 and the other two replicas. Ignores the directions of links.
+ */
 export function boundariesOf(all: readonly Link[]): Boundary[] {
   if (all.length === 0) return [];
   const ends = endsOf(all);

@@ -32,7 +32,7 @@ export type LaterKind = string & { readonly __kind: "later" };
 interface Traits {
   /**
    * The position in the list of causes; kinds without a rank come last. If several causes explain a broken link,
-   * the one with the lowest rank is blamed.
+   * the one with the lowest rank is blamed, except that injected message loss and delay are blamed last.
    */
   readonly rank?: number;
   /** The problem can explain why a link between replicas is down. */

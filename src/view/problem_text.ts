@@ -30,7 +30,7 @@ export interface Problem {
   readonly fault?: Injected | undefined;
 }
 
-/** The kinds whose remedy follows a colon. */
+/** For these kinds, `problemText` puts a colon before the remedy, instead of a semicolon. */
 const WITH_COLON: readonly Problem["kind"][] = ["down", "cut", "address"];
 
 /** What is wrong, and what to do. */

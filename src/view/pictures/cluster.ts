@@ -171,7 +171,7 @@ function card(
 
 interface Badge {
   readonly text: string;
-  /** Names all keyspaces, where `text` has only the first. */
+  /** The tooltip. It names all keyspaces, whereas `text` names only the first. */
   readonly title?: string;
   readonly look: string;
 }

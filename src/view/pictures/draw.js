@@ -43,7 +43,8 @@ function drawElement(element, markup) {
   draw(element, markup.children);
   for (const name in { ...before?.attributes, ...markup.attributes }) {
     const value = markup.attributes[name];
-    // A list keeps the position of its choice when its options change, so it may now show another value.
+    // Set the value of a `select` again if it shows another value. When its options change, a `select` keeps the
+    // index of the selected option, not its value.
     const hasMoved = markup.tag === "select" && name === "value" && Reflect.get(element, name) !== `${value}`;
     if (value === before?.attributes[name] && !hasMoved) continue;
     if (name.startsWith("on") || name === "value") Reflect.set(element, name, value ?? "");

@@ -1,4 +1,4 @@
-/** The picture of a Raft group: the ends of its logs, side by side. @module */
+/** Draws a Raft group: the last entries of each member's log, with one row for each member. @module */
 import { readableId } from "../../base/readable_ids.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
@@ -26,7 +26,7 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
   const rows = logs.map(({ id, group, entries }, row) => {
     const { last = 0, commit = 0, applied = 0, role = "down", term } = group ?? {};
     const [name, word] = [readableId(id), role.replace("pre_candidate", "pre-vote")];
-    // A long name takes the whole first line.
+    // A long name takes the whole first line of the label, so the role moves to the second line.
     const isLong = name.length > 5;
     const cells = indexes.filter((index) => index <= last).map((index) => {
       const entry = entries?.get(index);
