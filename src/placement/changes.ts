@@ -38,9 +38,9 @@ interface Numbered {
 /**
  * The configuration after a change. During the step `copy`, a change replaces the target of the move.
  *
- * During the step `hand over`, a change that moves keys again is refused, unless it declares a member gone. The
- * step might otherwise wait for that member forever. The price is that the former replicas can no longer hand over
- * writes that were never acknowledged.
+ * During the step `hand over`, a change that moves keys again is refused. The exception is a change that declares a
+ * member gone, because the step might wait for that member forever. The price of this exception is that the former
+ * replicas can no longer hand over writes that were never acknowledged.
  */
 export function afterChange(agreed: Agreed, change: Change): Result<Agreed, string> {
   const { purge = [] } = change;
@@ -68,12 +68,13 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
   const moves = movesKeys(old, next) ||
     Object.keys(dropped).some((name) => isAgain(name) && dropped[name]!.stray);
   if (step === undefined && !moves && purge.length === 0) {
-    // Remove dropped keyspaces from `moved`, which allows former replicas to delete their keys. If such a keyspace
-    // is created again, some of its keys may exist only on former replicas.
+    // `moved` lists the keyspaces in which former replicas may delete their keys. Take dropped keyspaces off that
+    // list: if such a keyspace is created again, some of its keys may exist only on former replicas.
     const still = moved && { moved: moved.filter((name) => next.keyspaces.has(name)) };
     return ok({ content, ...still, ...stillDropped(dropped, content), ...lasting });
   }
-  // A replica that is added again is not gone any more.
+  // Keep a replica in `gone` only while it is not a member, so that a replica that is added again is waited for
+  // again.
   const isLeaving = (id: ReplicaId): boolean => !next.members.some((member) => member.id === id);
   const gone = [...new Set([...agreed.gone ?? [], ...change.gone ?? []])].filter(isLeaving);
   const rest = {

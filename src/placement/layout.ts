@@ -12,7 +12,7 @@ import type { Placed } from "../config/keyspace.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Keyspace } from "./keyspace.ts";
 
-/** The placement of all keys. Disk format: only append. */
+/** The placement of all keys. Disk format: only append new fields. */
 export interface Layout {
   readonly members: readonly ReplicaId[];
   /**

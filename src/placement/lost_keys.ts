@@ -34,9 +34,9 @@ export function writesForLost(
   const outdated = new Set<string>();
   const writes = new Map<ByteString, Uint8Array>();
   for (const range of lost) {
-    // Merkle leaves and indexes can be rebuilt locally.
+    // Skip a range that has only Merkle leaves or index entries, because the replica can rebuild those locally.
     if (isDerived(range.begin) && range.end[0] === range.begin[0]) continue;
-    // A lost range may have keys of several keyspaces.
+    // Check every keyspace that overlaps the range, because a lost range may span several keyspaces.
     const names = namesIn(range, store, [...keyspaces.keys()]);
     if (names.length === 0) return undefined;
     for (const name of names) {

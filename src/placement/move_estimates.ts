@@ -17,7 +17,7 @@ export interface Volume {
   readonly at_least?: true;
 }
 
-/** The estimated data that one replica must copy. JSON output of the client: only append. */
+/** The estimated data that one replica must copy. JSON output of the client: only append new fields. */
 export interface PlannedCopy extends Volume {
   readonly replica: ReplicaId;
   /** The expected rate, and the duration at this rate. */
@@ -26,7 +26,7 @@ export interface PlannedCopy extends Volume {
   readonly takes_ms: number;
 }
 
-/** The progress of one replica in copying its data. JSON output of the client: only append. */
+/** The progress of one replica in copying its data. JSON output of the client: only append new fields. */
 export interface CopyProgress extends Volume {
   readonly replica: ReplicaId;
   readonly copied_keys: number;

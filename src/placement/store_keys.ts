@@ -1,5 +1,5 @@
 /**
- * The keys of the store: one prefix byte for each kind of entry. Disk format: only append.
+ * The keys of the store: one prefix byte for each kind of entry. Disk format: only append new kinds.
  *
  * ```
  * "d" keyspace 00 key            the versions of a key (versions/record.ts)
