@@ -27,7 +27,7 @@ export interface Sifted extends Consents {
   readonly spent: readonly string[];
   /** The flags of the last start. */
   readonly earlier: readonly string[];
-  /** The keyspaces of the directory. */
+  /** The keyspaces that the data directory knows, including dropped ones. */
   readonly known: readonly string[];
 }
 
@@ -47,8 +47,8 @@ export async function siftConsents(
     : [];
   if (isRebuilt && stored === undefined) known.push(...await keyspacesInStore(site));
   const spent = given.filter((flag) => stored?.consents?.includes(flag));
-  // Let a repeated `--rebuild` act if the replica cannot start with this directory, because it was removed from the
-  // cluster or the directory is damaged. No start without the flag could then clear the stored flag.
+  // Let a repeated `--rebuild` act if the replica cannot start with this directory, because the replica was removed
+  // from the cluster or the directory is damaged. Ignoring the flag would then only make the start fail.
   const isUseless = spent.includes(REBUILD) &&
     (isWithout(stored!.vote.chosen.value, id) || !await isIntact(site));
   const ignored = isUseless ? spent.filter((flag) => flag !== REBUILD) : spent;

@@ -22,8 +22,8 @@ import { foreignProblem, ownerAt } from "./owner.ts";
 const ANSWER_MS = 2000;
 
 /**
- * The refusal if a keyspace has data in the directory, and some of its keys are on no other replica that is up and
- * complete. The keyspaces in `acceptLoss` are not checked.
+ * Refuses `--rebuild` if a keyspace has data in the directory, and some of its keys are on no other replica that is
+ * up and complete. Returns undefined if the rebuild may go on. The keyspaces in `acceptLoss` are not checked.
  */
 export async function lastCopyProblem(
   { config: found, id: starting, site }: {

@@ -19,7 +19,7 @@ export interface StartPorts {
   /** Runs `action` while no replica can use the directory. */
   whileLocked(action: (disk: Disk) => Promise<StartProblem | undefined>): Promise<StartProblem | undefined>;
   tryAddresses(config: ClusterConfig): StartProblem | undefined;
-  /** Leaves the replica with an empty directory. */
+  /** Moves the old data out of the way for `--rebuild`, so that the replica starts with an empty directory. */
   setAside(): Promise<void>;
 }
 
@@ -43,7 +43,7 @@ export async function prepareStart(
   if (!start.ok) return start;
   await ports.onFound?.(start.value);
   const prepared = ok({ start: start.value, acceptLoss });
-  // A missing directory is created when the store is opened.
+  // A missing directory needs no further checks. It is created when the store is opened.
   if (await namesAt(site) === undefined) return prepared;
   const problem = await ports.whileLocked(async (disk) => {
     // Forget the stored flags that are no longer given, but not in another replica's directory. Its owner may still
