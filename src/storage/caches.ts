@@ -14,9 +14,10 @@ import type { Block } from "./table/block.ts";
 import type { BlockCache } from "./table/table.ts";
 
 /**
- * The fraction of the caches' budget that pinned indexes and filters may take, which is 7/16 of
- * `store_memory_bytes`. Indexes and filters that do not fit go through the block cache, which makes random gets
- * much slower. They take about 12 bytes for each record of 1 kB, and 3 bytes for each tiny record.
+ * The fraction of the caches' budget that pinned indexes and filters may take. The caches get half of
+ * `store_memory_bytes`, so the limit is 7/16 of that setting. Indexes and filters that do not fit go through the
+ * block cache, which makes random gets much slower. Index and filter together take about 12 bytes for each record
+ * of 1 kB, and 3 bytes for each tiny record.
  */
 const PINNED_PART_MAX = 7 / 8;
 

@@ -451,7 +451,7 @@ export class Engine implements Store {
   #prepareAhead(): void {
     if (this.#wal.prepared !== undefined || !this.#mayPrepare) return;
     this.#wal.prepare().catch((error) => {
-      // A full disk is not a problem yet, because the current segment usually still has room.
+      // Do not refuse writes yet if the disk is full, because the current segment usually still has room.
       if (!(error instanceof DiskFullError)) return this.#halt(error);
       mark("engine: no room to prepare a segment ahead");
       this.#mayPrepare = false;

@@ -49,8 +49,8 @@ export interface IdentityOptions {
   readonly derive?: Pick<Derivation, "isOwn">;
   readonly log?: Log;
   /**
-   * Set if the directory was restored from a backup. It then gets a new epoch, because it lacks the writes that
-   * were made under its old epoch after the backup.
+   * Set by `--restore`: the directory is an older copy of itself. If it has a store, it gets a new epoch, because
+   * it lacks the writes that were made under its old epoch after the copy was taken.
    */
   readonly isRestored?: boolean | undefined;
 }
