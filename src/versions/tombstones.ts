@@ -4,9 +4,9 @@ import { type Stamp, stampOf } from "./stamp.ts";
 import type { Version } from "./version.ts";
 
 /**
- * The smallest `stamp` at which `withoutTombstones` removes this tombstone. For the tombstone of an expired
- * value, the result is at least the expiry time. Why: the version's stamp may be much older. If the tombstone
- * were removed by that stamp, replicas whose clocks are behind would still show the value.
+ * The smallest `stamp` at which `withoutTombstones` removes this tombstone. For the tombstone of an expired value,
+ * the result is at least the expiry time. Why: the version's own stamp may be much older, and would allow the
+ * removal while replicas whose clocks are behind still show the value.
  */
 function removableFrom({ stamp, expires }: Version): Stamp {
   return expires === undefined ? stamp : Math.max(stamp, stampOf(expires));
