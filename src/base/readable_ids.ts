@@ -1,7 +1,7 @@
 /**
  * Converts replica ids to addresses for display. In a cluster without a cluster file, members have ids such as
- * `127-000-000-001_08082`, which sort like their addresses. People read and type `127.0.0.1:8082` instead.
- * JSON, messages between replicas and files keep the ids.
+ * `127-000-000-001_08082`, which sort like their addresses. People read and type `127.0.0.1:8082` instead. Files,
+ * JSON output and the messages between replicas keep the ids.
  * @module
  */
 

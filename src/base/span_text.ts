@@ -22,7 +22,8 @@ const SPAN = new RegExp(SPAN_PATTERN);
 /** Parses a duration such as `500ms`, `1.5m`, `1h30m` or `7d` to milliseconds; undefined for invalid text. */
 export function parseSpan(text: string): number | undefined {
   const [whole, ...counts] = SPAN.exec(plainWord(text)) ?? [];
-  // 10.000ms is rejected, because the user probably means ten seconds, but would get ten milliseconds.
+  // Reject `10.000ms`. The user probably means ten seconds, with the dot as a thousands separator, but would get
+  // ten milliseconds.
   if (!whole || ungrouped(counts.at(-1) ?? "") !== undefined) return undefined;
   return Math.round(Object.values(UNITS_MS).reduce((sum, ms, at) => sum + Number(counts[at] ?? 0) * ms, 0));
 }
