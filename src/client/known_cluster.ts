@@ -44,12 +44,12 @@ export class KnownCluster {
   problem(at: string, { cluster, identity, local }: Claim): Failure | undefined {
     if (this.#name !== undefined && cluster !== this.#name) {
       return otherCluster(
-        `${at} belongs to cluster "${cluster}", but this client began with "${this.#name}"`,
+        `${at} belongs to cluster "${cluster}", but this client first connected to "${this.#name}"`,
       );
     }
     if (this.#mark !== undefined && local !== undefined && !isSameMark(local, this.#mark)) {
       return otherCluster(
-        `${at} belongs to ${markText(local)}, but this client began with ${markText(this.#mark)}`,
+        `${at} belongs to ${markText(local)}, but this client first connected to ${markText(this.#mark)}`,
       );
     }
     if (this.#isWiped(local)) return undefined;

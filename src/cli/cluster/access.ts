@@ -249,7 +249,7 @@ function runningAccess(
   if (running === undefined) {
     throw new UsageError(
       `there is no ${DEFAULT_FILE} here, and no replica answers on ${SEARCHED}; start a cluster with ` +
-        `${typedProgram()} replica --local 3, or name one with --config FILE or --connect HOST:PORT`,
+        `${typedProgram()} replica --local 3, or name an existing cluster with --config FILE or --connect HOST:PORT`,
     );
   }
   const { place, known } = running;
@@ -363,7 +363,9 @@ async function credentialsIn(
   const [token, path] = [Deno.env.get("QUARTET_TOKEN"), flags.get("authority")];
   const secret = token === undefined ? undefined : withoutQuotes(token).trim();
   if (secret !== undefined && parseToken(secret) === undefined) {
-    throw new UsageError("QUARTET_TOKEN is no whole token from quartet client token create");
+    throw new UsageError(
+      "QUARTET_TOKEN is not a complete token; copy all of the token from quartet client token create",
+    );
   }
   const authority = path === undefined ? undefined : await Deno.readTextFile(path).catch(() => "");
   if (authority !== undefined && certificatesIn(authority).length === 0) {

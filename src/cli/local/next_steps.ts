@@ -57,7 +57,7 @@ export function privateSecretFile({ config, configFile }: ClusterSetup): string 
 function accessLines(setup: ClusterSetup): string[] {
   if (setup.config.secret === undefined) {
     return [
-      "Every account on this machine can read and change this cluster; a start with --private prevents that.",
+      "Every account on this machine can read and change this cluster; to prevent that, start it with --private.",
     ];
   }
   const file = privateSecretFile(setup);

@@ -36,11 +36,11 @@ type Condition = "up" | "converged" | "safe-to-stop";
 export const WAIT: Verb = defineVerb({
   name: "wait",
   words: "up|converged|safe-to-stop ID",
-  summary: "waits for the replicas to be up, equal, or able to spare one",
+  summary: "waits until replicas are up, hold equal data, or one can stop",
   details:
     `  up               every replica answers, is ready, is not recovering, and reaches the others; every strong keyspace has a leader, and all its replicas can vote
   converged        all replicas of each key hold the same versions
-  safe-to-stop ID  every key has a majority of its replicas without ID, and no keys move
+  safe-to-stop ID  every key has a majority of its replicas without ID, and no keys are moving
 
 Exits with 0 as soon as the condition holds. After --timeout (default 10s) it prints why the condition does not hold, and exits
 with 6. With a token that lacks the right monitor, up checks only the keyspaces of the token, and safe-to-stop exits with 8.
@@ -179,7 +179,9 @@ async function missingForStop(
   if (views.some(({ isLimited }) => isLimited)) return fail(lacksMonitor("wait safe-to-stop"));
   const config = configOf(newest.value);
   if (!config.ok) return ok([unreadableText(config.failure)]);
-  if (newest.value.step !== undefined) return ok(["keys move; see quartet client config"]);
+  if (newest.value.step !== undefined) {
+    return ok(["keys are moving between replicas; see quartet client config"]);
+  }
   return ok(majorityProblems(config.value, statusesIn(views), stopping));
 }
 

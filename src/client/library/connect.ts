@@ -143,7 +143,9 @@ function credentialsIn(
     throw new TypeError("connect takes `secret` or `token`, not both");
   }
   if (token !== undefined && parseToken(String(token).trim()) === undefined) {
-    throw new TypeError("connect: `token` is no whole token from quartet client token create");
+    throw new TypeError(
+      "connect: `token` is not a complete token; copy all of the token from quartet client token create",
+    );
   }
   if (authority !== undefined && !String(authority).includes("-----BEGIN CERTIFICATE-----")) {
     throw new TypeError("connect: `authority` is the text of a certificate in PEM, not its path");

@@ -269,7 +269,7 @@ export class RenewedKey implements Lease {
   #stop(reason: string): void {
     if (this.#end.signal.aborted) return;
     this.#stopTimer();
-    this.#end.abort(new Error(`the key ${JSON.stringify(this.key)} is no longer kept: ${reason}`));
+    this.#end.abort(new Error(`the key ${JSON.stringify(this.key)} is no longer kept alive: ${reason}`));
   }
 }
 

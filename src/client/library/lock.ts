@@ -32,7 +32,7 @@ const RETRY_MS = 100;
 const LEAVE_MS = 400;
 
 /** The `cause` of the error after an abort, if the cluster has not confirmed that the caller's key was deleted. */
-export const MAY_BE_IN_LINE = "the caller's key may stay in the line for the lock until it expires";
+export const MAY_BE_IN_LINE = "the caller's key may stay in the queue for the lock until it expires";
 
 /** A lock that this program holds. */
 export interface Lock extends Lease {
@@ -122,7 +122,7 @@ export async function acquire(
   const held = contender?.isBehind === true && (hasLeft || isTry);
   const message =
     `the lock ${JSON.stringify(name)} was not acquired${held && isTry ? "" : ` within ${timeout_ms} ms`}: ` +
-    (held ? "others hold it, or wait for it" : cause);
+    (held ? "other clients hold the lock, or are waiting for it" : cause);
   throw new QuartetError({ code: "timeout", message, definite: true }, { held });
 }
 

@@ -68,7 +68,8 @@ const RESERVED_PART_MAX = 1 / 10;
 
 const LATE: Failure = {
   code: "timeout",
-  message: "the update has written nothing in time: the key is busy, or the function or the cluster is slow",
+  message:
+    "the update timed out and wrote nothing: other writers keep changing the key, or your function or the cluster is slow",
   definite: true,
 };
 

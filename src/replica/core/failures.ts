@@ -34,6 +34,8 @@ export interface Uncounted {
   readonly reason: Reason | undefined;
 }
 
+const FOLLOW_STATUS = "follow the advice that quartet client status prints";
+
 /** A key has too few live replicas for the level; no replica was asked. */
 export function unavailable(
   keyspace: Keyspace,
@@ -76,7 +78,7 @@ function tooFewLive(
       `do not count towards the level yet${reasonsText(uncounted.map(({ reason }) => reason))}`;
   const areAllUp = live.length + uncounted.length >= copies;
   const isStuck = needsOperator(uncounted.map(({ reason }) => reason));
-  const whenAllUp = isStuck ? "follow the advice of status" : "try again later";
+  const whenAllUp = isStuck ? FOLLOW_STATUS : "try again later";
   return {
     code: "unavailable",
     ...advised(
@@ -126,7 +128,7 @@ export function nextUnavailable(
   return {
     code: "unavailable",
     ...advised(
-      `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of their next replicas ` +
+      `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of the replicas to which they move ` +
         `(${replicas.join(" ")}); ${missing.join(" ")} cannot answer`,
       "try again in a moment",
     ),
@@ -314,7 +316,7 @@ export function clockSkew(selfId: ReplicaId, leadMs: number, maxMs: number): Fai
     ...advised(
       `the clock of ${selfId} is ${Math.round(leadMs)} ms ahead of the median of its live peers; ` +
         `at most ${maxMs} ms are allowed`,
-      "set the clock, or use another coordinator",
+      "correct that clock, or use another coordinator",
     ),
   };
 }
@@ -325,7 +327,7 @@ export function noStampsLeft(
   cause: "clock" | "last timestamp",
   command?: string,
 ): Failure {
-  const fix = cause === "clock" ? "set the clock" : "refill it from the others with --rebuild";
+  const fix = cause === "clock" ? "correct that clock" : "refill it from the others with --rebuild";
   return {
     code: "clock_skew",
     ...advised(
@@ -344,7 +346,7 @@ export function floorsUnknown(selfId: ReplicaId): Failure {
     ...advised(
       `${selfId} has a new data directory and does not yet know which writes are too old for it: ` +
         "it must first learn this from the other replicas of the keyspace",
-      "start them, or use another coordinator",
+      "start those replicas, or use another coordinator",
     ),
   };
 }
@@ -577,7 +579,7 @@ export function notCompared(name: string): Failure {
 export function wrongLevel(name: string, level: Level, allowed: readonly Level[]): Failure {
   return {
     code: "malformed_request",
-    message: `"${name}" does not support ${level} for this request; allowed: ${allowed.join(", ")}`,
+    message: `"${name}" does not support the level ${level} for this request; allowed: ${allowed.join(", ")}`,
   };
 }
 
@@ -632,13 +634,13 @@ export function noLeader(
       ];
     }
     if (voting.length < required) return ["", "start the other replicas"];
-    if (needsOperator(reasons)) return [", but not all of them can vote", "follow the advice of status"];
+    if (needsOperator(reasons)) return [", but not all of them can vote", FOLLOW_STATUS];
     const unsure =
       `status shows the cause; if most replicas have lost their data, only --accept-loss ${keyspace.name} helps`;
     if (outsider !== undefined) {
       return [`, but ${outsider} has not joined their group, and has no vote`, unsure];
     }
-    if (known === undefined) return [", but none of them leads", unsure];
+    if (known === undefined) return [", but none of them is the leader", unsure];
     return [
       ", so an election is under way, or their disks or links are too slow",
       "try again in a moment; status shows the state of its replicas",
@@ -692,13 +694,16 @@ export function noSuccessor(keyspace: Keyspace, to: ReplicaId | undefined): Fail
   const reason = to === undefined
     ? `no other replica can become leader of "${keyspace.name}" now`
     : `${to} cannot become leader of "${keyspace.name}": that replica is already the leader or has no vote, or another transfer is running`;
-  return { code: "unavailable", message: `${reason}; quartet client status shows the group` };
+  return {
+    code: "unavailable",
+    message: `${reason}; quartet client status shows the leader and its followers`,
+  };
 }
 
 /** This replica cannot take part in an anti-entropy pass now. */
 export function repairing(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
-    ...advised(`${selfId} cannot be compared now`, "try again in a moment"),
+    ...advised(`${selfId} cannot take part in a repair now`, "try again in a moment"),
   };
 }

@@ -97,7 +97,9 @@ export class Expirations {
     return {
       code: "clock_skew",
       message: `${selfId} needs the clocks of most members to set an expiry time, and has not heard ` +
-        `${peers.clocks.unheardClocks().join(" ")} since it started; start them, or write without a TTL`,
+        `${
+          peers.clocks.unheardClocks().join(" ")
+        } since it started; start those replicas, or write without a TTL`,
       ...(isOpen && { definite: false }),
     };
   }

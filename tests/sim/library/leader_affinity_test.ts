@@ -34,7 +34,7 @@ const MOVING: Record<string, Step> = {
   "puts": (kv) => kv.put("k", "v"),
   "puts, and is then refused a get at QUORUM,": async (kv, index) => {
     if (index < 55) return kv.put("k", "v");
-    await assertRejects(() => kv.get("k", { level: "QUORUM" }), Error, "does not support QUORUM");
+    await assertRejects(() => kv.get("k", { level: "QUORUM" }), Error, "does not support the level QUORUM");
   },
   "gets a missing key": (kv) => kv.get("k"),
   "gets many keys": (kv) => Promise.all(["a", "b"].map((key) => kv.get(key, { level: "LINEARIZABLE" }))),

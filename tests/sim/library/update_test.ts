@@ -50,7 +50,7 @@ Deno.test("An update ends at its time limit, its signal or close, in its turn or
   assertEquals([late.code, late.failure.definite], ["timeout", true]);
   abort.abort();
   await assertRejects(() => first, QuartetError, "aborted");
-  await assertRejects(() => kv.update("k", never), QuartetError, "written nothing");
+  await assertRejects(() => kv.update("k", never), QuartetError, "wrote nothing");
   assertEquals(await kv.updateJson("k", add), 1);
   await assertRejects(() => kv.update("k", () => (kv.close(), never())), QuartetError, "closed");
 });

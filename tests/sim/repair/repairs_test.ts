@@ -434,7 +434,13 @@ Deno.test("A brief dry run stops when more keys differ than it lists, and does n
   const r1 = cluster.stage("r1");
   r1.request({ op: "repair" });
   cluster.tick(100);
-  assertMatch(r1.failure(r1.request({ op: "repair", ...look })).message, /r1 cannot be compared now/);
+  assertMatch(
+    r1.failure(r1.request({ op: "repair", ...look })).message,
+    /r1 cannot take part in a repair now/,
+  );
   const r2 = cluster.stage("r2");
-  assertMatch(r2.failure(r2.request({ op: "repair", ...look })).message, /r2 cannot be compared now/);
+  assertMatch(
+    r2.failure(r2.request({ op: "repair", ...look })).message,
+    /r2 cannot take part in a repair now/,
+  );
 });
