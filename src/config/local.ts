@@ -8,7 +8,10 @@
 import { printable } from "../base/printable.ts";
 import { isFields } from "../protocol/fields.ts";
 
-/** Who has started a local cluster, and where. Wire format: only append. */
+/**
+ * Identifies a local cluster: who has started it, and from which cluster file. This is a wire format, so fields may
+ * only be added.
+ */
 export interface LocalMark {
   /** The owner's name, for messages. */
   readonly user: string;

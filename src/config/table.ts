@@ -11,8 +11,8 @@ export interface ConfigProblem extends Problem {
   /** For an unknown key: the keys that its table may have. */
   readonly known?: readonly string[];
   /**
-   * Set if a required key is missing, or if a value should be a table. Callers give special advice in these
-   * cases.
+   * `missing` is set by `Table.missing`, for example if the file has no `[[replica]]`. `no table` is set if a value
+   * should be a table. In these cases, callers give other advice than to correct the line.
    */
   readonly kind?: "missing" | "no table";
   /** The offending value, which identifies the entry if several entries have the same path, such as `replica.id`. */

@@ -70,9 +70,9 @@ interface Search {
  * running local cluster of this account, and a cluster on the default ports. In the last two cases, prints which
  * cluster was chosen. Throws `UsageError`.
  *
- * There is one exception to that order. A service on the default ports is preferred to a local cluster that was not
- * started in the working directory or a parent, because the user may have forgotten that local cluster. The service
- * is chosen even if it hangs or refuses us, and the command then fails.
+ * A service on the default ports (see `RunningCluster.isService`) comes before a local cluster, which the user may
+ * have forgotten, unless that cluster was started in the working directory or a parent, or has the first default port.
+ * The service is chosen even if it hangs or refuses us, and the command then fails.
  */
 export async function accessOf(
   flags: Arguments["flags"],
@@ -116,8 +116,8 @@ async function searchedAccess(search: Search): Promise<Access> {
   const own = await (await import("./own_cluster.ts")).findOwnCluster();
   if (own?.isInParent) return await ownAccess(own, search);
   const servicePorts = await findServicePorts(own?.openPaths ?? []);
-  // Take a local cluster on the first default port even if a service listens on a later port. Otherwise commands that
-  // reach the local cluster in 0.5.0 would be refused or go to the service.
+  // Take a local cluster on the first default port even if a service listens on a later port. This keeps the choice of
+  // release 0.5.0, so that commands that worked there do not fail or go to the service.
   if (own?.hasDefaultPort && !servicePorts.includes(WIRE_PORT)) return await ownAccess(own, search);
   const credentials = await credentialsIn(flags, undefined);
   const running = await findRunningCluster({
@@ -160,8 +160,9 @@ async function fileAccess(path: string, { flags, timeoutMs, output }: Search, wh
   const config = await configOf(path);
   const { members, cluster, settings } = config;
   const local = await ownLocalCluster(config, path);
-  // Put this environment's secrets into suggested start commands, or the replicas would start without a secret. That
-  // is not needed if a member has a remote address, because such a replica refuses to start without a secret.
+  // Pass this environment's secrets on in suggested start commands. Otherwise replicas on loopback addresses would
+  // start without a secret, open to every local user. If any member has a remote address, this is not needed, because
+  // the replicas then refuse to start without a secret.
   const secrets = remoteMember(members) ? "" : secretWords(Deno.env).map((word) => `${word} `).join("");
   output.invocation = { flags, local, secrets };
   const credentials = {
@@ -316,8 +317,8 @@ async function ownLocalCluster(
 ): Promise<Invocation["local"]> {
   const data = local?.mark?.account === ownAccount() ? findRecord(path)?.record.data : undefined;
   if (data === undefined) return undefined;
-  // Leave out `--data` if the data is in its default place beside the file, or if the recorded path does not exist.
-  // The record may have been moved with its directory, and then names the former place of the data.
+  // Leave out `--data` if the data is in its default place beside the file. Also leave it out if the recorded path
+  // does not exist: the user may have moved the whole directory, and the record then names the old place of the data.
   const isBeside = path === LOCAL_FILE || data === resolve(dirname(path), "data") || !await exists(data);
   return {
     words: configWords(path) + (isBeside ? "" : ` --data ${shellWord(data)}`),

@@ -60,8 +60,8 @@ export async function findOwnCluster(): Promise<OwnCluster | undefined> {
   for (const [file, data] of new Map(running.map(({ file, data }) => [file, data]))) {
     const index = parents.indexOf(startDirectoryOf(file));
     const config = await readConfigFile(file);
-    // Skip a cluster whose file has no local mark or is invalid. But keep an invalid file of a parent directory, so
-    // that its mistake is reported later, as it would be for a command run in that directory.
+    // Skip a cluster whose file is invalid, or has no record of a local cluster (and so no `mark`). But keep an
+    // invalid file of the working directory or a parent, so that the user is told of the mistake in that file later.
     if (config.ok ? config.value.local?.mark === undefined : index < 0) continue;
     const distance = index < 0 ? parents.length : index;
     clusters.push({ file, data, distance, rank: config.ok ? portRank(config.value) : 0 });

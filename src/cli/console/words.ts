@@ -318,7 +318,7 @@ export class WordReader {
     const last = /\s+(\S+)$/.exec(rest);
     const value = last !== null && parseLevel(last[1]!) !== undefined ? rest.slice(0, last.index) : rest;
     const whole = index < 2 ? /^\S+/.exec(rest)![0] : value;
-    // Quotes around the whole text are not part of it.
+    // Remove double quotes that surround the whole text, because they are not meant as part of it.
     const text = /^"[^"]*"$/.test(whole) ? whole.slice(1, -1) : whole;
     return text.length > SHOWN_MAX ? "put the whole text in quotes" : `write ${quoteWord(text)}`;
   }

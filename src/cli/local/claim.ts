@@ -131,8 +131,9 @@ async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly
   const wanted = placesOf(file.value.members);
   const reservation = await reservePorts(wanted, lastOffset(setup.configFile));
   if (reservation.offset !== 0 && isListingCostly()) {
-    // Some ports are taken, so list the processes after all. The ports may belong to replicas of this cluster
-    // that the search by lock files has missed, because their lock files were removed with their directory.
+    // Some ports are taken, so list the processes, although that is costly on this system. The ports may belong to
+    // replicas of this cluster that the search by lock files has missed, because their lock files were removed with
+    // their directory.
     const cluster = findCluster(setup.dataDirectory, { isThorough: true });
     if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
   }

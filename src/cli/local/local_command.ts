@@ -34,7 +34,7 @@ export interface Entrance {
   readonly typedClient: string;
   /** The program that runs this same command, used to start a supervisor in the background. */
   readonly self: Program;
-  /** Runs `quartet`. */
+  /** The program that runs the replicas, unless `--binary` names another one. */
   readonly program: Program;
   /** The exit codes of failures, for the help page. */
   readonly exits: string;
@@ -94,7 +94,9 @@ export async function localCommand(
   }
   if (isGenerated && !await exists(path)) {
     if (!isStart) throw new UsageError(await noClusterText(entrance.typed));
-    // Write no default file for a start that will be refused, because the next start would take it for an edit.
+    // If a supervisor still holds the data directory, refuse the start before writing a default cluster file.
+    // Otherwise that file would remain, and at the next start the replicas would treat it as an edit of their
+    // configuration.
     if (await isInUse(named.data, SUPERVISOR_LOCK)) {
       throw new Error(`cannot start: ${await missingFileText(named, entrance.typed)}`);
     }

@@ -207,7 +207,8 @@ function readPs(pid?: number): ListedProcess[] {
       group: Number(group),
       state,
       startMark: `${startMark} UTC`,
-      // On Windows, the command line includes the quotes around arguments that contain spaces.
+      // Remove the quotes that Windows keeps around arguments with spaces, so that the command line looks as it does
+      // on other systems.
       command: Deno.build.os === "windows" ? command.replaceAll('"', "") : command,
     }),
   );

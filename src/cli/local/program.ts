@@ -7,9 +7,9 @@ import { attempt } from "../../base/attempt.ts";
 import { shellWord } from "../text/shell.ts";
 
 /**
- * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to
- * several times the live data, which costs a replica with a million small values much memory and saves little
- * CPU time. Much less than 70 percent makes puts slower.
+ * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to several
+ * times the live data, which costs a replica with a million small values much memory and saves little CPU time. So the
+ * heap may grow by only 70 percent between two collections. A much lower value makes puts slower.
  *
  * If the memory limit is low, `host/memory_gauge.ts` triggers garbage collection earlier, for which it uses
  * `--expose-gc`.

@@ -74,14 +74,14 @@ export class Output {
     return this.#isSilenced || this.#isReaderGone;
   }
 
-  /** Writes a line of the result, with readable names for replicas. */
+  /** Writes a line of the result. Replica ids that encode an address are shown as that address (`withReadableIds`). */
   line(text: string): void {
     this.verbatim(withReadableIds(text));
   }
 
   /**
-   * Writes a line without making replica ids readable. Use this for users' keys and values, and for output that
-   * programs read.
+   * Writes a line of the result unchanged, even if it has text that looks like a replica id. Use this for users' keys
+   * and values, and for output that programs read.
    */
   verbatim(text: string): void {
     if (!this.#isSilenced) this.#write(text + "\n");

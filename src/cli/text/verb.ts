@@ -29,8 +29,8 @@ export interface Call {
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;
   /**
-   * Set if a write whose answer is lost may be repeated through another replica. Consoles and scripts choose
-   * their coordinator themselves.
+   * Set if a write whose answer is lost may be repeated through another replica. Absent in a console or a script,
+   * because there the session decides which replica coordinates.
    */
   readonly mayRepeat?: true;
 }

@@ -128,7 +128,7 @@ function report(
   const wrong = failures.find(isWrong)?.failure;
   const isEverywhere = failures.length === answers.length &&
     new Set(failures.map(({ failure }) => failure.code)).size === 1;
-  // If all replicas refuse the request for the same reason, one error is enough.
+  // If all replicas refuse the request as invalid with the same code, print the error once and not for each replica.
   if (wrong !== undefined && isEverywhere && ERRORS[wrong.code].exit === 2) {
     return reportFailure(wrong, output);
   }

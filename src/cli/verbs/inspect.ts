@@ -67,7 +67,8 @@ EXAMPLES
       const refusal = [...view.failures.values()].find(({ code }) =>
         ERRORS[code].exit === 2 || code === "forbidden"
       );
-      // If all replicas fail, and at least one refuses the request, one error is enough.
+      // If all replicas fail, and at least one has refused the request as invalid or forbidden, print only that
+      // refusal.
       if (refusal !== undefined && !isAnyUp) {
         const code = reportFailure(refusal, output);
         noteAdvice(call, refusal, { key: keys.find((word) => !/^\d+$/.test(word)) });

@@ -73,7 +73,7 @@ async function waitFor(call: Call, condition: Condition, ids: string | undefined
   const comparison = new CopyComparison(call);
   const steps = new OperatorStepWatch(call);
   let reasons = "no answer yet";
-  // The timeout also ends a poll that is waiting for a silent replica.
+  // Abort at the timeout or at Ctrl-C, even in the middle of a poll that is waiting for a silent replica.
   const end = new AbortController();
   const cancel = clock.after(timeoutMs, () => end.abort());
   using stop = handleStop(call);
@@ -169,7 +169,8 @@ async function missingForStop(
   stopping: readonly string[],
 ): Promise<Result<string[], Failure>> {
   const [newest, views] = await Promise.all([newestConfiguration(call), askStatuses(call.caller, members)]);
-  // Refuse if a replica that stays is too old: the stopped one could not rejoin it with this release.
+  // Fail if a replica that keeps running has a release too old to work with this one. After an upgrade to this
+  // release, the stopped replica could not connect to that replica again.
   for (const { replica, result } of views) {
     if (!result.ok && result.failure.code === "unsupported_version" && !stopping.includes(replica.id)) {
       return result;

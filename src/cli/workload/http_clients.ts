@@ -11,8 +11,9 @@ import { askStore, type Completion, type HttpStore, serverName } from "./http_st
 const WANDER_PER_MILLE = 50;
 
 /**
- * Until some get has reported a missing key, every Nth request is a probe: a get of a key that no client puts.
- * The probe shows whether the store's answer for a missing key is recognized.
+ * Until some get has reported a missing key, every Nth request is a probe: a get of a key that no client puts. The
+ * probe shows whether the store's answer for a missing key is recognized. With a range of integer keys there are no
+ * probes, because any such key may have a value from an earlier run.
  */
 const PROBE_EVERY = 10;
 
@@ -27,7 +28,7 @@ export class HttpClients {
   /** The number of other operations in the history: values from earlier runs, and final reads. */
   readonly others = { before: 0, after: 0 };
   readonly evidence: HttpEvidence;
-  /** The time at which the last put ended that may have taken effect. */
+  /** The latest end time among the puts that may have taken effect. */
   lastPutMs = 0;
   readonly #options: HttpClientsOptions;
   readonly #noted = new Set<string>();

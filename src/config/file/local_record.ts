@@ -69,7 +69,7 @@ export function isOnLoopback({ members }: ClusterConfig): boolean {
 }
 
 /**
- * Applies the record of the cluster file at `path`: moves the ports, and adds the cluster's mark and the secret
+ * Applies the record of the cluster file at `path`: moves the ports, and adds the cluster's `LocalMark` and the secret
  * file of `--private`. `hasSecret` says whether the file or the environment already sets a secret.
  */
 export function withRecord(

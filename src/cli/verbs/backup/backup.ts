@@ -138,8 +138,8 @@ async function backUp(
           const message = `no backup was made: ${keyspace.name}: ${causeOf(error.failure)}${advice}`;
           throw new QuartetError({ code: error.code, message, definite: true });
         });
-        // Once the wait for missing replicas has timed out, wait only briefly for the remaining keyspaces. Otherwise
-        // each keyspace could cost the whole `--timeout` again.
+        // Once the wait for missing replicas has timed out, shorten that wait for all later keyspaces. Otherwise each
+        // keyspace could cost the whole `--timeout` again.
         if (doubt !== undefined) {
           job.cluster = { ...job.cluster, patienceMs: Math.min(job.cluster.patienceMs, 3000) };
         }
