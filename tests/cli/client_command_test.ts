@@ -284,6 +284,16 @@ clusterTest(
 );
 
 clusterTest(
+  "wait converged names a stopped replica once, not once for each keyspace",
+  { inProcess: true, replicas: 2, keyspaces: { main: {}, other: {} }, settings: PATIENT },
+  async (cluster) => {
+    await cluster.stop("r2");
+    const { stderr } = await cluster.answeredWait("converged", "--timeout", "300ms");
+    assertEquals(stderr.match(/r2 is down/g)?.length, 1, stderr);
+  },
+);
+
+clusterTest(
   "the error names what differs: secret, cluster or replica id",
   { inProcess: true, replicas: 2, top: { secret: "a secret of many characters" }, settings: PATIENT },
   async (cluster) => {

@@ -215,5 +215,6 @@ async function missingForConverged(
     if (compared !== undefined) missing.push(...compared);
     else if (differing.length > 0) missing.push(differText(name, differing, String(differing.length)));
   }
-  return ok(missing);
+  // Remove duplicates, because a replica that is down fails once for each keyspace.
+  return ok([...new Set(missing)]);
 }
