@@ -52,7 +52,7 @@ export class Following {
     this.#isAnswerDue = true;
   }
 
-  /** Makes an acknowledgement due, although the leader has not asked for one. */
+  /** Makes the next call of `answer` return an acknowledgement, even if there is nothing new to acknowledge. */
   hurryAnswer(): void {
     this.#isAnswerDue = true;
   }

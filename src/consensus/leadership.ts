@@ -454,8 +454,8 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether a commit should not count on a follower. A dead follower needs its own test: it is sent no entries, so it
-   * never has an overdue append.
+   * Whether a follower is too slow or unavailable, so that commits should not depend on it. A dead follower needs its
+   * own test: it is sent no entries, so it never has an overdue append.
    */
   #isLate(name: MemberName, progress: Progress): boolean {
     return progress.isLate(this.#options.nowMs(), LATE_MS_MIN) || this.#isDead(name, progress);

@@ -88,7 +88,10 @@ export class Progress {
     return first !== undefined && nowMs - first.sentMs >= Math.max(timeoutMs, 2 * this.#roundTripMs);
   }
 
-  /** Whether a commit should not count on this member at present. */
+  /**
+   * Whether commits should not depend on this member at present, because it is catching up, is paused, or has an
+   * overdue append.
+   */
   isLate(nowMs: number, timeoutMs: number): boolean {
     return this.needsSnapshot || this.isPaused || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
   }

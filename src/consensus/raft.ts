@@ -236,7 +236,10 @@ export class Raft<C> {
     this.#leading.read(ticket);
   }
 
-  /** Whether this member leads, and may answer a read at this moment without `read`. */
+  /**
+   * Whether this member is the leader and holds a lease, so that it may answer a read at this moment without a
+   * ReadIndex round. If false, the caller must use `read`.
+   */
   useLease(): boolean {
     return this.#leading?.useLease() ?? false;
   }
