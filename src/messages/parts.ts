@@ -10,7 +10,7 @@ export const ids = guarded(isNameList);
 export const stamp = guarded(isStamp);
 export const epoch = guarded(isEpoch);
 
-/** A hash of members or placements. */
+/** A hash of the members or of the placement of keys, by which two replicas check that they agree on them. */
 export const view = where(text(), (hash) => /^[0-9a-f]{16}$/.test(hash));
 
 /**
