@@ -72,9 +72,9 @@ const AGREED_FIELDS = {
    */
   "revived?": list(text()),
   /**
-   * For each purged keyspace name: the number of the configuration in which it was purged, which every member has
-   * run. If a data directory is older than that, its data under this name belongs to a keyspace that no longer
-   * exists.
+   * For each purged keyspace name: the number of the configuration in which the keyspace was purged. Every member has
+   * run that configuration. If a data directory last ran an earlier one, its data under this name belongs to a
+   * keyspace that no longer exists.
    */
   "purged?": table(count()),
   /**

@@ -33,8 +33,8 @@ export function startWith(on: readonly string[], flags: "" | "--restore", text: 
 }
 
 /**
- * A remedy that starts replicas with `flags`. It always names `--data`, or a replica would use a new, empty
- * directory.
+ * A remedy that starts replicas with `flags`. The command includes `--data`, because without that flag a replica
+ * would begin with a new, empty directory.
  */
 function startOnce(on: readonly string[], flags: string, text: string): Remedy {
   const id = on.length === 1 ? on[0] : "ID";
@@ -103,7 +103,7 @@ export function giveUpLastCopy(
   };
 }
 
-/** The last resort for a strong keyspace. */
+/** Restarts a strong keyspace without any keys. This is the last resort. */
 export function beginEmpty(id: string, keyspace: string): Remedy {
   return {
     ...startOnce([id], `--accept-loss ${keyspace}`, `${keyspace} begins again, empty`),
@@ -184,8 +184,8 @@ export function useAgreedFile(on: readonly string[]): Remedy {
 }
 
 /**
- * Replaces a client's cluster file that lists `strangers`, which are not members. Until the first change of the
- * configuration, the client takes the members from its own file.
+ * Replaces a client's cluster file that lists `strangers`, which are not members of the cluster. The file matters
+ * because the client takes the members from it until the configuration has been changed for the first time.
  */
 export function updateClientFile(strangers: readonly string[]): Remedy {
   return {

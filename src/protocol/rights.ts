@@ -221,7 +221,8 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
 }
 
 /**
- * Whether `visibleStatus` has removed parts of this status. Empty `counters` show that, as a full status has some.
+ * Whether `visibleStatus` has removed parts of this status. A full status has counters, and a limited status has
+ * none.
  */
 export function isLimited({ counters, wall_ms }: Status): boolean {
   return wall_ms !== undefined && Object.keys(counters).length === 0;
