@@ -24,7 +24,10 @@ export class Certificates {
   readonly #config: ClusterConfig;
   readonly #id: string;
   #current: Papers & { readonly context: SecureContext } | undefined;
-  /** What the current certificate was issued for, or the content of the files from which it was read. */
+  /**
+   * The inputs of the current certificate: the host names, earlier authorities and day for which it was issued, or
+   * the content of the files from which it was read. A change of these inputs makes a new certificate due.
+   */
   #source = "";
   #isUnsigned = false;
   #refreshing: Promise<void> = Promise.resolve();

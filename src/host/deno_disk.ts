@@ -39,8 +39,9 @@ export class DirectoryLostError extends Error {
 export class DenoDisk implements Disk {
   readonly directory: string;
   /**
-   * See `Disk`. Linux caches a large write in large pages (folios) of up to 2 MiB. Each commit that later
-   * changes a few bytes of such a page would be accounted to the process as a write of the whole page.
+   * The size of the writes that fill a new log segment (see `Disk`). It is small because Linux caches a large write
+   * in large pages (folios) of up to 2 MiB. Each commit that later changes a few bytes of such a page would be
+   * accounted to the process as a write of the whole page.
    */
   readonly pieceBytes = 16 * 1024;
   readonly pace = new SyncPace();

@@ -19,7 +19,10 @@ export interface HostOptions {
   readonly log: Log & { readonly droppedCount?: number };
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
-  /** Whether the whole cluster is being restored: this directory and those of all other replicas come from a backup. */
+  /**
+   * Whether the replica was started with `--restore`. All replicas then get that flag, usually because their
+   * directories come from a backup.
+   */
   readonly isRestored?: boolean;
   /** Tables that are known to be damaged. These tables are replaced at startup. */
   readonly damaged?: readonly string[];

@@ -38,7 +38,7 @@ export class SyncPace {
   onBlocked(durationMs: number): void {
     this.#slowCount = durationMs > SLOW_MS ? this.#slowCount + 1 : 0;
     if (this.#slowCount < SLOW_COUNT_MAX && durationMs <= STALL_MS) return;
-    // In the next test, a single slow sync marks the disk as slow again.
+    // Keep the count just below the limit, so that in the next test a single slow sync marks the disk as slow again.
     this.#slowCount = SLOW_COUNT_MAX - 1;
     this.#restCount = TEST_INTERVAL;
   }
