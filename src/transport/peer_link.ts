@@ -85,7 +85,10 @@ const READ_BYTES_MAX = 64 * 1024;
  * address.
  */
 const CALL_BACK_MS_MAX = 500;
-/** How often an unencrypted link checks whether the peer offers TLS. The peer may learn later that TLS is on. */
+/**
+ * How often an unencrypted link checks whether the peer offers TLS. One check is not enough, because the peer may
+ * learn later than this replica that TLS is on.
+ */
 const ENCRYPT_AGAIN_MS = 3000;
 /** The reason that ends a dial whose welcome is overdue. The spare dial in `#race` then takes over. */
 const OVERDUE = "the welcome is overdue";
@@ -100,7 +103,10 @@ export class PeerLink {
   #channel: LineChannel | undefined;
   #pace = new DialPace();
   #race: DialRace | undefined;
-  /** Connections whose welcome is overdue. They stay open only to show whether the peer is slow. */
+  /**
+   * Connections whose welcome is overdue, and that a spare dial has replaced. They stay open only so that `#pace` can
+   * measure a late welcome, which shows that the peer is slow.
+   */
   readonly #overdue = new Set<LineChannel>();
   /** The running checks of which process answers at the peer's address (`#callBack`), by the caller's run id. */
   readonly #callsBack = new Map<string, Promise<ServerHello | undefined>>();

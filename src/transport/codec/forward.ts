@@ -53,7 +53,8 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
 }
 
 /**
- * A reply whose value is at most this long is never replaced by a failure, because the failure would be no shorter.
+ * A reply with a single value of at most this length is not replaced by a failure, because the failure would be no
+ * shorter.
  */
 const SHORT_VALUE_CHARS_MAX = 20;
 

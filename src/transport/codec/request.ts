@@ -205,7 +205,8 @@ function parseOperation(input: Fields): Result<Request, Failure> {
  */
 export function parseForwardable(input: Fields): ForwardedRequest | undefined {
   if (!isRequestOp(input.op) || !REQUEST_KINDS[input.op].isForwarded) return undefined;
-  // Only replicas may give a get an `after_stamp`.
+  // Parse the stamps of a get here, and not in `parseOperation`, because only a replica may give a get an
+  // `after_stamp`.
   const request = input.op === "get"
     ? addStamps(parseKeyOperation("get", input), input)
     : parseOperation(input);

@@ -91,7 +91,8 @@ export class ConnectionRoom {
    * descriptors remain for peers, status requests and error replies to new clients.
    */
   onShortage(nowMs: number): void {
-    // Connections beyond the limit, and recently closed connections, release their file descriptors soon.
+    // Do nothing while there are connections beyond the limit, or shortly after connections were closed. Both kinds
+    // release their file descriptors soon.
     if (this.#beyond.size > 0 || nowMs - this.#shortageMs < SHORTAGE_MS) return;
     this.#shortageMs = nowMs;
     this.#countedMs = nowMs;

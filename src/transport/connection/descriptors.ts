@@ -18,7 +18,8 @@ export function countFreeDescriptors(countMax: number): number {
   try {
     while (files.length < countMax) files.push(Deno.openSync(devNull));
   } catch (error) {
-    // Another error, such as a missing permission, is no sign of a shortage.
+    // After any other error, such as a missing permission, report `countMax`, because that error is no sign of a
+    // shortage.
     if (isShortage(error)) return files.length;
   } finally {
     for (const file of files) file.close();

@@ -204,7 +204,10 @@ export class InboundConnection {
     this.#channel.flush();
   }
 
-  /** Ends a plain connection because TLS has become required. A client gets the answers that are nearly ready. */
+  /**
+   * Ends an unencrypted connection because TLS has become required. A client still gets the answers that become ready
+   * within `FINISH_TIMEOUT_MS`.
+   */
   async retire(): Promise<void> {
     if (this.#isRetired) return;
     if (this.#role !== "client") return this.close(NOW_ENCRYPTED.message);

@@ -77,7 +77,7 @@ export interface Certificate {
   /** The hash of the public key. It covers no other part of the certificate. */
   readonly fingerprint: string;
   readonly isAuthority: boolean;
-  /** How many intermediate authorities may follow. */
+  /** The path length constraint: how many intermediate authorities may be between this authority and a server. */
   readonly depthMax: number;
   /** Bits of `USAGE`. */
   readonly usage: number;

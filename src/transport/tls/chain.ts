@@ -21,7 +21,7 @@ import {
   USAGE,
 } from "./certificate.ts";
 
-/** A server may show this many certificates. The search for a path is quadratic in their number. */
+/** Maximum number of certificates that a server may send. The search for a path is quadratic in their number. */
 const SHOWN_MAX = 10;
 
 /** Whom the dialling side trusts. */

@@ -192,7 +192,7 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
 async function isServed(cert: string, key: string, trust: Trust): Promise<boolean> {
   const context = attempt(() => createSecureContext({ cert, key }));
   if (context === undefined) return false;
-  // The package must use nothing that Node 20 lacks.
+  // Do not use `Promise.withResolvers` here, because the npm package must also run on Node 20, which lacks it.
   let resolve: (firstByte?: number) => void;
   const promise = new Promise<number | undefined>((settle) => resolve = settle);
   const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve() };
