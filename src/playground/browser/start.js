@@ -3,9 +3,9 @@ import { draw, listenForPicks } from "../../view/pictures/draw.js";
 import { Player } from "../player.ts";
 import { screen } from "../screen.ts";
 
-/** Browsers limit how often the address may change. */
+/** The minimum time between two updates of the page's URL, because browsers limit how often the URL may change. */
 const LINK_MS = 350;
-/** After a longer gap, as in a hidden tab, the run does not catch up. */
+/** The most real time that one frame counts. So after a longer gap, as in a hidden tab, the run does not jump ahead. */
 const GAP_MS_MAX = 100;
 
 const [root, manual] = [document.getElementById("root"), document.querySelector("dialog")];
