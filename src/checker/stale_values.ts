@@ -32,8 +32,8 @@ function firstStale(
     b.endedMs - a.endedMs
   );
   const gets = operations.filter(({ op, outcome }) => op === "get" && outcome === "ok");
-  // For each level and coordinator, keep only the write that began last among those that have ended. That write has
-  // certainly replaced everything that the others have.
+  // For each level and coordinator, keep only the write that began last among those that have ended. Whatever the
+  // other writes have certainly replaced, that write has certainly replaced too.
   const latest = new Map<string, Operation>();
   for (const get of gets.sort((a, b) => a.invokedMs - b.invokedMs)) {
     while ((pending.at(-1)?.endedMs ?? Infinity) < get.invokedMs) {

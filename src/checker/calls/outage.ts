@@ -68,7 +68,8 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   // Demand prompt answers only if one side of the partition can serve all servable calls. A client uses one coordinator
   // at a time, so calls that need different sides have to wait for each other.
   const isOneSideEnough = outage.sides.some((side) => servable.every((call) => isServable(call, [side])));
-  // Until this time, a call may be refused first and served later.
+  // Until this time, the library may retry a refused call with success, which restarts the time limits of other calls
+  // (see `answersInQueueOf`).
   const retriedUntilMs = isOneSideEnough ? noticedMsOf(outage) : outage.endMs;
   return streams.flatMap((stream) => [
     ...isOneSideEnough ? judgeServable(stream, outage) : [],
