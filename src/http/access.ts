@@ -135,7 +135,7 @@ const ANY_ADDRESS: ReadonlySet<string> = new Set(["0.0.0.0", "[::]"]);
 /** Whether a `Host` header, with or without a port, is a loopback or wildcard address, or one of `hosts`. */
 function isOwnName(header: string, hosts: ReadonlySet<string>): boolean {
   const [, name = ""] = /^(\[[0-9A-Fa-f:.]+\]|[^:\[\]@/]+)(?::[0-9]{1,5})?$/.exec(header) ?? [];
-  // A fully qualified name may end with a dot.
+  // Ignore a trailing dot, which a fully qualified name may have.
   const host = name.toLowerCase().replace(/\.$/, "");
   return isLoopback(host) || ANY_ADDRESS.has(host) || hosts.has(host);
 }

@@ -173,8 +173,9 @@ function routesOf(backend: Backend): Route[] {
 }
 
 /**
- * Whether a route reads no fields, so that any field is a mistake. Pages, probes and metrics ignore their query,
- * because browsers and monitors add parameters of their own. The body of `VIEW_PATH` is not described.
+ * Whether a route reads no fields, so that any field in a request is a mistake. Pages, probes and metrics are exempt,
+ * because browsers and monitors add query parameters of their own. `VIEW_PATH` is exempt because its requests may
+ * have a body that the route's description omits.
  */
 function takesNoFields({ path, isOpen, described: { parameters = [], requestBody } }: Route): boolean {
   const isExempt = isOpen || ["/metrics", "/peers/healthcheck", VIEW_PATH].includes(path);

@@ -35,7 +35,7 @@ export const PREFLIGHT_RESPONSE: HttpResponse = {
   body: "",
   headers: {
     "Access-Control-Allow-Methods": "GET, HEAD, PUT, POST, DELETE",
-    // The wildcard does not cover Authorization.
+    // Name Authorization explicitly, because the wildcard does not cover that header.
     "Access-Control-Allow-Headers": "Authorization, *",
   },
 };

@@ -7,7 +7,7 @@ import type { HttpResponse } from "../server/exchange.ts";
 import { type BookPage, pathOf } from "./book.ts";
 import style from "./manual.css" with { type: "text" };
 
-/** A longer query is cut. */
+/** Maximum length of a search query. A longer query is truncated. */
 export const QUERY_CHARS_MAX = 200;
 
 /**

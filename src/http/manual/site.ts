@@ -11,7 +11,10 @@ import { type Job, SlicedJobs } from "../pages/sliced_jobs.ts";
 /** The index takes several megabytes, so it is freed when nobody has searched for this long. */
 const INDEX_KEPT_MS = 300_000;
 
-/** Makes each page once, and the index at the first search. */
+/**
+ * Serves the manual. Converts each page to HTML at its first request, and builds the search index at the first
+ * search.
+ */
 export class ManualSite {
   readonly #pages: readonly BookPage[];
   readonly #made = new Map<BookPage, Promise<HttpResponse>>();

@@ -76,7 +76,8 @@ export function jsonOrText(value: string): string {
 }
 
 function isJson(value: string): boolean {
-  // `parseJson` skips a byte-order mark, which JSON does not allow within a document.
+  // Reject a leading byte-order mark. `parseJson` would skip it, but it would be invalid in the middle of the JSON
+  // response that embeds the value.
   return !value.startsWith("\uFEFF") && parseJson(value) !== undefined;
 }
 

@@ -5,7 +5,10 @@ import { encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.t
 import type { NumberedChange } from "../../protocol/reply.ts";
 import { oneLine } from "../server/event_stream.ts";
 
-/** The usual limit for the changes of one event. By default, Go's `bufio.Scanner` gives up at a line of 64 KiB. */
+/**
+ * Limit on the size of the changes in one event, unless a single group of changes is larger. By default, Go's
+ * `bufio.Scanner` gives up at a line of 64 KiB.
+ */
 const CHANGES_BYTES_MAX = 60 * 1024;
 
 /** Changes that belong in one event, as JSON with commas between them. */

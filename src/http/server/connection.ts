@@ -210,8 +210,8 @@ export class HttpConnection {
   }
 
   /**
-   * Answers the first request with `response`, and ends the connection. The head is awaited for a moment,
-   * because an `EventSource` needs the response in another form.
+   * Answers the first request with `response`, and ends the connection. Waits up to `REFUSAL_WAIT_MS` for the
+   * request's head, because a request from an `EventSource` must get the error as an event (see `forEventSource`).
    */
   refuse(response: HttpResponse): void {
     this.#refusal = response;
@@ -450,7 +450,10 @@ export class HttpConnection {
     this.#isHangUpSuspected = true;
   }
 
-  /** Whether the client was kept waiting since it was last known to be connected. */
+  /**
+   * Whether the client may have given up, because a pause or the listener's backlog has kept it waiting since it was
+   * last known to be connected.
+   */
   #mayHaveHungUp(): boolean {
     return this.#isHangUpSuspected || this.#context.isPaused || this.#connectedMs < this.#context.resumedMs();
   }
@@ -552,11 +555,12 @@ export class HttpConnection {
 
   /** Continues with the next request. */
   #continue(): void {
-    // The server may have begun to stop while the client was reading.
+    // Check `#isLast` again, because the server may have begun to stop while the client was reading.
     if (this.#isLast) return this.#linger();
     this.#state = "waiting";
     if (this.#input.length > 0) this.#advance();
-    // During a pause the input may still hold complete requests, which `resume` answers.
+    // End the connection if the client has closed its side, but not during a pause: the input may then still hold
+    // complete requests, which `resume` answers.
     if (this.#isEnded && this.#state === "waiting" && !this.#context.isPaused) this.#linger();
     this.#steer();
   }

@@ -86,7 +86,7 @@ export function withStepTexts<T extends { readonly trace?: readonly TraceStep[] 
 export function errorResponse(failure: Failure, status: number = ERRORS[failure.code].status): HttpResponse {
   const { code, live, required } = failure;
   const response = jsonResponse(status, { error: errorBody(failure) });
-  // If a majority is alive, an election usually takes only a moment.
+  // Send `Retry-After` if a majority is alive, because an election then usually takes only a moment.
   const isElecting = code === "no_leader" && (live ?? 0) >= (required ?? 1);
   return isElecting ? { ...response, headers: { "Retry-After": "1" } } : response;
 }

@@ -137,7 +137,7 @@ function requestButtons() {
       may("write") && button("Put", () => writeKey("PUT"), { class: enterPuts() && "primary", disabled }),
       button("Get", getKey, { class: !enterPuts() && "primary", disabled: disabled || !may("read") }),
       may("write") && button("Delete", confirmDelete, { disabled }),
-      // A form with several fields ignores Enter unless it has a submit button.
+      // Add a hidden submit button, because a form with several fields ignores Enter unless it has one.
       h("button", { hidden: true }),
     ),
   );
