@@ -5,8 +5,9 @@ import { checkDeno } from "./src/cli/deno_version.ts";
 
 checkDeno({ runsReplicas: Deno.args[0] === "replica" });
 
-// Keep SIGHUP from ending a replica, even under `nohup`, because a replica uses that signal to reopen its log. The
-// empty handler covers the startup, when log rotation would otherwise kill the process.
+// Under `nohup`, other commands keep ignoring SIGHUP. A replica listens for the signal even then, because SIGHUP
+// makes it reopen its log. Until the replica has added that listener, the empty handler keeps log rotation from
+// killing the process.
 if (Deno.args[0] !== "replica") preserveNohup();
 else if (Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => {});
 keepDebuggerClosed();
