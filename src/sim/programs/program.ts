@@ -1,9 +1,11 @@
 /** A program that performs the steps of one client with the real client library. @module */
+import { fail } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { Standstill } from "../../checker/calls/call.ts";
 import type { TimeLimits } from "../../checker/calls/fail_fast.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { Application } from "../clients/application.ts";
 import type { StepLog } from "../clients/step_log.ts";
 import type { ClientProfile, Step } from "../scenario/scenario.ts";
@@ -12,9 +14,12 @@ import type { LinkOptions } from "../world/sim_link.ts";
 import { SimSockets } from "../world/sim_sockets.ts";
 import { CallRecorder, type Circumstances, type RecorderOptions } from "./call_recorder.ts";
 import { failureOf, invoke } from "./invoke.ts";
-import { Watcher } from "./watcher.ts";
+import { isInvalidWatch, Watcher } from "./watcher.ts";
 
 const RECONNECT_MS = 200;
+
+/** The errors of a watch whose key does not fit its keyspace. */
+const INVALID_WATCH = ["malformed_request", "key_out_of_range"];
 
 /** A busy program alternately stalls and runs, for random times in these two ranges. */
 const STANDSTILL_MS = [50, 400] as const;
@@ -26,6 +31,8 @@ export interface ProgramOptions
   readonly stepLog: StepLog;
   readonly limits: TimeLimits;
   readonly balancer: SimBalancer | undefined;
+  /** Every configuration of the run so far. */
+  readonly configs: readonly ClusterConfig[];
 }
 
 export class Program {
@@ -194,11 +201,23 @@ export class Program {
   }
 
   async #watch(step: Step, forMs: number): Promise<void> {
-    const { program, stepLog } = this.#options;
+    const { program, stepLog, configs } = this.#options;
     stepLog.onSent(step);
     const watcher = new Watcher(this.#clientOf(step), step, { program, application: this.#application });
     this.watchers.push(watcher);
-    await watcher.run(this.#signalAfter(forMs));
+    try {
+      await watcher.run(this.#signalAfter(forMs));
+    } catch (error) {
+      const failure = failureOf(error);
+      // Accept a refusal that a change of the configuration explains: the keyspace may have been dropped, or purged
+      // and created with other keys. The generator cannot avoid such watches, because the cluster may delay or
+      // refuse a change. Earlier configurations count too, because a replica may still run one.
+      if (failure.code === "unknown_keyspace") return;
+      const isExplained = INVALID_WATCH.includes(failure.code) &&
+        configs.some((config) => isInvalidWatch(step, config));
+      if (!isExplained) throw error;
+      stepLog.onAnswer(step, fail(failure));
+    }
   }
 
   #clientOf({ keyspace, omitsKeyspace }: Step): KvClient {

@@ -2,10 +2,11 @@
 import type { LostCursor, Watched } from "../../checker/calls/watches.ts";
 import type { WatchChange, WatchProgress } from "../../client/library/changes.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { keyspacesOf } from "../../placement/keyspace.ts";
 import { FIRST_CURSOR } from "../../protocol/cursor.ts";
 import type { Application } from "../clients/application.ts";
 import type { Step } from "../scenario/scenario.ts";
-import { failureOf } from "./invoke.ts";
 
 export class Watcher {
   readonly keyspace: string;
@@ -31,19 +32,14 @@ export class Watcher {
     this.#application = owner.application;
   }
 
+  /** Watches until `signal` aborts. Throws `QuartetError` if the watch is refused. */
   async run(signal: AbortSignal): Promise<void> {
     const { awayMs } = this.#step;
-    try {
-      if (awayMs) {
-        await this.#follow(signal, { untilCursor: true });
-        await new Promise<void>((resolve) => this.#application.after(awayMs, resolve));
-      }
-      await this.#follow(signal, { untilCursor: false });
-    } catch (error) {
-      // Ignore `unknown_keyspace`, because a change of the configuration may drop the keyspace during the
-      // watch.
-      if (failureOf(error).code !== "unknown_keyspace") throw error;
+    if (awayMs) {
+      await this.#follow(signal, { untilCursor: true });
+      await new Promise<void>((resolve) => this.#application.after(awayMs, resolve));
     }
+    await this.#follow(signal, { untilCursor: false });
   }
 
   async #follow(signal: AbortSignal, { untilCursor }: { readonly untilCursor: boolean }): Promise<void> {
@@ -81,4 +77,10 @@ export class Watcher {
     this.#byKey.set(key, changes);
     changes.push({ atMs: this.#application.nowMs(), value, stamp: version?.stamp });
   }
+}
+
+/** Whether this configuration has the keyspace of a watch with a kind of keys that the watched key does not fit. */
+export function isInvalidWatch({ keyspace, key, watchesAll }: Step, config: ClusterConfig): boolean {
+  const placed = keyspacesOf(config).get(keyspace);
+  return placed !== undefined && !watchesAll && !placed.parseKey(key).ok;
 }

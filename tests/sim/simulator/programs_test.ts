@@ -306,3 +306,27 @@ Deno.test("A write counts as released when a probe waits for the leader in its p
   put.onRelease(3, leaderProbe("main", "a"));
   assertEquals(put.observed.releasedMs, 3);
 });
+
+Deno.test("A watch may be refused if its keyspace was created anew with another kind of keys", async () => {
+  const cases = [
+    { before: "byte", key: 134, after: { keys: "text", mode: "strong" } },
+    { before: "text", key: "a", after: { keys: "byte", mode: "strong" } },
+    { before: "text", key: "300", after: { keys: "byte", mode: "strong" } },
+  ];
+  for (const { before, key, after } of cases) {
+    const scenario = scenarioOf({
+      cluster: { replicas: 3, keyspace: { ...CLUSTER.keyspace, added: { keys: before, mode: "strong" } } },
+      phases: { faults_ms: 7000, calm_ms: 1000, reads_ms: 0 },
+      clients: { library: true },
+      change: [{ keyspace: { added: false }, purge: ["added"] }, { keyspace: { added: after } }],
+      fault: [{ kind: "move", at_ms: 2000, change: 1 }, { kind: "move", at_ms: 4500, change: 2 }],
+      step: [{ at_ms: 1500, client: 1, op: "put", keyspace: "main", key: "a", value: "v" }],
+    });
+    const watch = { ...scenario.steps[0]!, op: "get", keyspace: "added", key, watchMs: 500 } as const;
+    const steps = [...scenario.steps, { ...watch, atMs: 6000 }];
+    const { findings, warnings } = await runScenario({ ...scenario, steps });
+    const name = `${key} in ${JSON.stringify(after)}`;
+    assertEquals(findings, [], name);
+    assert(warnings.some((warning) => warning.includes("at 6000 ms was invalid")), `${name}: ${warnings}`);
+  }
+});
