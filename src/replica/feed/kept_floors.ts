@@ -304,6 +304,10 @@ export class KeptFloors {
    * gone. The exception is a live value from a sender whose floor has reached the kept floor. That sender has every
    * delete up to the kept floor and still has the value. So the value was not deleted, and is accepted in case this
    * replica lacks it.
+   *
+   * From such a sender, the tombstone of a value that has expired above the kept floor is accepted too. This replica
+   * cannot have removed that tombstone yet, and may still have the value, with a later expiry time
+   * (`versions/expiry.ts`). Without the tombstone, the value would return to the peers once they have removed theirs.
    */
   siftPassed(keyspace: Keyspace, versions: readonly Version[], theirs: Stamp): readonly Version[] {
     const { keptFloor } = this.of(keyspace.name);
@@ -311,7 +315,7 @@ export class KeptFloors {
     mark("kept floors: version from a pass is below the floor");
     return versions.filter(({ stamp, value, expires }) =>
       stamp > keptFloor ||
-      theirs >= keptFloor && value !== undefined && (expires === undefined || stampOf(expires) > keptFloor)
+      theirs >= keptFloor && (expires === undefined ? value !== undefined : stampOf(expires) > keptFloor)
     );
   }
 

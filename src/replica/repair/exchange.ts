@@ -179,9 +179,10 @@ export class RepairCore {
         this.#noteTooLarge(peer, wireKey, value.length, limit);
         continue;
       }
-      if (versions[0]!.stamp <= keptFloor && this.read(keyspace, key.value) === undefined) {
-        this.#noteLost(peer, wireKey);
-      }
+      // Do not report a missing tombstone as lost. This replica may have removed its own tombstone of the same value,
+      // which had an earlier expiry time.
+      const isOldValue = versions[0]!.stamp <= keptFloor && versions[0]!.value !== undefined;
+      if (isOldValue && this.read(keyspace, key.value) === undefined) this.#noteLost(peer, wireKey);
       keys.push(key.value);
       writes.push({ key: keyspace.storeKey(key.value), value });
     }
@@ -225,7 +226,7 @@ export class RepairCore {
   }
 
   /**
-   * Counts a version from a peer whose key is missing here, although the version is at or below the local
+   * Counts a value from a peer whose key is missing here, although the value is at or below the local
    * kept floor. Logs only the first such key.
    */
   #noteLost(peer: ReplicaId, key: Entry["key"]): void {
