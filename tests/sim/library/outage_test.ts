@@ -21,6 +21,13 @@ async function tookMs(cluster: SimCluster, call: Promise<unknown>): Promise<numb
   return cluster.nowMs - beginMs;
 }
 
+/** Like `AbortSignal.timeout`, but in simulated time. */
+function timeoutSignal(cluster: SimCluster, ms: number): AbortSignal {
+  const abort = new AbortController();
+  cluster.advance(ms).then(() => abort.abort(new DOMException("the time is over", "TimeoutError")));
+  return abort.signal;
+}
+
 function failing(call: Promise<unknown>): Promise<QuartetError> {
   return assertRejects(() => call, QuartetError);
 }
@@ -119,6 +126,30 @@ Deno.test("In a ring, refused keys delay no others, and fail within their limit"
   await Promise.all(calls);
   const { served, failed } = longestMs;
   assert(served > 0 && served < 200 && failed > 4700 && failed < 5100, JSON.stringify(longestMs));
+});
+
+Deno.test("In a split ring, puts with a signal end on time, while those without one outlast their limit", async () => {
+  const limitMs = 5000;
+  const main = { keys: "text", partitioner: "consistent-hash", replication: 2 };
+  await using cluster = await SimCluster.start({ seed: 1, replicas: 5, keyspace: { main } });
+  const kv = await cluster.connect({ level: "ALL" });
+  cluster.partition(["r1", "r2"]);
+  const put = (key: string, options: { signal?: AbortSignal } = {}): Promise<number> =>
+    tookMs(cluster, kv.put(key, "v", options).catch((error) => assert(error instanceof QuartetError)));
+  const plain: Promise<number>[] = [];
+  const withSignal: Promise<number>[] = [];
+  for (let step = 0; step < 20; step++) {
+    const signal = timeoutSignal(cluster, limitMs);
+    for (let index = 0; index < 12; index++) {
+      const key = `k${(12 * step + index) % 5}`;
+      if (index % 4 === 3) withSignal.push(put(key, { signal }));
+      else plain.push(put(key));
+    }
+    await cluster.advance(400);
+  }
+  const plainMs = Math.max(...await Promise.all(plain));
+  assert(plainMs > 2 * limitMs, `the longest put without a signal took only ${plainMs} ms`);
+  assertEquals(Math.round(Math.max(...await Promise.all(withSignal))), limitMs);
 });
 
 Deno.test("A long backlog survives a moment in which all its calls are refused", async () => {
