@@ -55,7 +55,7 @@ export interface Asked {
    * replica had led a later one.
    */
   readonly isDeposed: boolean;
-  /** The coordinator's copy when the request was made. */
+  /** The versions of the key that the coordinator stored when the request was made. */
   readonly copy: readonly Version[];
   /** What the replicas stored for the key when the request was made. */
   readonly before: StoredValues;
@@ -373,7 +373,8 @@ export class Run {
       const append = message.type === "group" && message.body.kind === "append" ? message.body : undefined;
       if (append !== undefined) this.#led.set(from, append.term);
       // Find the request to which the message belongs. Any append of the leader belongs to a linearizable get that is
-      // still waiting, because the answers to any append can confirm that get.
+      // still waiting, because the answers to any append can confirm that the leader still leads, as that get
+      // requires.
       const asked = recent.findLast(({ operation, level, endedMs }) =>
         serves(message, operation) ||
         append && operation.op === "get" && level === "LINEARIZABLE" && endedMs === undefined &&

@@ -15,8 +15,8 @@ import type { Agreed } from "../protocol/agreed.ts";
 export class ConfigurationWatch {
   readonly #chosen = new Map<number, Agreed>();
   /**
-   * For each replica, the last directory with which it could vote, and the number of the configuration that
-   * this directory knew.
+   * For each replica, the last data directory with which it was allowed to vote on the configuration, and the number
+   * of the configuration that this directory had stored. Directories are numbered as in `SimReplicaOptions.onVote`.
    */
   readonly #voted = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
   /** By replica: its present directory, and the newest configuration that this directory has ever stored. */
@@ -47,7 +47,10 @@ export class ConfigurationWatch {
     return this.#config;
   }
 
-  /** Whether the replica abstains from votes on the configuration, according to the state that it last wrote. */
+  /**
+   * Whether the replica abstains from votes on the configuration, according to the state that it last wrote. A
+   * replica abstains if it may have forgotten its earlier votes, for example with a lost disk.
+   */
   abstains(id: ReplicaId): boolean {
     return this.#abstaining.has(id);
   }
@@ -65,8 +68,8 @@ export class ConfigurationWatch {
   }
 
   /**
-   * Falls back to the newest configuration that one of `holders` still stores, if all of them lack the last
-   * forced change. No majority has stored a forced change, so the change is lost if the replicas that have it
+   * Falls back to the newest configuration that one of `holders` still stores, if all of them lack the last forced
+   * change. A forced change is one that was made without a majority. So it is lost if the few replicas that have it
    * lose their directories before the others learn of it.
    */
   dropLostBranch(holders: readonly ReplicaId[] = membersOf(this.#newest.value)): void {
@@ -85,8 +88,8 @@ export class ConfigurationWatch {
   }
 
   /**
-   * Called when a replica writes its vote. Returns true if the vote holds a chosen configuration that was
-   * unknown so far, and is now the newest.
+   * Called when a replica writes its voting state, which includes the last configuration that it knows to be agreed
+   * (`chosen`). Returns true if that configuration was unknown so far, and is now the newest.
    */
   onVote(id: ReplicaId, { chosen, abstains, promised }: VoterState<Agreed>, directory: number): boolean {
     if (abstains) this.#abstaining.add(id);
@@ -110,8 +113,8 @@ export class ConfigurationWatch {
   }
 
   /**
-   * Whether configuration `number` is not an ancestor of configuration `last`, because a forced change between
-   * them has skipped that number.
+   * Whether configuration `number` is not an ancestor of configuration `last`. A change that is forced without a
+   * majority may be based on an older configuration, and then skips the numbers in between.
    */
   #isSkipped(number: number, last: number): boolean {
     const forced = this.#chosen.get(last)?.forced;

@@ -33,7 +33,7 @@ export interface PendingRepairs {
 export class RepairWatch {
   readonly #replicas: readonly SimReplica[];
   readonly #healedMs: number;
-  /** `interruptedPasses` of each replica when the faults ended. */
+  /** For each replica, how many of its anti-entropy passes had been interrupted when the faults ended. */
   readonly #interrupted: ReadonlyMap<string, number>;
 
   constructor(replicas: readonly SimReplica[], healedMs: number) {

@@ -21,8 +21,8 @@ export interface WatchedRun {
 const SECOND_MS = 1000;
 
 /**
- * For how many seconds in a row the cluster must be at rest at the end of a run. They fit into the phase of the
- * final reads.
+ * For how many seconds in a row the cluster must be at rest at the end of a run. The number is small enough for these
+ * seconds to fit into the phase of the final reads.
  */
 const LAST_STRETCH = 8;
 

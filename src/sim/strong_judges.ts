@@ -50,8 +50,8 @@ function isGetAtOne({ op, level }: Step): boolean {
  */
 export function withoutGetsAtOne(history: History, load: StrongLoad): History {
   const getsAtOne = groupBy(load.steps.filter(isGetAtOne), ({ key }) => String(key));
-  // Find the level through the client's steps, because `required` is also 1 for a linearizable get in a
-  // keyspace with a single copy.
+  // Look up the level in the client's steps. An operation records only how many replicas its level required, and that
+  // number is also 1 for a linearizable get in a keyspace with a single copy.
   const isAtOne = ({ op, key, required, client }: Operation): boolean =>
     op === "get" && required === 1 &&
     (getsAtOne.get(key) ?? []).some((step) => step.client % CLIENT_STRIDE === client % CLIENT_STRIDE);

@@ -31,7 +31,10 @@ const ASK_INTERVAL_MS = 500;
 /** Timeout for a configuration request to another member before the replica starts. */
 const JOIN_MS = 1000;
 
-/** Timeout for the second try of a replica that cannot start without an answer. The members may be far away or busy. */
+/**
+ * Timeout for asking the members a second time, if the file does not list this replica, which then cannot start
+ * without an answer. It is long, because the members may be far away or busy.
+ */
 const SLOW_JOIN_MS = 10_000;
 
 /** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
@@ -95,7 +98,8 @@ export async function findStart(
   // A directory without the store's manifest counts as new, whatever other files it contains.
   const isNew = isRebuilt || !await hasFile(site, MANIFEST);
   if (file.isFromEnvironment) {
-    // After a downgrade to 0.1.0, prefer `view.json` to configuration 0.
+    // Use the members in `view.json`, the file of version 0.1.0, unless a change of the initial configuration (number
+    // 0) is stored. After a downgrade to 0.1.0, `view.json` may be newer than a stored configuration 0.
     const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;
     if (view?.ok === false) return fail({ message: view.failure });
     return startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });

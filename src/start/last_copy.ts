@@ -75,8 +75,9 @@ export async function lastCopyProblem(
   );
   const remedy = giveUpLastCopy(id, names, acceptLoss);
   const absent = peers.map((peer) => peer.id).filter((peer) => !statuses.some((each) => each.id === peer));
-  // Offer a way to keep the keys in case the replica has missed deletes. Only a running replica finds that out, so
-  // the advice applies only if the replica has a peer, and a directory with which it can start.
+  // An operator may be rebuilding because the replica has missed deletes, so say how to keep its keys in that case.
+  // Only a running replica finds out that it has missed deletes. So the advice applies only if the replica has a
+  // peer, and a directory with which it can start.
   const keeping = peers.length > 0 && await isIntact(site)
     ? `If ${id} has missed deletes, and you want to keep these keys, ${keepingAdvice(absent)}. `
     : "";
@@ -113,7 +114,8 @@ function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]):
   const whole = statuses.filter((status) => hasCopy(keyspace, status)).map((status) => status.id);
   for (let place = 0; place < keyspace.placeCount; place++) {
     const counting = keyspace.replicasOfPlace(place);
-    // During a hand-over, check the former replicas too, because one of them may still have the only copy of a key.
+    // While keys move, `id` may store keys for which requests do not count it, for example as their former replica.
+    // Check those keys too, because `id` may still have their only copy.
     const mayBeFormer = keyspace.config.former !== undefined && !counting.includes(id);
     const replicas = mayBeFormer ? [...keyspace.holdersOfPlace(place), ...keyspace.formerReplicas] : counting;
     if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;
@@ -122,8 +124,8 @@ function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]):
 }
 
 /**
- * Whether two replicas store any keys in common. A former replica of a strong keyspace shares all keys with the
- * current ones.
+ * Whether two replicas store any keys in common. While a strong keyspace moves away from replica `id`, `id` shares
+ * all its keys with the keyspace's new replicas.
  */
 function shareKeys(keyspace: Keyspace, id: string, peer: string): boolean {
   return keyspace.isSharedBy(id, peer) || (keyspace.formerReplicas.includes(id) && keyspace.isHeldBy(peer));

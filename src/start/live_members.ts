@@ -126,8 +126,8 @@ export class LiveMembers implements LiveView {
   ): Promise<Changed> {
     const { content, agreement } = this.#backend.config;
     const isMember = !isWithout({ content }, member.id);
-    // Accept a server with this cluster's identity even if it has data. It is a former member that has continued
-    // separately, and it brings its writes along.
+    // Accept a server with this cluster's identity (a random id) even if it has data. It is a former member that has
+    // continued separately, and it brings its writes along.
     const isOtherHalf = identity !== undefined && identity === agreement!.identity;
     if (!isMember && !isOtherHalf && (memberCount > 1 && !isUnjoined || !isEmpty)) {
       return fail({

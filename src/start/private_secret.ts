@@ -34,8 +34,8 @@ export function requirePrivateSecret(config: ClusterConfig, path: string): void 
   const used = findRecord(path)?.directory;
   for (const directory of home === undefined ? [beside] : [home, beside]) {
     const isUsed = directory === used;
-    // Ignore errors in looking for the secret in the home directory, unless the record in use is there. Most home
-    // directories have no record, so an unreadable one should not prevent a start.
+    // Ignore errors in looking for the secret in the home directory, unless the `local.json` in use is there. Most
+    // home directories have no `local.json`, so an unreadable home directory should not prevent a start.
     const mayFail = directory === home && !isUsed;
     const problem = ifReadable(directory, () => problemIn(directory, { isUsed, mayFail }));
     if (problem !== undefined) throw problem;
@@ -44,8 +44,8 @@ export function requirePrivateSecret(config: ClusterConfig, path: string): void 
 }
 
 /**
- * Why the secret file in the directory was not loaded. Undefined if this account has no secret file there, or if
- * the directory has no record.
+ * Why the secret file in the directory was not loaded. Undefined if this account has no secret file there, or if the
+ * directory has no `local.json`.
  */
 function problemIn(
   directory: string,

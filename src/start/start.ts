@@ -46,8 +46,9 @@ export async function prepareStart(
   // A missing directory needs no further checks. It is created when the store is opened.
   if (await namesAt(site) === undefined) return prepared;
   const problem = await ports.whileLocked(async (disk) => {
-    // Forget the stored flags that are no longer given, but not in another replica's directory. Its owner may still
-    // have these flags on its command line, and they would then act again.
+    // Forget the flags of the last start (`--rebuild`, `--accept-loss`) that are no longer given, so that they act
+    // when they are next given. Do not do so in another replica's directory: its owner may still have these flags on
+    // its command line, and they would then act a second time.
     if (foreign === undefined && earlier.some((flag) => !given.includes(flag))) await keepOnly(given, disk);
     if (!isRebuilt) return foreign;
     const config = runningConfig(start.value);

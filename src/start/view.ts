@@ -17,8 +17,8 @@ import { parseView, SPELLINGS } from "./view_start.ts";
 import { overHttp, ViewRequests } from "./view_requests.ts";
 
 /**
- * The file in which version 0.1.0 kept the members. It is used until the directory has an agreed configuration
- * after number 0.
+ * The file in which version 0.1.0 kept the members. It is used until the directory has stored an agreed change of the
+ * initial configuration.
  */
 export const VIEW_FILE = "view.json";
 
@@ -56,7 +56,7 @@ export async function openView(
   const addresses = config.members.map(({ http }) => placeText(http!));
   const self = addresses[config.members.findIndex((member) => member.id === id)]!;
   const copies = Number(env.get("K")) || undefined;
-  /** Builds configuration 0 with the given members, instead of those in the environment. */
+  /** Builds the initial configuration (number 0) with the given members, instead of those in the environment. */
   const firstWith = (members: readonly string[]): Result<Known, string> => {
     const changed = new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]);
     const views = SPELLINGS.map((spell) => parseView(changed, spell));

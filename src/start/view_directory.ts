@@ -50,7 +50,8 @@ async function namesBeside(path: string): Promise<string[]> {
   const parent = dirname(path);
   const listing = Array.fromAsync(Deno.readDir(parent)).catch((cause) => {
     // Treat the parent as empty if listing it is denied, because a user may own a directory in a parent that only
-    // others may list. Do the same if `path` itself may exist, because no other spelling is needed then.
+    // others may list. Do the same if `path` itself may exist, because the listing only serves to find a directory
+    // whose name differs from `path` in letter case.
     if (isDenied(cause) || !isAbsent(path)) return [];
     throw cause;
   });

@@ -87,7 +87,8 @@ export function parseView(
     },
   });
   if (!parsed.ok) return fail(`VIEW: ${parsed.failure.map(({ message }) => message).join("; ")}`);
-  // `faults` stays out of the content, which the members share: it must not spread to members that join.
+  // Keep `faults`, the permission to inject faults, out of `content`. The members share `content`, so the permission
+  // would otherwise spread to members that join.
   const config = { ...parsed.value, faults: faults.value, isFromEnvironment: true };
   return ok({ config, id, dataDirectory: resolve(join("data", `${self.host}_${self.port}`)) });
 }

@@ -51,7 +51,10 @@ export class Expiries {
     this.#lifetimes = groupBy(lifetimes, ({ put }) => put.key);
   }
 
-  /** A delete of client 0, with an unknown outcome, for each expiry that an operation may have noticed. */
+  /**
+   * Returns a made-up delete for each expiry that an operation may have noticed by finding the key absent. The
+   * deletes belong to client 0, and have an unknown outcome.
+   */
   deletes(): Operation[] {
     return [...this.#lifetimes.values()].flat().flatMap(({ put, dueMs, replacedMs }) => {
       if (replacedMs < dueMs) return [];

@@ -83,8 +83,9 @@ export function recordedIn(run: SimRun, name: string, logged: readonly LoggedCal
  */
 function expiriesIn(run: SimRun, calls: CallOperations, others: readonly Operation[]): Expiries {
   const { nemesis: { clockSpreadMs, counts }, world: { queue } } = run;
-  // A value may expire early by the spread of the clocks. Subtract the margin that `clockSpreadMs` includes for
-  // stamps that run ahead after the first start, because such stamps shorten no time to live.
+  // A value may expire early by as much as the clocks differ. `clockSpreadMs` also includes one `RESTART_SPREAD_MS`
+  // for stamps that run ahead of the wall clock after a replica's first start. Subtract it, because such stamps
+  // shorten no time to live.
   const earlyMs = counts.has("clock") ? Infinity : clockSpreadMs - RESTART_SPREAD_MS;
   const due = [...calls.ttls]
     .map(([put, ttlMs]) => ({ put, dueMs: put.invokedMs + Math.max(0, ttlMs - earlyMs) }))
@@ -127,8 +128,8 @@ export function withExpiry(recorded: Recorded, model: Model): Recorded {
 function freshGets({ history, expiries, vagueGets, siblings }: Recorded): Set<Operation> {
   const byKey = groupBy([...history.operations, ...expiries.deletes()], ({ key }) => key);
   return new Set([...groupBy([...vagueGets], ({ key }) => key)].flatMap(([key, gets]) => {
-    // With siblings, leave out the other gets: they may rightly return a value that, in a single register, a
-    // later delete would have removed.
+    // With siblings, leave out the gets that are not vague. A delete keeps the siblings that it has not seen, so
+    // these gets may rightly return a value that the linearizability checker considers deleted.
     const operations = byKey.get(key)!.filter((each) =>
       !siblings || each.op !== "get" || vagueGets.has(each)
     );

@@ -49,8 +49,9 @@ export class ClientContexts {
 }
 
 /**
- * The versions that a write's token covers: the versions in the write's context, and the written version. The
- * written version is omitted if including it would also cover versions that the client has not seen.
+ * The versions that the context token in the answer to a write covers: those that the write's own context named, and
+ * the written version. The replica leaves the written version out of the token if the token would then also cover
+ * versions that the client has not seen.
  */
 function afterWrite(
   named: readonly HistoryVersion[],

@@ -49,7 +49,7 @@ export class Accidents {
    * trigger are added when the fault phase ends.
    */
   readonly skipped: SkippedFault[] = [];
-  /** The crashes whose replica was already down. Such a crash may still change when the replica restarts. */
+  /** The crashes whose replica was already down. Such a crash may still alter the time of the replica's restart. */
   readonly redundant: Omit<SkippedFault, "reason">[] = [];
   onSkipped: ((skipped: SkippedFault) => void) | undefined;
   /** The faults injected so far, for the timeline. */
@@ -71,8 +71,9 @@ export class Accidents {
   }
 
   /**
-   * An upper bound for the difference between two replicas' clocks: the skew of their wall clocks, plus
-   * `RESTART_SPREAD_MS` for each restart, plus another `RESTART_SPREAD_MS` as a margin.
+   * An upper bound for the difference between two replicas' hybrid clocks. It is the skew of their wall clocks, plus
+   * `RESTART_SPREAD_MS` for each restart, because a restarted replica issues stamps ahead of its wall clock. Another
+   * `RESTART_SPREAD_MS` is added as a margin.
    */
   get clockSpreadMs(): number {
     const { world, replicas } = this.#options;

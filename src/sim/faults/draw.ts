@@ -227,7 +227,8 @@ function drawFault(
         replicas: [victim],
         bytes: random.pick([random.below(64), random.below(3000), FULL_BY_SIZE_BYTES, FULL_BY_SIZE_BYTES]),
         growthBytes: random.pick([0, random.below(3000), random.below(60_000)]),
-        // Some faults last several seconds. Why: a WAL needs more space only after its segments are full.
+        // Keep some disks full for longer, because the WAL needs more space only once it has filled its existing
+        // segments, and so may not notice a short fault.
         forMs: random.chance(700) ? 500 + random.below(3000) : 4000 + random.below(4000),
       };
     case "failed_sync":

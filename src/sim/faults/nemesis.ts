@@ -31,7 +31,10 @@ export interface NemesisOptions extends AccidentOptions {
   readonly isMoving: () => boolean;
   /** Whether a lost machine has not been replaced yet. */
   readonly hasGone: () => boolean;
-  /** Called when several members lose data together, so that strong keyspaces may begin another history. */
+  /**
+   * Called when several members lose data together. The Raft log of a strong keyspace may then continue from an
+   * earlier point, and so contradict entries that were already committed.
+   */
   readonly onForked: () => void;
 }
 
@@ -74,8 +77,8 @@ export class Nemesis extends Accidents {
   }
 
   /**
-   * Wipes and restarts a replica that has missed the removal of tombstones. Does nothing if several directories
-   * were restored together and an `Operator` follows the advice in `status` instead.
+   * Wipes and restarts a replica that has missed deletes whose tombstones its peers have already removed. Does
+   * nothing if several directories were restored together and an `Operator` follows the advice in `status` instead.
    */
   onLeftOut(replica: SimReplica): void {
     if (this.#operator === undefined) this.onCorrupt(replica);
@@ -123,9 +126,9 @@ export class Nemesis extends Accidents {
   }
 
   /**
-   * If `apply` has had no effect, gives the original cluster file back to each founding member that runs
-   * another configuration, and restarts that member. `apply` fails if the other replicas have no majority
-   * without these members.
+   * Undoes the edit of the cluster files if the request of `#applyIfApart` has had no effect. That request fails if
+   * the replicas that run the edited file are needed for a majority. Each initial member that runs another
+   * configuration than the original one gets the original cluster file back, and is restarted.
    */
   #undoEditIfApart(): void {
     const { replicas, fileAfter } = this.#options;

@@ -55,9 +55,9 @@ export class Revivals {
   }
 
   /**
-   * Polls the advice for a keyspace, and follows it once two polls in a row name the same replica. Advice is
-   * ignored if the injected faults cannot have cost the keyspace its majority. The run then fails, because the
-   * keyspace has no leader.
+   * Polls `status` for advice to start a replica with `--accept-loss` for this keyspace, and follows the advice once
+   * two polls in a row name the same replica. Ignores the advice if the injected faults cannot have cost the keyspace
+   * its majority. The keyspace then stays without a leader, so the run fails.
    */
   #pollLater(name: string, advisedBefore?: SimReplica): void {
     const { world } = this.#options;

@@ -87,8 +87,8 @@ function unmetNeed(fault: Fault, { cluster, clocks, faults, disk }: Scenario): s
       : new Set(replicas).size < cluster.replicas + cluster.spares;
     if (!hasLink) return "a peer that is not in replicas";
   }
-  // Accept an amount of 0 if an earlier fault of the same kind has set an amount, because this fault then ends
-  // the earlier one.
+  // Accept an amount of 0, such as a delay of 0 ms, if an earlier fault of the same kind has set a higher amount,
+  // because this fault then ends the earlier one.
   const isSetSoFar = (hasAmount: (each: Fault) => boolean): boolean =>
     faults.some((each) => each.kind === kind && each.atMs <= fault.atMs && hasAmount(each));
   switch (kind) {

@@ -23,7 +23,7 @@ const LOCK_NAME = "job";
 
 const PADDING = ".";
 
-/** A lock, a key that is kept alive, or a registration. */
+/** The lease that the program holds while its backlog runs: a lock, a key that is kept alive, or a registration. */
 interface Guard {
   readonly condition: Condition;
   readonly problem: () => Error | undefined;

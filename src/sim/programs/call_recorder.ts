@@ -26,8 +26,8 @@ import type { StoredWrites } from "./stored_writes.ts";
 type ReplyResult = Result<Reply, Failure>;
 
 /**
- * With more open calls than this, the library may queue a new call. The library sends up to 64 calls of a
- * keyspace at once, in groups of 16.
+ * With more open calls than this, the library may queue a new call. Its limit on the calls in flight from one queue
+ * can be as low as 64, and it then admits waiting calls only when there is room for a group of up to 16.
  */
 const OPEN_CALLS_MAX = 48;
 

@@ -28,8 +28,8 @@ export class Counter {
   }
 
   /**
-   * Runs one program: it begins some updates, and then drains. No update may be cut short if the drain
-   * succeeds.
+   * Runs one program: it begins some updates, and then calls `drain`, which waits for them and closes the client. If
+   * `drain` reports success, no update may have failed because the client was closed.
    */
   async count(client: KvClient, random: Random): Promise<void> {
     const kv = client.keyspace(this.#keyspace);

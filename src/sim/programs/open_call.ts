@@ -46,8 +46,8 @@ export class OpenCall {
   }
 
   /**
-   * Whether `request` is an empty transaction that the library sends to wait for a leader on behalf of this
-   * write. The write counts as released from then on, because the library no longer holds it back.
+   * Whether `request` is an empty transaction that the library sends to wait for a leader on behalf of this write.
+   * Such a request sets `releasedMs`, the time at which the library stopped holding the write back.
    */
   #isProbedBy(request: Request): boolean {
     if (this.request.op === "get" || request.op !== "txn") return false;

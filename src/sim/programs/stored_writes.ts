@@ -21,8 +21,8 @@ export class StoredWrites {
   /** When each replica last stored a version of an eventual keyspace. */
   readonly #holders = new Map<StoredWrite, Map<ReplicaId, number>>();
   /**
-   * For each registered client, the sequence numbers that it has used, and the number below which it retries no
-   * write.
+   * The state for recognizing retried writes. For each client of a Raft group: the sequence numbers of its writes so
+   * far, and the number below which it retries no write.
    */
   readonly #clients = new Map<string, { readonly sequences: Set<number>; ackedBelow: number }>();
 
@@ -57,8 +57,9 @@ export class StoredWrites {
   }
 
   /**
-   * Records the writes of a committed command. Conditional writes are left out, because only the state machine
-   * knows their effect. The origin stays empty, because stamps alone order the writes of a Raft log.
+   * Records the writes of a committed command. Conditional writes are left out, because only the state machine knows
+   * their effect. The recorded versions name no writer in `origin`, because stamps alone order the writes of a Raft
+   * log.
    */
   onCommitted(keyspace: string, command: Command): void {
     if (command.op !== "write" && command.op !== "txn" || !this.#isNew(command.once)) return;

@@ -151,8 +151,8 @@ const NO_FILE_PER_MILLE = 150;
 const FOUNDER_PER_MILLE = 80;
 
 /**
- * The options for a cluster without a cluster file. It has no strong keyspaces, and its read and write quorums
- * may not overlap across a forced change of its members.
+ * The options for a cluster without a cluster file. Such a cluster has no strong keyspaces. It may change its members
+ * without a majority, so a read quorum after a change need not overlap a write quorum before it.
  */
 const WITHOUT_FILE: DrawOptions = {
   mode: "eventual",
@@ -181,7 +181,10 @@ const CALM_MOVES_PER_MILLE = 30;
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
 
-/** Share of the seeds without expiry, a founder or `withoutFile` whose clients use the library. */
+/**
+ * Share of seeds whose clients use the library. Seeds with expiring values, without a cluster file, or whose cluster
+ * grows from one replica are left out.
+ */
 const LIBRARY_PER_MILLE = 480;
 
 /** Share of the seeds without any option that have a healthy cluster, and programs with backlogs. */
@@ -213,8 +216,9 @@ const ONLY_HINTS_PER_MILLE = 40;
 const LONG_TTL_MS = 3_600_000;
 
 /**
- * How long a cluster may stay busy after the final reads. It is this long because, after a restart, a scrub
- * saves its position often at first, and only gradually less often.
+ * How long a cluster may stay busy after the final reads. It is this long because of the scrub, which checks the
+ * stored files in the background. After a restart, the scrub writes its progress to disk often at first, and only
+ * gradually less often.
  */
 const REST_MS = 120_000;
 
@@ -231,13 +235,19 @@ const SUITS_LIBRARY_PER_MILLE = 650;
 /** Share of seeds whose links have a limited bandwidth, if no option but `moves` is given. */
 const BANDWIDTH_PER_MILLE = 150;
 
-/** Share of the seeds without the library, a founder or `withoutFile` that have regions. */
+/**
+ * Share of seeds with distant regions. Seeds that use the library, have no cluster file, or whose cluster grows from
+ * one replica are left out.
+ */
 const REGIONS_PER_MILLE = 250;
 
-/** Share of the seeds without expiry, a founder or `withoutFile` whose settings come from their whole ranges. */
+/**
+ * Share of seeds whose settings come from their whole permitted ranges. Seeds with expiring values, without a cluster
+ * file, or whose cluster grows from one replica are left out.
+ */
 const EXTREMES_PER_MILLE = 120;
 
-/** The values of `copiesMin` in seeds with moves, and in other seeds. */
+/** The choices for the option `copiesMin`, the lowest replication factor, in seeds with moves and in other seeds. */
 const COPIES_MIN = {
   moves: [1, 2, 2, undefined],
   others: [1, 2, ...Array<undefined>(10).fill(undefined)],
@@ -311,8 +321,9 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
 }
 
 /**
- * Gives one general seed in eight four times as many steps, which judges more requests for the same CPU time. The factor
- * follows from the number of the seed, so that all other seeds keep their scenarios.
+ * The factor for the number of steps in a seed that gets no special kind of scenario. One seed in eight gets four
+ * times as many steps, because a denser run checks more requests for the same CPU time. The factor is computed from
+ * the seed's number instead of being drawn, so that the scenarios of all other seeds stay the same.
  */
 function stepFactorOf(seed: number): number {
   return seed % 8 === 5 ? 4 : 1;
@@ -551,14 +562,17 @@ function fixedBy(options: DrawOptions): Record<string, unknown> {
     coordination: options.coordination,
     siblings: options.siblings,
     tombstone_grace_ms: options.graceMs,
-    // Keep hints for long in a cluster without a cluster file, because there this setting also limits the time
-    // in which a removed member can hand over its writes.
+    // Keep hints for an hour in a cluster without a cluster file. There this setting also limits how long a member
+    // that was removed while unreachable may come back, and pass on the writes that only it has.
     hint_age_max_ms: options.withoutFile ? 3_600_000 : undefined,
     clock_skew_max_ms: options.expiry ? EXPIRY_SKEW_MAX_MS : undefined,
   };
 }
 
-/** The changes of a cluster without moves, which `reconfigure` faults apply: other settings, and then a keyspace. */
+/**
+ * The two changes that `reconfigure` faults apply to a cluster without moves. The first alters some settings, and the
+ * second adds a keyspace.
+ */
 function drawEdits(draw: ConfigDraw, tables: Tables): DrawnChanges {
   const table = tables.keyspace["added"]!;
   return {

@@ -5,8 +5,9 @@ import { type Backlog, type Fault, LEASES, NO_FAULT, replicaName, type Scenario 
 import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 
 /**
- * The keyspaces of backlogs. Backlogs do not share keyspaces with steps, because their calls are not recorded
- * singly, and the checkers of single calls must see every call in a keyspace's queue.
+ * The keyspaces of backlogs (the thousands of calls that a program begins at once). Steps use other keyspaces,
+ * because the checkers of a step's call must see every call that the library has queued for the same keyspace, and
+ * the calls of a backlog are not recorded one by one.
  */
 const KEYSPACES = {
   bulk: { keys: "text", partitioner: "all", coordination: "asked", default_level: "QUORUM" },
@@ -59,8 +60,8 @@ const SLOW_STRONG = { syncMsAbove: 20, count: 8 };
 const SLOW_FROM_MS = 2000;
 
 /**
- * The program of `withOverwrites`. It is a new client, so it has not switched to the leader yet, and it writes
- * before the other backlogs begin.
+ * The client number and start time of the program that `withOverwrites` adds. It is a new client, so it does not yet
+ * send its writes directly to the leader. It writes before the other backlogs begin.
  */
 const OVERWRITES = { client: 101, atMs: 1600 };
 

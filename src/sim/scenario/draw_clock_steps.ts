@@ -45,8 +45,8 @@ export function withClockSteps(scenario: Scenario): Scenario {
     (_, index) => drawStep(random, ids, FIRST_MS + index * spanMs, spanMs),
   );
   const freezes = drawFreezes(random, ids.slice(0, cluster.replicas), steps.at(-1)!);
-  // Put the freezes first, because `draw_programs.ts` aims writes only at the first two long pauses in the
-  // list.
+  // Put the pauses from `drawFreezes` first, because `draw_programs.ts` generates writes during only the first two
+  // long pauses in the list of faults.
   return { ...scenario, faults: [...freezes, ...scenario.faults, ...steps.flat()] };
 }
 

@@ -25,7 +25,7 @@ export interface Tables {
 
 /** The constraints on all configurations that are drawn for one seed. */
 export interface DrawLimits {
-  /** Whether some values come from their whole ranges. */
+  /** Whether some values are drawn from their whole permitted ranges, instead of the narrower usual bounds. */
   readonly extremes: boolean;
   /** The fewest copies of an eventual keyspace. Unless this is 1, a strong keyspace has at least three. */
   readonly copiesMin: number;
@@ -74,7 +74,7 @@ const USUAL: Readonly<Record<string, Partial<Bounds>>> = {
   clock_entries_max: { min: 8 },
 };
 
-/** Chance that a value of an extreme draw comes from its whole range. */
+/** With `extremes`, the chance that a value is drawn from its whole permitted range. */
 const EXTREME_PER_MILLE = 300;
 
 /** Chance that a change gives another value to the partitioner, to another key of a keyspace, and to a setting. */

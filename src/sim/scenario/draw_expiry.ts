@@ -15,8 +15,8 @@ import { configOf, type Fault, NO_FAULT, replicaName, type Scenario, type Step }
 export const SKEW_MAX_MS = 5000;
 
 /**
- * Limit on the error of a clock that counts as right. It is far below `SKEW_MAX_MS`, to leave a margin for
- * heartbeats that arrive late.
+ * The largest error of the clocks that are meant to stay right. It is far below `SKEW_MAX_MS`, because replicas learn
+ * each other's time from heartbeats, and a late heartbeat makes a clock look further off than it is.
  */
 const RIGHT_MS_MAX = 500;
 
@@ -104,7 +104,8 @@ function drawJumps(random: Random, wrong: readonly string[], endMs: number): Fau
     const sign = random.pick([-1, 1]);
     return wrong.flatMap((id): Fault[] => {
       const jump = { ...NO_FAULT, kind: "clock", replicas: [id] } as const;
-      // The clocks mostly err in the same direction, because only then can they outvote the others.
+      // Mostly move the wrong clocks in the same direction. Replicas judge expiry by the median of their clocks,
+      // which errors in opposite directions would not shift.
       const skewMs = (random.chance(800) ? sign : -sign) * random.pick(ERRORS_MS);
       return [{ ...jump, atMs, skewMs }, { ...jump, atMs: untilMs }];
     });

@@ -7,9 +7,9 @@ import { Random } from "../../base/random.ts";
 import { NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /**
- * The options of a scenario with a founder. After losing its directory, the founder can learn only from its
- * peers that it belongs to a larger cluster, so no fault may keep the peers away. All keyspaces are strong,
- * because only strong keyspaces wait for such unknown peers.
+ * The options of a scenario with a founder. After losing its directory, the founder can learn only from its peers
+ * that it belongs to a larger cluster, so no fault may keep the peers away. All keyspaces are strong, because only a
+ * strong keyspace waits for such peers to connect before it accepts writes.
  */
 export const FOUNDER = { mode: "strong", faults: ["slow_disk", "short_writes"] } as const;
 
@@ -18,7 +18,7 @@ const GROWTH_MS = 2500;
 /** A cluster of one replica refuses to grow to more than this many members in one change. */
 const FIRST_GROWTH_MAX = 3;
 
-/** The time at which the cluster has its drawn members, and the rest of the scenario begins. */
+/** The time by which the cluster has grown to its full size. The scenario's earlier steps and faults are dropped. */
 const GROWN_MS = 6000;
 
 /**

@@ -64,8 +64,8 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
     { kind: "handover", replicas: LEADER },
     { kind: "partition", replicas: LEADER, atMs: 1 + random.below(20), forMs: 2000 },
   ],
-  // The leader's request to take over is delayed. It reaches the successor after the leader has abandoned the
-  // handover, and no longer receives messages from the followers.
+  // The message in which the leader tells its successor to take over is delayed. When it arrives, the leader has
+  // abandoned the handover, and no longer receives messages from the followers.
   (random) => [
     { kind: "slow_link", replicas: LEADER, delayMs: random.pick([200, 1200, 1200]), forMs: 30 },
     { kind: "handover", replicas: LEADER, atMs: 1 },

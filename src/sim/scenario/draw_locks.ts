@@ -15,12 +15,12 @@ const CLIENTS = [111, 112, 113, 114];
 const FIRST_MS = 2000;
 const ROUND_MS = 2500;
 
-/** The time that a client leaves for one request. */
+/** The time allowed for one request, before the step that depends on it is due. */
 const REQUEST_MS = 300;
 
 /**
- * The TTLs of the client that takes the key first. With the short TTLs, a request is the first to find the
- * value expired. With the longest, the leader's periodic sweep may remove the value first.
+ * The TTLs for the put that takes the key first. With the short TTLs, a client's request finds the value expired
+ * before the leader's periodic sweep has removed it. With the longest, the sweep may come first.
  */
 const OWNER_TTLS_MS = [100, 200, 300, 1200];
 

@@ -6,8 +6,9 @@ import { withCalmCluster } from "./draw_backlogs.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario, type Stream } from "./scenario.ts";
 
 /**
- * The keyspaces of streams. Streams share neither keyspaces nor programs with steps, because their calls are
- * not recorded singly, and the checkers of single calls must see every call of a client.
+ * The keyspaces of streams (calls that a program makes at a steady rate). Steps use other keyspaces and programs,
+ * because the checkers of a step's call must see every call of its client, and the calls of a stream are not recorded
+ * one by one.
  */
 const KEYSPACES = {
   everywhere: { keys: "text", partitioner: "all" },
@@ -130,8 +131,8 @@ function drawFaults(random: Random, replicas: number, counts: readonly number[])
 }
 
 /**
- * Generates a stream of puts at a high consistency level, often a heavy one, and some light streams that mostly
- * need fewer replicas.
+ * Generates the streams of calls for one keyspace: puts at a high consistency level, often many or large ones, and
+ * some streams with few calls, most of which need fewer replicas.
  */
 function drawStreams(random: Random, keyspace: keyof typeof KEYSPACES): Stream[] {
   const few = (op: Stream["op"], level: Stream["level"]): Stream => {

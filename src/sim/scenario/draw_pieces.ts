@@ -1,10 +1,14 @@
-/** Lets disks fill new log segments in pieces, and cuts the power between two pieces. @module */
+/**
+ * Makes the WAL prepare new log segments with many small writes, called pieces, and cuts the power between two
+ * pieces.
+ * @module
+ */
 import { Random } from "../../base/random.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /**
- * The sizes of a piece. They are so small that the WAL pauses even while it fills the smallest segment. With
- * 700, a piece ends inside a sector.
+ * The possible sizes of a piece. The WAL yields to other work after a fixed number of pieces, and these sizes make it
+ * yield even within the smallest segment. With 700, a piece ends inside a sector.
  */
 const PIECE_BYTES = [512, 700, 1024];
 

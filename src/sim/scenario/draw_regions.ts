@@ -1,6 +1,6 @@
 /**
- * Spreads a cluster over distant regions, and gives it bulk transfers: enough data for many pages, wiped replicas,
- * lost messages, and crashes while a refill or a move runs.
+ * Spreads a cluster over distant regions, and makes its replicas copy much data to each other. The scenario gets
+ * large values, wiped replicas, lost messages, and crashes while a wiped or new replica fetches its keys.
  * @module
  */
 import { Random } from "../../base/random.ts";
@@ -9,8 +9,8 @@ import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./s
 const REGIONS = ["east", "west", "south"];
 
 /**
- * Additional clients write this many keys to each keyspace. The values are so large that two fill a page of a
- * transfer.
+ * Additional clients write this many keys to each keyspace. The values are so large that, when one replica copies
+ * them to another, only a few fit into one message.
  */
 const BULK_KEYS = 48;
 const BULK_CHARS = 3500;

@@ -114,7 +114,8 @@ export function drawCrowded(seed: number, given?: Shortage): Scenario {
     withoutFile: false,
     keyspace,
     settings: isMemory ? { ...SETTINGS, segment_bytes: 4 * SEGMENT_BYTES } : SETTINGS,
-    // Choose a limit at which the values written to a keyspace exceed that keyspace's share of the memory.
+    // Leave memory for six large values in each keyspace. Each keyspace gets seven, so its Raft log cannot keep them
+    // all.
     ...isMemory && { memoryBytes: SETTINGS.store_memory_bytes + names.length * 6 * LARGE_CHARS },
   });
   const all = Array.from({ length: replicas }, (_, index) => replicaName(index));

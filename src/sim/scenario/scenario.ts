@@ -100,7 +100,10 @@ export interface Phases {
   readonly quietMs?: number;
   /** Whether all keys are deleted before the faults end, after which puts must resume (`clients/cleanup.ts`). */
   readonly cleansUp?: boolean;
-  /** If set, the cluster must be at rest at the end of the run, or come to rest within this further time. */
+  /**
+   * If set, the cluster must be at rest at the end of the run, or come to rest within this further time. At rest, it
+   * sends and writes about as little as an idle cluster (`rest_watch.ts`).
+   */
   readonly restMs?: number;
 }
 
@@ -250,8 +253,9 @@ export const FAULT_KINDS = [
    */
   "reconfigure",
   /**
-   * An operator asks the running cluster for the configuration after `change`. The machines of `replicas` are
-   * lost and declared gone, under the conditions of `wipe`.
+   * An operator asks the running cluster to adopt the configuration that includes the first `change` changes. The
+   * machines of `replicas` are destroyed, and the request declares them permanently lost. That loss happens only
+   * under the conditions of `wipe`.
    */
   "move",
   /** `replicas` restart after an edit of their own cluster files, which raises `failure_timeout_ms` by 1. */
@@ -298,8 +302,8 @@ export interface Fault {
   /** Number of bytes by which files may still grow on a full disk. */
   readonly growthBytes: number;
   /**
-   * The number of failing syncs, or of syncs or pieces to wait for. For `copy` and `restore`, see
-   * `FAULT_KINDS`.
+   * For `failed_sync`, the number of syncs that fail. With `onSync` or `onPiece`, the number of syncs or writes to
+   * wait for. For `copy` and `restore`, see `FAULT_KINDS`.
    */
   readonly count: number;
   readonly change: number;
@@ -411,7 +415,7 @@ export interface Backlog {
   /** Whether there are gets and scans between the writes. */
   readonly hasReads: boolean;
   readonly lease: typeof LEASES[number];
-  /** The time to live of the lease. */
+  /** The time to live of the lock, kept-alive key or registration that `lease` selects. */
   readonly ttlMs: number;
   /** How long the event loop of the program is overloaded; see `Step.busyMs`. */
   readonly busyMs: number;

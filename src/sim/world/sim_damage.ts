@@ -39,8 +39,8 @@ export class SimDamage {
   }
 
   /**
-   * Called when a process has started. From then on only damage to tables matters, because tables are not
-   * read completely at startup.
+   * Called when a process has started. Forgets the damage in all files except SSTables. A start does not read
+   * SSTables completely, so the replica may still run into their damage later.
    */
   onStarted(): void {
     for (const file of this.#files) if (!file.startsWith("table-")) this.#files.delete(file);

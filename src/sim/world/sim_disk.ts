@@ -21,7 +21,7 @@ export interface SimDiskOptions {
   onUse?(): void;
   /** Called when a sync starts on a file that has unsynced data. */
   onSync?(): void;
-  /** Called for each write that fills a new log segment. */
+  /** Called for each write with which the WAL prepares a new log segment by filling it with zeros. */
   onPiece?(): void;
   /** See `Disk`. */
   readonly pieceBytes?: number;

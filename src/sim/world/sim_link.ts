@@ -151,8 +151,9 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
  * order, and exactly one step must say whether the request succeeded.
  */
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
-  // Accept a missing trace for these errors, because a replica may refuse a request before the trace begins:
-  // for a keyspace that it does not know yet, a value that is too large, or a token if its clock is wrong.
+  // Accept a missing trace for these errors, because a replica may refuse a request before the trace begins. It may
+  // not know the keyspace yet, the value may be too large, or its own wrong clock may make a token in the request
+  // look invalid.
   const isParsed = result.ok ||
     !["malformed_request", "unknown_keyspace", "too_large"].includes(result.failure.code);
   const steps = receiptOf(result).trace;

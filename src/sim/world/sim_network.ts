@@ -51,7 +51,7 @@ interface Link {
   /** The random stream that decides which lines of a handshake are lost. */
   readonly greetings: Random;
   pace: DialPace;
-  /** The `incarnation` of the process that `pace` belongs to. */
+  /** The `incarnation` of the dialling process for which `pace`, which times its repeated dials, was created. */
   paceIncarnation?: number;
   /** The `incarnation` of the process that is waiting for a lost line of its handshake, if any. */
   waitingIncarnation?: number | undefined;
@@ -365,8 +365,8 @@ export class SimNetwork {
     let arrived = 0;
     while (arrived < HANDSHAKE_LINES && !greetings.chance(this.#profile.lossPerMille)) arrived++;
     if (arrived === HANDSHAKE_LINES) return false;
-    // Estimate the time until the hello arrives as two round trips. The mean delay of one direction is halfway
-    // between its bounds, so the mean round trip is the sum of the bounds.
+    // Estimate the time until the listener's hello, the first line of the handshake, arrives as two round trips. The
+    // mean delay of one direction is halfway between its bounds, so the mean round trip is the sum of the bounds.
     const tripMs = link.delayMsMin + link.delayMsMax + link.slowMs + this.#link(link.to, link.from).slowMs;
     const helloMs = arrived > 0 ? 2 * tripMs : 0;
     if (arrived > 0) pace.onAnswer(helloMs);
@@ -374,8 +374,9 @@ export class SimNetwork {
     const patienceMs = pace.patienceMs({ redialCapMs, peerCount: config.members.length - 1 });
     if (patienceMs !== undefined) pace.onSpareDial();
     link.waitingIncarnation = incarnation;
-    // If the hello has arrived, a spare dial replaces this dial only after `takeoverMs`. Subtract the time that
-    // the spare dial spends waiting for its own hello, because it is part of `takeoverMs`.
+    // A real link may begin a second dial before the first has timed out (see `DialPace`). If the first dial has
+    // received its hello, the second replaces it only after `takeoverMs`. The second dial spends `helloMs` of that
+    // time waiting for its own hello, so it can begin that much earlier.
     const heldMs = arrived > 0 ? pace.takeoverMs - helloMs : 0;
     const waitMs = Math.min(Math.max(patienceMs ?? Infinity, heldMs), dialTimeoutMs(redialCapMs));
     this.#world.queue.after(helloMs + waitMs, () => {

@@ -74,7 +74,10 @@ export interface SimReplicaOptions {
   readonly file: ClusterConfig;
   /** Whether the newest configuration of the cluster lists this replica, and its machine exists. */
   readonly isMember: () => boolean;
-  /** Whether the replica was removed while it was silent, and may come back to hand over its writes. */
+  /**
+   * Whether the cluster has removed this replica while it did not answer. Such a replica may still be started, so
+   * that it can pass the writes that only it has to the members.
+   */
   readonly isAbsent: () => boolean;
   /**
    * Called before a vote on the configuration is written to the disk. `directory` is the number of the
@@ -95,15 +98,16 @@ export interface SimReplicaOptions {
   readonly onAcknowledged: (coordinator: SimReplica) => void;
   /** Called when a sync of unsynced data starts, which is a bad moment for a crash. */
   readonly onSync: (replica: SimReplica) => void;
-  /** Called for each write that fills a new log segment. */
+  /** Called for each disk write with which the WAL prepares a new log segment by filling it with zeros. */
   readonly onPiece?: (replica: SimReplica) => void;
   /**
    * Called when the process correctly refuses to start because of a damaged file. An operator must intervene.
    */
   readonly onCorrupt: (replica: SimReplica) => void;
   /**
-   * Called when the replica reports that its directory has missed the removal of tombstones, and waits for an
-   * operator. Only called if the directory is an old copy, or dates from before the replica was removed.
+   * Called when the replica reports that it has missed deletes whose tombstones its peers have already removed, and
+   * waits for an operator. Only called if the directory is an old copy, or dates from before the replica was removed
+   * from the cluster.
    */
   readonly onLeftOut: (replica: SimReplica) => void;
   /** Called when the process has lost part of its data, but keeps running. */
@@ -197,7 +201,7 @@ export class SimReplica implements SimEndpoint {
   #restoring: SimBackup | undefined;
   #flags: StartFlags = {};
   #isOldCopy = false;
-  /** Whether the directory is from before a removal of this replica. */
+  /** Whether the replica was removed from the cluster and added again, and has kept its directory meanwhile. */
   #wasOutside = false;
   /**
    * The peers that cannot tell this replica that its directory is outdated, because they were restored from old
@@ -310,7 +314,7 @@ export class SimReplica implements SimEndpoint {
     return this.#isUp && (this.#machine?.isReady ?? false);
   }
 
-  /** Whether the process runs, and its directory counts towards levels. */
+  /** Whether the process runs, and its answers count towards consistency levels. */
   get counts(): boolean {
     return this.#machine?.counts ?? false;
   }
@@ -453,8 +457,8 @@ export class SimReplica implements SimEndpoint {
   }
 
   /**
-   * Flips a bit in old synced data, or truncates a file. Unless no data was lost, the replica must detect the
-   * damage at the next startup or later. Returns false if no suitable data was found.
+   * Flips a bit in data that was synced a while ago, or truncates a file. If that destroys any data, the replica must
+   * detect the damage at the next startup or later. Returns false if no suitable data was found.
    */
   rot(random: Random): boolean {
     const place = random.chance(300) ? this.#disk.cutShort(random) : this.#disk.flipOldBit(random);
@@ -498,7 +502,10 @@ export class SimReplica implements SimEndpoint {
     this.#isOldCopy = true;
   }
 
-  /** Reports a violation if the replica records that its directory went back, although it is not an old copy. */
+  /**
+   * Reports a violation if the replica records that its directory was replaced by an older copy, although the
+   * simulator has not replaced it.
+   */
   #checkLineage(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
     const change = changes[writes.findIndex(({ key }) => key === LINEAGE_KEY)];
     if (change === undefined || this.#isOldCopy || wentBackIn(change.old) === wentBackIn(change.new)) return;
@@ -891,8 +898,9 @@ export class SimReplica implements SimEndpoint {
     asker?.onReply(result);
     if (!result.ok || result.value.kind !== "written") return;
     const { number } = this.config.agreement!;
-    // Report the configuration only if this replica has coordinated the write. A replica with an outdated
-    // configuration may rightly forward a write, because the coordinator decides where it is stored.
+    // Call `onUsed`, which checks this replica's configuration, only if this replica has coordinated the write. A
+    // replica with an outdated configuration may rightly forward a write, because the coordinator decides where the
+    // write is stored.
     if (result.value.receipt.coordinator === this.id && number !== this.#usedNumber) {
       this.#options.onUsed(this.config);
       this.#usedNumber = number;
@@ -909,8 +917,8 @@ export class SimReplica implements SimEndpoint {
     const after = (delayMs: number, run: () => void): void =>
       queue.after(delayMs, () => {
         queue.needsSettling = true;
-        // Start metering reads here, because a commit continues after its sync and reads the values that it
-        // replaces.
+        // Count the disk reads from here on towards the limit of `ReadMeter`. When a sync ends, the store continues
+        // its commit, and reads the values that the commit replaces.
         this.#reads.beginWork();
         run();
       });

@@ -28,7 +28,7 @@ const SILENT_MS = 1000;
  */
 const UNHEARD_MS = 3000;
 
-/** `retire` keeps using a connection that was opened less than this time ago. */
+/** `retire`, with which the library asks for a new connection, does nothing if the present one is younger than this. */
 const RETIRE_MS_MIN = 500;
 
 const REFUSED: AttemptEnd = { kind: "unreachable", reason: "connection refused" };
@@ -327,7 +327,10 @@ export class SimSockets implements Link {
     return handshake;
   }
 
-  /** Puts the spare connection to an address back into use. Returns false if there is no spare connection. */
+  /**
+   * Puts the connection to an address back into use, if `retire` has kept it as a fallback. Returns false if there is
+   * no such connection.
+   */
   #reinstate(address: string): boolean {
     const socket = this.#sockets.get(address);
     if (!socket?.isOpen || !socket.isSpare) return false;

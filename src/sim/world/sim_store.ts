@@ -46,8 +46,9 @@ export class SimStore implements Store {
   /** Keys that are being removed. */
   readonly #collecting = new Set<ByteString>();
   /**
-   * Whether a write's callback is running. Reads are not checked meanwhile. Why: a read already sees the
-   * whole commit, so results of the commit that are reported later would look like older versions.
+   * Whether a write's callback is running. Reads are not checked meanwhile. One commit may write a key twice, and a
+   * read already sees the second version. If that version were remembered, the first version would look like a step
+   * back when the callback of its write reports it.
    */
   #isReporting = false;
 
@@ -151,8 +152,8 @@ export class SimStore implements Store {
     }
     if (!dot) this.#shown.delete(key);
     else if (!before || compareVersions(dot, before) !== 0) {
-      // The version is flagged while its key is being removed. Why: a removal may also affect a version that
-      // was first reported after the removal started.
+      // While a removal of the key is in progress, note that this version may vanish too. The removal may also delete
+      // a version that the store first returned after the removal began.
       this.#shown.set(key, this.#collecting.has(key) ? { ...dot, mayBeCollected: true } : dot);
     }
   }

@@ -17,8 +17,9 @@ export interface Complaint {
 }
 
 /**
- * The longest time for which events run without letting promises settle. Why: some code waits only for its
- * own promises, and so never triggers settling through the disk.
+ * The longest virtual time for which events run without letting promises settle. Promises normally settle when
+ * something sets `queue.needsSettling`, as the simulated disk does. Without this limit, code that awaits only its own
+ * promises could wait for ever.
  */
 const SETTLE_MS_MAX = 100;
 
