@@ -26,8 +26,8 @@ export function nameOf({ origin, after }: Dependence): string {
 }
 
 /**
- * Splits a valid entry name into `origin` and `after`. A replica of version 0.2.0 may have written a
- * `startOrigin` into the name, so the origin is reduced to that of its directory.
+ * Splits a valid entry name into `origin` and `after`. Removes the random suffix that `startOrigin` appends to an
+ * origin, because a replica of version 0.2.0 may have written it into the name.
  */
 export function partsOf(name: string): Dependence {
   const at = name.indexOf("@");

@@ -215,7 +215,10 @@ export function ttlField(ttlMs: number): ByteString {
   return TTL_HEAD + byteString(bytes) as ByteString;
 }
 
-/** The `ttl` field of a version, if it has one. */
+/**
+ * The `ttl` field of a version, if it has one: the TTL in milliseconds while the expiry time is only provisional,
+ * and 0 once it is final (`expiry.ts`).
+ */
 export function ttlOf({ extra }: Version): number | undefined {
   if (extra === undefined || !extra.startsWith(TTL_HEAD) || extra.length < TTL_BYTES) return undefined;
   const { buffer, byteOffset } = bytesOf(extra);

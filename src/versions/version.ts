@@ -8,8 +8,8 @@ import type { ByteString } from "../base/bytes.ts";
 import { isStamp, type Stamp } from "./stamp.ts";
 
 /**
- * The origin of a write: replica id + "." + directory epoch. After a wipe, a replica has a new origin (HAZARD
- * H7). ASCII, at most 49 characters.
+ * The origin of a write: the replica id, ".", and the epoch (the id of the replica's data directory). After a wipe,
+ * a replica has a new origin (HAZARD H7). ASCII, at most 49 characters.
  */
 export type Origin = string;
 
@@ -61,20 +61,21 @@ export function originOf(replicaId: string, epoch: string): Origin {
 const EPOCH_DIGITS = 8;
 
 /**
- * An origin that a replica uses only until its next restart: the origin of its directory, followed by `token`,
- * the random number of this start.
+ * An origin that a replica uses only until its next restart: its usual origin (`directory`), followed by `token`, a
+ * random number that the replica draws at each start.
  *
- * A directory that may have forgotten some of its writes must not write under its usual origin (HAZARD H32). A
- * causal context that names a write also covers all earlier writes of the same origin. So a context with a new
- * write would cover the forgotten writes too, and replace them although the client has never seen them.
+ * A replica whose data directory may lack some of its own earlier writes must not write under its usual origin
+ * (HAZARD H32). A causal context that names a write also covers all earlier writes of the same origin. So a client
+ * that has read a new write would get a context that covers the forgotten writes too. Its next put would replace
+ * them, although the client has never seen them.
  */
 export function startOrigin(directory: Origin, token: number): Origin {
   return directory + token.toString(16).padStart(EPOCH_DIGITS, "0");
 }
 
 /**
- * The origin of the directory that made a write: `origin` without the suffix of `startOrigin`, if it has one.
- * All writes of a directory are in one feed, with or without a suffix.
+ * The usual origin of the replica that made a write: `origin` without the suffix of `startOrigin`, if it has one.
+ * With or without a suffix, the writes belong to the same feed (the stream of writes that a replica coordinates).
  */
 export function directoryOrigin(origin: Origin): Origin {
   return origin.length - origin.lastIndexOf(".") - 1 > EPOCH_DIGITS ? origin.slice(0, -EPOCH_DIGITS) : origin;

@@ -63,8 +63,8 @@ export class Expirations {
     const { state, keyspace } = group;
     if (!state.hasExpiring && !this.#index.mayHave(keyspace.name)) return then(undefined, 0);
     const expiring = keys.filter((key) => state.get(key)?.expires !== undefined);
-    // This check comes first. Why: most keys never expire, and computing the agreed time is slow in large
-    // clusters.
+    // Return before calling `agreedWallMs` (the time that the clocks of most members have passed), which is slow in
+    // large clusters. Most keys never expire.
     if (expiring.length === 0) return then(undefined, 0);
     const until = this.#core.peers.clocks.agreedWallMs();
     const expired = expiring.filter((key) => state.get(key)!.expires! <= until);
@@ -86,10 +86,12 @@ export class Expirations {
   }
 
   /**
-   * Returns a failure if the proposal sets a TTL, and this leader has not heard the clocks of most members of
-   * the cluster. The expiry time could then be too early (HAZARD H34). Being elected does not rule this out,
-   * because the group may contain only a few of those members. `isOpen` means that another leader may have
-   * logged the write, so the failure is not definite.
+   * Returns a failure if the proposal sets a TTL, and this leader has not received clock readings from most members
+   * of the cluster. It then cannot tell whether its own clock is behind, so the expiry time could be too early
+   * (HAZARD H34). Being elected does not rule this out, because the group may contain only a few of those members.
+   *
+   * `isOpen` means that another leader may have logged the write. The failure then says that the write may still
+   * take effect.
    */
   refusalOf(proposal: Proposal, { isOpen }: { readonly isOpen: boolean }): Failure | undefined {
     const { peers, selfId } = this.#core;

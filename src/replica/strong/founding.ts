@@ -29,8 +29,8 @@ export class Founding {
   /** The replicas that belong to no group, each with its member name at the time of its answer. */
   readonly #free = new Map<ReplicaId, MemberName>();
   /**
-   * The replicas in `#free` that may have belonged to a group before their directory was replaced or went
-   * back.
+   * The replicas in `#free` that may have belonged to a group and forgotten it, because their data directory was
+   * replaced by an empty one or by an older copy.
    */
   readonly #doubted = new Set<ReplicaId>();
   #askedMs = -Infinity;

@@ -56,7 +56,10 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
   readonly observerOf: ((keyspace: string) => RaftObserver<Command>) | undefined;
   /** The keyspaces to recover from this replica alone. */
   readonly acceptLoss: readonly string[];
-  /** Whether the copy of a keyspace that has moved away must stay; see `configuration/surplus.ts`. */
+  /**
+   * Whether this replica must keep running its member of a keyspace that has moved to other replicas, because it
+   * has no evidence yet that the group works without that member (`configuration/surplus.ts`).
+   */
   readonly isKept: (keyspace: string) => boolean;
   readonly log: Log;
 }
@@ -214,8 +217,9 @@ export class Groups {
 
   /** Reads the stored state at startup. */
   recover(): void {
-    // Recompute the set of groups first. If the directory had missed the purge of a keyspace, that purge may
-    // have deleted a stored member since the constructor ran.
+    // Recompute the set of groups first, because it depends on which members are stored. If a keyspace was purged
+    // (its data deleted for good) without this replica's knowledge, the replica may have caught up on that purge,
+    // and deleted the member, since the constructor ran.
     this.configure();
     for (const group of this.#groups.values()) group.recover();
     const { savedHistories } = this.#options;

@@ -1,5 +1,9 @@
 /**
  * The identity of a member: its name and its group. Every message and the stored state include the identity.
+ *
+ * A member whose copy is old or wrong is *excluded*: it does not vote until it has rejoined under a new name
+ * (`member_names.ts`), or the group is forced to continue from its copy. Each such forced recovery (`recovery.ts`)
+ * gives the group a higher *generation*.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -20,7 +24,7 @@ import type { CopyState } from "./states.ts";
  */
 const SKIPPED_GENERATIONS_MAX = 10_000;
 
-/** A group that was restored without entries of the local copy. */
+/** A group that may lack entries of the local copy, because `--restore` has continued it from another copy. */
 interface MissedRestore {
   readonly group: string;
   readonly generation: number;
@@ -113,9 +117,9 @@ export class MemberIdentity {
   }
 
   /**
-   * Whether the member name with this generation and count is certain to be unused. That holds only for the
-   * next name, which the leader assigns after this member has reported its exclusion. Under any other name
-   * the directory may have voted in a time that it has forgotten.
+   * Whether this replica is certain never to have used the member name with this generation and count. That holds
+   * only for the next name, which the leader assigns after this member has reported its exclusion. The replica may
+   * have voted under any other name, and forgotten the vote when its data directory was replaced by an older copy.
    */
   isUnused(generation: number, replacementCount: number): boolean {
     return this.#hasReported && generation === this.#generation &&
@@ -123,7 +127,8 @@ export class MemberIdentity {
   }
 
   /**
-   * The latest restore that went on without entries of the local copy, among those this process has heard of.
+   * The latest `--restore` that this process has heard of in which the group continued from another replica's copy,
+   * and may therefore lack entries of the local copy.
    */
   get missedRestore(): MissedRestore | undefined {
     return this.#missedRestore;
@@ -197,9 +202,10 @@ export class MemberIdentity {
   }
 
   /**
-   * The answer to a leader that sends entries to an earlier name of this member; undefined for any other
-   * message. The answer reports that name as damaged, so that the leader continues with the next name. Why:
-   * if a move removes a member and adds it again, the leader begins with its first name.
+   * The answer to a leader that sends entries to a name that this member had before it rejoined; undefined for any
+   * other message. That happens if a move removes the member and adds it again, because the leader then begins with
+   * the member's first name. The answer reports the old name as damaged, so that the leader continues with the next
+   * name.
    */
   refusalOf(message: GroupMessage): GroupMessage | undefined {
     if (message.body.kind !== "append" || !this.fits(message)) return undefined;

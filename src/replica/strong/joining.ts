@@ -1,6 +1,9 @@
 /**
- * How a replica becomes a member of a group: it resumes its stored member, founds the group, or joins when a
- * leader or candidate contacts it.
+ * How a replica becomes a member of a group: it resumes its stored member, founds (creates) the group, or joins
+ * when a leader or candidate contacts it.
+ *
+ * A member may join as *excluded*: it then neither votes nor campaigns, because its copy may be old or wrong, or
+ * because it may have forgotten earlier votes.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -43,7 +46,8 @@ export class Joining {
     const losers = this.#losers;
     if (losers.length === 0 || this.missing.length > 0) return undefined;
     const keepers = peers.ids().filter((id) => this.#options.mayKeep(id, name));
-    // Offer no remedy here, because only `status` can compare the copies that these peers keep.
+    // Suggest no command (`remedy`) here. The right one depends on the copies that these peers may have kept from
+    // before a move, and only the `status` command can compare those copies.
     if (keepers.length > 0) return { reason: keptElsewhere(name, keepers), remedy: undefined };
     const reason =
       `no replica has a copy of ${name}, and ${
@@ -79,8 +83,8 @@ export class Joining {
     const { selfId, peers } = this.#options.core;
     const { identity, replicas, others, state, nowMs } = this.#member;
     const first = replicas.find((id) => id === selfId || peers.has(id));
-    // Only the first replica founds a group. It first waits to hear from its peers, because only they can
-    // tell a new directory that an earlier directory may have had a copy.
+    // Only the first replica founds a group. If its data directory is new, it first waits to hear from its peers.
+    // Only they can tell it that it had an earlier directory, which may have held a copy of the keyspace.
     if (selfId !== first || !this.#options.directory.lineage.hasListened) return;
     this.#founding.onFree(selfId, identity.self, this.#freeAnswer);
     if (state === "founding") return;
@@ -90,21 +94,22 @@ export class Joining {
     );
     if (next.kind === "ask") return this.#member.send(next.names, { kind: "found" });
     if (next.kind === "wait") return;
-    // After a loss, found a group only with `--accept-loss`. An earlier group may have committed writes, and
-    // only an operator may give them up.
+    // If a majority of the replicas may have lost their copies, found a group only with `--accept-loss`. An earlier
+    // group may have committed writes, and only an operator may give them up.
     const isLost = this.#losers.length > 0;
     if (isLost && !this.#options.acceptsLoss) return;
-    // Even then, wait until a former replica that may keep a copy has had time to contact this one. It may
-    // still lead the old group, which would replace the new group and discard its writes.
+    // Even with `--accept-loss`, wait until a former replica that may keep a copy has had time to contact this one.
+    // That replica may still lead the old group, which would replace the new group and discard its writes.
     if (
       isLost && !hasListened &&
       peers.ids().some((id) => this.#options.mayKeep(id, this.#member.keyspace.name))
     ) return;
-    // Wait until this replica knows the cluster's configuration. According to its own file, a newcomer may be
-    // the only replica of a keyspace that has had a group for a long time.
+    // Wait until this replica knows the cluster's configuration. The cluster file of a new replica may list it as
+    // the only replica of a keyspace that has long had a group on other replicas.
     if (!this.#options.directory.isInformed) return;
-    // After a loss, begin as the only voter. Replicas whose directories went back join as excluded members,
-    // so a majority must not depend on them.
+    // If a majority may have lost their copies, begin as the only voter. A replica whose data directory was
+    // replaced by an older copy joins as an excluded member, which does not vote, so an election must not depend on
+    // it.
     this.#found(isLost ? [] : next.names);
   }
 
@@ -118,11 +123,14 @@ export class Joining {
     this.#founding.onFree(replicaOf(name), name, answer);
   }
 
-  /** Joins the group of a leader or candidate that addresses this directory by its first member name. */
+  /**
+   * Joins the group of a leader or candidate whose message is addressed to this replica's first member name, the
+   * name that it has until it rejoins (`member_names.ts`).
+   */
   join(message: GroupMessage): void {
     mark("group: a replica became a member");
-    // Join as an excluded member if the directory went back, because it may have forgotten votes under this
-    // name.
+    // Join as an excluded member if the data directory was replaced by an older copy of itself ("went back"). The
+    // directory may then have forgotten votes that it cast under this member name.
     const isDamaged = this.#doubt === "went back" || undefined;
     // If the member has left this same group before, keep its stored term and vote, so that it cannot vote
     // twice in a term. An excluded member starts from term 0 instead. It does not vote, and the next change
@@ -133,8 +141,8 @@ export class Joining {
   }
 
   /**
-   * Leaves a group that has fallen silent before sending this member any entry. The founder may be lost, and
-   * a member that stayed would prevent a new group from forming.
+   * Leaves a group that has fallen silent before sending this member any entry. The replica that created the group
+   * may be lost, and a member that stayed would prevent a new group from forming.
    */
   leave(): void {
     mark("group: a member without entries left a silent group");
@@ -143,9 +151,9 @@ export class Joining {
   }
 
   /**
-   * Joins as an excluded member if a leader addresses this directory by a later name than its first. The
-   * leader remembers an exclusion from before this replica deleted its copy, so the later name may have been
-   * used already.
+   * Joins as an excluded member if a leader addresses this replica by a name that it gets only by rejoining
+   * (`member_names.ts`). The leader then remembers an exclusion from before this replica deleted its copy, so this
+   * replica may already have voted under that name.
    */
   joinIfRenamed(message: GroupMessage): void {
     const replacementCount = this.#member.identity.replacementCountIn(message) ?? 0;
@@ -159,7 +167,8 @@ export class Joining {
     if (this.#member.awaitsExclusion) return;
     mark("group: a member starts again in a group that continued without it");
     const { identity } = this.#member;
-    // Stay excluded unless the new name is certain to be unused. The leader then assigns the next name.
+    // An excluded member stays excluded unless it is certain never to have used the new member name, under which it
+    // might have voted. If it stays excluded, the leader assigns it yet another name.
     const staysExcluded = identity.isExcluded && !identity.isUnused(generation, replacementCount);
     this.#member.beginAgain({
       group,

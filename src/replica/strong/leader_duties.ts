@@ -81,8 +81,8 @@ export class LeaderDuties {
     if (!stutters && slowness.slowForMs("link") < electionTimeoutMs) return undefined;
     const others = raft.log.membership.voters.filter((name) => name !== raft.leader);
     const ownMs = stutters ? slowness.pauseMs : medianOf(others.map((name) => peers.tripMs(replicaOf(name))));
-    // Wait until the links have been slow for two round trips. Until then, reports that the links of the
-    // other voters are slow too may still be in transit.
+    // Wait until this leader's links have been slower than those of its peers for two round trips. The whole
+    // network may have become slow, and the reports in which the other voters say so may still be in transit.
     if (!stutters && slowness.slowForMs("link") < 2 * ownMs) return undefined;
     const delayOf = (id: ReplicaId): number =>
       Math.max(

@@ -27,9 +27,9 @@ export function roomToReport({ putBytes }: { readonly putBytes: number }): numbe
 }
 
 /**
- * How many bytes of changes a keyspace may apply in memory before it stores them: usually what a segment
- * holds. On a nearly full disk the limit is lower, because a large write increases the disk reserve that the
- * store needs.
+ * How many bytes of changes a keyspace may apply in memory before it stores them: usually what fits into one
+ * segment file of the store. On a nearly full disk the limit is lower, because the store keeps more disk space in
+ * reserve if its writes are large.
  */
 export function unstoredBytesMax(
   { config: { settings, keyspaces }, queue }: Pick<Core, "config" | "queue">,
@@ -48,8 +48,8 @@ export function hasManyUnstored({ disk, memory }: Core["queue"]): boolean {
 }
 
 /**
- * Changes are stored early if the space that is free for puts is less than this multiple of the reserved
- * space.
+ * Changes are stored early if the disk space or memory that is free for puts is less than this multiple of the disk
+ * space that is reserved for values that are not stored yet (`reserved_space.ts`).
  */
 const UNSTORED_TIMES = 8;
 

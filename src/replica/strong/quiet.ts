@@ -1,6 +1,8 @@
 /**
- * Decides whether a beat may replace the heartbeats of one group, both on the leader and on a follower.
- * `beats.ts` describes the protocol.
+ * Decides whether a *beat* may replace the heartbeats of one group, both on the leader and on a follower. A beat is
+ * one message that serves as the heartbeat of all idle groups that two replicas share. It lists each group by a
+ * small number, the group's *slot*. A group is *quiet* while beats replace its heartbeats. `beats.ts` describes the
+ * protocol.
  * @module
  */
 import type { MemberName } from "../../consensus/messages.ts";

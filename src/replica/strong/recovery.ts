@@ -15,8 +15,9 @@ export class Recovery {
   readonly #member: Member;
   readonly #options: GroupOptions;
   /**
-   * Whether an exclusion arrived while the recovery was being stored, and the disk then refused the recovery.
-   * A successful write would have cancelled that exclusion, so the next attempt cancels it too.
+   * Whether this member was excluded (lost its vote) while its recovery was being written, and a full disk then
+   * refused that write. A stored recovery would have cancelled the exclusion, because the group then continues from
+   * this copy however old it is. So the next attempt cancels the exclusion too.
    */
   #overrulesExclusion = false;
 
@@ -60,8 +61,8 @@ export class Recovery {
       return member.logger.onRecoveryRefused();
     }
     if (member.awaitsExclusion) return;
-    // End any exclusion that has arrived since the copy was chosen, if an operator chose the copy or
-    // `#overrulesExclusion` is set. The choice stands even if the copy has turned out to be old.
+    // The member may have been excluded (lost its vote) since its copy was chosen, because the copy has turned out
+    // to be old. Give the vote back if an operator chose the copy, or if `#overrulesExclusion` is set.
     if (this.#options.acceptsLoss || this.#overrulesExclusion) member.identity.onChosen();
     const { log } = raft;
     const record = this.#nextRecord(raft);
@@ -83,8 +84,9 @@ export class Recovery {
     const { identity, rank } = this.#member;
     const { core: { queue }, seed } = this.#options;
     const generation = identity.generationAt(queue.now.wallMs, seed);
-    // A restore records a base, so that a copy that comes late with more entries is kept. With
-    // `--accept-loss` the operator has given up those entries, so all bases are dropped.
+    // A restore records a *base*, the end of the log from which the group continues. A replica that starts later
+    // with entries beyond the base then keeps its copy. With `--accept-loss` the operator has given up such
+    // entries, so all bases are dropped.
     const bases = this.#options.acceptsLoss ? undefined : withBase(rank, identity.bases);
     return { ...identity.record(state, generation), bases };
   }

@@ -73,7 +73,10 @@ interface Batch {
 
 export class ReservedSpace {
   readonly #disk: Pick<DiskGuard, "reserve">;
-  /** Both copies of the values that were accepted in this turn, and not given to the log yet. */
+  /**
+   * The bytes reserved for the values that were accepted in this turn of the event loop. Each value counts twice:
+   * once for the log, and once for the state.
+   */
   #acceptedBytes = 0;
   /** The entries whose values the state has yet to store, in the order of the log. */
   #batches: Batch[] = [];

@@ -56,17 +56,17 @@ export class Restore {
   }
 
   /**
-   * Whether this copy may be deleted in favour of a group that has gone on without it. If the copy must be
-   * kept, this excludes the member, so that the copies that were late for a restore cannot form a second
-   * group.
+   * Whether this copy may be deleted in favour of a group that has gone on without it. If the copy must be kept,
+   * this excludes the member from voting. Otherwise the replicas that started too late for a restore could elect a
+   * leader among themselves, and form a second group.
    */
   yieldTo([group, generation, bases]: GroupName): boolean {
     const member = this.#member;
     const { raft, identity } = member;
     if (raft === undefined || generation <= identity.generation) return true;
-    // In the same group, keep the copy if it has entries beyond the base. The bases of a different group
-    // cannot be compared with this log. So if that group was restored, keep any copy that may have a write,
-    // which a log that ends in term 0 cannot have.
+    // In the same group, keep the copy if it has entries beyond the base, the end of the log from which the restore
+    // continued. The bases of a different group cannot be compared with this log. So if that group was restored,
+    // keep any copy that may have a write. A log that ends in term 0 has never had a leader, and so has none.
     const isNeeded = group === identity.name[0]
       ? exceedsBases(member.rank, bases)
       : bases !== undefined && member.rank.term > 0;
@@ -120,7 +120,8 @@ export class Restore {
     const { selfId } = this.#options.core;
     const { group, bases } = identity.missedRestore!;
     if (group !== identity.name[0]) {
-      // Offer no remedy here, because only `status` can see which of the two groups was written last.
+      // Suggest no single command (`remedy`) here. The right one depends on which of the two groups was written
+      // last, and only the `status` command can see that.
       const reason = `${name} was restored without the copy of ${selfId}, which belongs to another group. ` +
         `Start ${selfId} once with --accept-loss ${name} to keep only its copy, or with --rebuild to give its copy up`;
       return { reason, remedy: undefined };

@@ -109,8 +109,9 @@ export function withBase({ generation, term, index }: Ranked, bases: Bases = [])
 }
 
 /**
- * Whether a copy has entries that a later generation with these bases lacks. False if no base applies to the
- * copy, as after `--accept-loss`, with which an operator has given up such entries.
+ * Whether a copy has entries that the group lacks after its restores. `bases` are the ends of the logs from which
+ * these restores continued. False if no base applies to the copy, as after `--accept-loss`, with which an operator
+ * has given up such entries.
  */
 export function exceedsBases({ generation, term, index }: Ranked, bases: Bases = []): boolean {
   const base = bases.findLast((each) => each.generation <= generation);

@@ -48,7 +48,10 @@ export type CopyState =
   | "sound"
   /** The copy is intact, but may lack entries that the member has acknowledged, and votes that it has cast. */
   | "old"
-  /** The copy has wrong or missing values, or the member's name may have been used before. */
+  /**
+   * The copy has wrong or missing values, or the replica may have used this member name before, and forgotten the
+   * votes that it cast under that name.
+   */
   | "damaged";
 
 /** Why a replica has no vote, and what to do. */

@@ -72,8 +72,8 @@ export function proposalOf(
         const { ttl_ms, ...put } = operation;
         return { ...put, expires: ttlStartMs() + ttl_ms };
       };
-      // The transaction and its results share one size limit. Why: together they must fit into the space that
-      // is allowed for one value.
+      // Allow the results only what the transaction itself leaves of `valueBytesMax`, so that both together take no
+      // more space than one value may.
       const room = Math.max(0, valueBytesMax - bytesOf(request));
       const { if: conditions, then, else: otherwise } = request;
       return {

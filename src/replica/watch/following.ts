@@ -34,7 +34,7 @@ export class Following {
   readonly #onChange: (storeKey: ByteString, state: ChangedState) => void;
   readonly #onReady: () => void;
   readonly #onLost: () => void;
-  /** Maps each replica list to the replica that reports changes to the keys placed on that list. */
+  /** For each list of replicas that store the same keys: the one replica that reports the changes to those keys. */
   readonly #reporters = new Map<readonly ReplicaId[], ReplicaId>();
   readonly #followed: Followed[] = [];
   #problem: Failure | undefined;

@@ -53,8 +53,8 @@ export class StoredChanges implements ChangeSource {
     this.#begin = dataRange(keyspace.name).begin;
     this.history = new WatchHistory(memory);
     this.history.name = this.#newName();
-    // The history starts at revision 1, not 0. Why: changes from before the first watch are not in the
-    // history.
+    // Start the history at revision 1, not 0, because it lacks the changes from before the first watch. A cursor
+    // with revision 0 is then refused as too old, like any cursor from before changes that the history lacks.
     this.history.reset(1);
   }
 
@@ -71,7 +71,8 @@ export class StoredChanges implements ChangeSource {
 
   /**
    * Switches to the keyspace of a new configuration. Returns whether the history stays valid: the placement is
-   * unchanged, or this replica counts for all keys both before and after the change.
+   * unchanged, or both before and after the change this replica stores all keys and its answers count towards
+   * consistency levels.
    */
   goesOnIn(keyspace: Keyspace): boolean {
     const hasAll = (each: Keyspace): boolean =>

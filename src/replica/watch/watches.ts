@@ -121,13 +121,15 @@ export class Watches {
       return queue.refuse(id, wrongCursor(request.after));
     }
     if (this.#isLeaving) return queue.refuse(id, stopping(selfId));
-    // In eventual keyspaces, the limit does not apply to watches from other replicas. Why: the clients of
-    // these replicas would miss changes.
+    // In eventual keyspaces, do not apply `WATCHES_MAX` to watches from other replicas. Such a replica watches on
+    // behalf of all its clients, for the keys that it does not store (`following.ts`). A refusal would make it stop
+    // following, and so invalidate the cursors of all those clients.
     const isLimited = from === undefined || keyspace.config.mode === "strong";
     if (isLimited && this.#open.size >= WATCHES_MAX && !this.#endOldest()) {
       return queue.refuse(id, failures.overloaded(selfId, `${WATCHES_MAX} watches`, WATCHES_MAX));
     }
-    // A watch without a cursor waits only until the followed replicas have sent their first answers.
+    // A watch without a cursor only asks for a cursor to start from, so `wait_ms` does not apply. In an eventual
+    // keyspace it may have to wait for the first answers of the replicas that report the keys not stored here.
     const waitMs = after === undefined
       ? Math.min(config.settings.requestTimeoutMs, WATCH_MS_MAX)
       : Math.min(request.wait_ms ?? WATCH_MS_DEFAULT, WATCH_MS_MAX);
@@ -180,8 +182,8 @@ export class Watches {
   }
 
   /**
-   * Answers the watches whose wait has timed out. Also answers all waiting watches of a keyspace when this
-   * replica becomes stale for it, or catches up again.
+   * Answers the watches whose wait has timed out. Also answers all waiting watches of a keyspace when `isStale`
+   * (whether this replica may lack the latest changes) turns true or false, so that their clients learn of it.
    */
   tick(): void {
     const { monotonicMs: nowMs } = this.#core.queue.now;
@@ -239,9 +241,9 @@ export class Watches {
   }
 
   /**
-   * Makes room by scheduling an early reply to the oldest eligible watch. Returns false if no watch is
-   * eligible yet. Why: the client of the oldest watch may have disconnected, and a connected client simply
-   * watches again.
+   * Makes room for a new watch by scheduling an early reply to the oldest one that has waited for changes for at
+   * least `WATCH_PLACE_MS`. Returns false if there is none. The client of that watch may have disconnected, and a
+   * connected client simply watches again.
    */
   #endOldest(): boolean {
     const { monotonicMs: nowMs } = this.#core.queue.now;

@@ -96,8 +96,9 @@ export class Forwarding {
     if (!isWrite(request)) return this.#forward(pending, target, request);
     if (pending.once === undefined) pending.rename(this.#names.next(keyspace));
     const { once } = pending;
-    // A write cannot be sent until it has an id. Take it out of the queue for a leader, because as the first
-    // request there it would keep the others from asking.
+    // A write cannot be sent until it has an id. Take it out of the queue of requests that wait for a leader. The
+    // first request in that queue searches for the leader on behalf of the others, so an unsent write in that place
+    // would block the search.
     if (once === undefined) return this.#targets.stopWaiting(pending);
     this.#forward(pending, target, { ...request, once } as StrongRequest);
   }
@@ -107,8 +108,8 @@ export class Forwarding {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     const leader = this.#leaderOf(pending);
     if (leader !== undefined) this.#follow(pending, leader);
-    // Retry a `queued` request even during its pause. `tick` has emptied the queue of the link, and later
-    // writes of the same keys would overtake a request that did not queue again.
+    // Retry a request that waits for room on a link (`queued`) even during its retry pause. `tick` has emptied the
+    // queue of the link, and later writes of the same keys would overtake a request that did not queue again.
     if (pending.backoff.isPaused(nowMs) && pending.state !== "queued") return;
     const { sent } = pending;
     if (sent !== undefined) {
@@ -118,7 +119,10 @@ export class Forwarding {
     this.#router.attempt(pending);
   }
 
-  /** Handles a write that was not applied because this replica's client registration has expired. */
+  /**
+   * Handles a write that was not applied because the group has forgotten the client name under which this replica
+   * numbers its forwarded writes (`write_names.ts`).
+   */
   onForgotten(pending: Pending, leader: ReplicaId): void {
     mark("strong requests: the group has forgotten this replica");
     if (pending.state === "ended") return;
@@ -144,15 +148,15 @@ export class Forwarding {
 
   #pickTarget(pending: Pending): ReplicaId | undefined {
     const { keyspace, request } = pending.asked;
-    // Let this replica's own registration ask without waiting for its turn. The first request in the queue
-    // for a leader may be a write that needs the registration.
+    // Send this replica's own `register` request without waiting for its turn among the requests that wait for a
+    // leader. The first of those may be a write that gets its id only after the registration.
     const isAwaited = request.op === "register" && this.#names.isOwn(keyspace, request.client);
     return this.#targets.pick(pending, { turn: this.#lastRound, isAwaited });
   }
 
   /**
-   * Turns a request to the known `leader`. Abandons an attempt that was meant for another leader, and ends a
-   * pause that grew while no leader was known.
+   * Prepares a request for being sent to the known `leader`. Abandons an attempt that was meant for another leader,
+   * and ends a retry pause that grew while no leader was known.
    */
   #follow(pending: Pending, leader: ReplicaId): void {
     const { monotonicMs: nowMs } = this.#core.queue.now;

@@ -89,10 +89,12 @@ export class LeaderSearch {
   }
 
   /**
-   * Handles a refusal that does not say who leads, as from a replica that is starting, overloaded or full.
-   * Stops asking that replica, because another one may serve. Also forgets any sign of an election, so that a
-   * replica without a copy sends its requests together. Otherwise, if no replica serves, the requests would
-   * queue up only to be refused one by one.
+   * Handles a refusal that does not say who leads, as from a replica that is starting, overloaded or full. Stops
+   * asking that replica, because another one may serve.
+   *
+   * Also resets `#newsMs`, whose recent value counts as a sign of an election. Without such a sign, a replica that
+   * has no copy sends all its requests at once. Otherwise, if no replica serves, the requests would queue up only
+   * to be refused one by one.
    */
   onUnable(id: ReplicaId): void {
     this.#newsMs = -Infinity;

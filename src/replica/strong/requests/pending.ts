@@ -57,7 +57,10 @@ export interface Flight {
   patientUntilMs: number;
 }
 
-/** An attempt that its link tracks, so that it is not repeated while it is under way. */
+/**
+ * An attempt to forward a request, and the record by which its `ForwardLink` tracks it. The request is not sent to
+ * the same replica again while this attempt is under way.
+ */
 export interface LargeCopy {
   readonly sent: Sent;
   readonly flight: Flight;

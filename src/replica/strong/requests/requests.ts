@@ -110,9 +110,9 @@ export class StrongRequests {
   }
 
   /**
-   * Fails the writes that are still queued for a full link at their deadline, if their client has numbered
-   * them. The client will repeat such a write, and the repetition would overwrite its later writes of the
-   * same keys. So those later queued writes fail too, and the client repeats all of them in order.
+   * Fails the writes that are still queued for a full link at their deadline, if their client has given them
+   * exactly-once ids. The client will repeat such a write, and the repetition would overwrite the client's later
+   * writes of the same keys. So those later queued writes fail too, and the client repeats all of them in order.
    */
   #giveUpQueued(nowMs: number): void {
     let refused: Map<string, KeyClaims> | undefined;

@@ -1,5 +1,8 @@
 /**
  * Assigns ids to the writes that a replica forwards, so that a repeated write is applied only once.
+ *
+ * The replica registers with the Raft group as a client, and numbers its writes. A *window* (`OnceWindow`) holds
+ * the client name of one registration, and the sequence numbers of its writes in flight.
  * @module
  */
 import { retainKeys } from "../../../base/retain_keys.ts";
@@ -7,7 +10,7 @@ import type { Keyspace } from "../../../placement/keyspace.ts";
 import { ONCE_OUTCOMES_MAX } from "../../../protocol/limits.ts";
 import { OnceWindow } from "../../../protocol/once_window.ts";
 
-/** The id of one write. The id includes the window. Why: the next window reuses the sequence numbers. */
+/** The id of one write. It includes the window, because a new registration numbers its writes from 0 again. */
 export interface WriteName {
   readonly window: OnceWindow;
   readonly sequence: number;

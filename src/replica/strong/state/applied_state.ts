@@ -27,8 +27,8 @@ const HASH_EVERY = 64;
 const HASHES_MAX = 64;
 
 /**
- * The log that is read at startup is divided into this many spans. `KeptLog` drops whole spans, so with a
- * single span it could not drop just the oldest entries.
+ * The log that is read at startup is divided into at most this many spans of consecutive entries. `KeptLog` drops
+ * only whole spans, so with a single span it could not drop just the oldest entries.
  */
 const RECOVERED_SPANS = 32;
 

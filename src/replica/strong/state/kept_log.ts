@@ -41,9 +41,9 @@ export class LogBudget {
   }
 
   /**
-   * The limit on the total size of the logs. It is the space that is still free for puts, so that the logs
-   * shrink before a put is refused. But it is at least one segment, and at most `KEPT_FOR_LEARNERS_TIMES`
-   * segments.
+   * The limit on the total size of the logs. It is the space that is still free for puts, so that the logs shrink
+   * before a put is refused. But it is at least the size of one segment file of the store, and at most
+   * `KEPT_FOR_LEARNERS_TIMES` times that size.
    */
   get bytesMax(): number {
     const { segmentBytes } = this;
@@ -88,16 +88,19 @@ export interface LogOwner {
   /** Whether a member that is receiving or has received a snapshot may need the entries after the snapshot. */
   isCatchingUp(): boolean;
   /**
-   * The index of the last entry that may be dropped without harm to any member whose need comes after `need`
-   * in `NEEDS`. For example, "absent member" ignores what absent members lack, but keeps what lagging members
-   * lack.
+   * The index of the last entry that may be dropped at the level `need`. At "nobody", entries that any member lacks
+   * are kept. At "absent member", entries that only absent members (such as dead ones) lack may go too. At "lagging
+   * member", entries may go whoever lacks them.
    */
   lastDroppable(need: LogNeed): number;
   /** Drops the entries up to `index`, in memory and on disk. */
   compact(index: number): void;
 }
 
-/** Consecutive entries whose changes were stored together. */
+/**
+ * A *span*: consecutive entries that are kept or dropped together, usually those whose changes were stored
+ * together.
+ */
 interface StoredRun {
   readonly last: number;
   readonly bytes: number;
@@ -107,7 +110,10 @@ interface StoredRun {
 export class KeptLog {
   readonly #budget: LogBudget;
   readonly #owner: LogOwner;
-  /** The span that was dropped last; undefined until the member has stored changes, or the budget has taken entries. */
+  /**
+   * The span of entries that was dropped last. Undefined until the member has stored changes, or the shared budget
+   * has made it drop entries.
+   */
   #dropped: StoredRun | undefined;
   /** The index of the entry just before the log, at startup or after the last snapshot. */
   #begin = 0;

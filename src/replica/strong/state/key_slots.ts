@@ -1,4 +1,8 @@
-/** The cache of the keys that a strong keyspace has used recently, and the memory that it takes. @module */
+/**
+ * The cache of the keys that a strong keyspace has used recently, and the memory that it takes. An entry of the
+ * cache is called a *slot*. It holds one key, and the key's value if that is short.
+ * @module
+ */
 import type { ByteString } from "../../../base/bytes.ts";
 import type { StoredValue } from "../../../messages/command.ts";
 import type { WireKey } from "../../../protocol/request.ts";

@@ -44,7 +44,10 @@ interface KnownClient {
   added: number[];
   /** The approximate total size of the transaction results in `outcomes`. */
   resultChars: number;
-  /** The hash of the client's name. `hash` is the hash of the client's record. `StateHash` gets both. */
+  /**
+   * The hash of the client's name. `hash` is the hash of the client's record. The two are added to the hash of the
+   * whole state as a pair (`StateHash.add`).
+   */
   readonly nameHash: number;
   hash: number | undefined;
 }

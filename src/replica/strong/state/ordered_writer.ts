@@ -28,8 +28,8 @@ import { type EncodedRecord, logKey, type RecordRange, shortened } from "./store
 const AGAIN_MS = 200;
 
 /**
- * One commit deletes at most this many stray records, and this many compacted records, so that a nearly full
- * disk can still accept it.
+ * One batch deletes at most this many leftover log records of each kind (`#strays` and `#compacted`), so that a
+ * nearly full disk can still accept it.
  */
 const DELETIONS_MAX = 512;
 
@@ -106,7 +106,7 @@ export class OrderedWriter {
     this.#batchBytesMax = batchBytesMax;
   }
 
-  /** Sets the log records and the strays that were found on disk at startup. */
+  /** Sets the records that were found on disk at startup: those of the log, and the leftover ones (`#strays`). */
   recover(records: RecordRange[], strays: number[]): void {
     assert(this.#state !== "writing", "a log was read while it was being written");
     this.#records = records;
@@ -198,8 +198,8 @@ export class OrderedWriter {
   }
 
   /**
-   * Turns all records into strays. That includes the compacted records, because the next log may begin at any
-   * index, and so may overlap them.
+   * Moves all records to `#strays`, so that they are deleted before any new record is stored. That includes the
+   * compacted records, because the next log may begin at any index, and so may overlap them.
    */
   #dropRecords(): void {
     this.#strays = this.#strays.concat(this.#compacted.splice(0), this.#records.map(({ first }) => first));
@@ -242,7 +242,7 @@ export class OrderedWriter {
     return true;
   }
 
-  /** Adds the deletions of strays to the commit. Returns whether the commit deletes all of them. */
+  /** Adds deletions of the leftover records in `#strays` to the commit. Returns whether it deletes all of them. */
   #addStrays(commit: Commit): boolean {
     commit.strayCount ||= this.#addDeletions(commit, this.#strays);
     return commit.strayCount === this.#strays.length;

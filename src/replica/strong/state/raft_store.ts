@@ -84,7 +84,7 @@ function storedMember(store: StoreReader, keyspace: string): MemberRecord | unde
   return bytes && parseJson<MemberRecord>(bytes);
 }
 
-/** The writes that exclude a stored member as an old copy. Requires: the member does not run. */
+/** The writes that exclude a stored member from voting, because its copy is old. Requires: the member does not run. */
 export function exclusionWrites(store: StoreReader, keyspace: string): StoreWrite[] {
   const member = storedMember(store, keyspace);
   if (member === undefined || member.isDamaged) return [];
@@ -246,7 +246,8 @@ export class GroupStore {
     const count = this.#incompleteCount;
     const ranges = [dataRange(this.#name), ...["c", "o"].map((kind) => groupRange(this.#name, kind))];
     const clearFrom = (at: number, begin = ranges[at]?.begin): void => {
-      // Stops if the state was marked as incomplete again. Why: the values may belong to the next snapshot.
+      // Stop if `markIncomplete` was called again, as it is when another snapshot begins. The values in the store
+      // may then belong to that snapshot, and must not be deleted.
       if (count !== this.#incompleteCount) return;
       if (begin === undefined) return then(STORED);
       const { end } = ranges[at]!;
@@ -288,11 +289,12 @@ export class GroupStore {
   }
 
   /**
-   * Returns the write that stores an exclusion. The caller stores it at once, ahead of the waiting saves,
-   * which then store this member record instead of their own.
+   * Returns the write that marks the member as excluded from voting. The caller stores it at once, ahead of the
+   * waiting saves, which then store this member record instead of their own.
    *
-   * That may overwrite the record of a rejoin. This does no harm, because the state of a rejoining member is
-   * incomplete, so no restore counts it as a copy. Requires: no save of a forced recovery is waiting.
+   * That may overwrite the record with which the member is rejoining under a new name. This does no harm: the state
+   * of a rejoining member is marked as incomplete, so `--restore` does not continue from it under either name.
+   * Requires: no save of a forced recovery is waiting.
    */
   exclusionWrite(member: MemberRecord): StoreWrite {
     assert(member.isDamaged === true, "a record that is no exclusion overtook the saves that wait");

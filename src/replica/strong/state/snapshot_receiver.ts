@@ -17,7 +17,10 @@ const JOINED_BYTES_MAX = 512 * 1024;
 /** The approximate size of a value or client record in a part, without its texts. */
 const RECORD_BYTES = 40;
 
-/** Each part counts as at least this large, which limits the number of parts in a window. */
+/**
+ * Each part counts as at least this large. Flow control limits only the bytes in flight, and would otherwise allow
+ * very many small parts at once.
+ */
 const PART_BYTES_MIN = 16 * 1024;
 
 /** The snapshot that is being received. */

@@ -48,7 +48,10 @@ export interface FrozenState {
 export class StateMachine {
   readonly #values: StateValues;
   readonly #history: WatchHistory | undefined;
-  /** The sum of the hashes of all records of clients and outcomes. */
+  /**
+   * The part of the state's `hash` that covers exactly-once writes: the sum of the hashes of the registered
+   * clients, and of the outcomes that are remembered for their writes.
+   */
   readonly #clientsHash = new StateHash();
   readonly #clients: OnceClients;
   readonly #name: string;
@@ -198,11 +201,11 @@ export class StateMachine {
   }
 
   /**
-   * An upper bound for the bytes that the next command stores about clients and their results, beyond
-   * `entryBytes`.
+   * An upper bound for the bytes that the next command stores about clients and their results. The caller adds it
+   * to `entryBytes`, and so limits how much is applied before the changes are stored.
    *
-   * For an `expire` command it is twice the size of the expired values instead. They are read once when their
-   * removal is applied, and again when it is stored.
+   * For an `expire` command it is twice the size of the expired values instead, which limits the work of reading
+   * them. They are read once when their removal is applied, and again when it is stored.
    */
   resultBytesMax(command: Command | undefined): number {
     if (command === undefined) return 0;

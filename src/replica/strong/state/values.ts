@@ -49,7 +49,7 @@ export class StateValues {
   #changed = new Map<ByteString, HashedValue | null>();
   /** The changes that `takeChanges` returned and that are not on disk yet. */
   #storing: ChangedValues = new Map();
-  /** The slots of recently used keys. */
+  /** The cache of recently used keys. Its entries are called slots. */
   #slots = new KeySlots();
   /**
    * The count and hash of the current values. If no totals were found on disk, the field is undefined until
@@ -79,7 +79,7 @@ export class StateValues {
     return this.#slots.memoryBytes;
   }
 
-  /** Empties the cache. Requires: no caller still has a slot. */
+  /** Empties the cache. Requires: no caller still holds a cache entry that `find` has returned. */
   dropSlots(): void {
     this.#slots = new KeySlots();
   }
@@ -123,7 +123,7 @@ export class StateValues {
     return before !== undefined && !before.equals(check.totals);
   }
 
-  /** The slot of a key; undefined if the key is invalid in this keyspace. */
+  /** The cache entry (slot) of a key, which is created if needed; undefined if the key is invalid in this keyspace. */
   find(key: WireKey): KeySlot | undefined {
     const known = this.#slots.get(key);
     if (known !== undefined) return known;
