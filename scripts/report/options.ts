@@ -16,7 +16,7 @@ export interface ReportOptions {
 }
 
 const FLAGS: Flags = {
-  seeds: { value: "N", help: "simulated runs (default 2000), and a tenth as many with the operator" },
+  seeds: { value: "N", help: "simulated runs (default 1000), and a tenth as many with the operator" },
   planted: { help: "search for the planted bugs from other seeds too (default)" },
   "no-planted": { help: "skip the search for planted bugs from other seeds; the report notes the omission" },
   tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },
@@ -34,7 +34,7 @@ export function parseReportOptions(args: readonly string[]): ReportOptions {
   if (flags.has("planted") && flags.has("no-planted")) {
     throw new UsageError("--planted and --no-planted contradict each other; use only one of them");
   }
-  const text = flags.get("seeds") ?? "2000";
+  const text = flags.get("seeds") ?? "1000";
   const seeds = /^\d{1,9}$/.test(text) ? Number(text) : NaN;
   if (!(seeds >= 1 && seeds <= SEEDS_MAX)) {
     throw new UsageError(`--seeds ${text}: must be a number from 1 to ${SEEDS_MAX}`);

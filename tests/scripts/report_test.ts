@@ -105,7 +105,7 @@ Deno.test("The kind of a test file follows from its path and text", () => {
 Deno.test("Wrong flags of the report task are refused with the allowed values", () => {
   assertEquals(parseReportOptions([]), {
     isHelp: false,
-    seeds: 2000,
+    seeds: 1000,
     isPlanted: true,
     filter: undefined,
     shipped: undefined,
