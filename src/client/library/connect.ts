@@ -17,8 +17,8 @@ import { type ReplicaAddress, TcpLink } from "../tcp_link.ts";
 export interface ConnectOptions {
   /**
    * The addresses of replicas, such as `127.0.0.1:7411`, as an array or separated by commas. The client starts with a
-   * random address. It learns the other members from the cluster, including those that join later, and tries them
-   * when the given addresses fail.
+   * random address. It learns the other members from the cluster, and tries them when the given addresses fail. It
+   * asks every two seconds, also while it is idle, and so learns of members that join later.
    */
   readonly addresses?: string | readonly string[];
   /**

@@ -1,5 +1,6 @@
 /** Puts a client for applications together, for a real or a simulated cluster. @module */
 import type { Level } from "../../protocol/level.ts";
+import { CLIENT_HEARTBEAT_MS } from "../../protocol/limits.ts";
 import { onAbort } from "../../base/abort.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
@@ -12,8 +13,6 @@ import { QuartetError } from "./quartet_error.ts";
 
 /** A healthy replica answers a request within this time, unless its `request_timeout_ms` was raised. */
 export const ATTEMPT_MS = 2500;
-
-const HEARTBEAT_MS = 2000;
 
 /** The defaults of a client's calls; see `ConnectOptions`. */
 export interface ClientDefaults {
@@ -61,7 +60,7 @@ export async function openClient(
     if (discover && status.cluster === cluster) caller.tryPeersOf(status, replica);
   };
   if (first !== undefined) onAnswer(first);
-  startHeartbeats(calls, caller.timeoutMs, lazy ? 0 : HEARTBEAT_MS, onAnswer);
+  startHeartbeats(calls, caller.timeoutMs, lazy ? 0 : CLIENT_HEARTBEAT_MS, onAnswer);
   const isUnnamed = keyspace === undefined && "keyspace" in defaults;
   return new KvClient(calls, { keyspace, level, unnamedBy: isUnnamed ? "connect" : undefined });
 }
@@ -86,7 +85,7 @@ function startHeartbeats(
     });
     if (calls.isClosed) return;
     onAnswer(outcome);
-    cancel = later(HEARTBEAT_MS);
+    cancel = later(CLIENT_HEARTBEAT_MS);
   };
   const later = (ms: number): () => void => calls.clock.after(ms, beat, { isIdle: true });
   let cancel = later(firstMs);

@@ -17,6 +17,7 @@ import type { Log } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
 import { IgnoredEdits } from "./ignored_edits.ts";
 import { Mover, type MoverOptions } from "./mover.ts";
+import { Newcomers } from "./newcomers.ts";
 import type { Reports } from "./reports.ts";
 import { isFinal, mayFollow, type State } from "./states.ts";
 import { type ConfigurationStart, runningConfig, startProblem } from "./stored.ts";
@@ -34,7 +35,7 @@ export interface Taking {
   readonly hasMissedNothing: boolean;
 }
 
-export interface AdoptionOptions extends Omit<MoverOptions, "core" | "reportOf"> {
+export interface AdoptionOptions extends Omit<MoverOptions, "core" | "reportOf" | "newcomers"> {
   readonly core: Core;
   readonly log: Log;
   readonly start: ConfigurationStart;
@@ -48,6 +49,7 @@ export class Adoption {
   readonly #voter: Voter;
   readonly #reports: Reports;
   readonly #ignoredEdits: IgnoredEdits;
+  readonly #newcomers = new Newcomers();
   #state: State = { kind: "steady" };
   #running: Known;
   #removedBy: Known | undefined;
@@ -106,8 +108,11 @@ export class Adoption {
   begin(): void {
     const { content, step } = this.#running.value;
     const reportOf = (id: ReplicaId): ConfigurationReport | undefined => this.#reports.of(id);
+    const { queue, config } = this.#core;
+    this.#newcomers.onRunning(queue.now.monotonicMs, config.members, this.#running.value);
     this.#mover?.close();
-    this.#mover = step && new Mover({ ...this.#options, reportOf }, this.#running);
+    this.#mover = step &&
+      new Mover({ ...this.#options, reportOf, newcomers: this.#newcomers }, this.#running);
     this.#pendingEdit = pendingEditOf(content, this.#voter.durable);
     this.#warnOfRestores();
     this.#warnOfEdits();

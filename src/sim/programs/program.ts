@@ -8,12 +8,14 @@ import type { KvClient } from "../../client/library/kv_client.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { Application } from "../clients/application.ts";
 import type { StepLog } from "../clients/step_log.ts";
+import type { Disturbances } from "../faults/disturbances.ts";
 import type { ClientProfile, Step } from "../scenario/scenario.ts";
 import { BALANCER, type SimBalancer } from "../world/sim_balancer.ts";
 import type { LinkOptions } from "../world/sim_link.ts";
 import { SimSockets } from "../world/sim_sockets.ts";
 import { CallRecorder, type Circumstances, type RecorderOptions } from "./call_recorder.ts";
 import { failureOf, invoke } from "./invoke.ts";
+import { mayBeStranded, type Membership } from "./stranded.ts";
 import { isInvalidWatch, Watcher } from "./watcher.ts";
 
 const RECONNECT_MS = 200;
@@ -33,6 +35,8 @@ export interface ProgramOptions
   readonly balancer: SimBalancer | undefined;
   /** Every configuration of the run so far. */
   readonly configs: readonly ClusterConfig[];
+  readonly memberships: readonly Membership[];
+  readonly disturbances: Pick<Disturbances, "wasAway">;
 }
 
 export class Program {
@@ -46,6 +50,8 @@ export class Program {
   /** Until when the event loop is busy; undefined if it is not. */
   #busyUntilMs: number | undefined;
   #kv: KvClient | undefined;
+  /** The members at the time when the program connected. */
+  #given: readonly string[] = [];
   /** The steps that are due. They begin together, so that the library can batch them. */
   #due: Step[] = [];
   /** Steps that wait for the step before them. */
@@ -70,6 +76,19 @@ export class Program {
     this.#application = new Application(world, { name, link: this.#sockets, attemptMs, onBusy(): void {} });
     this.#random = world.draw(`event loop of ${name}`);
     this.#connect(first);
+  }
+
+  /** Whether all members that the program knew may have left while it could not learn of the new ones. */
+  get mayBeStranded(): boolean {
+    const { world, balancer, memberships, disturbances } = this.#options;
+    return balancer === undefined && mayBeStranded({
+      memberships,
+      given: this.#given,
+      isMixed: world.releaseOf !== undefined,
+      wasHindered: (atMs, leaving) =>
+        this.#standstills.some(({ beginMs, endMs }) => beginMs <= atMs && atMs <= endMs) ||
+        leaving.some((id) => disturbances.wasAway(id, atMs, atMs)),
+    });
   }
 
   /** Called at the time of a step. */
@@ -165,6 +184,7 @@ export class Program {
   #connect(first: string): void {
     const { profile, balancer, config } = this.#options;
     const { members } = config();
+    this.#given = members.map(({ id }) => id);
     const addresses = balancer ? [{ id: BALANCER, host: BALANCER, port: 1 }] : members;
     const timeout_ms = profile.defaultLimits ? undefined : profile.timeoutMs;
     const defaults = { timeout_ms, discover: !balancer, fail_fast: profile.failFast };

@@ -223,6 +223,7 @@ export class Programs {
     if (step === undefined) return;
     program?.call(step, (operation) => {
       if (!UNREACHABLE.includes(operation.code ?? "")) return this.#expectSuccess(program, rest);
+      if (operation.code === "unavailable" && operation.coordinator === "" && program.mayBeStranded) return;
       this.#options.world.violate(
         "calm_call",
         `after the faults, ${describeOperation(operation)}`,
