@@ -216,7 +216,10 @@ export class Engine implements Store {
     }
   }
 
-  /** Completes the queued writes, seals the log if possible, and closes the files. Ignores later writes. */
+  /**
+   * Completes the queued writes, marks the end of the log if the disk has room, and closes the files. Ignores later
+   * writes.
+   */
   async close(): Promise<void> {
     if (this.#state === "open") {
       this.#state = "closing";
@@ -474,8 +477,8 @@ export class Engine implements Store {
    */
   async #sealIdleLog(): Promise<void> {
     if (this.#wal.position === undefined || (this.#isSealed && this.#shortage !== "write")) return;
-    // Give up if even an empty frame does not fit. Each frame with writes leaves room for an empty frame, so
-    // this happens only in a retry after a full disk, when the log is sealed already.
+    // Give up if even an empty frame does not fit. Each frame with writes leaves room for an empty frame, so the log
+    // already ends with one. That happens only when a retry after a full disk calls this method.
     if (this.#wal.roomBytes < 0) return;
     this.#encoder.begin();
     const appended = this.#append();

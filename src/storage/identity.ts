@@ -1,5 +1,6 @@
 /**
- * The identity of a data directory: cluster, replica id, and a random epoch for each new store (HAZARD H7).
+ * The identity of a data directory: cluster, replica id, and epoch. The epoch is a random id that changes when the
+ * directory starts with an empty store or is restored, so that peers notice that it may lack data (HAZARD H7).
  * @module
  */
 import { advised, type Problem, ProblemError } from "../base/problem.ts";
@@ -145,8 +146,8 @@ async function keepFirstCopy(disk: Disk, owner: Owner, isIntact: boolean): Promi
 }
 
 /**
- * Prevents a downgrade: rewrites the identity in format 2, so that releases that know only data format 4 refuse
- * the directory. Throws `DiskFullError`.
+ * Prevents a downgrade to version 0.1.0, which would misread newer configurations: rewrites the identity files in
+ * format 2, which that version refuses. Throws `DiskFullError`.
  */
 export async function closeWayBack(disk: Disk): Promise<void> {
   for (const file of IDENTITY_FILES) {

@@ -57,11 +57,11 @@ const MEASURE_TICKS = 5;
 const FREE_SEGMENTS_KEPT = 1;
 
 /**
- * The bytes that a compaction step processes for each byte written to the WAL in the preceding pause.
- * `urgent` applies when level 0 has many tables.
+ * A compaction works in steps, with pauses in between. For each byte written to the WAL during a pause, the next step
+ * processes this many bytes. `urgent` applies when level 0 has many tables.
  */
 const COMPACTION_PACE = { usual: 20, urgent: 50 };
-/** The bytes that a flush step processes for each byte written to the WAL in the preceding pause. */
+/** For each byte written to the WAL between two steps of a flush, the second step processes this many bytes. */
 const FLUSH_PACE = 10;
 
 /**
@@ -72,8 +72,8 @@ const STEP_BYTES = 128 * 1024;
 const STEP_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Under a light write load, background work sleeps for this long between steps. At full speed, it would take
- * the CPU and the disk away from commits. Other replicas cannot make up for the delay: they get the same
+ * Under a light write load, background work sleeps for this long between steps. At full speed, it would take the CPU
+ * and the disk away from commits. A quorum could not avoid the slow replica either: the other replicas get the same
  * writes, and so flush and compact at the same time.
  */
 const REST_MS = 4;
@@ -92,7 +92,7 @@ export interface MaintenanceOptions {
   readonly nextTable: number;
   /** The length of a scrub period in ticks. Each table is read once per period. */
   readonly scrubTicks?: number;
-  /** Sequence number of the last merged frame. */
+  /** Sequence number of the last WAL frame whose writes were applied to the memtable. */
   applied(): number;
   /** Bytes appended to the log since the engine was opened. */
   loggedBytes(): number;
@@ -196,7 +196,7 @@ export class Maintenance {
    * would have to wait for a whole compaction.
    */
   get delayMs(): number {
-    // The count is capped. Why: recovery can write any number of tables to level 0.
+    // Cap the count, and with it the delay, because recovery can write any number of tables to level 0.
     const count = Math.min(this.#options.entries.levels.levels[0]!.length, NEWEST_TABLES_STOP);
     return SLOW_MS * Math.max(0, count - NEWEST_TABLES_SLOW);
   }
@@ -332,8 +332,8 @@ export class Maintenance {
   #measure(): void {
     const { entries } = this.#options;
     const flushBytes = this.#flushing === undefined ? 0 : entries.frozen?.tableBytes ?? 0;
-    // Leave out the obsolete tables that a snapshot reads. A snapshot may last long, so their space will not be
-    // free soon.
+    // `measure` takes the bytes that are in use only briefly. Leave out the obsolete tables that a snapshot reads: a
+    // snapshot may last long, so their space will not be free soon.
     const removable = this.#obsolete.filter((table) => !entries.isInSnapshot(table));
     this.space.measure(flushBytes + this.#inputBytes + sizeOf(removable));
   }
@@ -385,7 +385,8 @@ export class Maintenance {
   #freeze(): void {
     const { entries, wal, applied } = this.#options;
     this.#isFlushDue = false;
-    // Old segments need a flush even if the memtable is empty. Why: their writes may have left no entries.
+    // Flush even an empty memtable if there are old WAL segments, because a flush is what frees them. Their writes may
+    // have left no entries, for example if a new key was removed again.
     if (entries.freeze() || wal.oldCount > 0) this.#frozen = { applied: applied(), position: wal.position };
     else this.#flushedUntil = applied();
   }
@@ -669,7 +670,9 @@ export class Maintenance {
 }
 
 /**
- * Divides the `hiddenBytes` of the merged tables, minus the bytes that were dropped, among the new tables.
+ * Passes the `hiddenBytes` of a compaction's input tables (the size of the older values that they replace or remove) on
+ * to the new tables, in proportion to their numbers of entries. First subtracts the bytes that the compaction has
+ * dropped.
  */
 function spreadHidden(removed: readonly Table[], added: readonly Table[]): void {
   const total = { hidden: 0, entries: 0 };

@@ -12,9 +12,9 @@ import { readSealed, writeSealed } from "./sealed_file.ts";
 export const MANIFEST = "manifest";
 
 /**
- * The format that this build writes. Earlier formats can still be read. Format 1 has a checkpoint instead of
- * tables. Format 2 lacks expiring values, transactions in logs, and the removal of moved keys. Format 3 lacks
- * `tag`.
+ * The format that this build writes. Earlier formats can still be read. Format 1 has a checkpoint (one file with all
+ * entries) instead of tables. Format 2 is from before expiring values, transactions in Raft logs, and the deletion of
+ * keys that have moved to other replicas. Format 3 lacks `tag`.
  */
 const FORMAT = 4;
 

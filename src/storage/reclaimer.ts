@@ -27,9 +27,15 @@ interface Effort {
   readonly samples: number;
   /** A table is rewritten if more than this fraction of it is garbage. */
   readonly tableShare: number;
-  /** The memtable is flushed first if it replaces or removes more than this fraction of a full memtable. */
+  /**
+   * A pass begins by flushing the memtable if the older values that the memtable replaces or removes are larger than
+   * this fraction of a full memtable.
+   */
   readonly hiddenShare: number;
-  /** Garbage below this fraction of a full memtable is left alone, even if its table is small. */
+  /**
+   * A table is not rewritten if its garbage is smaller than this fraction of a full memtable, even if the garbage
+   * exceeds `tableShare`.
+   */
   readonly ignoredShare: number;
 }
 
@@ -55,7 +61,7 @@ export interface ReclaimerOptions {
   readonly entries: Entries;
   readonly wal: Wal;
   readonly space: Space;
-  /** Sequence numbers of the last merged frame, and of the last frame in the tables. */
+  /** Sequence numbers of the last WAL frame that was applied to the memtable, and of the last one in the tables. */
   applied(): number;
   flushed(): number;
   loggedBytes(): number;

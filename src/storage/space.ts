@@ -139,8 +139,8 @@ export class Space implements DiskSpace {
   }
 
   /**
-   * Logs when the disk becomes full, and when it has room again. The second message needs a quarter of the
-   * margin as spare space, so that the messages do not alternate at the limit.
+   * Logs when the disk becomes full, and when it has room again. The second message waits until `spareBytes` exceeds a
+   * quarter of `marginBytes`, so that the two messages do not alternate at the limit.
    */
   #report(): void {
     const { log, disk } = this.#options;

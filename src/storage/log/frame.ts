@@ -55,8 +55,9 @@ export function writeBytes(key: ByteString, value: Uint8Array): number {
 }
 
 /**
- * The segment field of all frames of a file, and the initial value of their checksums. `tag` is the random
- * number in the manifest. Clients do not know the tag, so no value from a client can contain a valid frame.
+ * The segment field of all frames of a file, and the initial value of their checksums. Both depend on `tag`, the random
+ * number in the manifest. Clients do not know the tag, so they cannot store a value that recovery would mistake for a
+ * valid frame.
  */
 function marksOf(segment: number, tag: number): { readonly segment: number; readonly seed: number } {
   return { segment: (segment + tag % WORD) % WORD, seed: Math.floor(tag / WORD) };

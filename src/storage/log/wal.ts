@@ -208,8 +208,8 @@ export class Wal {
     }
     if (count === 0) return "refused";
     mark("wal: torn frame invalidated");
-    // Invalidates the frame. Why: the missing part may equal the old bytes in the file by chance, and then
-    // the frame would be valid.
+    // Overwrite the start of the partly written frame with zeros. Otherwise the old bytes in the file could by chance
+    // equal the missing part, and recovery would apply a frame whose writes were refused.
     if (writeWhatFits(current.file, ZEROS, current.end) < ZEROS.length) {
       throw new DiskFullError(
         `the disk is full: ${count} bytes of a frame were written and cannot be overwritten`,

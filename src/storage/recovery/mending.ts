@@ -61,7 +61,8 @@ export async function openMended(
   }
   const lost: KeyRange[] = [];
   const damages: CorruptionError[] = [];
-  // Begins with the oldest tables. Why: replacing a damaged table needs all older tables.
+  // Begin with the oldest tables. The replacement of a damaged table must hide the lost keys in all older tables, so
+  // those have to be readable by then.
   for (let level = levels.length - 1; level >= 0; level--) {
     const tables = levels[level]!;
     for (let end = tables.length; end > 0; end--) {

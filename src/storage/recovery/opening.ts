@@ -67,7 +67,10 @@ export interface Opened {
   readonly nextTable: number;
 }
 
-/** The most that a rewrite can enlarge an entry, for example when a legacy record becomes a hint. */
+/**
+ * The most bytes by which an entry can grow when the caller writes it again (see `isRewritten`), for example when a
+ * record in an old format is stored as a hint for another replica.
+ */
 const REWRITE_BYTES_MAX = 64;
 
 /** Opens a data directory. Throws the same errors as `Engine.open`. */
@@ -229,8 +232,8 @@ class Spill {
 }
 
 /**
- * Refuses to start if the segments are too small for an existing entry. Why: otherwise the replica would stop
- * when rewriting the entry, and would stop again after each restart.
+ * Refuses to start if the segments are too small for an existing entry. The replica may have to write that entry to the
+ * log again (see `isRewritten`). It would then stop, and would stop again after each restart.
  */
 function refuseSmallSegments(entries: Entries, segmentBytes: number): void {
   const entryBytes = Math.max(0, ...entries.levels.all.map(({ footer }) => footer.entryBytesMax));

@@ -91,8 +91,8 @@ export async function recover(
     if (entries.isFull) await onFull(replay.sequence - 1);
   }
   const { sequence } = replay;
-  // Includes segments without frames. Why: if the process stops before replacing the manifest, the next
-  // recovery needs these segments.
+  // Keep all segments that the manifest names, even those without frames. If the process stops before replacing the
+  // manifest, the next recovery expects these segments to exist.
   const named = logSegments.filter((number) =>
     replay.segments.includes(number) || number <= (manifest.last ?? 0)
   );
@@ -248,8 +248,9 @@ class Replay {
     readonly next: Segment | undefined;
     readonly later: readonly number[];
   }): Promise<void> {
-    // After a clean shutdown, the end of the log is known and no search is needed. If the manifest has no
-    // `tag`, a search could mistake values in recycled segments for later frames.
+    // A clean shutdown records the end of the log in the manifest. If the replay has reached that end, do not search
+    // for later frames. With an old manifest, which has no random `tag` to authenticate frames, the search could even
+    // mistake stored values in recycled segments for frames.
     if (this.sequence === this.#manifest.end) return;
     let isCut = last.reader.looksStarted(end, this.sequence);
     // Determine where the missing frame should be. If no frame was started at `end`, the frame may not have
