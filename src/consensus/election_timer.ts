@@ -4,7 +4,10 @@ import type { Random } from "../base/random.ts";
 /** A shortened wait ends within one fifth of the election timeout. */
 const SHORTENED_BY = 5;
 
-/** The cause of an election. `founding`: the group is bootstrapped. `accepted_loss`: a forced recovery. */
+/**
+ * The cause of an election. `founding`: the group has just been created. `accepted_loss`: an operator has forced the
+ * group to continue from this member's copy, and accepted that writes may be lost.
+ */
 export type ElectionCause = "silence" | "broken_connection" | "handover" | "founding" | "accepted_loss";
 
 /** Decides when a member without a leader starts an election. */

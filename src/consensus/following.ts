@@ -41,8 +41,8 @@ export class Following {
     const isRepeated = end <= this.#matched;
     this.#matched = Math.max(this.#matched, end);
     this.#round = Math.max(this.#round, round);
-    // Duplicate entries are acknowledged too. Why: the first acknowledgement may have been lost, and the
-    // leader must not mistake a slow disk for a dead member.
+    // Answer duplicate entries too, even if they are not on disk yet. The first acknowledgement may have been lost. Or
+    // the disk is slow, and without any answer the leader would take this member for dead.
     if (end <= savedIndex || isRepeated) this.#isAnswerDue = true;
   }
 

@@ -36,10 +36,10 @@ const TRANSFER_PAUSE_TIMEOUTS = 5;
 const DEAD_TIMEOUTS = 10;
 
 /**
- * A spare follower, which no commit needs, gets its entries in batches: when it lacks this many entries, or one
- * heartbeat interval after its last batch. In a group of up to four voters, the wait is only `SHORT_WAIT_MS`, because
- * each follower there serves a larger share of the gets at `ONE`. A follower that serves watches waits only while it
- * has an append in flight.
+ * A spare follower is one that the leader does not need for a majority. It gets its entries in batches: when it lacks
+ * this many entries, or one heartbeat interval after its last batch. In a group of up to four voters, the wait is only
+ * `SHORT_WAIT_MS`: a get at `ONE` reads a follower's own copy, and each follower of a small group serves a larger share
+ * of these gets. A follower that serves watches waits only while it has an append in flight.
  */
 const SPARE_ENTRIES_MAX = 16;
 
@@ -58,7 +58,10 @@ const MIB_MS = 250;
  */
 const BACKLOG_BYTES = 128 * 1024;
 
-/** The time for which a member's acknowledgement may be queued behind large requests that the member forwards. */
+/**
+ * The time for which a member's acknowledgement may be held up on the link to the leader, behind large client requests
+ * that the member forwards.
+ */
 const ANSWER_MS = 500;
 
 const SHORT_WAIT_MS = 5;
@@ -180,12 +183,12 @@ export class Leadership<C> {
   }
 
   /**
-   * Updates the set of followers to the latest membership. New members get the log from `next` on, and report
-   * their missing entries.
+   * Updates the set of followers to the latest membership. New members get the log from `next` on, and report their
+   * missing entries.
    *
-   * New learners wait until the change is committed. Why: a member that restarts in the same directory under
-   * a new name drops its old state on first contact with the leader. By then the old state must no longer be
-   * needed (HAZARD H29).
+   * The leader sends nothing to a new learner until the membership is committed. The learner may be a replica that
+   * rejoins under a new name with the same data directory, and such a replica drops its old state on first contact with
+   * the leader. Until the change is committed, the group may still need that state (HAZARD H29).
    */
   updateMembers(next: number): void {
     const { voters, learners } = this.#log.membership;
@@ -239,9 +242,10 @@ export class Leadership<C> {
   }
 
   /**
-   * Lets a beat (`replica/strong/beats.ts`), which only restarts the member's election timer, replace the member's next
-   * heartbeat. Returns false if the member needs a real heartbeat, because the group is not idle or the member has
-   * missed a ReadIndex round. Also returns false for a dead member.
+   * Lets a beat replace the member's next heartbeat. A beat is one message for all idle Raft groups that two replicas
+   * share (`replica/strong/beats.ts`), and only restarts the member's election timer. Returns false if the member needs
+   * a real heartbeat, because the group is not idle or the member has missed a ReadIndex round. Also returns false for
+   * a dead member.
    */
   skipHeartbeat(name: MemberName, nowMs: number): boolean {
     const progress = this.#progress.get(name);
@@ -258,7 +262,9 @@ export class Leadership<C> {
     if (progress !== undefined) progress.sentMs = -Infinity;
   }
 
-  /** Records that the member has answered a beat that replaced its heartbeat (`skipHeartbeat`). */
+  /**
+   * Records that the member has answered a beat, the message that idle groups share as a heartbeat (`skipHeartbeat`).
+   */
   onHeard(name: MemberName, nowMs: number): void {
     const progress = this.#progress.get(name);
     if (progress !== undefined) progress.heardMs = nowMs;
@@ -476,8 +482,8 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether a commit waits only for the leader's own disk write. A spare follower's copy can then complete the majority
-   * instead, so its entries should not wait.
+   * Whether a commit waits only for the leader's own disk write. The copy of a spare follower, which commits normally
+   * do not need, could then complete the majority instead. So that follower should get its entries at once.
    */
   get #isOwnDiskLate(): boolean {
     const { self, savedIndex, commit } = this.#options;
@@ -486,7 +492,7 @@ export class Leadership<C> {
     return reachedByMajority(this.#log.membership, matchOf) > Math.max(savedIndex(), commit());
   }
 
-  /** Whether the log still has the entries from `first` on, and they are small enough to wait. */
+  /** Whether the log still has the entries from `first` on, and their total size is below `SPARE_BYTES_MAX`. */
   #isSmallFrom(first: number): boolean {
     if (first <= this.#log.begin.index) return false;
     let bytes = 0;
@@ -504,8 +510,9 @@ export class Leadership<C> {
   }
 
   /**
-   * Asks just enough members for a majority to confirm the ReadIndex round. Members in `served` confirm the round by
-   * acknowledging their entries, and so are skipped. The round does not count on slow members.
+   * Asks just enough members for a majority to confirm the ReadIndex round. Members in `served` have just been sent
+   * entries, and confirm the round by acknowledging those, so they are not asked again. Slow members are neither asked
+   * nor counted on (`SLOW_MARGIN_MS`).
    */
   #askForRound(served: ReadonlySet<MemberName>): void {
     const { voters } = this.#log.membership;
@@ -530,13 +537,14 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether to prefer this follower for a ReadIndex round, because the round would replace its next heartbeat without
-   * delaying the reads. False for a follower that lacks entries, because the entries will replace its heartbeat.
+   * Whether to prefer this follower for a ReadIndex round: its next heartbeat is due soon, and the round's message
+   * would save that heartbeat. The follower must also answer about as fast as the fastest majority (`majorityMs`), so
+   * that reads are not delayed. False for a follower that lacks entries, because those will save its heartbeat anyway.
    */
   #hasTurn({ sentMs, heardMs, match, confirmMs }: Progress, majorityMs: number): boolean {
     const { nowMs, timeoutMs } = this.#options;
     const isHeartbeatNear = nowMs() - sentMs >= timeoutMs / HEARTBEATS_PER_TIMEOUT / 2;
-    // Allow one extra millisecond, because on a fast network such a difference is noise.
+    // Allow one extra millisecond, because on a fast network a difference of one millisecond is only noise.
     const isFast = confirmMs <= 2 * majorityMs + 1;
     return isHeartbeatNear && isFast && heardMs >= sentMs && match === this.#log.lastIndex;
   }

@@ -7,9 +7,9 @@
  */
 
 /**
- * The name of a group member: a replica id and the epoch of its data directory, such as `r1.8575b7b4`. The
- * name also has a suffix if the member was replaced within the same directory. A replica that has lost its
- * votes or acknowledged entries rejoins under a new name (HAZARD H17).
+ * The name of a group member: a replica id and the epoch (random id) of its data directory, such as `r1.8575b7b4`. A
+ * replica that has lost its votes or acknowledged entries rejoins as a new member, under a new name (HAZARD H17). If
+ * its directory still has the same epoch, a suffix makes the name new.
  */
 export type MemberName = string;
 
@@ -85,7 +85,10 @@ export interface Append<C> {
   readonly commit: number;
   /** The leader's latest ReadIndex round. An acknowledgement confirms the round (HAZARD H18). */
   readonly round: number;
-  /** Set if all receivers have acknowledged the entry at `previous_index` in this term (HAZARD H29). */
+  /**
+   * Set if all receivers have acknowledged the entry at `previous_index` in this term. A receiver that lacks the entry
+   * then knows that its disk has lost acknowledged data (HAZARD H29).
+   */
   readonly known?: true;
   readonly lease?: LeaseRequest;
   /**

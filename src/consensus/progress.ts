@@ -18,11 +18,14 @@ export class Progress {
   grant: LeaseGrant | undefined;
   /** The time of the member's last answer; before the first answer, the time when this object was created. */
   heardMs: number;
-  /** The time of the last append to the member, or of the last beat that replaced a heartbeat. */
+  /** The time of the last append to the member, or of the last heartbeat that was skipped (see `isQuiet`). */
   sentMs = -Infinity;
   /** The time of the last append with entries. */
   entriesMs = -Infinity;
-  /** Whether a beat has replaced the last heartbeat to the member: see `Leadership.skipHeartbeat`. */
+  /**
+   * Whether the last heartbeat to the member was replaced by a beat: one message for all idle Raft groups that two
+   * replicas share. See `Leadership.skipHeartbeat`.
+   */
   isQuiet = false;
   /** Whether the member needs entries that the leader's log has dropped, and so gets a snapshot. */
   needsSnapshot = false;
@@ -64,7 +67,10 @@ export class Progress {
     return this.#roundTripMs;
   }
 
-  /** The member probably has all entries up to this index, including entries not acknowledged yet. */
+  /**
+   * The index up to which the member probably has the log. That is `match` while entries are in flight or a snapshot is
+   * needed. Otherwise it is the entry before `next`, even if the member has not acknowledged that entry.
+   */
   get presumedMatch(): number {
     return this.needsSnapshot || this.#inFlight.length > 0 ? this.match : this.next - 1;
   }

@@ -85,11 +85,12 @@ export function* propose<Value>(
 }
 
 /**
- * Restores the vote of a voter that has lost its disk. Returns its new state, or undefined if the vote cannot be
- * restored now.
+ * Lets a voter that has lost its disk, and with it its earlier votes, vote again. Returns its new state, or undefined
+ * if the vote cannot be restored now.
  *
- * Every other voter must first promise a ballot or abstain. A forgotten vote can then no longer make a proposal win,
- * unless one of the others has accepted that proposal.
+ * Every other voter must first promise a new, higher ballot, or be abstaining itself. The others then accept no earlier
+ * proposal any more. So a forgotten vote cannot make a proposal win, unless one of the others has already accepted that
+ * proposal. In that case this voter adopts the accepted proposal with the greatest ballot.
  */
 export function* recoverVote<Value>(
   { chosen }: VoterState<Value>,

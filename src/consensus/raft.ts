@@ -186,8 +186,9 @@ export class Raft<C> {
   }
 
   /**
-   * Whether this member is running the pre-vote that founds the group. Only that pre-vote repeats its unanswered
-   * requests, because no other member could start an election instead.
+   * Whether this member has just created the group, and is running the pre-vote for its first election. Only that
+   * pre-vote repeats its unanswered requests: the other members do not know the membership yet, so none of them could
+   * start an election instead.
    */
   get #isFirstPreVote(): boolean {
     return this.#role === "pre_candidate" && this.cause === "founding" && this.#vote === undefined;
@@ -396,8 +397,8 @@ export class Raft<C> {
       mark("raft: a candidate refused because there is a leader");
       return this.#refuseVote(from, { isPre });
     }
-    // While a lease grant lasts, refuse candidates of the current term too, because this member may have entered that
-    // term after making the grant.
+    // While a lease grant lasts, refuse candidates of the current term too. This member may have made the grant to the
+    // leader of an earlier term, and that leader may still be relying on it.
     if (this.#isBoundByLease && request.transfer !== true) {
       mark("raft: a candidate refused because of a lease grant");
       return this.#refuseVote(from, { isPre });
@@ -405,8 +406,9 @@ export class Raft<C> {
     if (isNewer && !isPre) this.#follow(term, undefined);
     const isLogUpToDate = this.#log.isCoveredBy(request);
     if (isPre) {
-      // If the candidate's log is behind, as that of a spare follower may be, start an election soon. This member must
-      // refuse the candidate, and the group need not stay without a leader until this member's timer expires too.
+      // This member must refuse a candidate whose log is behind, as that of a follower that gets its entries in batches
+      // may be. So start an election soon, rather than leave the group without a leader until this member's own timer
+      // expires.
       if (isNewer && !isLogUpToDate && this.#role === "follower") this.campaignSoon(this.#timer.cause);
       if (!isNewer || !isLogUpToDate) return this.#refuseVote(from, { isPre });
       if (this.#following.givesWayTo(from)) {

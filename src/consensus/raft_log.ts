@@ -80,13 +80,14 @@ export class RaftLog<C> {
   }
 
   /**
-   * Whether this member needs a snapshot up to this entry. `commit` is the local commit index. `keptFrom` is
-   * the last entry that the leader has compacted.
+   * Whether this member needs a snapshot up to this entry. `commit` is the local commit index. `keptFrom` is the last
+   * entry that the leader has compacted.
    *
-   * False if the log has the entry. Why: the snapshot would replace later entries, which may be acknowledged.
+   * False if the log has the entry, because the snapshot would replace later entries, which may be acknowledged.
    *
-   * Also false if the leader has all entries after `commit`. Why: those entries are enough, and show whether
-   * the leader has lost committed entries.
+   * Also false if the leader still has all entries after `commit`, because the member can catch up from those. Appends
+   * are also checked against the member's committed entries (`contradiction.ts`), which exposes a leader that has lost
+   * some of them.
    */
   lacks({ index, term }: Pick<LogBegin, "index" | "term">, commit: number, keptFrom = Infinity): boolean {
     return index > commit && this.termAt(index) !== term && commit < keptFrom;

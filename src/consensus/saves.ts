@@ -95,9 +95,8 @@ export class Saves {
   next(state: HardState, last: number): NextSave | undefined {
     if (this.#isDiskFull) return undefined;
     const first = this.#firstUnsaved;
-    // While the first write of the state is pending, the state is written again with new entries. Why: a full
-    // disk may refuse the first write and accept the second, and no stored entry may have a later term than
-    // the stored state.
+    // Until the term and vote are on disk, repeat them in each save that has entries. A full disk may refuse the save
+    // with the new term and accept a later one, and no stored entry may have a later term than the stored state.
     const isNew = !this.isSubmitted(state) || (first <= last && !this.holds(state));
     if (!isNew && first > last) return undefined;
     const unsaved = isNew ? state : undefined;
@@ -123,9 +122,9 @@ export class Saves {
       this.#isDiskFull = true;
       if (state !== undefined) this.#submitted = this.#state;
       // Write the refused entries again, but never those up to `#index`, because a snapshot may have replaced them.
-      // `truncate` also discards the entries of later saves that are still pending. Otherwise, if such a save were
-      // refused after the retry began, a second retry would remove entries from the disk that were acknowledged after
-      // the first retry.
+      // `truncate` also makes later pending saves count as empty, so that their refusal causes no second retry. A retry
+      // replaces the stored log from its first entry on, so a second one would remove entries from the disk that were
+      // acknowledged after the first.
       if (last >= first) this.truncate(Math.max(first, this.#index + 1));
       return;
     }
