@@ -31,7 +31,10 @@ const PATIENCE_MS_MIN = 80;
  */
 const PEERS_MAX = 4;
 
-/** A welcome counts as lost when it has taken this many times as long as the hello of a later dial. */
+/**
+ * A dial that waits for its welcome is presumed to have lost a packet once it has waited this many times as long as a
+ * later dial took to get its hello. The later dial then replaces it.
+ */
 const HELLOS_PER_WELCOME = 3;
 
 /** The values that determine when a spare dial begins. Both may change at run time. */
@@ -89,8 +92,8 @@ export class DialPace {
   }
 
   /**
-   * Records how long the peer took to answer a dial with its hello. The first hello also gives back the spare dials
-   * that were spent waiting for it, except for `SPARE_DIALS_UNANSWERED`.
+   * Records how long the peer took to answer a dial with its hello, and allows the link all `SPARE_DIALS`. At the first
+   * hello, at most `SPARE_DIALS_UNANSWERED` of the spare dials so far keep counting towards that limit.
    */
   onAnswer(tookMs: number): void {
     if (this.#helloMs === undefined) this.#usedCount = Math.min(this.#usedCount, SPARE_DIALS_UNANSWERED);

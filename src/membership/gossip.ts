@@ -143,8 +143,8 @@ export class Gossip {
   }
 
   /**
-   * Skips the selections of peers that were due up to now, except one, so that no burst follows when gossip
-   * resumes.
+   * Called while gossip pauses. Drops the heartbeats that have become due in the meantime, except one, so that
+   * `partners` does not return a burst of peers when gossip resumes.
    */
   skip(nowMs: number): void {
     this.#turnMs = Math.max(this.#turnMs, nowMs - this.#settings.intervalMs / PARTNERS);
