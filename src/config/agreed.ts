@@ -1,10 +1,11 @@
 /**
- * The configuration that the replicas of a cluster agree on: the content of a cluster file. Changes to
- * the configuration are numbered.
+ * The configuration that the replicas of a cluster agree on: the content of a cluster file. Changes to the
+ * configuration are numbered.
  *
- * A change that moves keys, or adds or removes replicas, is a *move*. During its steps the previous content (`former`)
- * still applies; `replica/configuration/mover.ts` describes them. After the last step, each replica deletes the keys
- * that it no longer owns.
+ * A change that moves keys, or adds or removes replicas, is a *move*, and keeps the previous content in `former`. In
+ * the step `copy`, keys are copied to their new replicas, while requests still count the answers of the old ones. At
+ * the end of that step (`joint`), requests count both. In the step `hand over`, only the new replicas count. After
+ * that, each replica deletes the keys that it no longer owns. `replica/configuration/mover.ts` has the details.
  * @module
  */
 import { utf8ByteString } from "../base/bytes.ts";
@@ -21,8 +22,8 @@ import type { ConfigProblem } from "./table.ts";
 export type ClusterTable = Readonly<Record<string, unknown>>;
 
 /**
- * The newest data format that this release can read. Each change that this release proposes writes the number
- * into the configuration. A cluster has no format until its first change.
+ * The newest data format that this release can read. Each change of the configuration that this release proposes stores
+ * this number in the field `format`. That field is absent until a cluster's first change.
  */
 export const FORMAT = 5;
 
@@ -151,16 +152,17 @@ export function membersOf({ content, former, leaving = [], gone = [] }: Agreed):
 }
 
 /**
- * Whether a configuration may descend from `first`, the initial configuration of a cluster: its founders must be
- * the members of `first`. Also true if it names no founders, as is the case with version 0.2.0.
+ * Whether a configuration may have resulted from changes to `first`, the initial configuration of a cluster. Its
+ * `founders`, the members before its first change, must then be the members of `first`. Also true if it has no
+ * `founders`, as is the case with version 0.2.0.
  */
 export function mayStemFrom({ founders }: Agreed, first: Agreed): boolean {
   return founders === undefined || founders.join() === membersOf(first).join();
 }
 
 /**
- * A hash that tells apart two different configurations with the same number. Data directories from different
- * times may have such configurations if their histories have diverged.
+ * A hash that tells apart two different configurations with the same number. They can arise if data directories were
+ * restored from copies of different ages, and the replicas then agreed on a change that reused a number.
  */
 export function branchOf({ content, former, step }: Agreed): string {
   return contentHash({ content, former, step });
@@ -171,7 +173,10 @@ export function isWithout(agreed: Agreed, id: string): boolean {
   return !membersOf(agreed).includes(id);
 }
 
-/** The replicas that vote on the next change. While a move copies keys, the former replicas still vote. */
+/**
+ * The replicas that vote on the next change. In the step `copy` of a move, these are the members from before the move.
+ * Members that an operator has declared lost (`gone`) never vote.
+ */
 export function votersOf({ content, former, step, gone = [] }: Agreed): string[] {
   return membersOf({ content: step === "copy" ? former! : content }).filter((id) => !gone.includes(id));
 }

@@ -12,8 +12,8 @@ import { type Placed, secondPlacementOf } from "./keyspace.ts";
 export type Digest = Readonly<Record<string, string>>;
 
 /**
- * The number of a replica's agreed configuration. `upgraded` is true if the configuration has a format, which the
- * first change gives it; see `FORMAT`.
+ * How far a replica's agreed configuration has advanced. `number` grows with each change. `upgraded` is true once the
+ * configuration has the fields `format` and `identity`, which a cluster's first change adds.
  */
 export interface Standing {
   readonly number: number;

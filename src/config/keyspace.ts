@@ -82,8 +82,8 @@ export interface KeyspaceConfig extends Placed {
    */
   readonly former?: Placed | undefined;
   /**
-   * Whether a request must meet its consistency level among the replicas of `next` too, in the joint step of a
-   * move.
+   * Whether a request must meet its consistency level twice: among the current replicas, and among those of `next`. Set
+   * at the end of the step `copy` of a move, before the replicas of `next` take over.
    */
   readonly isJoint?: boolean;
   readonly defaultLevel: Level;
@@ -219,10 +219,11 @@ function checkStrong(table: Table, partitioner: Partitioner): void {
 /**
  * Whether a tombstone is collected once all replicas of its key are known to have it (HAZARD H14).
  *
- * Keyspaces with siblings keep their tombstones. Why: a record is replicated with all its siblings, and old
- * siblings are accepted only through anti-entropy. A new write would have to wait for the old siblings, or be
- * stored without them. A client that then reads the new write would get a context that covers siblings it has
- * not seen (HAZARD H10).
+ * Keyspaces with siblings keep their tombstones. To collect tombstones, a replica must refuse old versions unless
+ * anti-entropy delivers them. But a new write is replicated together with all siblings of its key, however old. The
+ * write would either have to wait for anti-entropy, or be stored without the old siblings. In the second case, a client
+ * that reads the write would get a vector clock that covers siblings it has not seen, and its next write would replace
+ * them (HAZARD H10).
  */
 export function collectsTombstones({ antiEntropy, siblings }: KeyspaceConfig): boolean {
   return antiEntropy && !siblings;

@@ -24,8 +24,9 @@ export function needsRestart(before: ClusterConfig, after: ClusterConfig, id: st
     JSON.stringify([
       START_SETTINGS.map((name) => settings[name]),
       members.find((each) => each.id === id),
-      // Compare `faults` in the content, not the effective `config.faults`. With `QUARTET_FAULTS`, the effective
-      // value changes as members join and leave, and that needs no restart.
+      // Compare `faults` in the content, not the effective `config.faults`. If `QUARTET_FAULTS` allows faults, the
+      // effective value also depends on the members' addresses. It can thus change as members join and leave, and that
+      // needs no restart.
       content.faults === true,
     ]);
   return startOf(before) !== startOf(after);

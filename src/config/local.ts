@@ -26,7 +26,7 @@ export interface LocalMark {
   readonly generation?: string | undefined;
 }
 
-/** What a hello says about its sender. */
+/** What a replica says about itself in its hello, its first line in the handshake. */
 export interface Sender {
   readonly id: string;
   readonly epoch: string;

@@ -32,9 +32,10 @@ interface Part {
 }
 
 /**
- * The contributions to the worst-case convergence time. In the worst case, a dead link is detected only by
- * the failure timeout, reconnecting takes the maximum delay, a comparison has just ended, and one request is
- * lost. Keys spread from replica to replica, so the number of up-to-date copies doubles in each round.
+ * The contributions to the worst-case convergence time. In the worst case, a dead link is detected only by the failure
+ * timeout, reconnecting takes the maximum delay, an anti-entropy comparison has just ended, and one request is lost.
+ * The differing keys are then transferred in rounds. In each round, every up-to-date replica updates one other, so the
+ * number of up-to-date copies doubles.
  */
 function partsOf(settings: StalenessSettings, copies: number): readonly Part[] {
   const rounds = Math.max(1, 32 - Math.clz32(copies - 1));

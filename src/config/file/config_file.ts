@@ -37,7 +37,10 @@ export interface LoadedConfig {
 }
 
 interface Reading {
-  /** Whether to ignore the record of a local cluster if another account has started that cluster from this file. */
+  /**
+   * Whether to ignore what `quartet replica --local` has recorded for this cluster file, such as replacement ports
+   * (`local_record.ts`), if another user account has started that cluster.
+   */
   readonly isOwnOnly?: boolean;
 }
 

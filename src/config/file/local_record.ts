@@ -18,8 +18,9 @@ export interface LocalRecord extends Omit<LocalMark, "file"> {
   /** The directory that has the data directories of the replicas. */
   readonly data: string;
   /**
-   * Maps addresses in the cluster file to their replacements. Present once any start has moved the ports. It is
-   * empty if the ports have moved back, or if the new ports were written into a generated cluster file.
+   * Maps addresses in the cluster file to their replacements. Present once any start of the cluster has chosen other
+   * ports than those in the file. It is empty if the cluster has returned to the file's ports, or if the new ports were
+   * written into a generated cluster file.
    */
   readonly moved?: Readonly<Record<string, string>> | undefined;
 }
@@ -81,8 +82,9 @@ export function withRecord(
   const found = findRecord(path);
   const own = ownAccount() ?? attempt(() => Deno.statSync(path).uid?.toString());
   if (found === undefined || (isOwnOnly && found.record.account !== own)) {
-    // Without a record, reject only the local clusters of other accounts. The file may be a copy with which an
-    // application reaches a cluster that the same account has started from the original.
+    // No record says which local cluster belongs to this file, so reject only replicas of local clusters that other
+    // accounts have started. A cluster of the same account must stay reachable: it may have been started from another
+    // file, of which this file is an application's copy.
     const isStranger = ({ local }: Sender): boolean =>
       local !== undefined && local.account !== (own ?? local.account);
     return hasSecret ? config : { ...config, local: { account: own, chosen: [], isStranger } };
@@ -92,9 +94,9 @@ export function withRecord(
   const { members, content } = withMoved(config, moved);
   const isStranger = (sender: Sender): boolean => {
     if (sender.local !== undefined) return !isSameMark(sender.local, mark);
-    // The sender has no mark: it runs an earlier release, or was started by hand from another file. Accept it if
-    // a secret is set, if its id is not in the file (it was added later), if it runs under the owner's account,
-    // or if its data directory is among those of this cluster.
+    // The sender has no `LocalMark`, which would name its cluster's owner and file: it runs an earlier release, or was
+    // started by hand from another file. Accept it if a secret is set, if its id is not in the file (it was added
+    // later), if it runs under the owner's account, or if its data directory is among those of this cluster.
     const isAdded = !members.some(({ id }) => id === sender.id);
     return !hasSecret && !isAdded && sender.account !== account && !hasDirectoryIn(data, sender);
   };
