@@ -211,8 +211,9 @@ function addSlowLinks(roots: Root[], problems: readonly Problem[]): void {
 }
 
 /**
- * The cause of a problem that results from waiting for other replicas. If several causes keep these replicas away,
- * returns the last one in `roots`. Undefined if any of the awaited replicas has no known cause.
+ * The cause of a problem in which replicas wait for others that are unreachable (`links`) or still recovering
+ * (`lagging`). If several causes are involved, returns the last one in `roots`. Undefined if no cause explains one of
+ * the awaited replicas.
  */
 function awaitedRoot(roots: readonly Root[], { kind, links = [], lagging = [] }: Problem): Root | undefined {
   const awaited = [

@@ -12,8 +12,8 @@ export function disagreements(statuses: readonly Status[]): string[] {
 }
 
 export function differingFields(statuses: readonly Status[]): Problem[] {
-  // Report nothing once the cluster has an identity, and so an agreed configuration. A replica that differs then
-  // only lags, and will fetch the configuration by itself.
+  // Report nothing once the replicas have agreed on a change of the configuration; the first change sets `identity`. A
+  // replica that differs then only lags, and will fetch the agreed configuration by itself.
   if (statuses.some(({ identity }) => identity !== undefined)) return [];
   const known = statuses.filter(({ digest }) => digest !== undefined);
   const names = new Set(known.flatMap(({ digest }) => Object.keys(digest!)));

@@ -43,7 +43,8 @@ export function injectedIn(views: readonly FaultView[]): Injected[] {
   for (const first of left) {
     const parts = [first];
     left.delete(first);
-    // This loop also visits the parts that it appends, and so collects parts that match only indirectly.
+    // Collect the faults of one command. The loop also visits the faults that it appends to `parts`, and so finds those
+    // that match `first` only through another fault.
     for (const part of parts) {
       for (const other of left) {
         if (parts.some(({ id }) => id === other.id) || !isSameCommand(part, other, all)) continue;
@@ -61,9 +62,9 @@ export function injectedIn(views: readonly FaultView[]): Injected[] {
 function isSameCommand(a: Part, b: Part, all: readonly Part[]): boolean {
   const isSimultaneous = Math.abs(a.left_ms - b.left_ms) <= SAME_COMMAND_MS;
   if (a.kind !== "cut" || b.kind !== "cut") return isSimultaneous && faultText(a) === faultText(b);
-  // The two ends of a cut belong to one command even if their remaining times differ, because the status of one end
-  // may have arrived late. The exception is ends that have peers in common: two separate `isolate` commands also
-  // cut each other's replica off, so such ends must be simultaneous.
+  // If `a` and `b` cut their replicas off from each other, they normally come from one command. Allow their remaining
+  // times to differ, because one status may have arrived late. But if both also cut off the same third replica, they
+  // may come from two `isolate` commands, one for each replica. In that case the remaining times must match.
   if (areEndsOfCut(a, b)) return isSimultaneous || !a.peers.some((id) => b.peers.includes(id));
   // Two replicas on the same side of a cut are normally grouped through a peer on the other side. Group them
   // directly if such a peer reports no cut, because it is down or was restarted.

@@ -1,4 +1,8 @@
-/** The mechanisms of a running cluster as tables, for `client show` and the dashboard. @module */
+/**
+ * Shows the internals of a running cluster, such as its ring, gossip and Merkle trees, as tables for `client show` and
+ * the dashboard.
+ * @module
+ */
 import { counted } from "../base/counted.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type ClusterConfig, placeText } from "../config/cluster.ts";
@@ -149,7 +153,7 @@ function configTables({ members, keyspaces, content }: ClusterConfig): Table[] {
   ];
 }
 
-/** Lets the replicas compare their trees, one after the other, without repairing anything. */
+/** Lets one replica after the other compare its Merkle tree with those of its peers, without repairing anything. */
 async function merkle({ config, ask }: Subject, keyspace: Keyspace): Promise<Shown> {
   const pairs = new Map<string, RepairedPeer>();
   let failure: Failure | undefined;

@@ -26,7 +26,7 @@ export type ProblemKind =
   | "unserved"
   | "versions";
 
-/** The kind of a warning that only a later version of quartet knows. It has no traits. */
+/** The kind of a warning that only a later version of quartet knows. It has no entry in `TRAITS`. */
 export type LaterKind = string & { readonly __kind: "later" };
 
 interface Traits {

@@ -7,7 +7,10 @@ import { printable } from "../base/printable.ts";
 export interface Rate {
   readonly perSecond: number;
   readonly failedPerSecond: number;
-  /** Upper bound of the median latency; undefined without requests, `Infinity` above the largest bound. */
+  /**
+   * The upper bound of the histogram bucket that contains the median latency. Undefined without requests, and
+   * `Infinity` if the median is above the bounds of all buckets.
+   */
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
 }

@@ -265,8 +265,8 @@ function layOut(
 }
 
 /**
- * The position of a message on its path. The path curves around the handle of the link, so that both can be
- * clicked.
+ * The position of a message that has travelled the fraction `part` of its path. The path curves around the button that
+ * cuts or heals the link, so that both the message and the button can be clicked.
  */
 function onArc(from: Point, to: Point, part: number): Point {
   const { x, y } = between(from, to, 0.12 + 0.76 * part);

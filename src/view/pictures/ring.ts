@@ -1,4 +1,8 @@
-/** The pictures of a ring, with one track for each replica, and of a move. @module */
+/**
+ * Draws two pictures: the ring of a keyspace, with one circle for each replica that shows which cells (slices of the
+ * key space) it holds; and the progress of a move of keys to other replicas.
+ * @module
+ */
 import { counted } from "../../base/counted.ts";
 import { readableId } from "../../base/readable_ids.ts";
 import type { CopyProgress } from "../../placement/move_estimates.ts";
