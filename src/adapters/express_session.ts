@@ -33,7 +33,7 @@ const DAY_MS = 24 * 3600 * 1000;
 
 /**
  * A key may expire this much later than its cookie just because the write took time. Only a larger difference shows
- * that the session was touched.
+ * that `touch` has extended the key's expiry time since the session was saved.
  */
 const WRITE_MS = 250;
 

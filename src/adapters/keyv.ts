@@ -61,8 +61,9 @@ export class KeyvStore {
   #namespace: string | undefined;
   readonly #keyv6: KeyvOwnership;
   /**
-   * Whether `on` was called since the namespace was last set. Each instance of Keyv 5 adds a listener and then sets
-   * its namespace, so this tells a second instance from a change of the namespace.
+   * Whether `on` was called since the namespace was last set. Each instance of Keyv 5 adds a listener and then sets its
+   * namespace, so a new namespace after a new listener means that a second instance shares the store. Without a new
+   * listener, the same instance has just changed its namespace.
    */
   #hasNewListener = false;
   #isShared = false;
@@ -86,8 +87,9 @@ export class KeyvStore {
    * detects Keyv 6.
    */
   get capabilities(): undefined {
-    // Add the bulk methods only now, for Keyv 6, because Keyv 4 and 5 expect other results from them. Do not add
-    // `has`: Keyv 6 would then leave namespaces to the store, which could not tell several instances apart.
+    // Add the bulk methods only now, for Keyv 6, because Keyv 4 and 5 expect other results from them. Do not add `has`:
+    // Keyv 6 would then expect the store to handle namespaces itself, and the store could not tell which of several
+    // Keyv instances has made a call.
     Object.assign(this, {
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: KeyvEntry[]) => await this.#setMany(entries),

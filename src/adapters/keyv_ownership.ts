@@ -12,7 +12,8 @@ const SEPARATOR = "::";
 
 /**
  * Appended to the value of a key that contains `::` but has no namespace, so that other processes know that too. The
- * mark is white space, because release 0.5.0 leaves it in the value, which then goes to `JSON.parse`.
+ * mark is white space, so that it does no harm to release 0.5.0 of this adapter, which does not strip it before Keyv
+ * parses the value as JSON.
  */
 const MARK = " \t\r\t\n";
 

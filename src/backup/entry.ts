@@ -37,7 +37,10 @@ export function entryOf({ key, value = "", version, siblings }: PageEntry): Entr
   };
 }
 
-/** The fields of an entry as JSON, without the braces. Format of backups: fields may only be added. */
+/**
+ * The fields of an entry as JSON, without the braces. Backups store this text, so later releases may add fields, but
+ * must not change or remove any.
+ */
 export function encodeFields({ key, values }: Entry): string {
   const head = `"key":${JSON.stringify(key)},`;
   if (values.length > 1) return `${head}"siblings":${JSON.stringify(values)}`;

@@ -401,8 +401,9 @@ export class Client {
     for (const { replica, opening, patience } of pending.dials) {
       const end = tooSlow(opening, opening.hasHello ? pending.timeoutMs : patience.limitMs);
       addMiss(pending, replica, end);
-      // Fail the other requests that wait for this connection too, but only after a full wait. A very short wait does
-      // not show that the replica is down.
+      // Fail the other requests that wait for this connection too, but only if this request has waited its whole time
+      // for connecting, and that time was more than `CONNECT_MS_MIN`. A shorter wait does not show that the replica is
+      // down.
       if (patience.limitMs > CONNECT_MS_MIN && patience.isOver(opening)) opening.cancel(end);
     }
     // Prefer to report a replica's answer or refusal, because it names the cause and the fix. The error for an
@@ -434,7 +435,10 @@ function waitMsOf({ request, onOpen }: Pick<Pending, "request" | "onOpen">): num
   return request.op === "watch" && onOpen === undefined ? request.wait_ms ?? WATCH_MS_DEFAULT : 0;
 }
 
-/** If the request belongs to a call with an elastic time limit, moves its deadlines as far as the call's has moved. */
+/**
+ * If the request belongs to a call with the default time limit, which can be extended (`isElastic`), moves the
+ * request's deadlines as far as the call's deadline has moved.
+ */
 function followLimit(nowMs: number, pending: Pending): void {
   if (pending.limit?.isElastic !== true) return;
   const movedMs = nowMs + pending.limit.leftMs(nowMs) + waitMsOf(pending) - pending.deadlineMsMax;
@@ -442,7 +446,10 @@ function followLimit(nowMs: number, pending: Pending): void {
   pending.deadlineMsMax += movedMs;
 }
 
-/** Moves the deadline of an unsent request by the client's own delay since the last call. */
+/**
+ * Extends the deadline of an unsent request by the time for which this process was too busy to run its timers since the
+ * last call; see `Patience`.
+ */
 function countDelay(nowMs: number, pending: Pending): void {
   const delayMs = Math.max(...pending.dials.map(({ patience }) => patience.onTick(nowMs)));
   if (pending.sent !== undefined) return;

@@ -54,8 +54,9 @@ async function deleteSiblings(
   if (!first.ok || provesSiblings(first) || provesSiblings(shown)) {
     return await ask({ ...request, context, session });
   }
-  // The get found no siblings. It ran in the session of the delete, so it would have returned any sibling next to the
-  // tombstone. A stale get may have missed them, so then fail.
+  // The get found no siblings, so the first delete was enough: the get ran in the session of that delete, and would
+  // have returned any value that survives beside its tombstone. But a get that is marked as stale may have missed such
+  // values, so fail in that case.
   return maybe_stale ? fail(MAYBE_STALE) : first;
 }
 

@@ -49,7 +49,7 @@ export async function* existingKeys(
   { first, aheadBytes = () => AHEAD_BYTES_MAX }: { first?: RangePage; aheadBytes?: () => number } = {},
 ): AsyncGenerator<WireKey[]> {
   const read: ReadPage = async (part) => {
-    // A part must not reach beyond the range, because the caller deletes what is listed.
+    // Never let the `before` of one scan reach beyond the end of the range, because the caller deletes what is listed.
     const before = earlierEnd(part.before, range.before);
     return orThrow(await rangePage(send, { ...range, ...part, before, keys_only: true }));
   };
@@ -113,8 +113,8 @@ async function lastKey(read: ReadPage, prefix: string): Promise<string> {
   for (;;) {
     const page = await read({ prefix: stem || undefined });
     if (!page.more) return String(page.entries.at(-1)?.key ?? stem);
-    // The greatest key begins like the last key of this page, and then has a greater character. Bisect to find the
-    // length of the common part, and then bisect again to find that character.
+    // The greatest key shares some first characters with the last key of this page, and then has a greater character.
+    // Bisect to find how many characters they share, and then bisect again to find that character.
     const known = [...String(page.last).slice(stem.length)];
     const shared = await bisect(known.length, (at) => hasKeysBeyond(known.slice(0, at + 1).join("")));
     stem += known.slice(0, shared).join("");

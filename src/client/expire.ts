@@ -47,12 +47,13 @@ export async function changeExpiry(
   let isStrong = mode !== "eventual";
   let mayFitTwice = true;
   for (let tries = 1;; tries++) {
-    // A get in an eventual keyspace uses a session. Why: the answer then has a context, which gives the put a
-    // later version.
+    // In an eventual keyspace, read in a session, because the answer then has a context. The put passes that context
+    // on, and so gets a later version than the one that was read.
     const asked = isStrong ? { level: "LINEARIZABLE" } as const : { level, session: session ?? "" };
     const found = await ask({ op: "get", ...common, ...asked });
     if (!found.ok && isStrong && mode === undefined && found.failure.code === "malformed_request") {
-      // Without the mode, this error is the only indication that the keyspace is not strong.
+      // The caller did not know the mode, and the linearizable get was refused, so try again as in an eventual
+      // keyspace.
       isStrong = false;
       continue;
     }

@@ -15,7 +15,10 @@ interface Claim {
 export class KnownCluster {
   readonly #needsIdentity: boolean;
   #name: string | undefined;
-  /** Empty until the cluster has made its first change of the configuration. */
+  /**
+   * The random id that tells the cluster from others of the same name. Empty until the cluster has made its first
+   * change of the configuration.
+   */
   #identity = "";
   #mark: LocalMark | undefined;
 
@@ -24,7 +27,10 @@ export class KnownCluster {
     this.#needsIdentity = needsIdentity;
   }
 
-  /** Keeps the first name and the first identity. Requires: the replica has passed the handshake. */
+  /**
+   * Remembers the cluster's name and identity, unless they are already known. Requires: the replica has passed the
+   * handshake.
+   */
   learn({ cluster, identity = "", local }: Claim): void {
     if (this.#isWiped(local)) this.#identity = "";
     this.#mark = local ?? this.#mark;

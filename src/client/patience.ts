@@ -45,8 +45,9 @@ export class Patience {
 
   /**
    * Whether the time limit has passed. Once the hello has arrived, the client's own delays do not count towards the
-   * limit. Before that they do count, because a replica sends its hello without being asked, however slow the client
-   * is. The client then only has to have waited `CONNECT_MS_MIN`, which is enough to notice a hello.
+   * limit. Before that they do count, because a replica sends its hello without being asked, so a slow client does not
+   * delay it. The client only needs the chance to read the hello: it must have waited `CONNECT_MS_MIN`, or the limit if
+   * that is shorter, apart from its own delays.
    */
   isOver({ hasHello }: { readonly hasHello: boolean }): boolean {
     const passedMs = this.#nowMs - this.#beginMs;

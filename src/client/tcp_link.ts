@@ -37,9 +37,10 @@ export interface TcpLinkOptions extends Credentials, Pick<ConnectOptions, "openS
   /** The expected cluster; absent if only an address is known. The first contact then decides. */
   readonly cluster?: string;
   /**
-   * Whether every replica must show the identity of the cluster, once one replica has shown it. Applications set
-   * this. Administrative commands do not, because they must also reach a replica that has not joined yet. If they set
-   * `cluster`, they can even reach a replica that has founded a second cluster of the same name.
+   * Whether every replica must show the identity of the cluster (the random id that tells it from clusters of the same
+   * name), once one replica has shown it. Applications set this. Administrative commands do not, because they must also
+   * reach a replica that has not joined yet. If they set `cluster`, they can even reach a replica that has founded a
+   * second cluster of the same name.
    */
   readonly needsIdentity?: boolean;
   /** The advice to show if the secret is missing. */
@@ -138,7 +139,8 @@ export class TcpLink implements Link {
     const open = this.#open.get(attempt.replica)!;
     // Uses no promise, and does not read the clock after a success: both cost too much with many requests in flight.
     open.send(attempt.request, attempt, (result) => {
-      // Learn from each status, because the cluster may have got its identity since this connection was opened.
+      // Learn the cluster's identity (the random id that tells it from clusters of the same name) from each status. A
+      // cluster gets one at its first change of the configuration, which may come after this connection was opened.
       if (result.ok && result.value.kind === "status") this.#known?.learn(result.value.status);
       // If the request was too large and the connection has been retired, let the client try a new connection. The
       // replica may have raised its line limit since this connection was opened.
@@ -175,7 +177,8 @@ export class TcpLink implements Link {
       },
       cancel: (verdict) => {
         handshake.waiters.delete(done);
-        // The handshake with a live replica goes on, so that the next request need not begin again.
+        // If the replica has sent its hello, let the handshake go on even without waiters, so that the next request
+        // need not begin again.
         if (handshake.hasHello || this.#handshakes.get(replica) !== handshake) return;
         if (isFirst) handshake.verdict = verdict;
         if (handshake.waiters.size > 0 && handshake.verdict === undefined) return;
@@ -213,8 +216,9 @@ export class TcpLink implements Link {
   }
 
   /**
-   * Chooses between the result of a new attempt to connect and the spare connection, if there is one. Reinstates the
-   * spare if the attempt has failed. Retires the spare if the attempt has succeeded, or if its handshake was refused.
+   * Chooses between the result of a new attempt to connect and the spare, if there is one: the old connection, which
+   * `retire` has kept open as a fallback. Uses the spare again if the attempt has failed. Retires the spare if the
+   * attempt has succeeded, or if its handshake was refused.
    */
   #orSpare(replica: string, opened: Connection | AttemptEnd): Connection | AttemptEnd {
     const spare = this.#open.get(replica);

@@ -75,8 +75,8 @@ export interface WatchPorts {
   ask(request: Request): Promise<Result<Reply, Failure>>;
   pause(ms: number): Promise<void>;
   /**
-   * A monotonic clock. If it is given, the watch pauses after a replica has answered early to make room for other
-   * watches.
+   * A monotonic clock. If it is given, the watch notices when a replica at its limit of watches has ended a request
+   * early to admit another watch, and then pauses.
    */
   nowMs?(): number;
   /**
@@ -262,9 +262,10 @@ class StateReader {
       if (!current?.ok) return current;
       const { page } = scanned.value;
       const { replica, next } = current.value.changes;
-      // If the cursor and the page come from different replicas, read both again, because the cursor may be older
-      // than the page. If they differ a second time, accept them: a replica without a copy of the keyspace has
-      // forwarded the requests, and has taken the latest cursor of all members.
+      // If the cursor and the page come from different replicas, read both again, because the cursor may be older than
+      // the page. If they differ a second time, accept them, and assume that the client's replica has no copy of the
+      // keyspace and asks other members. For a strong keyspace (whose pages lack an index in earlier releases), such a
+      // replica returns the latest cursor of all live members.
       if (replica !== page.coordinator && attempt === 1) continue;
       return ok({ kind: "page", page: { ...page, index: revisionOf(next) } });
     }
@@ -320,7 +321,10 @@ function revisionOf(cursor: string): number {
   return parseCursor(cursor)?.revision ?? 0;
 }
 
-/** Returns `cursor`, advanced to the revision of `reached` if `reached` is later and belongs to the same history. */
+/**
+ * Returns `cursor`, advanced to the revision of `reached` if `reached` is later and has the same `history`, without
+ * which their revisions cannot be compared.
+ */
 function notBefore(cursor: string, reached: string): string {
   const ours = parseCursor(cursor);
   const other = parseCursor(reached);
@@ -342,8 +346,9 @@ class Asker {
 
   /** Like `ask`, for a request that waits for changes. */
   async poll(request: Request & { readonly op: "watch" }): Promise<ResultOf<"watch"> | undefined> {
-    // Pause if the replica has ended the last request early to make room for another watch. Asking again at once
-    // would displace a further watch, which would do the same, and so on without end.
+    // A replica at its limit of open watches ends an old one early to admit a new one. Pause if that has happened to
+    // the last request. Asking again at once would displace a further watch, which would do the same, and so on without
+    // end.
     if (this.#isDisplaced) await unlessAborted(this.ports.pause(PAUSE_MS_MAX), this.#signal);
     const sentMs = this.ports.nowMs?.() ?? 0;
     const result = await this.ask<"watch">(request);

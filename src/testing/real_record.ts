@@ -1,4 +1,8 @@
-/** Records the operations and faults of a cluster of real processes, for the judges. @module */
+/**
+ * Records the operations and faults of a cluster of real processes, as a history that the consistency checkers can
+ * judge.
+ * @module
+ */
 import { performance } from "../base/real_time.ts";
 import {
   type DiskLoss,

@@ -1,6 +1,7 @@
 /**
- * The replicas of a test cluster, as child processes. This file is part of the npm package and also runs on Node, so
- * it imports neither the commands nor the host. `LocalCluster` in `tests/harness/processes.ts` adds those.
+ * The replicas of a test cluster, as child processes. This file is part of the npm package and also runs on Node, so it
+ * imports neither the code of the `quartet` commands nor the `Host` that runs a replica. `LocalCluster` in
+ * `tests/harness/processes.ts` adds both, to run commands and replicas inside the test's process.
  * @module
  */
 import { TextDecoder } from "node:util";

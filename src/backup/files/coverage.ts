@@ -118,9 +118,9 @@ type Snapshot = Saved & { readonly beganMs: number };
  * Returns a test of whether an entry of the backup `own` is newer than `old`, the entry for the same key in the
  * base backup `last`. `old` is undefined if the base backup lacks the key.
  *
- * The base backup has the writes up to `untilMs`. The test uses times where they are conclusive, and compares the
- * log indexes of the backups only otherwise. Indexes are less reliable: `--accept-loss` can lower the index, and a
- * new cluster starts counting again.
+ * The base backup has the writes up to `untilMs`. The test uses times where they are conclusive, and compares the log
+ * indexes of the backups only otherwise. Indexes are less reliable: a forced recovery with `--accept-loss` can lower a
+ * keyspace's index, and a new cluster starts counting again.
  */
 function laterThan(
   last: Snapshot & { readonly untilMs: number },
@@ -131,8 +131,9 @@ function laterThan(
     if (written_ms !== undefined && written_ms >= last.untilMs) return written_ms >= (old?.written_ms ?? 0);
     if (last.doubt === undefined && (written_ms ?? own.beganMs) < last.beganMs - CLOSE_MS) return false;
     if (isLonger || written_ms !== undefined || own.beganMs <= last.beganMs) return isLonger;
-    // Refuse to guess. `own` was made later, but its log is no longer, and the entry has no write time. The later
-    // date proves nothing, because after `--accept-loss` a later backup may have older values.
+    // Refuse to guess. `own` was made later than `last`, yet its log index is not higher, and the entry has no write
+    // time. The later date proves nothing, because after a recovery with `--accept-loss` a later backup may have older
+    // values.
     throw new InputError(
       `the two backups come from different logs of ${own.name}, and this file does not record when its keys were ` +
         "written; make it again with --allow-doubt, which records that, or leave out --since to write all its keys",

@@ -50,7 +50,7 @@ export class Listings {
   #hasEtcdValue: boolean | undefined;
   readonly #base64: Base64Check;
 
-  /** Values of objects that do not come from a listing are passed to `base64` to be checked. */
+  /** `base64` gets the values of objects that do not come from a listing, and warns if they all look like base64. */
   constructor(options: RowOptions, base64: Base64Check) {
     this.#base64 = base64;
     this.#options = options;

@@ -36,8 +36,9 @@ export function isSameCluster(older: Described, newer: Described): boolean {
 }
 
 /**
- * Whether a cluster file was moved: the old path is gone, or links to the new path. This tells a moved cluster from
- * a copied one, which has the same epochs too, but leaves the original in place.
+ * Whether a cluster file was moved: the old path is gone, or links to the new path. This tells a moved cluster from a
+ * copy of it. In both cases the data directories keep their ids (`epochs`), but a copy leaves the original file in
+ * place.
  */
 function hasMoved(from: string, to: string): boolean {
   try {

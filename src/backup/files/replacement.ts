@@ -25,7 +25,7 @@ export interface SetAside {
   readonly isAlarm: boolean;
   readonly isOfOtherCluster?: true;
   readonly path: string;
-  /** The earlier files of the series, oldest first. */
+  /** The existing files that are named like `path`, but with a lower number; oldest first. */
   readonly earlier: readonly string[];
 }
 
@@ -67,7 +67,8 @@ export async function setAsideIfOtherCluster(
 }
 
 /**
- * Keeps `old` under another name if it does not record its cluster's provenance, like backups of 0.5.0 and earlier.
+ * Keeps `old` under another name if it does not record which cluster it comes from (`Provenance`), like backups of
+ * 0.5.0 and earlier.
  */
 export async function setAsideIfUnknownCluster(
   old: Deno.FsFile,

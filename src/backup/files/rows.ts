@@ -30,7 +30,7 @@ export interface RowOptions {
   readonly replaces?: boolean | undefined;
   /** Reports a warning. May be called many times with the same text. */
   readonly warn?: (text: string) => void;
-  /** The number of lines that were skipped before the text. */
+  /** The number of lines at the start of the file that `--skip-lines` has removed before parsing. */
   readonly skipped: number;
 }
 

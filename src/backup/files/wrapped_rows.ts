@@ -2,7 +2,7 @@
 import { type Fields, isFields } from "../../protocol/fields.ts";
 import { jqField, type RowOptions } from "./rows.ts";
 
-/** An object with more fields than this is taken to hold keys and values. */
+/** An object with more fields than this is taken for a map of keys to values, and not for a wrapper around rows. */
 const FIELDS_MAX = 16;
 /**
  * How many levels deep to search for rows. Elasticsearch has its rows in `hits.hits`, and GraphQL has them one or

@@ -61,15 +61,21 @@ export type Answer = Result<Reply | Found, Failure>;
 export type Need = "value" | "version" | "answer";
 
 export type CallState =
-  /** Waits for room in the window of its queue. */
+  /** Waits for room in its queue's window, which limits the calls in flight (`window.ts`). */
   | "queued"
-  /** Is in a lane, and will be sent in a moment, unless another write of its key is in the way. */
+  /**
+   * Is in a lane (a list of calls that are gathered to share requests), and will be sent in a moment, unless another
+   * write of its key is in the way.
+   */
   | "ready"
   /** Waits for another write of its key. */
   | "held"
   /** Is part of the next request. */
   | "batched"
-  /** Waits for a connection, for the client's registration, or for a leader. */
+  /**
+   * Waits for a connection, for the client's registration in a strong keyspace, for a reading of the replicas' clock,
+   * or for a leader.
+   */
   | "preparing"
   | "sent"
   /** Waits before its next attempt. */
@@ -146,11 +152,14 @@ export interface NumberedWrite {
 export interface CallOwner extends Circumstances {
   /** Makes a call ready to be sent, for its next attempt or its next step. */
   resume(call: Call): void;
-  /** Takes a call out of the window until its next attempt. */
+  /**
+   * Called when the cluster has refused an attempt, for example as `unavailable`. Takes the call out of the window of
+   * calls in flight until its next attempt.
+   */
   onRefused(nowMs: number, call: Call): void;
   /** Restarts the time limit of a queued call from the time at which a call ahead of it was last answered. */
   refresh(call: Call): void;
-  /** Lets a held write try again to be sent. Does nothing for a call that is not held. */
+  /** Lets a write that is "held" behind another write of its key try again to be sent. Does nothing for other calls. */
   release(call: Call): void;
   /**
    * Called just before the program gets the answer. For a call with steps, called again without an answer after the
@@ -184,12 +193,12 @@ export class Call {
   hasSteps = false;
   /** Whether the call is a delete that will read its siblings first, if the keyspace has any. */
   readsSiblings = false;
-  /** Whether the call bypasses the window, as the requests of leases and watches do. */
+  /** Whether the call bypasses the window (the limit on calls in flight), as the requests of leases and watches do. */
   isUrgent = false;
 
   /** When the call, or its latest step, was answered. */
   answeredMs = -Infinity;
-  /** When the call last entered the window; infinite if it never has. */
+  /** When the call was last admitted to the window of calls in flight; infinite if it never was. */
   enteredMs = Infinity;
   /** The length of the call's values, as counted in the window; undefined while the call is not in the window. */
   windowChars: number | undefined;
@@ -203,13 +212,19 @@ export class Call {
   readMs = Infinity;
 
   failedCount = 0;
-  /** Whether the call has been refused, and so uses the window for retries. */
+  /**
+   * Whether the cluster has refused an attempt, for example as `unavailable`. The retries of such a call have a
+   * separate limit on calls in flight; see `send_queue.ts`.
+   */
   wasRefused = false;
   /** The failure of the latest attempt. */
   lastFailure: Failure | undefined;
   /** The first failure that was not definite. If this is set, the write may have happened. */
   unknown: Failure | undefined;
-  /** The number of hedged requests of this write that have not been refused. Any of them may still take effect. */
+  /**
+   * How many copies of this write were also sent to other replicas (hedged), and have not been refused. Any of them may
+   * still take effect.
+   */
   openHedgeCount = 0;
   /** Whether the call must be sent in a request of its own, because of its contents or after a failure. */
   isAlone = true;
@@ -219,13 +234,13 @@ export class Call {
    */
   isOvertaken = false;
   /**
-   * Whether the next attempt of a read is sent at its own level, without the raised level that follows a switch of
-   * the coordinator.
+   * Whether the next attempt of a read keeps the level that the program asked for. After a switch of the coordinator,
+   * the client otherwise raises the level, so that the read sees the client's recent writes (`own_writes.ts`).
    */
   isWithoutAddition = false;
   /**
-   * Whether this get has already been sent to the former coordinator that has the client's weak write, and has failed
-   * there.
+   * Whether this get has already failed at the former coordinator. After a switch, a get goes there if the client has
+   * written its key through that replica, and no majority has acknowledged the write (`own_writes.ts`).
    */
   hasAskedFormer = false;
 
@@ -268,8 +283,8 @@ export class Call {
   }
 
   /**
-   * Whether no attempt has failed yet, and the call does not bypass the window. While such a call is queued or held,
-   * it waits only for other calls, so their answers restart its time limit.
+   * Whether no attempt has failed yet, and the call is not urgent (`isUrgent`). While such a call is "queued" or
+   * "held", it waits only for other calls of this client, so their answers restart its time limit.
    */
   get isUntried(): boolean {
     return this.failedCount === 0 && !this.isUrgent;
@@ -325,12 +340,12 @@ export class Call {
     if (startMs > this.#beganMs) this.#limit.restart(startMs, limitMs);
   }
 
-  /** Brings the time limit up to date, if the call is queued. */
+  /** If the call is queued, restarts its time limit from the latest answer to a call ahead of it. */
   refresh(): void {
     this.owner.refresh(this);
   }
 
-  /** Like `restart`, but does nothing if the program has chosen the time limit itself. */
+  /** Restarts the time limit as `restart` does, unless the program has chosen the limit itself. */
   extend(startMs: number, limitMs?: number): void {
     if (this.limits.isElastic) this.restart(startMs, limitMs);
   }
@@ -377,8 +392,8 @@ export class Call {
   }
 
   /**
-   * Called when this call will not be sent under its sequence number again. The last call of a batch to do so frees
-   * the number.
+   * Called when this call will not be sent under its sequence number again. The calls of a batch share one number,
+   * which is marked as finished when the last of them has dropped it.
    */
   dropNumber(): void {
     const { numbered } = this;

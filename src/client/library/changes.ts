@@ -201,8 +201,9 @@ async function* changesOf(
       }
       const changes: readonly NumberedChange[] = item.changes;
       const cursors = cursorsOf(item);
-      // Report progress only after this loop, and not in a `finally`. A program that leaves its own loop must get no
-      // cursor, even after an abort, because it may still have earlier changes in a queue of its own.
+      // Call `onProgress` only after this loop, and not in a `finally`. A program that breaks out of its `for await`
+      // must get no cursor, even after an abort. It may have put earlier changes into a queue of its own without
+      // processing them yet, and resuming from the cursor would skip them.
       let handledCount = 0;
       for (const { revision: _, ...change } of changes) {
         if (renewals || isNews(change, expiring)) {

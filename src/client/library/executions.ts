@@ -31,7 +31,7 @@ export type OnExecuted = (nowMs: number, outcome: Outcome, answered: Request) =>
 
 type OnHedgeFailed = (hedged: Request, failure: Failure) => void;
 
-/** An execution that may be hedged. */
+/** An execution (one attempt of a batch of calls) that may be hedged. */
 interface InFlight {
   readonly execution: Execution;
   readonly done: OnExecuted;
@@ -117,8 +117,9 @@ export class Executions {
   }
 
   /**
-   * Whether the client may switch to another replica although no call has failed. It may not while a weak write (see
-   * `own_writes.ts`) is recent or may be in flight.
+   * Whether the client may switch to another replica although no call has failed. It may not while a weak write (one
+   * that no majority has acknowledged) is recent or may be in flight, because reads through another replica could miss
+   * that write.
    */
   mayLeave(nowMs: number): boolean {
     for (const [{ execution: { isRepeatable, request } }] of this.#inFlight) {
@@ -208,8 +209,9 @@ export class Executions {
     // Do not hedge an eventual write if a later write has already succeeded. The coordinator is then working, and
     // this write is waiting for another replica of its key.
     if (execution.sentMs < this.#writtenMs) return false;
-    // If a read has been waiting for a while too, hedge that read instead. For a write only a status request is
-    // hedged, which is fast even in a slow cluster, and so says little.
+    // If a read has been waiting for a while too, hedge that read instead. In place of an eventual write, the second
+    // replica gets only a status request. That is fast even in a slow cluster, and so says little about whether the
+    // replica is faster.
     for (const [{ execution: { isWrite, sentMs }, isStranded }] of this.#inFlight) {
       if (!isWrite && !isStranded) return nowMs - sentMs < HEDGE_MS_MIN / 2;
     }
@@ -228,8 +230,8 @@ export class Executions {
       ) {
         this.#switchTo(nowMs, replica, entry.execution);
       } else {
-        // The hedged request has won, but not clearly. Its time may have gone into a handshake, so allow another
-        // hedge to this replica.
+        // The second replica has answered first, but was not clearly faster. Its time may have gone into opening a
+        // connection, so allow another hedge to this replica.
         entry.hedgedTo = entry.hedgedTo.filter((id) => id !== replica);
       }
     });
@@ -282,8 +284,9 @@ export class Executions {
   }
 
   /**
-   * Sends a stranded request to the new coordinator. If the request reads a key with a weak write, which the new
-   * coordinator may lack, fails the attempt instead. The retry then asks the replica that has the write.
+   * Sends a stranded request to the new coordinator. If the request reads a key that this client has recently written,
+   * and no majority has acknowledged that write, fails the attempt instead, because the new coordinator may lack the
+   * write. The retry then asks the replica that has the write.
    */
   #resend(nowMs: number, entry: InFlight, coordinator: string): void {
     const { calls, request, route: { replica } } = entry.execution;
@@ -317,7 +320,7 @@ function isFirstOfItsKeys(execution: Execution): boolean {
 /** Whether the answer to a hedged request is as good as any that the coordinator may give. */
 function isGood({ op }: Request, { result }: Outcome): boolean {
   if (!result.ok) {
-    // This refusal is a valid answer to a registration: it means that the keyspace is eventual.
+    // `malformed_request` is a valid answer to `register`: it means that the keyspace is eventual.
     if (op === "register") return result.failure.code === "malformed_request";
     return ["not_found", "conflict"].includes(result.failure.code) && !result.failure.maybe_stale;
   }

@@ -1,4 +1,9 @@
-/** Decides when a request is hedged, to which replica, and whether the client then switches. @module */
+/**
+ * Decides when a slow request is *hedged* (also sent to a second replica), to which replica, and whether the client
+ * then makes that replica its coordinator. Each hedged request costs a token from a budget, which is refilled a little
+ * with each answer.
+ * @module
+ */
 
 /** The minimum delay before hedging. Pauses of a healthy process, such as for garbage collection, are shorter. */
 export const HEDGE_MS_MIN = 30;
@@ -13,12 +18,12 @@ const LATE_FACTOR = 4;
 /** The weight of one answer in the moving average of the latency. */
 const WEIGHT = 1 / 16;
 
-/** Each answer adds this many tokens to both budgets for hedged requests. */
+/** Each answer adds this many tokens to each of the two budgets, `#lateTokens` and `#exploreTokens`. */
 const TOKENS_PER_ANSWER = 1 / 70;
 const LATE_TOKENS_MAX = 6;
 /**
- * The initial budget for exploring. A client begins with a random replica, which may be far away, so it may try
- * several others right at the start.
+ * The initial budget for exploring, that is, for hedging requests that are not late in order to find a faster replica.
+ * A client begins with a random replica, which may be far away, so it may try several others right at the start.
  */
 const FIRST_EXPLORE_TOKENS = 4;
 
@@ -42,7 +47,7 @@ export class HedgePolicy {
   readonly #usualMs = new Map<string, number>();
   readonly #avoided = new Map<string, Avoided>();
   readonly #leaders = new Map<string, string>();
-  /** The budget for late requests. */
+  /** The budget for hedging requests that are late. */
   #lateTokens = LATE_TOKENS_MAX;
   /**
    * The budget for exploring: hedging a request that is not late, to look for a faster replica. Without this, a
@@ -83,8 +88,8 @@ export class HedgePolicy {
    * Requires: the request has waited at least `delayMsMin`.
    */
   takeToken(op: string, waitedMs: number): boolean {
-    // Explore only with a request that was sent recently. An older request would be answered before the hedged
-    // request could win.
+    // Explore only with a request that was sent recently. An older request has such a head start that its answer would
+    // come first even if the other replica is faster.
     const isFresh = waitedMs < this.delayMsMin + HEDGE_MS_MIN;
     const isUsuallySlow = (this.#usualMs.get(op) ?? 0) >= this.delayMsMin / 2;
     if (this.#lateTokens >= 1 && this.isLate(op, waitedMs)) this.#lateTokens--;
@@ -136,7 +141,11 @@ export class HedgePolicy {
     if (avoided) avoided.waitedMs = Math.max(avoided.waitedMs, waitedMs);
   }
 
-  /** The most promising replica for a request that has waited this long; the first among equals. */
+  /**
+   * The replica to hedge to, for a request that has waited `waitedMs`. Picks the one with the shortest recorded wait
+   * (`onStranded`), and the first among equals. A replica that the client avoids qualifies only if that wait was much
+   * shorter than this request is expected to take.
+   */
   pickReplica(replicas: readonly string[], nowMs: number, op: string, waitedMs: number): string | undefined {
     const expectedMs = Math.max(waitedMs, this.#usualMs.get(op) ?? 0);
     const waitAt = (id: string): number => this.#avoided.get(id)?.waitedMs ?? 0;

@@ -1,9 +1,9 @@
 /**
  * Keeps the writes of each key in the order of their calls.
  *
- * The open writes of a key form a list. A write may be sent while the previous write is in flight, but only on the
- * same route, where it cannot overtake that write. A write that ends with an unknown outcome leaves a *fence*. The
- * fence holds back later writes of the key until the uncertain write can no longer undo them.
+ * The open writes of a key form a list. A write may be sent while the previous write is in flight, but only on the same
+ * connection (`Route`), where it cannot overtake that write. A write that ends with an unknown outcome leaves a
+ * *fence*. The fence holds back later writes of the key until the uncertain write can no longer undo them.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -127,9 +127,12 @@ export class KeyOrder {
   }
 
   /**
-   * Whether a fence holds back the write at this position. Once the write has used half of its time limit, it passes
-   * the fence if `passableMs` allows. That keeps the order of this client's writes. But the write's stamp is then
-   * ahead of the clocks, and might win over a write that another client makes just afterwards.
+   * Whether a fence holds back the write at this position. Once the write has used half of its time limit, it may pass
+   * the fence early, from `passableMs` on.
+   *
+   * In an eventual keyspace, that still keeps the order of this client's writes, because the write gets a stamp above
+   * the deadline of the uncertain write. But that stamp is ahead of the clocks, and so might win over a write that
+   * another client makes just afterwards. In a strong keyspace, the uncertain write may still be applied later.
    */
   #isFenced(nowMs: number, { call, key, keyspace }: KeyPosition): boolean {
     if (!this.#fences.has(key)) return false;
@@ -172,8 +175,9 @@ export class KeyOrder {
 function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): Fence | undefined {
   mark("key order: a write with an unknown outcome left a fence");
   if (numbered !== undefined) {
-    // The fence is over once later writes tell the keyspace that the client has given up on this sequence number. The
-    // keyspace then refuses the write if it still arrives.
+    // Each write to a strong keyspace carries `acked_below`: the client no longer waits for any sequence number below
+    // that one. The fence is over once `acked_below` has passed this write's number, because the next write then makes
+    // the keyspace refuse this write if it still arrives.
     const { window, sequence } = numbered;
     return {
       keyspace,

@@ -14,8 +14,8 @@ import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Failure } from "../../protocol/failure.ts";
 
 /**
- * A client that has not written for this long registers again under a new name, because a keyspace remembers only a
- * limited number of clients.
+ * A client that has not written for this long registers again under a new name. A keyspace remembers only a limited
+ * number of clients, and may have forgotten the old name.
  */
 const IDLE_MS_MAX = 60_000;
 
@@ -79,8 +79,8 @@ export class KnownKeyspace {
   }
 
   /**
-   * The window of sequence numbers that the client must register before its next write; undefined if no registration
-   * is needed.
+   * If the client must register before its next write, returns the `OnceWindow` to register: the client's name, and the
+   * counter that numbers its writes. Otherwise undefined.
    */
   dueRegistration(nowMs: number, uniqueName: () => string): OnceWindow | undefined {
     if (this.mode === "eventual") return undefined;
@@ -103,7 +103,7 @@ export class KnownKeyspace {
     if (window === this.#window) this.#window = undefined;
   }
 
-  /** The window that numbers the next writes. Requires: no registration is due. */
+  /** Assigns the sequence numbers of the next writes. Requires: no registration is due. */
   get window(): OnceWindow {
     return this.#window!;
   }

@@ -1,7 +1,8 @@
 /**
  * Moves a client to the leader that nearly all its recent calls need, which saves the hop from the coordinator to the
- * leader. The calls are counted in rounds. The client does not move to a leader that is further away than its
- * coordinator, because that would save little, and would slow down gets at `ONE`.
+ * leader. The client counts its calls by leader for a period, a *round*, and decides at the end of each round. The
+ * client does not move to a leader that is further away than its coordinator, because that would save little, and would
+ * slow down gets at `ONE`.
  * @module
  */
 import type { KeyRequest } from "../../protocol/request.ts";
@@ -52,7 +53,7 @@ export class LeaderAffinity {
   #roundEndMs = -Infinity;
   /** The minimum length of a round. It doubles while the leader is far away or out of reach. */
   #roundMs = AVOID_MS;
-  /** The keyspace whose leader was the coordinator at the end of a round, most recently at `#followedMs`. */
+  /** The keyspace whose leader the client follows, and when a round last ended with that leader as the coordinator. */
   #followed: KnownKeyspace | undefined;
   #followedMs = -Infinity;
 

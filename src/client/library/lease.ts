@@ -166,11 +166,12 @@ export class RenewedKey implements Lease {
   /** Writes the key again, until that succeeds. Resolves to the stamp; undefined if the lease has ended. */
   async renew(): Promise<number | undefined> {
     while (this.#isKept) {
-      // Give one write all the remaining time. The client repeats it under the same sequence number, and only in this
-      // way can learn the outcome of an unanswered attempt.
+      // Give a single call all the time until the key expires, instead of making several short calls. The retries of
+      // one call share a sequence number, so the keyspace can report the outcome of an attempt that got no answer. A
+      // new call would have a new number, and could not learn that outcome.
       const limits = { timeout_ms: this.#leftMs, signal: this.#silence.signal };
-      // Send the renewal outside the order of its key, so that it does not wait behind transactions that have the
-      // lease as their condition.
+      // Let the renewal overtake this client's other writes of the key. Otherwise it would wait behind transactions
+      // that have the lease as their condition.
       const result = await this.#write({ if: [this.#guard] }, { ...limits, order: "none" });
       if (result.ok) return this.signal.aborted ? undefined : result.value;
       if (!isRetryable(result.failure)) this.#lose(result.failure.message);

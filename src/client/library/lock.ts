@@ -28,7 +28,10 @@ import { isTemporary } from "./retry_policy.ts";
 /** The pause after a request has failed temporarily. */
 const RETRY_MS = 100;
 
-/** How long a caller that gives up waits for its key to be deleted. The time that its last write has taken is added. */
+/**
+ * How long a caller that gives up on a lock waits for its key to be deleted, plus the time that its last write on
+ * joining the line has taken.
+ */
 const LEAVE_MS = 400;
 
 /** The `cause` of the error after an abort, if the cluster has not confirmed that the caller's key was deleted. */
@@ -69,7 +72,7 @@ interface AcquireOptions extends CallOptions {
   readonly owner?: ProcessName;
 }
 
-/** The lease of the contender with this ticket. */
+/** The lease of the contender with this ticket (the stamp that decides its place in the line). */
 export function termsOf(line: LockLine, ticket: number, ttlMs: number): LeaseTerms {
   return { key: line.keyOf(ticket), value: String(ticket), ttlMs, isUnique: true };
 }
@@ -110,8 +113,8 @@ export async function acquire(
   } finally {
     for (const stop of stops) stop();
   }
-  // Leave the line. After a wait, report `held` only if leaving succeeds, because the cluster may have failed during
-  // the wait.
+  // Leave the line. Unless this is `tryLock`, blame other contenders (`held`) only if leaving succeeds, which shows
+  // that the cluster still works. Otherwise an outage during the wait may be the real cause.
   const hasLeft = await contender?.leave() === true;
   if (signal?.aborted) {
     const error = new QuartetError(aborted(signal));
@@ -151,7 +154,10 @@ class Contender {
   readonly #place: LeasePlace;
   readonly #line: LockLine;
   readonly #options: AcquireOptions;
-  /** The key with a random name that the contender creates on arrival, to get its ticket. */
+  /**
+   * The key with a random name that the contender creates on arrival, to get its ticket: the stamp of that write, which
+   * decides its place in the line.
+   */
   readonly #first: string;
   /** Aborted when the caller gives up, or the lease is lost. */
   readonly #end = new AbortController();
@@ -276,8 +282,8 @@ class Contender {
   }
 
   async #watch(calls: Calls, key: string, signal: AbortSignal): Promise<void> {
-    // Limit each wait to the time to live, because a replica that has stopped answering is noticed only after the
-    // wait.
+    // Let each watch request wait at most the lock's time to live, because the client notices that a replica has
+    // stopped answering only when that wait is over.
     const waitMs = Math.min(WATCH_MS_DEFAULT, this.#options.ttlMs);
     const batches = watchKeys(watchPorts(calls), {
       keyspace: this.#place.keyspace,

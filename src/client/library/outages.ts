@@ -103,8 +103,8 @@ export class Outages {
   /** The cause of an outage in this scope; undefined unless the outage is confirmed. */
   causeOf(scope: Scope): Failure | undefined {
     const evidence = this.#evidenceOf(scope);
-    // Wait for as many failed probes as the keyspace needs replicas. One failure for each address is not enough,
-    // because behind a load balancer one address stands for several replicas.
+    // Confirm the outage only after as many probes have failed as the keyspace needs replicas for a majority. One
+    // failure for each address is not enough, because behind a load balancer one address stands for several replicas.
     if (evidence === undefined || evidence.failedCount < (evidence.cause?.required ?? 0)) return undefined;
     const isConfirmed = this.#caller.candidates.every((replica) => {
       const failure = evidence.failed.get(replica)?.failure;

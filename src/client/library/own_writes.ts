@@ -26,7 +26,7 @@ const WEAK_KEYS_MIN = 16_384;
 /** The recent writes to one keyspace. */
 interface Written {
   lastMs: number;
-  /** The route of each key whose last write was weak. */
+  /** For each key whose last write was weak, the connection over which that write was sent. */
   weak: Map<string, Route>;
   olderWeak: Map<string, Route>;
 }
@@ -61,8 +61,8 @@ export class OwnWrites {
   }
 
   /**
-   * Called at each heartbeat while the coordinator cannot reach a peer. Restarts the `SPREAD_MS` of recent writes,
-   * because they cannot spread to that peer.
+   * Called at each heartbeat while the coordinator cannot reach a peer. Recent writes cannot spread to that peer, so
+   * they count as recent for another `SPREAD_MS`.
    */
   onPeerDown(nowMs: number): void {
     if (!this.mayLeave(nowMs)) this.#weakMs = nowMs;

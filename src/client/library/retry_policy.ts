@@ -1,6 +1,7 @@
 /**
- * Decides what follows a failed attempt. Reads, and numbered writes to strong keyspaces, are retried after any temporary
- * failure. Other writes are retried only as long as every failure was definite.
+ * Decides what follows a failed attempt. Reads are retried after any temporary failure, and so are writes to strong
+ * keyspaces, whose sequence numbers keep them from being applied twice. Other writes are retried only as long as every
+ * failure was definite.
  * @module
  */
 import type { ErrorCode } from "../../protocol/error_codes.ts";
@@ -21,7 +22,7 @@ export const BACKOFF_MS_MAX = BACKOFF_MS.at(-1)!;
 
 /**
  * After a refused handshake, a call is retried only if it has this much time left. A shorter attempt could time out,
- * and the timeout would hide the refusal.
+ * and the call would then report that timeout instead of the refusal.
  */
 const AFTER_REFUSAL_MS_MIN = 500;
 
@@ -37,8 +38,8 @@ export interface Failed {
   /** Whether the failure may be caused by the other calls in the same request. */
   readonly isShared: boolean;
   /**
-   * Whether the attempt was a read at a raised level. The backoff must then leave time for a read at the call's own
-   * level.
+   * Whether the attempt was a read whose level the client had raised to see its own writes (`own_writes.ts`). The
+   * backoff must then leave time for a read at the original level.
    */
   readonly isRaised?: boolean;
   readonly isRefusalFinal: boolean;

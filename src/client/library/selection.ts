@@ -121,7 +121,8 @@ export class Selection<Options extends object> {
     if (answer.ok || answer.failure.code !== "malformed_request") return { used: this.options, answer };
     const without: Record<string, undefined> = {};
     for (const name of ["level", "after", "before", "separator"]) {
-      // If the separator was refused, assume byte keys, because only a keyspace with byte keys refuses a separator.
+      // When trying without the separator, assume that the keyspace has byte keys (0 to 255), because only such a
+      // keyspace refuses a separator. A separator excludes no key there.
       const scope = { ...this.#scope, [name]: undefined, hasTextKeys: name !== "separator" };
       if (!this.#added.includes(name) || excludesKeys(name, this.#options[name], scope)) continue;
       without[name] = undefined;
@@ -157,7 +158,8 @@ export class Selection<Options extends object> {
     if (!isKnown(name)) {
       return !isBlank(value) && (isDelete || isForeignSelector(method, name.toLowerCase(), value, scope));
     }
-    // A watch drops an `after` that looks like a time. Refuse it only if it is a key, which the caller meant as a bound.
+    // A watch ignores an `after` that looks like a time. Refuse it only if it starts with the watch's prefix, because
+    // it is then probably a key that the caller meant as a lower bound.
     if (method === "watch" && name === "after" && !isKeyOfPrefix(value, scope)) return false;
     const isJudged = isDelete || isFirst || takes(method, name) || name === "keyspace" ||
       name === "separator";
@@ -168,8 +170,9 @@ export class Selection<Options extends object> {
   #isRefusedAlone(value: unknown, scope: Scope): boolean {
     if (isBlank(value) || value === true || matchesAll(value, scope)) return false;
     if (typeof value === "number") {
-      // Accept a small number, which may be the index that `Array.from` passes. But refuse it if the call has only a
-      // numeric lower bound, and the number is greater, because it was then probably meant as the upper bound.
+      // Accept a small number, which may be the index that `Array.from` passes. But refuse it if the call has a numeric
+      // `after` and no `before`, and the number is greater than `after`, because it was then probably meant as the
+      // upper bound.
       const { after, before } = scope;
       const isBound = typeof after === "number" && before === undefined && value > after;
       return !isEndless(value) && (isBound || value > INDEX_MAX);
@@ -352,7 +355,8 @@ function isCursor(value: unknown): boolean {
 
 /** Whether the program probably meant a watch to resume from this option, which the watch cannot use. */
 function meansCursor(name: string, value: unknown): boolean {
-  // Test for a cursor with a trailing newline first, because `meansNow` could take it for a huge number.
+  // Test for a cursor with a trailing newline first. A cursor can look like a huge number, such as
+  // `7.1234567890123e45`, which `meansNow` would take for a timestamp.
   if (name === "after") return (typeof value === "string" && isCursor(value.trim())) || !meansNow(value);
   return isCursor(value) && (name === "cursor" || value !== FIRST_CURSOR);
 }

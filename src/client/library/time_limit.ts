@@ -1,6 +1,7 @@
 /**
  * The time limit of a call. The limit restarts if the call has only been waiting for other calls, and one of those is
- * answered. The default limit also does not count the few longest freezes of the process.
+ * answered. The default limit also does not count the few longest freezes of the process: periods in which it was
+ * suspended or its event loop was blocked.
  *
  * Most calls have a limit of their own. The gets and writes of an update share one.
  * @module
@@ -36,8 +37,8 @@ export class TimeLimit {
   #startMs = -Infinity;
   #endMs = -Infinity;
   /**
-   * The call that runs under this limit. `follow` must refresh it, because the queue restarts the limits of waiting
-   * calls only on demand.
+   * The call that runs under this limit. A queue restarts the limit of a waiting call only when `refresh` is called, so
+   * `follow` calls that before it reads the limit.
    */
   #call: { refresh(): void } | undefined;
 

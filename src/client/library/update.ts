@@ -61,8 +61,8 @@ interface Current {
 }
 
 /**
- * An update does not send its write with less time left than its slowest call has taken. This reserve is at most this
- * fraction of the time limit.
+ * An update sends its write only if it has more time left than its slowest call has taken. The time required in this
+ * way is capped at this fraction of the time limit.
  */
 const RESERVED_PART_MAX = 1 / 10;
 
@@ -149,7 +149,8 @@ class Update {
       isAnswered = !(error instanceof QuartetError && isTemporary(error.failure));
       throw error;
     } finally {
-      // Restart the limit once more, because the waiting updates of this key follow it, and so get their full time.
+      // Restart the limit although this update has ended. The updates that wait for this key copy its restarts
+      // (`runAfter`), and so get their full time from now on.
       if (isAnswered) this.#limit.restart(this.#calls.clock.nowMs());
     }
   }

@@ -33,7 +33,7 @@ const PAGES_SHARE = 1 / 2;
  */
 const UNREAD_BATCHES_MAX = 16;
 
-/** The budget of a client, in full buffers. */
+/** The memory that the watches of a client share, measured in full buffers. */
 const BUDGET = 4;
 
 /**
@@ -69,13 +69,13 @@ export class WatchBuffer {
   /** The buffered items, oldest first. The first item stays here while the program handles it. */
   readonly #items: Buffered[] = [];
   /**
-   * Where the latest change of each key is buffered. Covers only the batches since the last reset that the program
-   * has not begun.
+   * Where the latest change of each key is buffered. Leaves out the batches that the program has begun to handle, and
+   * those before the last reset (a batch that starts a new listing of the state).
    */
   readonly #waiting = new Map<WireKey, { readonly changes: Change[]; readonly at: number }>();
   /**
-   * The fraction of the buffer that each item counts against `PAGES_SHARE`. Items that arrive while a page waits for
-   * room are left out.
+   * The size of each item as a fraction of the buffer. `hasRoomForPage` compares their sum with `PAGES_SHARE`. Items
+   * that arrive while the next page of the state waits for room are left out.
    */
   readonly #pageShares = new Map<Buffered, number>();
   readonly #waiters: (() => void)[] = [];
@@ -90,8 +90,8 @@ export class WatchBuffer {
   /** Beyond its own share, the watch keeps reading until the client's watches have used this much of the budget. */
   #budgetLimit = BUDGET / 2;
   /**
-   * The last reset, if older changes are still buffered before it, and the key of one of those changes, to pass to
-   * `#isEventual`.
+   * The last batch that starts a new listing of the state, if older changes are still buffered before it. `key` is the
+   * key of one of those changes, to pass to `#isEventual`.
    */
   #lastReset: { readonly item: Buffered; readonly key: WireKey } | undefined;
   /**
@@ -124,8 +124,8 @@ export class WatchBuffer {
   }
 
   /**
-   * Whether a pause has just ended. The program may then be waiting for the next answer, so the request must not wait
-   * for changes.
+   * Whether the watch has just ended a pause in its reading (see `#pace`). The program may then be waiting for the next
+   * answer, so the request must not wait for changes.
    */
   get isRefreshing(): boolean {
     return this.#pace === "refreshing";
@@ -170,9 +170,14 @@ export class WatchBuffer {
   }
 
   /**
-   * Called when the program takes a change. The watch may now buffer twice what it holds, so a watch that is being
-   * read soon gets its whole buffer. It may also raise the total by half of the budget. So watches that stall
-   * together use only that half, which leaves the rest for a watch whose program becomes slow later.
+   * Called when the program takes a change, which shows that the watch is not stalled. Gives the watch more room in two
+   * ways.
+   *
+   * First, the watch may buffer twice what it holds now, whatever the other watches hold. So a watch that is being read
+   * soon gets its whole buffer.
+   *
+   * Second, it may keep reading until the total of all watches has grown by half of `BUDGET`. Allowing only half means
+   * that watches which stall together leave the other half for a watch whose program becomes slow later.
    */
   onTaken(): void {
     this.#ownShare = 2 * this.#share;
@@ -189,8 +194,8 @@ export class WatchBuffer {
   async room(): Promise<void> {
     if (this.#pace === "paused") await this.#pause();
     if (this.isRefreshing && this.#isFull) {
-      // End the refresh, because the watch sends no request while the buffer is full. Otherwise `first` would wait
-      // for an answer that never comes.
+      // Stop "refreshing", because in that state `first` waits for the next answer. The watch sends no request while
+      // the buffer is full, so that answer would never come.
       this.#pace = "eager";
       this.#wake();
     }
@@ -261,13 +266,16 @@ export class WatchBuffer {
     const older = this.#items.slice(0, -1).map(changesIn).find((changes) => changes.length > 0);
     this.#lastReset = older && { item, key: older[0]!.key };
     this.#dropOutdated(1);
-    // Find out the mode again, because the keyspace may have been purged and created anew. Ask now, so that the
-    // answer is there when `first` needs it.
+    // Find out again whether the keyspace is eventual, because it may have been purged and created anew. Ask now, so
+    // that the answer is there when `first` decides whether to drop the changes before the reset.
     this.#isEventual = this.#findMode();
     if (this.#lastReset !== undefined) this.#isEventual(this.#lastReset.key);
   }
 
-  /** In an eventual keyspace, drops the items from the index `begin` up to the last reset. */
+  /**
+   * In an eventual keyspace, drops the items from the index `begin` up to the latest listing of the state, which makes
+   * them obsolete.
+   */
   #dropOutdated(begin: number): void {
     if (this.#lastReset === undefined || !this.#isEventual(this.#lastReset.key)) return;
     const end = this.#items.indexOf(this.#lastReset.item);
@@ -325,8 +333,8 @@ function changesIn(item: Buffered): readonly Change[] {
 }
 
 /**
- * Whether the watch may pause after this item. It may not within a listing of the state, or after a batch so large
- * that the replica may have held back further keys.
+ * Whether the watch may pause after this item. It may not within a listing of the state, or after a batch that may have
+ * reached the size limit of an answer, because further changes may then be waiting at the replica.
  */
 function mayPauseAfter(item: Buffered): boolean {
   if ("failure" in item || item.isReset || item.next === FIRST_CURSOR) return false;
