@@ -14,7 +14,7 @@ export interface Meeting {
   readonly theirs: Agreed;
   /** Whether the directory is new, and knows only its own cluster file. */
   readonly isUnjoined: boolean;
-  /** Whether the members in `own` are known to be the founders of the cluster; see `Directory.knowsFounders`. */
+  /** Whether the members in `own` are known to be those with which the cluster began; see `Directory.knowsFounders`. */
   readonly knowsFounders: boolean;
   /**
    * Whether this directory's current peers have known an earlier directory of this replica. If so, their cluster has
@@ -40,15 +40,15 @@ export function belongingOf(meeting: Meeting): Belonging {
   const { selfId, from, own, theirs, knew, hasPredecessor } = meeting;
   if (isOwn(meeting)) return "own";
   if (isWithout(theirs, selfId) || theirs.identity === undefined) return "unrelated";
-  // If this directory has peers, do not trust a sender that is only joining, and so is no voter yet. The first
-  // directory that such a sender has met may have been a temporary replacement, and not a predecessor of this
-  // directory.
+  // A sender that first knew another directory of this replica suggests that the replica belongs in the sender's
+  // cluster. If this directory has peers, do not draw that conclusion from a sender that is only joining, and so is no
+  // voter yet. That sender may have come too late to see this directory, and have met only a temporary replacement.
   const isOverruled = membersOf(own).length > 1 && !votersOf(theirs).includes(from);
   if (knew === "another directory") return hasPredecessor || isOverruled ? "rival" : "earlier";
   const isAdded = own.identity === undefined && !votersOf(theirs).includes(selfId);
   if (isAdded || membersOf(own).length === 1) return "inviting";
-  // Without an identity, do not report a rival yet. The first change of this replica's own cluster may have added the
-  // sender, whose message has arrived before those of the members that this replica knows.
+  // Do not report a rival cluster while the own cluster has no identity, which it gets with its first change. That very
+  // change may have added the sender, whose message has arrived before those of the members that this replica knows.
   return own.identity === undefined ? "unrelated" : "rival";
 }
 
@@ -57,9 +57,9 @@ function isOwn({ selfId, from, own, theirs, isUnjoined, knowsFounders, knew }: M
   if (isUnjoined) return true;
   const mayFollow = !knowsFounders || mayStemFrom(theirs, own);
   if (!isWithout(own, from) && mayFollow) return true;
-  // The sender is not a known member, or its cluster has other founders. If it knows this directory all the same, it
-  // has joined this cluster in a time that the directory has forgotten. The exception is a sender whose cluster has
-  // other founders, and is only now adding this replica.
+  // The sender is not a known member, or its cluster began with other members than those in `own`. If the sender knows
+  // this directory all the same, and lists this replica, then the directory did belong to that cluster, and has
+  // forgotten it. The exception is a cluster that began with other members, and is only now adding this replica.
   return knew === "this directory" &&
     (mayFollow ? !isWithout(theirs, selfId) : votersOf(theirs).includes(selfId));
 }

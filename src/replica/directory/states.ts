@@ -12,7 +12,10 @@ const NEXT: Readonly<Record<DirectoryState, readonly DirectoryState[]>> = {
   unread: ["new", "filling", "complete"],
   /** The directory has never been complete, and does not know whether the cluster has data that it lacks. */
   new: ["founding", "filling", ...FINAL],
-  /** Most peers have confirmed that the cluster is new too. The directory is storing that it is complete. */
+  /**
+   * Most peers have confirmed that the cluster is new too, so there are no keys to fetch. The directory is storing that
+   * it is complete.
+   */
   founding: ["new", "filling", "complete", ...FINAL],
   /** The directory is fetching keys. It becomes complete at once if the keyspaces that it lacks are dropped. */
   filling: ["filled", "complete", ...FINAL],
