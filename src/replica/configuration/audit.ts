@@ -93,8 +93,11 @@ export class Audit {
   }
 
   /**
-   * The holders that must confirm that they have this replica's keys of a cell. If new replicas take the place of the
-   * former ones, a former replica asks only the new replicas, which saves most of the messages.
+   * The holders that must confirm that they have this replica's keys of a cell.
+   *
+   * A replica that loses the cell in this move asks all its holders. But if at least as many replicas gain the cell as
+   * lose it, it asks only those that gain it, which saves most of the messages. A replica that keeps the cell asks
+   * those that gain it only if they outnumber those that lose it.
    */
   #recipientsOf(keyspace: Keyspace, cell: number): readonly ReplicaId[] {
     const { selfId, peers } = this.#options;

@@ -1,6 +1,9 @@
 /**
- * Decides what to do with a configuration from another replica. It may be a newer configuration of this cluster,
- * belong to a branch that has lost to a forced change, or belong to another cluster of the same name.
+ * Decides what to do with a configuration from another replica. It may be a newer configuration of this cluster, belong
+ * to another branch, or belong to another cluster of the same name.
+ *
+ * A *branch* is one history of configurations. Histories diverge when a change is *forced*, that is made without a
+ * majority, for example on one side of a partition. The configuration with the higher number then wins.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -87,7 +90,10 @@ export class Learner {
     warnings.clear("second_cluster");
   }
 
-  /** Handles a configuration from any replica. Returns false if it belongs to another cluster, or to another branch. */
+  /**
+   * Handles a configuration from any replica. Returns false if it belongs to another cluster, or to a history of
+   * configurations that has diverged from the local one.
+   */
   learn(from: ReplicaId, chosen: Known): boolean {
     const { core: { selfId, queue, warnings }, directory, isEmpty } = this.#options;
     if (this.isUnjoined && isWithout(chosen.value, selfId)) this.#unlistedBy = from;
@@ -167,16 +173,21 @@ export class Learner {
   }
 
   /**
-   * Whether leaving because of this forced configuration would lose keys. A server without a cluster file sets its
-   * data aside when it leaves. If it joined on a branch that has lost to a forced change, the members of the winning
-   * branch do not know that it has keys, and would not wait for them.
+   * Whether this replica would lose keys if it left the cluster because the given configuration does not list it.
+   *
+   * That can happen in a cluster without a cluster file: the replica has joined one side of a partition, and a change
+   * that the other side forced has won. The members of that side do not know that the replica has keys, so they would
+   * never fetch them, and the replica stops using its data files when it leaves. Such an *orphan* stays instead, and
+   * asks the members in its heartbeats to take over its keys.
    */
   #isOrphanedBy({ absent = {}, forced }: Agreed): boolean {
     if ((forced?.number ?? 0) <= this.#voter.chosen.number) return false;
     const { core: { selfId, config }, isEmpty } = this.#options;
-    // A replica that was already leaving is no orphan, because it hands over its keys in that move.
+    // If the local configuration is already a move that removes this replica, the replica hands over its keys in that
+    // move.
     const isStaying = !isWithout({ content: this.#voter.chosen.value.content }, selfId);
-    // A member that the winning branch removed while it was silent is no orphan, because its writes are expected.
+    // If the other side has removed this replica while it was unreachable, the members there already expect it to
+    // return and hand over its writes.
     const isExpected = Object.hasOwn(absent, selfId);
     return config.isFromEnvironment === true && isStaying && !isExpected && !isEmpty();
   }

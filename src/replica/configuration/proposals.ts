@@ -1,6 +1,9 @@
 /**
- * The proposer of Paxos for the configuration. It runs this replica's proposals one at a time, and also restores the
- * vote of a replica that abstains. A *poll* is one round of questions to the voters, and their answers.
+ * The proposer of Paxos for the configuration. It runs this replica's proposals one at a time. A *poll* is one round of
+ * questions to the voters, and their answers.
+ *
+ * A replica that may have forgotten its votes *abstains*. This module also *recovers* the vote of such a replica: it
+ * asks all other voters what they have promised and accepted, after which the replica may vote again.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -83,8 +86,8 @@ export class Proposals {
   }
 
   /**
-   * Discards the open poll, so that it starts again. Called when the directory turns out to have gone back, which
-   * makes this replica's own answer in the poll invalid.
+   * Discards the open poll, so that it starts again. Called when it turns out that the data directory may have
+   * forgotten votes, which makes this replica's own answer in the poll invalid.
    */
   pollAgain(): void {
     this.#open = undefined;
@@ -94,8 +97,9 @@ export class Proposals {
     const open = this.#open;
     if (open?.round !== round) return;
     if (answer.chosen.number > open.base.number && this.#proposed.length === 0) {
-      // Pause the recovery of the vote, because no voter answers questions about an outdated configuration. A new
-      // replica stays in this state until it is added, since it keeps the configuration from its own file until then.
+      // The voter has a newer configuration, and answers no questions about an outdated one. So pause the attempts to
+      // regain this replica's vote. A new replica gets such answers until it is added, since it keeps the configuration
+      // from its own file until then.
       this.#outdated = { base: open.base, untilMs: this.#nowMs + OUTDATED_MS };
       this.#open = undefined;
     }
@@ -185,8 +189,9 @@ export class Proposals {
   }
 
   /**
-   * Starts to restore the vote of this abstaining replica. Returns false if that is not possible now, for example
-   * because this replica is no voter, or another voter is down.
+   * Starts to ask the other voters what they have promised and accepted, so that this abstaining replica can vote
+   * again. Returns false if that is not possible now, for example because this replica is no voter, or another voter is
+   * down.
    */
   #recover(): boolean {
     const { selfId, peers } = this.#core;

@@ -47,11 +47,12 @@ export interface StoredConfiguration {
   /** The vote of this replica, and the newest configuration that it knows. */
   readonly vote: VoterState<Agreed>;
   /**
-   * The baseline against which edits of the cluster file are found. An edit joins it once it is agreed or overridden.
+   * The baseline: the cluster file's differences from this table count as the operator's edits. An edit is applied to
+   * the baseline, and so stops counting, once the cluster has agreed on it or on another value for the same field.
    */
   readonly file: ClusterTable;
   /**
-   * Hashes of the configurations' contents that were agreed since the cluster file was last edited. A cluster file
+   * The content hashes of the configurations that were agreed since the cluster file was last edited. A cluster file
    * with one of these hashes only repeats what was agreed, so it does not count as edited.
    */
   readonly past?: readonly string[];
@@ -59,9 +60,12 @@ export interface StoredConfiguration {
    * Hashes of the individual changes that were agreed since the cluster file was last edited; see `withoutOutdated`.
    */
   readonly pastEdits?: readonly string[];
-  /** The incarnation of the directory that cast the vote; see `Lineage.incarnation`. */
+  /**
+   * Identifies the directory that cast the vote (`Lineage.incarnation`). If that differs from the present one, votes
+   * may have been forgotten, and the replica abstains.
+   */
   readonly voter?: string;
-  /** Set while a new directory does not know whether it is among the founders of a cluster. */
+  /** Set while a new directory does not know whether its cluster is new too, or existed before it. */
   readonly mayFound?: true;
   /**
    * Always written as an empty list, for a downgrade to 0.2.0. Without this field, that release refuses changes until
@@ -247,10 +251,10 @@ function withEdited(before: StoredConfiguration, content: ClusterTable): StoredC
   const stored = { ...before, past: [], pastEdits: [] };
   const { vote, vote: { chosen } } = stored;
   if (chosen.value.identity !== undefined) return withoutAgreed(stored, content);
-  // Before the cluster's first change, write the local edits straight into the stored configuration. Replicas may
-  // have different contents under the same number until then.
-  // An edit that enables `leader_lease` is the exception, and stays open. Releases 0.8.0 to 0.12.0 do the same, and
-  // all members must treat the same file alike.
+  // Before the cluster's first change, write the edits that need no agreement straight into the stored configuration.
+  // Until that change, the replicas may have different contents under the same configuration number.
+  // An edit that enables `leader_lease` is the exception, and remains an edit that is not agreed yet. Releases 0.8.0 to
+  // 0.12.0 do the same, and all members must treat the same file alike.
   const local = localEdits(chosen.value, edits).filter(({ path, value }) =>
     path[2] !== "leader_lease" || !value
   );
@@ -259,8 +263,8 @@ function withEdited(before: StoredConfiguration, content: ClusterTable): StoredC
 }
 
 /**
- * Returns `stored` with a newer configuration. An open edit of the cluster file is closed if the new configuration
- * contains the edit, or has changed the same field to another value.
+ * Returns `stored` with a newer configuration. An edit of the cluster file stops counting as an edit if the new
+ * configuration contains it, or has changed the same field to another value.
  */
 export function withLearned(
   stored: StoredConfiguration,
@@ -287,8 +291,11 @@ function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredC
 }
 
 /**
- * The edits of the cluster file that are not agreed yet. Ports that a local cluster has chosen for itself count as
- * edits if they differ from the agreed ports, even in a new directory, whose baseline already has them.
+ * The edits of the cluster file that are not agreed yet.
+ *
+ * A cluster on loopback may have chosen other ports for itself (`config/local.ts`). These ports are compared with the
+ * agreed ports instead of the stored baseline. The baseline of a new directory already has the chosen ports, so the
+ * difference would otherwise go unnoticed.
  */
 export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
   const { content } = stored.vote.chosen.value;
@@ -321,9 +328,9 @@ export function localEdits({ content }: Agreed, edits: readonly Edit[]): Edit[] 
 }
 
 /**
- * Whether `QUARTET_FAULTS` is in effect. Without a secret, all members must be on loopback addresses. This is checked
- * for each configuration, because the startup checks only the addresses in `VIEW`, and members that join later may
- * have other addresses.
+ * Whether the environment variable `QUARTET_FAULTS` enables fault injection. Without a secret, all members must be on
+ * loopback addresses. This is checked for each configuration, because the startup checks only the members in the
+ * variable `VIEW`, and members that join later may have other addresses.
  */
 function environmentAllowsFaults(file: ClusterConfig, { members }: ClusterConfig): boolean {
   if (!file.isFromEnvironment || !file.faults) return false;

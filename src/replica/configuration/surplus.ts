@@ -73,7 +73,10 @@ interface SurplusCursor {
   readonly keyspace: Keyspace;
   readonly cells: Uint32Array;
   next: number;
-  /** The `changeCount` of the leaves when a search of all cells last found no key. */
+  /**
+   * The number of changes to the keyspace's Merkle leaves when a search of all `cells` last found no key. While that
+   * number stays the same, the search is skipped.
+   */
   cleanAt?: number;
 }
 
@@ -97,8 +100,9 @@ interface SurplusOptions {
   /** Offers keys to their new holders before they are deleted. Absent if the holders are already known to have them. */
   readonly offers?: Offers | undefined;
   /**
-   * Whether this deletes keyspaces whose purge the directory has missed. The ends of their Raft logs are then not
-   * recorded, because the directory may also have forgotten what its Raft members did after the purge.
+   * Whether this deletes keyspaces whose purge the directory has missed. A deletion normally records where the Raft log
+   * ended, which shows later that the copy was deleted on purpose. That record is then omitted, because the directory
+   * may also have forgotten what its Raft members did after the purge.
    */
   readonly isLate?: boolean;
 }
@@ -141,8 +145,9 @@ export class Surplus {
       .map((keyspace) => ({ keyspace, cells: keyspace.foreignCellsOf(selfId), next: 0 }));
     const left = options.isLate ? [] : leftGroups(options);
     const isConfirmed = (name: string): boolean => offers === undefined && moved.includes(name);
-    // Keep each unconfirmed copy, unless its deletion has already begun. A deletion first records the end of the Raft
-    // log, so `deletedLogWrite` returns undefined for a copy that may be partly deleted.
+    // Keep the copy of a strong keyspace until the new replicas are known to have taken over, unless its deletion has
+    // already begun. A deletion first records the end of the Raft log, so `deletedLogWrite` returns undefined for a
+    // copy that may be partly deleted.
     this.#kept = new Set(
       left.filter((name) => !isConfirmed(name) && deletedLogWrite(store, name) !== undefined),
     );
@@ -164,7 +169,8 @@ export class Surplus {
 
   /** All strong keyspaces that have moved away, and whose copies are still here. */
   get remaining(): readonly string[] {
-    // Check the store again, because a missed purge may have deleted a Raft member since the constructor ran.
+    // Check the store again. Since the constructor ran, the startup may have deleted a Raft member, because its
+    // keyspace was purged while this replica was down.
     const isStored = (name: string): boolean => this.#store.get(groupKey(name, "m")) !== undefined;
     return [...this.#kept, ...this.#undecided.filter(isStored)];
   }
