@@ -51,13 +51,13 @@ export class Clock {
   #renewed = { wallMs: 0, seen: 0 };
 
   /**
-   * Starts the clock at the ceiling on disk: earlier processes issued only stamps below it. If no valid
-   * stamps are left above the ceiling, the clock issues none, not even lower stamps. Why: peers may have been
-   * told that their data includes all writes of this directory up to the ceiling.
+   * Starts the clock at the ceiling, the stored upper bound on the stamps that earlier processes have issued. If no
+   * valid stamps are left above the ceiling, the clock issues none, not even lower stamps. Peers may have been told
+   * that they have all writes of this directory up to the ceiling, and a new write below it would make that false.
    */
   recover(ceiling: Stamp | undefined): void {
-    // Caps the ceiling at a valid stamp. Why: peers ignore heartbeats with invalid stamps, and this replica
-    // may have data that the peers lack.
+    // Cap the ceiling at a valid stamp. Heartbeats carry the clock's stamps, and peers ignore heartbeats with invalid
+    // ones. The peers must not ignore this replica, because it may have data that they lack.
     this.#ceiling = Math.min(ceiling ?? 0, STAMP_MAX - 1);
     if (this.#ceiling > 0) mark("clock: started at the ceiling on disk");
     this.#last = Math.max(this.#last, this.#ceiling);
@@ -149,9 +149,10 @@ export class Clock {
     const present = isSeen ? this.#seen : Math.max(this.#last, wall);
     const lead = this.#last - wall > LEAD ? LEAD_AHEAD : LEAD;
     const isRoomy = this.#ceiling - present > lead / 2;
-    // Raise the ceiling regularly even if it is high enough, if only by 1. Peers detect an old copy of this directory
-    // by its lower ceiling (`lineage.ts`). After a wrong clock has pushed the ceiling hours ahead, the ceiling would
-    // otherwise stay the same for hours.
+    // Raise the ceiling regularly even if it is high enough, if only by 1. Peers remember the last ceiling that this
+    // replica reported, so an old copy of this directory is detected by its lower ceiling (`lineage.ts`). After a wrong
+    // clock has pushed the ceiling hours ahead, the ceiling would otherwise stay the same for hours, and a copy from
+    // those hours would go unnoticed.
     const isStill = Math.abs(wallMs - this.#renewed.wallMs) >= PROGRESS_MS &&
       (!isSeen || this.#seen > this.#renewed.seen);
     if (this.#isRenewing || isRoomy && !isStill) return undefined;

@@ -36,8 +36,9 @@ const RESERVE = stampOf(PUSH_RESERVE_MS);
 const LIMIT_SPEED = 1 / 2;
 
 /**
- * The limit applies only while the front is more than this far ahead of the wall clock. A smaller lead is normal
- * after a restart, because the clock restarts at its ceiling.
+ * The limit on pushes applies only while the greatest known stamp (the front) is more than this far ahead of the wall
+ * clock. A smaller lead is normal after a restart, because the hybrid clock restarts at a stored upper bound on its
+ * stamps.
  */
 const AHEAD = stampOf(1000);
 
@@ -48,8 +49,8 @@ const AHEAD = stampOf(1000);
 const REPORTED_MS_MIN = 2 * AFTER_STAMP_AHEAD_MS;
 
 /**
- * After the wall clocks were set back, the latest time that they had reached still counts towards the front for this
- * long.
+ * After the wall clocks were set back, the latest time that they had reached is treated as a known stamp for this long,
+ * because clients may still hold deadlines near that time.
  */
 const PEAK_MS = 10 * 60_000;
 
@@ -64,7 +65,7 @@ interface ClockPushesOptions {
   readonly config: ClusterConfig;
   readonly queue: EffectQueue;
   readonly peers: Peers;
-  /** Stores a ceiling above the observed stamps. */
+  /** Raises the stored bound at which the hybrid clock restarts, so that a restart does not undo a push. */
   readonly onObserved: () => void;
 }
 
@@ -84,7 +85,10 @@ export class ClockPushes {
     this.#options = options;
   }
 
-  /** Whether the front is ahead of the wall clocks: stamps have run ahead, or the clocks were recently set back. */
+  /**
+   * Whether the greatest known stamp is ahead of the wall clocks: stamps have run ahead, or the clocks were recently
+   * set back.
+   */
   get isAhead(): boolean {
     return this.#front > stampOf(this.#wallMs) + AHEAD;
   }
@@ -129,8 +133,8 @@ export class ClockPushes {
   }
 
   /**
-   * The heartbeat fields about pushes. They are omitted unless stamps or an abandoned deadline are ahead of the wall
-   * clock.
+   * The heartbeat fields about pushes: the limit, and the greatest deadline of a forwarded write that a replica has
+   * given up on. Each is omitted unless the stamps, or that deadline, are ahead of the wall clock.
    */
   report(): Pick<Heartbeat, "push_limit" | "abandoned"> {
     const isPending = this.#abandoned > 0 && this.#abandoned > stampOf(this.#wallMs);
@@ -173,7 +177,10 @@ export class ClockPushes {
     return queue.now.wallMs + Math.max(...offsetsMs.filter((ms) => ms <= greatestMs));
   }
 
-  /** Pushes the clock over an abandoned deadline. Returns whether the deadline is new and was accepted. */
+  /**
+   * Advances the clock past the deadline of a forwarded write that a replica has given up on. Returns false if an equal
+   * or later deadline was handled before, or if this one is too far ahead.
+   */
   #pass(deadline: Stamp): boolean {
     if (deadline <= this.#abandoned) return false;
     this.push(deadline);

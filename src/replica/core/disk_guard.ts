@@ -1,9 +1,10 @@
 /**
- * Decides whether a replica has disk space for new writes. Puts stop first, so that the reserve of the store
- * is left for deletes and for the work that frees their space.
+ * Decides whether a replica has disk space for new writes. Puts stop first, so that the reserve of the store is left
+ * for deletes and for the work that frees their space.
  *
- * The replica's own records, such as votes and floors, are never refused here. They are small, and without
- * them no delete could finish.
+ * The replica's own records are never refused here. They are small, and deletes depend on them: a Raft group needs
+ * stored votes to elect a leader, and tombstones are removed only after the replica has stored up to which stamp it has
+ * every write.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -137,7 +137,11 @@ export function nextUnavailable(
   };
 }
 
-/** A replica that may lack siblings cannot coordinate writes (HAZARD H10). */
+/**
+ * A replica that is still fetching its keys cannot coordinate writes in a keyspace with siblings. It may lack its own
+ * earlier versions of the key, and a client that reads the new version could then replace those without having seen
+ * them (HAZARD H10).
+ */
 export function lacksSiblings(selfId: ReplicaId): Failure {
   return {
     code: "unavailable",
@@ -363,7 +367,10 @@ export function tooLate(selfId: ReplicaId, stamp: Stamp, limit: Stamp): Failure 
   };
 }
 
-/** A directory that missed a collection of tombstones could bring back deleted keys (HAZARD H14). */
+/**
+ * The peers have removed tombstones that this replica's directory has never seen, so it could bring back deleted keys
+ * (HAZARD H14).
+ */
 export function leftOut(id: ReplicaId): Failure {
   return {
     code: "unavailable",

@@ -1,12 +1,15 @@
 /**
- * Detects forwarded requests that arrive twice. Why: the network may repeat a message, and a write that is
- * coordinated twice may overwrite another client's write made in between.
+ * Detects forwarded requests that arrive twice. The network may repeat a message, and a write that is coordinated twice
+ * may overwrite another client's write made in between.
+ *
+ * A request is identified by its sender, its request number (`round`), and its `life`: a number that the sender chooses
+ * anew at each start.
  * @module
  */
 
 /**
- * The maximum number of `life` values (sender incarnations) remembered per peer. Why: a peer uses two values
- * each time it starts, and messages may arrive after their sender has restarted.
+ * The maximum number of `life` values remembered per peer. A peer chooses two values at each start, one for eventual
+ * and one for strong keyspaces, and messages may arrive after their sender has restarted.
  */
 const INCARNATIONS_MAX = 4;
 

@@ -38,7 +38,7 @@ export class PeerClocks {
     /** The caller keeps this map up to date. */
     readonly peers: PeerEpochs;
     readonly isAlive: (id: ReplicaId) => boolean;
-    /** Whether a peer without a known epoch can be taken for an added member that has not started yet. */
+    /** Whether a peer of which no data directory is known can be taken for an added member that has not started yet. */
     readonly knowsAddedMembers: () => boolean;
     readonly warnings: Warnings;
   }) {

@@ -173,7 +173,7 @@ interface Flight {
   /** The bytes that the peer must read from its store to answer the page. */
   readonly readBytes: number;
   readonly sentMs: number;
-  /** The time of the last attempt. */
+  /** The time at which the page was last sent or repeated. */
   triedMs: number;
   /** False once the page or its probe has arrived. */
   isOnLink: boolean;
@@ -191,8 +191,8 @@ export class Transfer<Page> {
   /** The latest send time among the pages that have arrived. A missing page that was sent earlier may be lost. */
   #arrivedUntilMs = -Infinity;
   /**
-   * The time from sending a page to its acknowledgement, including the peer's sync, for the last acknowledged page.
-   * It is 0 unless the page's probe was answered first.
+   * For the last acknowledged page: the time from sending it to its acknowledgement, including the peer's sync. It is 0
+   * unless the small message that followed the page (`link_probe.ts`) was answered before the page itself.
    */
   #answerMs = 0;
 

@@ -139,7 +139,8 @@ export class Trace {
   }
 
   /**
-   * Appends the steps of a coordinator whose answer is not final, omitting its `level_met` or `failed` step.
+   * Appends the steps of a coordinator whose answer does not go to the client now, for example because the request is
+   * sent to another coordinator. Omits its final step, `level_met` or `failed`.
    */
   onSetAside(result: Result<Reply, Failure>, askedMs: number): void {
     this.#join(result, askedMs, { hasEnded: false });
