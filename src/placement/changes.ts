@@ -164,16 +164,17 @@ export function beforeJoint({ joint: _joint, ...agreed }: Agreed): Agreed {
 }
 
 /**
- * The gap between the configuration numbers that different members choose for a forced change. It should exceed the
- * number of changes that one side of a partition makes before the sides meet again.
+ * The gap between the configuration numbers that different members choose for a change without a majority, if they
+ * cannot use the time (`afterForce`). It should exceed the number of changes that one side of a partition makes before
+ * the sides meet again, so that the two sides do not reach the same number.
  */
 const BRANCH_NUMBERS = 32;
 
 /**
- * Numbers a forced change, which one replica makes without a majority. The number is normally the wall-clock time.
- * If the clock is behind `after`, the last number, each member adds a different multiple of `BRANCH_NUMBERS` to
- * `after`. Otherwise two members could force different configurations with the same number, and neither would
- * replace the other.
+ * Numbers a forced change, which one replica makes without a majority. The number is normally the wall-clock time in
+ * milliseconds, so that the later of two forced changes wins. If the clock is behind `after`, the number of the
+ * previous configuration, each member adds a different multiple of `BRANCH_NUMBERS` to `after`. Otherwise two members
+ * could force different configurations with the same number, and neither would replace the other.
  */
 export function afterForce(
   after: number,
@@ -256,8 +257,9 @@ function leavingOf(agreed: Agreed, more: readonly ClusterTable[] = []): Pick<Agr
 }
 
 /**
- * Adds the keyspaces that are created during a move to the former content. Such a keyspace starts on the former
- * members, because only they remain if the move is cancelled. It then moves like all other keyspaces.
+ * Adds the keyspaces that are created during a move to `former`, the configuration from which the move began. Such a
+ * keyspace starts on the former members, because only they remain if the move is cancelled. It then moves like all
+ * other keyspaces.
  */
 function withCreated(former: ClusterTable, next: ClusterConfig, dropped: object): ClusterTable {
   const count = memberTables(former).length;

@@ -174,8 +174,8 @@ function isHandedOver(keyspace: Keyspace): boolean {
 }
 
 /**
- * Returns `counting` plus the keyspaces that `next` recreates, each placed on the replicas that have its
- * data.
+ * Returns `counting`, the configuration whose replicas now count towards levels, plus the dropped keyspaces that `next`
+ * creates again. Each of these is placed on the replicas that have its data.
  */
 export function withDropped(counting: ClusterConfig, next: ClusterConfig, agreed: Agreed): ClusterConfig {
   const again = [...next.keyspaces].flatMap(([name, keyspace]): [string, KeyspaceConfig][] => {

@@ -80,9 +80,10 @@ export function purgedIn(store: StoreReader, { agreement, keyspaces }: ClusterCo
   if (agreement === undefined || agreement.number === 0) return {};
   const { purged = {} } = agreement;
   const layout = store.get(FILLED_KEY);
-  // A stored layout shows whether the directory last ran before the purge. A directory that has never had all its
-  // data has no layout, so compare the kinds instead. Its keys came from the current members, but it may have
-  // recorded its kinds from an outdated cluster file.
+  // The stored layout (`layout.ts`) has the number of the last configuration that the directory ran, and so shows
+  // whether its data is older than the purge. A directory that has never had all its data has no layout. Its keys came
+  // from the current members, and so need no purge. But it may have recorded its kinds from an outdated cluster file,
+  // so compare these with the configured kinds.
   const isOld = ([name, kind]: [string, string]): boolean => {
     if (layout !== undefined) {
       return Object.hasOwn(purged, name) && highestRun(decodeLayout(layout)) < purged[name]!;

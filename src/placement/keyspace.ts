@@ -1,4 +1,11 @@
-/** A keyspace parses keys, maps them to store keys, and finds their replicas. @module */
+/**
+ * A keyspace parses keys, maps them to store keys, and finds their replicas.
+ *
+ * Keys are placed by *cell*: a position on the hash ring, or a single byte key. A *move* gives keys to other replicas
+ * in three steps. In an eventual keyspace, requests need their consistency level among the old replicas in `copy`,
+ * among both the old and the new ones in `joint`, and among the new ones in `hand over`.
+ * @module
+ */
 import { assert } from "../base/assert.ts";
 import { type ByteString, textOfByteString, utf8ByteString } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -55,7 +62,10 @@ export class Keyspace {
    * with different cell counts, each key has its own cell.
    */
   readonly cellCount: number;
-  /** The number of positions that `replicasOfPlace` accepts. Depends only on the key type. */
+  /**
+   * The number of places that `replicasOfPlace` accepts: one for each byte key, or for text keys one for each position
+   * on the hash ring.
+   */
   readonly placeCount: number;
   /** The replicas that count towards consistency levels. */
   readonly #placement: Placement;
@@ -75,7 +85,10 @@ export class Keyspace {
    * the same replicas count for each key.
    */
   readonly countingName: string;
-  /** A hash of `countingName` and, during a move, of the second placement and whether the step is joint. */
+  /**
+   * A hash of `countingName`. During a move of an eventual keyspace it also covers the placement to or from which the
+   * keys move, and whether the move is in its step `joint`.
+   */
   readonly placementHash: string;
   /**
    * The replicas that a strong keyspace had before the current move, excluding permanently lost replicas;
@@ -199,20 +212,26 @@ export class Keyspace {
     return this.#former!.replicas[this.#former!.indexOf(cell)]!;
   }
 
-  /** One cell of each range in which neither the present nor the former replicas change. */
+  /**
+   * Divides the cells into ranges within which all cells have the same present replicas and the same former replicas,
+   * and returns one cell of each range.
+   */
   sampleCells(): number[] {
     return [...this.#placement.lastCells(), ...this.#former?.lastCells() ?? []];
   }
 
   /**
-   * The replicas of a position, in id order. `place` is a byte key, or the hash cell of a text key. Unlike
-   * cells, these positions are the same for every partitioner.
+   * The replicas of a place, in id order. A place is a byte key, or the position of a text key on the hash ring. Unlike
+   * its cell, the place of a key is the same for every partitioner.
    */
   replicasOfPlace(place: number): readonly ReplicaId[] {
     return this.#listAt(this.#placement, place);
   }
 
-  /** Like `replicasOfPlace`, but with all replicas that store the position during a move. */
+  /**
+   * Like `replicasOfPlace`, but during a move includes the replicas that store the keys without counting towards
+   * levels.
+   */
   holdersOfPlace(place: number): readonly ReplicaId[] {
     return this.#listAt(this.#stored, place);
   }

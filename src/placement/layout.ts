@@ -22,8 +22,8 @@ export interface Layout {
   /** Set on the layout with which the cluster was bootstrapped. */
   readonly founding?: true;
   /**
-   * Set from when the directory is found to be an older copy of itself until it is complete again. Meanwhile it may
-   * lack keyspaces that this layout does not list.
+   * Set from when the directory is found to be an older copy of itself, or to be back in use after another directory,
+   * until it is complete again. Meanwhile it may lack keyspaces that this layout does not list.
    */
   readonly partial?: true;
   /** The number of the last configuration that the directory has run. */
@@ -72,16 +72,16 @@ export function leftOf(before: Layout, now: Layout): Layout {
 }
 
 /**
- * The layout to store for a directory that is complete for `before`, when it adopts an agreed configuration with
- * the layout `now`. Keyspaces for which the directory may lack keys are marked as outdated.
+ * The layout to store for a directory that is complete for `before`, when it adopts an agreed configuration with the
+ * layout `now`. Keyspaces for which the directory may lack keys are marked as outdated.
  *
- * A replica has all its new keys by the end of a move's joint step, so a directory that ran that step is complete
- * for the new placement. A directory is outdated if it missed that step, or ran a configuration that a forced
- * change has undone.
+ * A replica has all its new keys by the end of a move's joint step, in which writes go to both the old and the new
+ * replicas. So a directory that ran that step is complete for the new placement. A directory is outdated if it missed
+ * that step, or ran a configuration that a change without a majority (`forced`) has undone.
  *
- * A keyspace that the directory does not know yet counts as complete, because new keyspaces are empty. There are
- * two exceptions: the keyspace was recreated with its old data (`revived`), or the directory may have lost data,
- * and with it the keyspace (for example if `isWhole` is false).
+ * A keyspace that the directory does not know yet counts as complete, because new keyspaces are empty. There are two
+ * exceptions: the keyspace was recreated with its old data (`revived`), or the directory may have lost data, and with
+ * it the keyspace (for example if `isWhole` is false).
  */
 export function followed(
   before: Layout,

@@ -17,12 +17,13 @@ import {
 } from "./store_keys.ts";
 
 /**
- * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces, the replica
- * fetches the keys in the same way as after a placement change. In strong keyspaces, the replica rejoins the
- * Raft group as a new member.
+ * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces, the replica fetches the
+ * keys in the same way as after a placement change. In strong keyspaces, the replica rejoins the Raft group as a new
+ * member.
  *
- * Returns undefined if the directory is from an old version, or if the peers may not have the lost data. The
- * peers may lack the replica's votes and floors, its Raft logs, the log of its feed, and unreplicated keys.
+ * Returns undefined if the directory is from an old version, or if the peers may not have the lost data. That is so for
+ * unreplicated keys, and for the replica's own records, such as its votes, its Raft logs, and its log of the writes
+ * that it has coordinated.
  */
 export function writesForLost(
   lost: readonly KeyRange[],
@@ -63,8 +64,8 @@ export function writesForLost(
 }
 
 /**
- * Marks the local Raft member as damaged, which excludes it until the group has replaced it. Fetching a
- * snapshot is not enough. Why: the snapshot would replace this member's log, and a quorum may need the
+ * Marks the local Raft member as damaged, so that it does not vote until the group has replaced it with a new member.
+ * Fetching a snapshot is not enough: the snapshot would replace this member's log, and a quorum may need the
  * acknowledged entries in that log.
  */
 function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
@@ -76,9 +77,9 @@ function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
 }
 
 /**
- * Resets the tombstone collection floors of outdated keyspaces in the record at `FLOORS_KEY`. Why: a replica
- * rejects versions at or below its floor as already known, and so could not fetch the lost versions again.
- * The names are those on disk (`replica/feed/floor_record.ts`).
+ * Resets the floors of outdated keyspaces in the record at `FLOORS_KEY`. A floor is a stamp up to which the replica has
+ * every write. The replica rejects versions at or below its floor as already known, and so could not fetch the lost
+ * versions again. `replica/feed/floor_record.ts` explains the stored fields `floor` and `own`.
  */
 function withoutFloors(record: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
   const { keyspaces, ...kept } = JSON.parse(decodeText(record));

@@ -4,7 +4,7 @@
  * ```
  * "d" keyspace 00 key            the versions of a key (versions/record.ts)
  * "h" target 00 keyspace 00 key  a hint of an earlier quartet version (replica/feed/old_hint.ts)
- * "o" stamp as 8 bytes           the log of the feed: the keys of a write batch (replica/feed/log_record.ts)
+ * "o" stamp as 8 bytes           the keys of a write batch that this replica coordinated (replica/feed/log_record.ts)
  * "c" name                       state of this replica; see CEILING_KEY and the keys after it
  * "p"                            never stored; see PROBE_KEY
  * "m" replica id                 the known epochs of a member (JSON)
@@ -22,7 +22,7 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import type { KeyRange } from "../ports.ts";
 import type { Stamp } from "../versions/stamp.ts";
 
-/** The clock's ceiling: all stamps created so far are below it (HAZARD H6). */
+/** The ceiling of the hybrid clock: an upper bound on all stamps that this replica has issued (HAZARD H6). */
 export const CEILING_KEY = "cceiling" as ByteString;
 
 /**
@@ -34,16 +34,28 @@ export const FILLED_KEY = "cfilled" as ByteString;
 /** The kind of each keyspace that this directory has or had (JSON; `key_kinds.ts`). */
 export const KEYS_KEY = "ckeys" as ByteString;
 
-/** The replica's lowest position and its floors (JSON; `replica/feed/floor_record.ts`). */
+/**
+ * The stamps up to which this replica has every write in each keyspace (its floors), and the stamp up to which it
+ * refuses late write batches (JSON; `replica/feed/floor_record.ts`).
+ */
 export const FLOORS_KEY = "cpromise" as ByteString;
 
-/** By origin: the stamp ranges for which this replica has every write (JSON; `replica/feed/spans.ts`). */
+/**
+ * For each coordinator of writes (origin): the ranges of stamps in which this replica has all its writes (JSON;
+ * `replica/feed/spans.ts`).
+ */
 export const SPANS_KEY = "cspans" as ByteString;
 
-/** Pairs of a reader and its cursor in the local feed (JSON; `replica/feed/positions.ts`). */
+/**
+ * For each member: the stamp up to which it has received the writes that this replica has coordinated, apart from known
+ * gaps (JSON; `replica/feed/positions.ts`).
+ */
 export const CURSORS_KEY = "ccursors" as ByteString;
 
-/** The starts of this directory, and the last known start of each peer (JSON; `replica/directory/lineage.ts`). */
+/**
+ * The latest starts of the process on this directory, and the last known start of each peer. They serve to detect a
+ * directory that was replaced by an older copy (JSON; `replica/directory/lineage.ts`).
+ */
 export const LINEAGE_KEY = "clineage" as ByteString;
 
 /** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */
@@ -212,8 +224,9 @@ export function partsOfHintKey(
 }
 
 /**
- * The store key of a write batch's record in the log of the feed. `stamp` is the first stamp of the write batch.
- * Requires: this replica created the stamp, so that the stamp is unique.
+ * The store key of a write batch's record in the feed log, which lists the writes that this replica has coordinated,
+ * for hinted handoff. `stamp` is the first stamp of the write batch. Requires: this replica created the stamp, so that
+ * the stamp is unique.
  */
 export function feedLogKey(stamp: Stamp): ByteString {
   return `o${stampText(stamp)}` as ByteString;
