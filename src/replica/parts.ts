@@ -310,7 +310,10 @@ export class Parts extends Services {
     return reason === undefined ? {} : { reason: reason.text, needs_operator: reason.needsOperator };
   }
 
-  /** Raises the ceiling of the clock, so that after a restart the clock is not behind the stored stamps. */
+  /**
+   * Raises the stored bound at which the hybrid clock restarts (its ceiling), so that after a restart the clock is not
+   * behind the stamps that this replica has stored.
+   */
   onObserved(): void {
     if (this.shared.isReady() && !this.shared.queue.isDiskFull) this.writes.renewCeiling({ isSeen: true });
   }

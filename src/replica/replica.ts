@@ -190,8 +190,9 @@ export class Replica {
     const { peers, directory } = this.#parts;
     const effects = peers.withHeartbeats(this.#queue.take());
     if (directory.state !== "astray") return effects;
-    // This directory has founded a second cluster by mistake, so send nothing to its peers. Otherwise it could draw a
-    // peer back into that cluster after the peer was rebuilt in order to leave it.
+    // This directory has started a second cluster of the same name by mistake, so send nothing to its peers in that
+    // cluster. An operator may have wiped such a peer so that it rejoins the real cluster, and a message could draw it
+    // back into the second one.
     return effects.filter((effect) =>
       effect.kind !== "send" || !effect.envelope.to.some((id) => peers.has(id))
     );
@@ -353,8 +354,9 @@ export class Replica {
         positions.onHeartbeat(from, message);
         peers.onHeartbeat(from, message);
         forwards.onHeard(from);
-        // Stop here if the sender may belong to another cluster. Its floors could make this directory conclude that
-        // it has missed the removal of tombstones, and enter the final state "left out".
+        // Stop here if the sender may belong to another cluster. Its heartbeat says up to which stamps it removes
+        // tombstones. This directory could wrongly conclude that it has missed those tombstones, and stop counting
+        // until an operator steps in (the state "left out").
         if (configuration?.mayBeForeign(from)) return;
         if (this.#isReady) this.#parts.pushes.onHeartbeat(message);
         if (peers.isRecovered) collecting.onHeartbeat(from, message);
