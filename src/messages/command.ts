@@ -88,7 +88,7 @@ export type Obstacle =
   | "not_integer"
   /** The new value of the counter would be out of range. */
   | "out_of_range"
-  /** The results would exceed `room`. */
+  /** The results would exceed the size limit in `TransactionCommand.room`. */
   | "too_large";
 
 /** The result of a transaction. */
@@ -122,8 +122,8 @@ export type CommandResult =
   /** The expired values are removed. */
   | { readonly kind: "swept" }
   /**
-   * The client is not registered, or the outcome of this write is no longer kept. The command was not applied
-   * now, but may have been applied before.
+   * For an exactly-once write: the client is not registered, or the result of this write is no longer kept. The command
+   * was not applied now, but may have been applied before.
    */
   | { readonly kind: "expired" };
 

@@ -31,7 +31,10 @@ export interface WriteMessage {
    * stamp, up to the last entry. Absent if there may be other such writes, or if the keyspace keeps siblings.
    */
   readonly after?: number;
-  /** The sender's directory epoch, if the writes belong to its feed. */
+  /**
+   * The epoch (id) of the sender's data directory, sent with client writes and hints. The receiver ignores a message
+   * that arrives after that directory was replaced.
+   */
   readonly epoch?: string;
 }
 
@@ -70,7 +73,10 @@ export interface ReadMessage {
   readonly round: number;
   readonly keyspace: string;
   readonly key: WireKey;
-  /** The writes that the client's session has seen, for `covered` in the answer (HAZARD H12). */
+  /**
+   * The vector clock of the client's session, which names the writes that the session has seen. The answer says in
+   * `covered` which of these writes the replica has (HAZARD H12).
+   */
   readonly vector?: Vector;
 }
 
@@ -81,11 +87,12 @@ export interface AnswerMessage {
   readonly versions: readonly Version[];
   /** The sender is recovering, so the answer does not count towards any level. */
   readonly recovering?: true;
-  /** The indexes of the entries in the request's `vector` that the sender's copies are known to cover. */
+  /** The indexes of the entries in the request's `vector` whose writes the sender is known to have. */
   readonly covered?: readonly number[];
   /**
-   * Present only if `versions` is empty. The sender has seen all versions up to this stamp, so any such
-   * version that another replica still stores has been deleted (HAZARD H30).
+   * Present only if `versions` is empty. The sender has received all writes up to this stamp, and yet has no copy of
+   * the key. So a version up to this stamp that another replica still stores was deleted, and the sender has already
+   * removed the tombstone (HAZARD H30).
    */
   readonly floor?: number;
 }
@@ -129,8 +136,8 @@ export interface ForwardMessage {
   readonly type: "forward";
   readonly round: number;
   /**
-   * Identifies the message together with `round`, so that duplicates are detected. The sender uses new values
-   * after each start. The value is 0 for watches, which may be repeated.
+   * A number that differs for each start of the sender. Together with `round` it identifies the message, so that the
+   * receiver can detect duplicates. It is 0 for watches, for which a duplicate does no harm.
    */
   readonly life: number;
   readonly request: ForwardedRequest;
@@ -181,11 +188,11 @@ export const FILLED = record({
   more: flag(),
   /** The keyspace may be new: the sender's disk had no complete copy of it when the process started. */
   "unknown?": marker,
-  /** The sender has all keys that the current layout assigns to it. */
+  /** The sender has all keys that the current configuration assigns to it. */
   "whole?": marker,
   /**
-   * The sender has only keys that the layout assigns to it, so an anti-entropy pass finds everything that the
-   * receiver needs.
+   * The sender has no keys left over from an earlier placement. Anti-entropy compares only keys that are assigned to
+   * both replicas, so it can then find every key that the receiver needs from the sender.
    */
   "own?": marker,
 });
@@ -206,7 +213,7 @@ export const SCAN = record({
   /** Asks for the keys in descending order, starting below `before`. `last` is then the least key of the page. */
   "reverse?": marker,
   "before?": key,
-  /** Raises `limit` to `SCAN_COUNT_MAX`. */
+  /** Asks for up to `SCAN_COUNT_MAX` keys, which is more than `limit` can express. Used when most keys are deleted. */
   "wide?": marker,
   /** The digest of the sender's records that both replicas should have; see `replica/eventual/scan_digest.ts`. */
   "digest?": count(),
