@@ -125,8 +125,8 @@ export class WriteBatch {
   /** Whether the batch no longer waits for other replicas, because its deadline has passed. */
   isTimedOut = false;
   /**
-   * Whether the batch was put aside because the local disk was full. The traces of its writes end at that
-   * point.
+   * Whether the batch was sent, but has had to wait for room on the local disk. The traces of its writes end when the
+   * wait begins.
    */
   isDelayed = false;
   /** The number of writes whose clients have no answer yet. */
@@ -287,11 +287,11 @@ export class WriteBatch {
 }
 
 /**
- * An upper bound for the size of a write on disk. Includes its entry in the log of the feed,
- * but not the ids of its replicas.
+ * An upper bound for the size of a write on disk. Includes its entry in the log from which hints are sent
+ * (`feed/feed_log.ts`), but not the ids of its replicas.
  */
 export function bytesOf({ request: { keyspace, key }, record }: PendingWrite): number {
-  // The keyspace name appears twice: in the store key and in the log of the feed.
+  // The keyspace name and the key appear twice: in the store key, and as JSON in the log from which hints are sent.
   return 2 * keyspace.name.length + (JSON_CHARS_MAX + 1) * key.length + record.length + WRITE_SLACK_BYTES;
 }
 
@@ -301,8 +301,9 @@ export function hasRoom(batch: WriteBatch, bytes: number, bytesMax: number): boo
 }
 
 /**
- * Appends the store writes of a batch to `storeWrites`, and returns that array. The versions come first. If
- * the batch may need hints, its record for the log of the feed follows (HAZARD H8).
+ * Appends the store writes of a batch to `storeWrites`, and returns that array. The versions come first. If the batch
+ * may need hints, a record that lists its keys follows, so that the hints survive a crash (`feed/feed_log.ts`, HAZARD
+ * H8).
  */
 export function withWritesOf(batch: WriteBatch, storeWrites: StoreWrite[]): readonly StoreWrite[] {
   for (const { request: { keyspace, key }, record } of batch.writes) {

@@ -118,8 +118,9 @@ export class LocalCopies {
     const incoming: Incoming[] = [];
     const refused: RefusedEntry[] = [];
     const { entries, cause, epoch } = message;
-    // Ignore a late write from a data directory that the peer has since replaced. The floors assume that the
-    // feed of a replaced directory delivers no more writes (`replica/feed/floors.ts`).
+    // Ignore a late write from a data directory that the peer has since replaced. Tombstone collection assumes that no
+    // more writes arrive from a replaced directory (`replica/feed/floors.ts`), so such a write could bring back a
+    // deleted key.
     if (epoch !== undefined && peers.hasReplaced(from, epoch)) {
       return mark("copies: write of a replaced directory ignored");
     }

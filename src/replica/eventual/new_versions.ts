@@ -52,14 +52,17 @@ export class NewVersions {
     };
   }
 
-  /** The expiry time of a value. The TTL never starts before the latest expiry that the session has seen. */
+  /**
+   * The expiry time of a value. If the client's session has seen a value expire at some time, the TTL starts no earlier
+   * than that time.
+   */
   #deadlineOf(ttlMs: number, { session }: CausalTokens, stamp: Stamp): Pick<Version, "expires" | "extra"> {
     const { wallMs, isCertain } = this.#core.peers.clocks.ttlStart();
     const startMs = Math.max(wallMs, session?.expiredMs ?? 0);
     if (isCertain) return { expires: startMs + ttlMs };
-    // Too few clocks are known, so write a provisional expiry time together with the TTL
-    // (`versions/expiry.ts`). The wall clock may be behind after startup. Stamps never decrease, so use the
-    // stamp's time if that is later.
+    // The clocks of too few members are known to trust the time. So write a provisional expiry time together with the
+    // TTL, from which the replicas later compute the final one (`versions/expiry.ts`). The wall clock may be behind
+    // after startup. Stamps never decrease, so use the stamp's time if that is later.
     return { expires: Math.max(startMs, wallMsOf(stamp)) + ttlMs, extra: ttlField(ttlMs) };
   }
 

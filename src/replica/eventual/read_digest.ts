@@ -7,7 +7,7 @@ import type { Settings } from "../../config/cluster.ts";
 import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
 import { digestOf, type KeyspaceLeaves } from "../merkle/leaves.ts";
 
-/** The bytes that a message reserves for its digests, indexes, floors and punctuation. */
+/** The bytes that a message reserves for everything but keys and records: digests, other numbers and punctuation. */
 const SLACK_BYTES = 16 * 1024;
 
 /** Records are compared key by key, so the digest need not cover the key. */
@@ -24,9 +24,10 @@ export function readDigest(record: Uint8Array | undefined): number {
 }
 
 /**
- * The digest of the Merkle leaf of a key. Two replicas with equal leaves have the same records in that cell,
- * so a peer with the same digest need not read its copy. The coordinator sends this digest only for keys that
- * it has a record of: for a missing key, the answer must carry the peer's floor. Wire format.
+ * The digest of the Merkle leaf of a key's cell (its group of keys). Two replicas with equal leaves have the same
+ * records in that cell, so a peer with the same digest need not read its copy. The coordinator sends this digest only
+ * for keys that it has a record of: for a missing key, it needs the peer's full answer, which says up to which stamp
+ * the key is known to be deleted (`floor` in `AnswerMessage`). Wire format.
  */
 export function leafDigest(leaves: KeyspaceLeaves, key: ByteString): number {
   const cell = leaves.space.cellOf(key);

@@ -47,8 +47,8 @@ export interface ReadRoundOptions {
    */
   readonly isHandedOver?: boolean | undefined;
   /**
-   * In the joint step of a move, the replicas to which the key is moving. The read must reach its level among
-   * these replicas too.
+   * The replicas to which the key is moving, during the step of a move in which both the old and the new replicas count
+   * (the joint step). The read must reach its level among these replicas too.
    */
   readonly next?: Quorum | undefined;
 }
@@ -69,8 +69,8 @@ export class ReadRound {
   readonly #failed = new Set<string>();
   #merged: Versions = [];
   /**
-   * The greatest `floor` among the answers that count towards the level. Invariant: all versions in
-   * `#answers` have a greater stamp.
+   * The stamp up to which all versions of the key are known to be deleted: the greatest `floor` (see `onAnswer`) among
+   * the answers that count towards the level. Invariant: all versions in `#answers` have a greater stamp.
    */
   #floor = 0;
   /** The entries of the session's vector whose writes the answers include. */
@@ -128,8 +128,9 @@ export class ReadRound {
   }
 
   /**
-   * Returns the replicas that must be asked again. Their answers lack a version that was written in a
-   * session, and so may also lack versions that the writer had seen.
+   * Returns the replicas that must be asked again. Their answers lack a version that another answer has, and that was
+   * written in a session. So they may have answered before they got the versions that its writer had seen, which the
+   * reader must see too.
    *
    * The other replicas are not asked again. An answer that includes the version or a descendant is recent
    * enough. An answer is also recent enough if it was requested when the version was already known, because

@@ -215,9 +215,9 @@ export class Reads {
   }
 
   /**
-   * Whether the local copy counts towards levels, and every write of the key is sent to it. In the joint step
-   * of a move this is true of no replica, because some coordinators may already write only to the new
-   * replicas.
+   * Whether the local copy counts towards levels, and every write of the key is sent to it. In the joint step of a
+   * move, when both old and new replicas count, this is true of no replica, because some coordinators may already write
+   * only to the new replicas.
    */
   #hasEveryWrite(keyspace: Keyspace, key: ByteString, level: Level): boolean {
     return keyspace.replicasOf(key).includes(this.#core.selfId) && !this.#core.isRecovering() &&
@@ -392,8 +392,9 @@ export class Reads {
     }
     const { covered, floor = 0 } = answer;
     const { versions } = answer;
-    // The answer of a replica that missed a tombstone collection counts as a failure. Why: that replica does
-    // not use its copy, so a repair is useless.
+    // Treat the answer of a replica that missed a tombstone collection as a failure. That replica ignores its own
+    // copies, which may hold deleted values, and answers as if it had none. Its answer would look stale, and cause a
+    // useless read repair.
     if (!counts && this.#core.collecting.isPeerLeftOut(from)) pending.round.onFailure(from);
     else pending.round.onAnswer(from, versions, { counts, covered, floor });
     pending.request.trace?.answered(from, versions, { counts });

@@ -60,9 +60,9 @@ export class RecentWrites {
   #begunMs = 0;
   #askedNames: readonly string[];
   /**
-   * The time at which each keyspace changed its `coordination` to `spread`. Writes that this replica
-   * coordinated before the change were not remembered. So for one generation, the local copy of a key counts
-   * as a recent write.
+   * The time at which each keyspace changed its `coordination` to `spread`. Writes that this replica coordinated before
+   * the change were not remembered. So for `GENERATION_MS` after the change, the local copy of a key counts as a recent
+   * write.
    */
   readonly #spreadSinceMs = new Map<string, number>();
 

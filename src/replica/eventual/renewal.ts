@@ -6,11 +6,11 @@
  * coordinator therefore refuses the renewal if it knows of such a write. It cannot know of a write that is
  * still on its way from another coordinator.
  *
- * A stamp just above that of the renewed version would avoid this risk, because the renewal would then lose
- * to all later writes. But a replica cannot issue old stamps: it has promised its peers to issue none up to
- * the position that it has reported in its feed (`feed/positions.ts`). The peers rely on that promise. They
- * refuse older stamps, remove the tombstones that would supersede them, and tell sessions that they have all
- * writes up to the position.
+ * A stamp just above that of the renewed version would avoid this risk, because the renewal would then lose to all
+ * later writes. But a replica cannot issue old stamps. Its heartbeats tell each peer a stamp up to which the peer has
+ * its writes, which is a promise to issue no more stamps up to that one (`feed/positions.ts`). The peers rely on that
+ * promise. They refuse writes with older stamps, remove the tombstones that would supersede such writes, and tell
+ * sessions that they have all writes up to that stamp.
  * @module
  */
 import { hasExpiredValue } from "../../versions/expiry.ts";

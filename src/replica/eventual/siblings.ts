@@ -89,9 +89,9 @@ function besideOf(found: Uint8Array, context: Vector): { readonly count: number;
 /**
  * The `seen` field of a new version: the writer's context, truncated to `entriesMax` entries (HAZARD H13).
  *
- * Entries are removed only here. Why: removing entries during a merge could bring back superseded versions,
- * or keep the replicas from converging. Entries whose origin fails `isCurrent` are dropped first, beginning
- * with the oldest, because fewer replicas can still have their versions.
+ * Entries are removed only here. Why: removing entries during a merge could bring back superseded versions, or keep the
+ * replicas from converging. Entries whose origin is no current replica of the key (`isCurrent`) are dropped first,
+ * beginning with the oldest, because the versions that they name are the least likely to still exist.
  */
 export function seenOf(
   context: Vector | undefined,

@@ -1,6 +1,7 @@
 /**
- * Groups the single gets of one turn, so that they share one message to each peer, like the gets of a
- * `get_many`. Messages are sent only at the end of a turn anyway, so no get is delayed.
+ * Groups the single gets of one *turn* (the events that arrive together and are handled in one go), so that they share
+ * one message to each peer, like the gets of a `get_many`. Messages are sent only at the end of a turn anyway, so no
+ * get is delayed.
  * @module
  */
 import { mark } from "../../base/mark.ts";

@@ -1,6 +1,6 @@
 /**
- * The unfinished write batches of one replica: collects client writes into batches, sends and stores each
- * batch, answers its clients, and passes the keys that a replica missed to the log of the feed.
+ * The unfinished write batches of one replica: collects client writes into batches, sends and stores each batch,
+ * answers its clients, and keeps hints for the keys that a replica missed (`feed/feed_log.ts`).
  *
  * A batch is sent while the local disk commits it, or after the commit in keyspaces with siblings. Writes
  * that arrive while the disk is busy join the next batch. This way, many writes share messages and syncs.
@@ -178,7 +178,8 @@ export class WriteBatches {
     if (this.#open.length === 0) return;
     const batches = this.#open;
     this.#open = [];
-    // Sets `after` only if there is a single batch. Why: the stamps of several batches may interleave.
+    // Set `after` only if there is a single batch. It tells the replicas that the batch has all writes of this
+    // coordinator since that stamp, which may be false if the stamps of several batches interleave.
     if (batches.length === 1) batches[0]!.after = Math.max(this.#closedUntil, this.#positions.run);
     for (const batch of batches) {
       this.#closedUntil = Math.max(this.#closedUntil, batch.lastStamp);
@@ -322,8 +323,8 @@ export class WriteBatches {
   }
 
   /**
-   * Handles batches past their deadline, stores the batches that a full disk delayed, and tidies the feed's
-   * log.
+   * Handles batches past their deadline, stores the batches that a full disk delayed, and removes log records that no
+   * hint needs any more.
    */
   tick(): void {
     const { queue } = this.#core;
@@ -440,8 +441,8 @@ export class WriteBatches {
   }
 
   /**
-   * Adds the writes that replicas have missed to their backlogs. Without hinted handoff, these writes become
-   * a gap instead. Requires: every replica has acknowledged or failed.
+   * Keeps hints for the writes that replicas have missed. Without hinted handoff, only notes that those replicas lack
+   * writes (a gap, see `feed/positions.ts`). Requires: every replica has acknowledged or failed.
    */
   #finish(batch: WriteBatch): void {
     if (batch.hasHints && !batch.isOnDisk(batch.self)) return this.#delay(batch);
@@ -455,8 +456,9 @@ export class WriteBatches {
   }
 
   /**
-   * Leaves a batch unfinished until the local disk has room for it. Meanwhile, the cursors of the replicas
-   * that lack the batch cannot pass it (`feed/positions.ts`).
+   * Leaves a batch unfinished until the local disk has room for it, because hints are sent from the local copies.
+   * Meanwhile, a replica that lacks the batch is not told that it has this coordinator's writes beyond the start of the
+   * batch (`feed/positions.ts`).
    */
   #delay(batch: WriteBatch): void {
     batch.isDelayed = true;

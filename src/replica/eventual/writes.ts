@@ -1,6 +1,10 @@
 /**
- * Coordinated puts and deletes: checks whether a write can succeed, assigns it a stamp, and adds it to the
- * next write batch.
+ * Coordinated puts and deletes: checks whether a write can succeed, assigns it a stamp, and adds it to the next write
+ * batch.
+ *
+ * The clock issues stamps only below its *ceiling*, an upper bound that is stored on disk so that no stamp is repeated
+ * after a restart (`core/clock.ts`). A write that finds no stamp left below the ceiling is *parked* until a higher
+ * ceiling is stored.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -246,9 +250,9 @@ export class Writes {
    * The replica sets that must each reach the level for a write that goes to both the old and the new
    * replicas of a moving key. Undefined if the write goes only to the `current` replicas.
    *
-   * In the joint step, both sets must reach the level. Just after that step, a peer that is still in it may
-   * forward a write to a former replica. The former replica coordinates the write, but only the current
-   * replicas count.
+   * In the joint step of a move, both sets must reach the level. When this replica has moved on to the next step, a
+   * peer that is still in the joint step may forward a write to a former replica. The former replica coordinates the
+   * write, but only the current replicas count.
    */
   #quorumsOf(
     { keyspace, key, level, isForwarded }: WriteRequest,
@@ -278,8 +282,9 @@ export class Writes {
   tick(): void {
     for (const id of this.#outdated.splice(0)) this.#core.queue.refuse(id, failures.OUTDATED_RENEWAL);
     if (!this.#isPrepared && this.#core.peers.clocks.isTimeConfirmed) {
-      // The first ceiling waits until the time is confirmed. Why: only the clocks of peers can show that the
-      // local clock is wrong, and stamps never go back below a ceiling.
+      // Store the first ceiling only once the local wall clock can be trusted, usually because a peer has sent its
+      // time. The ceiling is computed from the wall clock, and a restart continues from the ceiling. So a wall clock
+      // that is ahead would leave the stamps ahead even after it is corrected.
       this.#isPrepared = true;
       if (this.#clockProblem() === undefined) this.renewCeiling();
     }
@@ -298,8 +303,8 @@ export class Writes {
   }
 
   /**
-   * Whether a higher ceiling may be stored. False while some peers are live but no peer has sent its time
-   * since startup. Why: the local clock may be wrong, and stamps never decrease.
+   * Whether a higher ceiling may be stored. False while some peer is live but the local wall clock has not been checked
+   * yet (`isTimeConfirmed`). A clock that is ahead would give a ceiling that is too high, and stamps never decrease.
    */
   get #mayRenew(): boolean {
     const { peers } = this.#core;
@@ -307,8 +312,9 @@ export class Writes {
   }
 
   /**
-   * Stores a higher clock ceiling when due, and then resumes the parked requests. Requires: `#clockProblem`
-   * returns undefined, or `isSeen` is set.
+   * Stores a higher clock ceiling when due, and then resumes the parked requests. Requires: `#clockProblem` returns
+   * undefined, or `isSeen` is set, which raises the ceiling only above the stamps that the clock has observed, whatever
+   * the wall clock says.
    */
   renewCeiling(due: { readonly isSeen?: boolean } = {}): void {
     const { queue } = this.#core;
