@@ -1,13 +1,16 @@
 /**
- * The log of this replica's feed, and the backlog of each reader: the keys that the reader has missed.
+ * Remembers which writes of this replica its peers have missed, for hinted handoff. The *feed* is the stream of writes
+ * that this replica coordinates, and each peer is a *reader* of it. A reader's *backlog* is the set of keys whose
+ * writes it has missed. The *log* is the form of the backlogs on disk.
  *
  * Each write batch is stored together with a record of its keys (`log_record.ts`). The record is removed once no
  * backlog needs it. A backlog has each key once, and points to the last record that names the key. So the log
  * grows with the number of missed keys, not with the number of writes. Users see each entry of a backlog as a
  * *hint*.
  *
- * Backlogs are kept only in memory. After a restart, a reader's backlog is rebuilt from the records that
- * list the reader and lie above its stored cursor (HAZARD H8).
+ * Backlogs are kept only in memory. After a restart, a reader's backlog is rebuilt from the records that list the
+ * reader and lie above its stored *cursor*, the stamp up to which the reader needs nothing more from the log
+ * (`positions.ts`, HAZARD H8).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -58,7 +61,10 @@ export interface LogRecord {
    * of earlier releases, which have it on disk.
    */
   readonly sinceMs: number;
-  /** Whether the record has versions of its own; see `Logged.record`. */
+  /**
+   * Whether the record contains the written versions, and not only their key. Only earlier releases wrote such records;
+   * see `Logged.record`.
+   */
   readonly hasVersions: boolean;
   /** The total length of the keys in the stored record. */
   storedBytes: number;
@@ -69,8 +75,9 @@ export interface LogRecord {
 }
 
 /**
- * The keys that a reader has missed, by their store keys. A record with versions of its own is listed under
- * the store key of the record instead. Why: a later record of the same key does not have these versions.
+ * The keys that a reader has missed, by their store keys. A record that contains the written versions (`hasVersions`)
+ * is listed under the store key of the record instead. Why: a later record of the same key does not have these
+ * versions.
  */
 export type Backlog = ReadonlyMap<ByteString, LogRecord>;
 
@@ -109,7 +116,9 @@ export class FeedLog {
     readonly settings: Settings;
     readonly counters: Counters;
     readonly peerIds: readonly ReplicaId[];
-    /** Called when the log gives up a key that the reader may lack. */
+    /**
+     * Called when a key is dropped from a reader's backlog, or does not fit into it, although the reader may lack it.
+     */
     readonly onGap: (id: ReplicaId) => void;
   }) {
     this.#queue = options.queue;
@@ -274,7 +283,8 @@ export class FeedLog {
   }
 
   /**
-   * Like `remove`, but gives up on a write that the reader may still lack, and so opens a gap for the reader.
+   * Like `remove`, but for a write that the reader may still lack. Calls `onGap`, because hinted handoff will no longer
+   * deliver that write.
    */
   drop(id: ReplicaId, name: ByteString, record: LogRecord): void {
     if (this.backlogOf(id).get(name) !== record) return;
@@ -342,7 +352,8 @@ export class FeedLog {
   }
 
   #hasRoom(reader: FeedReader, { storeKey, hasVersions }: LogRecord): boolean {
-    // Always accept a record that has versions of its own, because these versions may exist nowhere else.
+    // Always accept a record that contains the written versions, because its coordinator had no copy of the key, and
+    // these versions may exist nowhere else.
     if (hasVersions) return true;
     const { hintCountMax, hintBytesMax } = this.#settings;
     const memoryMax = Math.min(

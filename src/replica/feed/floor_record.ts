@@ -1,5 +1,6 @@
 /**
- * The stored floors of a data directory (`kept_floors.ts`). Disk format: only append.
+ * The stored floors of a data directory: the stamps that decide which tombstones it may remove (`kept_floors.ts`). Disk
+ * format: only append.
  *
  * ```
  * floors   JSON {"promise": lowest position, "keyspaces": {name: {"floor": stamp, "most": stamp,
@@ -15,14 +16,14 @@ import type { Stamp } from "../../versions/stamp.ts";
 
 /** The floors of one keyspace; see `floors.ts`. */
 export interface KeyspaceFloors {
-  /** The floor of this replica. */
+  /** The stamp up to which this replica has every write to its keys, or a newer version. */
   readonly localFloor: Stamp;
-  /** The lowest of the floors of all members. */
+  /** The lowest of the local floors of all members. Tombstones up to this stamp have reached every replica. */
   readonly commonFloor: Stamp;
   /**
-   * The stamp up to which this replica removes tombstones: the common floor at the last time that it had
-   * tombstones to remove. It does not follow the common floor in between, because a higher kept floor would
-   * leave out more of the replicas that were not members at the time (`tombstones/collecting.ts`).
+   * The stamp up to which this replica removes tombstones: the common floor at the last time that it had tombstones to
+   * remove. It is not raised without need, because a replica that returns after it was no member is barred from reads
+   * and anti-entropy if it has not received the writes up to the kept floor (`tombstones/collecting.ts`).
    */
   readonly keptFloor: Stamp;
   /** The greatest kept floor that this directory has had or heard of. */
@@ -38,7 +39,10 @@ export type StoredFloors =
     readonly layout?: string;
   };
 
-/** The whole record on disk: the lowest position, and the floors of each keyspace. */
+/**
+ * The whole record on disk: the stamp up to which the replica refuses client writes (`lowestPosition`), and the floors
+ * of each keyspace.
+ */
 export interface FloorRecord {
   readonly lowestPosition: Stamp;
   readonly keyspaces: Readonly<Record<string, StoredFloors>>;

@@ -1,9 +1,13 @@
 /**
- * Computes floors from the positions in the feeds (`positions.ts`). The *local floor* of a replica in a keyspace is
- * a stamp up to which the replica has every write to its keys, or a newer version. Members report their
- * local floors in heartbeats. The *common floor* is the lowest local floor of all members. A tombstone whose
- * stamp is at most the common floor has reached every replica, and no older version of its key can still
- * arrive unnoticed. So the tombstone can be removed (HAZARD H14).
+ * Computes the floors, which decide when a tombstone can be removed. They follow from the positions in the feeds
+ * (`positions.ts`): a *feed* is the stream of writes that one replica coordinates, a replica's *position* is the stamp
+ * up to which it has received a feed, and a *gap* is a range of the feed whose writes it may have missed and will not
+ * be sent.
+ *
+ * The *local floor* of a replica in a keyspace is a stamp up to which the replica has every write to its keys, or a
+ * newer version. Members report their local floors in heartbeats. The *common floor* is the lowest local floor of all
+ * members. A tombstone whose stamp is at most the common floor has reached every replica, and no older version of its
+ * key can still arrive unnoticed. So the tombstone can be removed (HAZARD H14).
  *
  * The *lowest position* of a replica is the lowest of its positions in all feeds. The replica stores this
  * stamp, or a lower one, on disk, and from then on refuses write batches up to the stored stamp. A floor
@@ -19,10 +23,10 @@
  * feed of r3   ────────────────────────────▶ 95
  * ```
  *
- * Nobody knows the last write in the feed of a lost data directory or a former member. So floors rise only
- * while all members have the same *view*: the same members, directories and placement. When its view changes,
- * each member reports the stamp of its clock, which is above every write that the member has received from
- * the ended feed. A floor cannot follow the feeds past these stamps; only passes raise it over them.
+ * Nobody knows the last write in the feed of a lost data directory or a former member. So floors rise only while all
+ * members have the same *view*: the same members, directories and placement. When its view changes, each member reports
+ * the stamp of its clock, which is above every write that the member has received from the ended feed. Those writes may
+ * have reached only some replicas, so a floor below these stamps can rise only through passes.
  *
  * Floors rise only while a tombstone or a gap waits for them. Why: each step costs a sync, and an idle
  * cluster needs none.
@@ -105,7 +109,10 @@ interface FloorsOptions {
   readonly isAlive: (peer: ReplicaId) => boolean;
   readonly isFull: (peer: ReplicaId) => boolean;
   readonly isRecovering: () => boolean;
-  /** Called after the clock has been advanced, so that a higher clock ceiling can be stored. */
+  /**
+   * Called after the hybrid clock has been advanced, so that the upper bound on its stamps, which is kept on disk, can
+   * be raised too (`core/clock.ts`).
+   */
   readonly onObserved: () => void;
 }
 
@@ -117,8 +124,8 @@ export class Floors {
   readonly #compared = new Map<ReplicaId, Stamp>();
   #view = "";
   /**
-   * The layout of the current view, and in `#viewBegan` the stamp of the clock when the view began.
-   * Heartbeats carry that stamp in the field `doubt`.
+   * The hash of the members and the placement in the current view, and in `#viewBegan` the stamp of the clock when the
+   * view began. Heartbeats carry that stamp in the field `doubt`.
    */
   #layout = "";
   #viewBegan: Stamp = 0;
@@ -231,8 +238,9 @@ export class Floors {
       return recovering || collection === undefined || collection.foreign?.includes(keyspace);
     });
     if (isHolding) return [selfId, ...holding];
-    // Name the members with another view only if there is no other cause. If this replica has not heard from
-    // just one member, its view differs from the views of all the others.
+    // Name the members with another view only if there is no other cause. A view includes the directories of all
+    // members. So if this replica has no heartbeat from just one member, its view differs from that of every peer, and
+    // all of them would be named.
     if (holding.length > 0) return holding;
     return peerIds.filter((id) => this.#heard.get(id)!.heartbeat.collection!.layout !== this.#view);
   }
@@ -284,8 +292,8 @@ export class Floors {
     }
     this.#restEndMs = nowMs + Math.floor(spaces.length * REST_MS_PER_KEYSPACE);
     for (const space of spaces) {
-      // Do not raise the floors of a keyspace whose keys are moving. The new replicas do not get the write
-      // batches at first, and may need versions of any age.
+      // Do not raise the floors of a keyspace whose keys are moving. Early in a move, client writes do not go to the
+      // new replicas. These replicas must copy versions of any age, and a higher floor could make them reject old ones.
       const { config } = space.keyspace;
       if (!isMoving(config) && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }
@@ -305,10 +313,10 @@ export class Floors {
   }
 
   /**
-   * Whether this directory has missed a tombstone collection in a keyspace in which it still has keys of
-   * other replicas. Those keys may have been deleted meanwhile. The only evidence is that the lowest position
-   * is below a peer's kept floor (`Collecting.missedUntil`), so the position must not rise until the keys are
-   * gone.
+   * Whether this directory still has keys that have moved to other replicas, in a keyspace in which peers have removed
+   * tombstones that it never received. Those keys may have been deleted meanwhile, and must not be handed over as live.
+   * The only evidence is that the lowest position is below the stamp up to which a peer has removed tombstones
+   * (`Collecting.missedUntil`). So the position must not rise until the keys are gone.
    */
   #hasOutdatedKeys(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
     const { lowest } = this.#options.keptFloors;
@@ -318,8 +326,9 @@ export class Floors {
   }
 
   /**
-   * Whether the floors must wait for a member that was removed while it was absent. For `hintAgeMaxMs`, that
-   * member may still come back with writes, which higher floors would reject.
+   * Whether the floors must not rise yet, because a member was removed from the cluster while it was unreachable. For
+   * `hintAgeMaxMs`, that member may still come back with writes that no other replica has, and higher floors would
+   * reject these writes as too old.
    */
   awaitsAbsent(): boolean {
     const { config: { agreement, settings }, queue } = this.#options;
@@ -346,8 +355,8 @@ export class Floors {
   #raiseLowest(): void {
     const { config, clock, positions, keptFloors, onObserved } = this.#options;
     const limit = Math.max(0, stampOf(Math.floor(this.#slowestWallMs - config.settings.tombstoneGraceMs)));
-    // Advance the clock even without writes. Otherwise the positions in an idle feed would never pass the
-    // tombstones.
+    // Advance the clock even without writes. Positions in this replica's feed cannot pass the clock's bound on disk,
+    // which `onObserved` raises. So on an idle replica they would otherwise never reach the stamps of the tombstones.
     clock.observe(limit);
     onObserved();
     keptFloors.raiseLowest(Math.min(limit, positions.lowest), () => this.#hasNews = true);
@@ -377,8 +386,9 @@ export class Floors {
       if (reach > localFloor) mark("floors: floor follows the feeds");
       localFloor = Math.max(localFloor, reach);
     }
-    // Members without keys of the keyspace have floors too. Why: a move may give them keys, and a replica
-    // whose lowest position is below a common floor is left out (`replica/tombstones/collecting.ts`).
+    // Include the members that store no keys of the keyspace. A move may give them keys later, and if tombstones had
+    // been removed above their lowest position, they would be barred from reads and anti-entropy
+    // (`replica/tombstones/collecting.ts`).
     const commonFloor = Math.min(
       localFloor,
       ...Array.from(reports.values(), (report) => floorIn(report.own, name)),

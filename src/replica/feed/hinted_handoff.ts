@@ -23,7 +23,10 @@ import { Transfer } from "../core/send_window.ts";
 import type { NamedEntry, WrittenMessage } from "../../messages/reads_and_writes.ts";
 import type { FeedLog, LogRecord } from "./feed_log.ts";
 
-/** The maximum number of keys in a batch. Why: a returning replica must not slow down client requests. */
+/**
+ * The maximum number of keys in a batch. The batches are small so that catching up a replica that has returned does not
+ * slow down client requests.
+ */
 const BATCH_MAX = 256;
 
 /** The maximum number of keys that are looked up for one batch. */
@@ -104,9 +107,10 @@ export class HintedHandoff {
   }
 
   /**
-   * Removes the hints that a successful anti-entropy pass with `id` has made unnecessary. Only hints up to the
-   * stamp `until` qualify, because the writes of this replica up to that stamp were on the local disk when the pass
-   * began. A hint stays if it has versions of its own, or if passes do not compare its keyspace.
+   * Removes the hints that a successful anti-entropy pass with `id` has made unnecessary. Only hints up to the stamp
+   * `until` qualify, because the writes of this replica up to that stamp were on the local disk when the pass began. A
+   * hint stays if it contains the written versions itself (`LogRecord.hasVersions`), or if passes do not compare its
+   * keyspace.
    */
   onCompared(id: ReplicaId, until: Stamp): void {
     const delivery = this.#deliveryTo(id);
@@ -172,7 +176,8 @@ export class HintedHandoff {
     delivery: Delivery,
   ): { readonly entries: NamedEntry[]; readonly sent: Hint[]; readonly bytes: number } {
     const { config: { settings }, peers, queue: { now } } = this.#core;
-    // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
+    // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line of the wire protocol, whose
+    // limit depends on that setting.
     const bytesMax = Math.min(BATCH_BYTES_MAX, settings.valueBytesMax + PAGE_SLACK_BYTES);
     // Measure the age of hints by the earlier of the local time and the time that most members agree on,
     // because the local clock may be wrong. Until the time is confirmed, no hint counts as old.
@@ -186,8 +191,8 @@ export class HintedHandoff {
       const [storeKey, logRecord] = hint;
       if (inFlight.has(storeKey)) continue;
       if (entries.length + 1 > delivery.allowance || ++lookups > LOOKUPS_MAX) break;
-      // The age starts no earlier than the stamp. Why: the local clock may have been wrong when the write was
-      // missed.
+      // Measure the age from the write's stamp if that is later than `sinceMs`. The local wall clock may have been
+      // behind when `sinceMs` was taken, which would make the hint look too old.
       const isOld = wallMs - Math.max(logRecord.sinceMs, wallMsOf(logRecord.stamp)) > settings.hintAgeMaxMs;
       if (isOld) mark("catch up: key dropped because of its age");
       const found = isOld ? "dropped" : this.#lookUp(id, hint);
@@ -276,9 +281,9 @@ export class HintedHandoff {
   }
 
   /**
-   * Pauses the delivery if the reason for the refusal is temporary. Otherwise drops the refused hints, which
-   * opens a gap. If they were kept, one undeliverable write would stop the reader's cursor, and with it the
-   * floors of all keyspaces.
+   * Pauses the delivery if the reason for the refusal is temporary. Otherwise drops the refused hints, and leaves their
+   * keys to anti-entropy. Keeping them would hold up tombstone collection in all keyspaces: while a reader has hints,
+   * it is not confirmed to have any later write of this replica (`positions.ts`).
    */
   #onRefused(id: ReplicaId, delivery: Delivery, sent: readonly Hint[], code: ErrorCode): void {
     if (code === "clock_skew") delivery.hasOldWrites = true;

@@ -2,8 +2,10 @@
  * Stores the lowest position and the floors of this replica (`floors.ts`), and decides which
  * received versions are too old to be stored (HAZARD H14).
  *
- * The lowest position is stored on disk before it is reported to peers. The kept floor is stored before any
- * tombstone up to it is removed.
+ * The *lowest position* is a stamp up to which this replica accepts no more client writes; it is stored on disk before
+ * it is reported to peers. The *floors* are stamps for each keyspace (`KeyspaceFloors`). One of them, the *kept floor*,
+ * is the stamp up to which this replica removes tombstones; it is stored before any of them is removed. A version up to
+ * that stamp may have been deleted by a tombstone that is gone, so storing it could undo a delete.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -97,13 +99,16 @@ export class KeptFloors {
     this.#reset(new Map(Object.entries(keyspaces)) as ByKeyspace);
     this.configure();
     if (!this.#isRestored) return;
-    // Discard the floors after a restore. The directories may have been copied at different times, so their
-    // floors differ, and each may have keys that the others lack.
+    // Discard the floors after a restore. The backups of the replicas may date from different times, so each may have
+    // old keys that the others lack, and the old floors would make the others reject these keys as deleted.
     this.#reset(new Map());
     this.#store(() => {});
   }
 
-  /** Resets the floors that another placement or other members make invalid. */
+  /**
+   * Applies a new configuration. Resets the floors that are no longer valid because the members or the placement of
+   * keys have changed.
+   */
   configure(): void {
     const layout = this.#layout();
     // Forget the floors of purged keyspaces, which have no data left. Keep those of a keyspace that was only
@@ -223,13 +228,14 @@ export class KeptFloors {
   }
 
   /**
-   * Adopts the kept floor of a peer as the limit for hints and repairs. Why: this replica may later get keys
-   * whose tombstones only the peer has removed.
+   * Adopts the kept floor of a peer, so that hints and read repairs up to that stamp are not stored here either. This
+   * replica may later be assigned keys whose tombstones only the peer has removed, and an old hint could bring such a
+   * key back.
    */
   hear(keyspace: Keyspace, highestKeptFloor: Stamp): void {
     const floors = this.of(keyspace.name);
-    // Do not adopt a floor above the lowest position. The peers reached that floor while this replica was not
-    // a member.
+    // Do not adopt a floor above the lowest position. No floor passes the lowest position of a member, so the peers
+    // reached that floor while this replica was not a member. `Collecting` handles that case.
     if (highestKeptFloor > floors.highestKeptFloor && highestKeptFloor <= this.#lowest) {
       this.#set(keyspace, { ...floors, highestKeptFloor });
     }
@@ -280,17 +286,17 @@ export class KeptFloors {
     const fresh = versions.filter(({ stamp }) => stamp > limit);
     if (fresh.length > 0) return { kind: "store", versions: fresh };
     // All versions are too old to be stored. A hint is acknowledged anyway, and a put is always refused. The
-    // acknowledgement of a repair counts towards a level, so it requires that this replica has the version or
-    // a newer one. That is certain only up to this replica's own floors: above them, it may still have to
-    // fetch keys that are new to it.
+    // acknowledgement of a read repair counts towards a consistency level, so this replica may send it only if it has
+    // received the version or a newer one. That is certain up to its own local or kept floor. It is not certain up to
+    // `limit`, which may come from a peer, because this replica may still have to fetch newly assigned keys.
     const { localFloor, keptFloor } = this.of(keyspace.name);
     const floor = collectsTombstones(keyspace.config) ? Math.max(localFloor, keptFloor) : limit;
     if (cause === "hint" || cause === "repair" && versions.every(({ stamp }) => stamp <= floor)) {
       mark("kept floors: late version already known");
       return { kind: "known" };
     }
-    // The write is refused instead of getting a new stamp. Why: some replicas may have stored the write with
-    // the old stamp, so the write would be applied twice.
+    // Refuse the write. Its coordinator does not repeat it with a newer stamp, because other replicas may have stored
+    // it with the old stamp, and it would then be applied twice.
     mark("kept floors: old write refused");
     const oldest = Math.min(...versions.map(({ stamp }) => stamp));
     return { kind: "refused", failure: failures.tooLate(this.#selfId, oldest, limit) };

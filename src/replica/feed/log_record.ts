@@ -25,7 +25,10 @@ export interface Logged {
   /** The keys that were written. Invariant: not empty. */
   readonly writes: readonly LoggedKey[];
   readonly targets: readonly ReplicaId[];
-  /** The versions for the targets, if the coordinator had no copy of the key. */
+  /**
+   * The written versions, to be sent to `targets`. Only earlier releases stored them, if the coordinator had no copy of
+   * the key.
+   */
   readonly record?: Uint8Array;
 }
 

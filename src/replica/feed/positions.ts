@@ -40,8 +40,8 @@ import { Spans, type StampRange } from "./spans.ts";
 const STORE_INTERVAL_MS = 500;
 
 /**
- * The spans are still stored for this long after the last local write. By then the other replicas have
- * usually reported their last writes, so the stored spans include them.
+ * `tick` keeps writing the spans to disk for this long after the last write to the local store. By then the heartbeats
+ * of the other replicas have usually reported their last writes, so the stored spans include them.
  */
 const SETTLE_MS = 1000;
 
@@ -180,7 +180,7 @@ export class Positions {
     this.#writeCount = queue.writeCount;
   }
 
-  /** The stamp at the start of this process. All writes of the process have greater stamps. */
+  /** The stamp of the clock when this process started. All writes that it coordinates have greater stamps. */
   get run(): Stamp {
     return this.#run;
   }
@@ -210,7 +210,8 @@ export class Positions {
   /** Opens a gap for a peer, or for the local disk, that missed a write and will not get it from the log. */
   onGap(id: ReplicaId): void {
     mark("positions: gap after a missed write");
-    // Record this replica's own span now. Why: the span is about to end, and no heartbeat reports it.
+    // If this replica has missed its own write, first record the span of its own feed that it has so far. The new gap
+    // ends that span, and no heartbeat reports a replica's own span to it.
     if (id === this.#options.selfId) this.#readOwnFeed();
     if (this.#members.has(id)) this.#openGap(this.#members.get(id)!);
   }
