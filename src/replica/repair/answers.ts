@@ -79,9 +79,9 @@ export class RepairAnswers {
     const entries: Entry[] = [];
     const wants: ByteString[] = [];
     let bytes = 0;
-    // A replica that is leaving the cluster sends every record that differs, even if the peer's record is
-    // newer. Normally it would request the newer record, merge it, and send back its own siblings. But a
-    // leaving replica may have no room to store the merged record.
+    // If this replica is leaving the cluster, send every record that differs, even if the peer's record is newer. The
+    // older record may have siblings that the peer lacks. Normally this replica would request the newer record, merge
+    // it, and then send those siblings back, but a leaving replica may have no room to store the merged record.
     const givesAll = isWithout({ content: this.#repair.core.config.content }, this.#repair.core.selfId);
     const bytesMax = Math.min(this.#repair.pageBytesMax, message.bytes_max ?? Infinity);
     let listBytes = 0;
@@ -132,8 +132,9 @@ export class RepairAnswers {
     if (keyspace === undefined) return;
     const { core } = this.#repair;
     const { round } = message;
-    // Versions that were sent to an earlier data directory of this replica are refused. Why: these versions
-    // may be older than deletes whose tombstones have already been removed (HAZARD H14).
+    // Refuse versions that were meant for an earlier data directory of this replica. They may have been delayed, and be
+    // older than deletes whose tombstones have been removed since, so storing them could undo these deletes (HAZARD
+    // H14).
     if (message.epoch !== core.epoch && (message.epoch !== undefined || core.keptFloors.lowest > 0)) {
       return this.refuse(from, round, failures.repairing(core.selfId));
     }
@@ -228,9 +229,9 @@ export class RepairAnswers {
   }
 
   /**
-   * Decides which replica lacks versions of a key. If the records differ, the replica with the older stamp is taken
-   * to lack versions; with equal stamps, the peer is. If the other replica lacks some versions too, the receiver
-   * sends these versions back after the merge.
+   * Decides which replica lacks versions of a key. If the records differ, the replica with the older stamp is taken to
+   * lack versions; with equal stamps, the peer is. The replica that gets the record may have siblings that the record
+   * lacks; it then sends them back after the merge.
    */
   #whoLacksVersions(
     keyspace: Keyspace,
@@ -239,9 +240,10 @@ export class RepairAnswers {
     record: Uint8Array | undefined,
     theirFloor = 0,
   ): "none" | "peer" | "self" {
-    // Do not request a key that is missing here if the peer's version is at or below the local kept floor:
-    // the key was deleted, and its tombstone removed. But do request it if the peer's floor shows that the
-    // peer has all those deletes too (`KeptFloors.siftPassed`).
+    // Do not request a key that is missing here if the peer's version is at or below `keptFloor`, the stamp up to which
+    // this replica removes tombstones: the key was deleted, and its tombstone is gone. But do request it if the peer
+    // has received all writes up to that stamp too (`theirFloor`). The peer would then have seen the delete, so this
+    // replica may have lost the key instead (`KeptFloors.siftPassed`).
     const { keptFloor } = this.#repair.core.keptFloors.of(keyspace.name);
     const isGone = peerDigest !== undefined && peerDigest.stamp <= keptFloor && theirFloor < keptFloor;
     if (record === undefined) return peerDigest === undefined || isGone ? "none" : "self";

@@ -1,7 +1,7 @@
 /**
- * Counts the keys that this replica copies during a move, while its copies of them do not count towards
- * consistency levels. The counts are stored on disk. They remain after the step has ended, and are reset when
- * this replica begins to copy keys in a later step.
+ * Counts the keys that this replica copies during a move, while its copies of them do not count towards consistency
+ * levels. The counts are stored on disk. They remain after the copying has ended, and are reset when this replica
+ * begins to copy keys for another placement.
  * @module
  */
 import { type ByteString, decodeText, encodeText } from "../../base/bytes.ts";

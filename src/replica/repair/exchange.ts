@@ -55,7 +55,10 @@ export class RepairCore {
   readonly #copied: Copied;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** Called after the clock has observed the stamps of a peer. */
+  /**
+   * Called after the hybrid clock has advanced to the stamps of a peer's versions, so that the upper bound on its
+   * stamps, which is kept on disk, can be raised too (`core/clock.ts`).
+   */
   readonly #onObserved: () => void;
   /** Merkle trees over the cells that this replica shares with a peer, by keyspace and peer. */
   readonly #trees = new WeakMap<Keyspace, Map<ReplicaId, MerkleTree>>();
@@ -117,8 +120,9 @@ export class RepairCore {
   }
 
   /**
-   * The local floor, for the field `floor` of a message; undefined if it is 0. Call this in the same step in
-   * which the message's records are read.
+   * The stamp up to which this replica has every write to its keys, for the field `floor` of a message; undefined if it
+   * is 0. Call this in the same step in which the message's records are read. A later, higher stamp could cover a
+   * delete that these records do not show.
    */
   floorOf(keyspace: Keyspace): number | undefined {
     return this.core.floors.localFloorOf(keyspace.name) || undefined;
@@ -226,8 +230,9 @@ export class RepairCore {
   }
 
   /**
-   * Counts a value from a peer whose key is missing here, although the value is at or below the local
-   * kept floor. Logs only the first such key.
+   * Counts a value from a peer whose key is missing here, although the value is so old that this replica must have
+   * received it (it is at or below `keptFloor`). Either this disk has lost the key, or the peer has lost its delete.
+   * Logs only the first such key.
    */
   #noteLost(peer: ReplicaId, key: Entry["key"]): void {
     this.core.counters.add("anti_entropy_restored", 1);
