@@ -160,7 +160,7 @@ export class KeyspaceLeaves extends LeafTable {
   /** Whether the index of cells on disk still assigns the keys to the cells of the previous partitioner. */
   isIndexStale = false;
   readonly #store: () => StoreReader;
-  /** The positions of all byte keys, in order. */
+  /** In a keyspace whose keys are single bytes: all 256 possible keys with their cells, ordered by cell. */
   #byteCellKeys: readonly CellKey[] | undefined;
 
   constructor(space: CellSpace, store: () => StoreReader) {
