@@ -32,7 +32,7 @@ export class CollectedSpace implements FloorSpace {
   collectedCount = 0;
   readonly #leaves: KeyspaceLeaves;
   readonly #foreignCells: Uint32Array;
-  /** The last floor up to which a sweep found no tombstones. */
+  /** The last stamp up to which `removals` found no tombstones, so that it need not search again. */
   #swept: Stamp = 0;
 
   constructor({ keyspace, leaves, members, selfId }: {
@@ -77,8 +77,9 @@ export class CollectedSpace implements FloorSpace {
   }
 
   /**
-   * The writes that remove the next tombstones up to `floor`, with a total size of about `bytesMax` at most.
-   * Advances the keyspace's cursor past them. Requires: the floor is on disk.
+   * The writes that remove the next tombstones with stamps up to `floor`, with a total size of about `bytesMax` at
+   * most. Notes in `cursors` where the next call continues. Requires: `floor` is stored on disk as the keyspace's kept
+   * floor (`feed/kept_floors.ts`).
    */
   removals(floor: Stamp, bytesMax: number, cursors: Cursors): readonly StoreWrite[] {
     if (floor <= this.#swept) return [];
@@ -169,7 +170,8 @@ export function layoutNameOf({ members, keyspaces }: ClusterConfig): string {
   hash.add(members.map(({ id }) => id).join());
   for (const keyspace of keyspaces.values()) {
     const { name, keys, partitioner, replication, antiEntropy, on } = keyspace;
-    // Keep the names `on` and `also`. They are part of the hash, which is on disk and in heartbeats.
+    // Do not rename `on` and `also`. Their names go into the hashed JSON, and the hash is stored on disk and compared
+    // between replicas.
     const also = secondPlacementOf(keyspace);
     const moving = on === undefined && also === undefined ? "" : JSON.stringify({ on, also });
     hash.add(`\n${name} ${keys} ${partitioner} ${replication} ${antiEntropy}${moving}`);

@@ -1,7 +1,7 @@
 /**
- * Removes the tombstones up to the kept floor (`replica/feed/floors.ts`). Also keeps deleted values from
- * returning through data directories that were not among the members when that floor was computed
- * (HAZARD H14). There are two such cases.
+ * Removes the tombstones up to the *kept floor*, a stamp up to which all members are known to have every write
+ * (`replica/feed/floors.ts`). Also keeps deleted values from returning through data directories that were not among the
+ * members when that floor was computed (HAZARD H14). There are two such cases.
  *
  * A new data directory may replace a member's directory, and does not know the floors. Unless the cluster is
  * new, the replica then rejects writes to keyspaces with tombstone collection, because an old hint could
@@ -9,9 +9,10 @@
  * floors. The replica then adopts the greatest floors, and only afterwards do its answers count towards
  * consistency levels.
  *
- * A replica that was not a member while others collected tombstones is *left out*: its lowest position is
- * below a kept floor. The answers of such a replica do not count towards any consistency level, and no peer
- * runs anti-entropy with that replica.
+ * A replica that was not a member while others collected tombstones is *left out*: it may still have values whose
+ * tombstones are gone. It is recognized by its *lowest position*, the stamp up to which it has received the writes of
+ * all members, which is then below a kept floor. The answers of such a replica do not count towards any consistency
+ * level, and no peer runs anti-entropy with that replica.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -55,7 +56,10 @@ interface PeerDirectory {
    * yet.
    */
   readonly isKnowing: boolean;
-  /** Whether the peer has seen this replica's current epoch, which shows that its report is recent enough. */
+  /**
+   * Whether the peer knows the epoch (id) of this replica's current data directory. If so, the peer's floors were
+   * reported after this directory was created, and do not come from an older, delayed heartbeat.
+   */
   readonly hasMetUs: boolean;
 }
 
@@ -94,7 +98,9 @@ interface CollectingOptions {
 export class Collecting {
   readonly #options: CollectingOptions;
   readonly #heard = new Map<ReplicaId, PeerDirectory>();
-  /** The greatest kept floor that any peer has reported, by keyspace. */
+  /**
+   * By keyspace: the greatest kept floor that any peer has reported, or that this replica knew at the last `configure`.
+   */
   readonly #highestKeptFloors = new Map<string, Stamp>();
   /**
    * An upper bound for the floors in `#highestKeptFloors`. Comparing with it first usually avoids a loop over
@@ -162,8 +168,8 @@ export class Collecting {
   deletedUntil(keyspace: Keyspace, key?: ByteString): Stamp {
     const { isRecovering, keptFloors, selfId } = this.#options;
     const { name, config } = keyspace;
-    // Return no floor for a key that this replica does not store, because a missing copy then proves nothing.
-    // A coordinator with another placement may ask for such a key.
+    // Return 0 for a key that is not assigned to this replica, because a missing copy then proves nothing. A
+    // coordinator with another placement may ask for such a key.
     if (key !== undefined && !keyspace.isStoredBy(selfId, key)) return 0;
     return isRecovering() || !collectsTombstones(config) ? 0 : keptFloors.removableUntil(name);
   }
@@ -236,9 +242,9 @@ export class Collecting {
   }
 
   /**
-   * Adopts the floors of the peers if this data directory has none yet. Only then do the replica's answers
-   * count towards consistency levels. If the directory was filled from peers, all other replicas of its
-   * keyspaces must have reported first.
+   * Adopts the floors of the peers if this data directory has none yet. Only then do the replica's answers count
+   * towards consistency levels. If the directory has fetched its keys from peers (`isFilled`), it first waits until all
+   * other replicas of its keyspaces have reported their floors.
    */
   adoptFloors({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
     if (this.#options.spaces.length === 0 || this.#options.keptFloors.isKnown) return done("kept");
@@ -327,8 +333,9 @@ export class Collecting {
 
   get #hasHeardHolders(): boolean {
     const hasMetUs = (id: ReplicaId): boolean => this.#heard.get(id)?.hasMetUs === true;
-    // A replica without keys needs the report of one holder. Why: a move may give keys to the replica, which
-    // would then be left out if its lowest position were below a kept floor.
+    // Even for a keyspace of which this replica stores nothing, wait for the floors of one replica that stores it. A
+    // move may later give keys to this replica, which would then be left out if it had adopted a lowest position below
+    // the keyspace's kept floor.
     return this.#options.spaces.every(({ holders, isHeld }) =>
       isHeld ? holders.every(hasMetUs) : holders.some((id) => hasMetUs(id) && this.#heard.get(id)!.isKnowing)
     );

@@ -1,11 +1,12 @@
 /**
- * Explains why the oldest tombstone of a keyspace is still there. This is only for the operator: the floors alone
- * decide when a tombstone is removed (`replica/feed/floors.ts`).
+ * Explains why the oldest tombstone of a keyspace is still there. The explanation is only for the operator, and has no
+ * effect on when a tombstone is removed (`replica/feed/floors.ts`).
  *
- * Heartbeats do not say that a member is full, or cut off from a third member. But they carry the member's
- * wall clock, its lowest position and its local floor. All three must pass the stamp of a tombstone, in this
- * order, before it is removed. So the first of the three that is still behind on some member shows the cause,
- * and which member it is. This also works if that member runs an earlier release.
+ * A heartbeat carries three values of a member: its wall clock; its *lowest position*, the stamp up to which it has
+ * received the writes of all coordinators, except for *gaps* that only anti-entropy can fill; and its *local floor*,
+ * the stamp up to which it has every write, without gaps. All three must pass the stamp of a tombstone, in this order,
+ * before it is removed. So the first of the three that is still behind on some member shows the cause, and which member
+ * it is. This also works if that member runs an earlier release.
  * @module
  */
 import type { Settings } from "../../config/cluster.ts";
@@ -38,8 +39,8 @@ export function overdueMs(stamp: Stamp, members: readonly MemberProgress[], sett
 }
 
 /**
- * Finds the members that keep the common floor below an overdue tombstone, and the cause. Requires: all
- * members are live, and have the same view.
+ * Finds the members that delay the removal of an overdue tombstone with this stamp, and the cause. Requires: all
+ * members are live, and agree on the members, their data directories and the placement of keys.
  */
 export function laggardsOf(stamp: Stamp, members: readonly MemberProgress[], { selfId, isFull, graceMs }: {
   readonly selfId: ReplicaId;
@@ -55,14 +56,16 @@ export function laggardsOf(stamp: Stamp, members: readonly MemberProgress[], { s
   const withGaps = idsWhere(({ localFloor }) => localFloor < stamp);
   const lagging = behind.length > 0 ? behind : withGaps;
   if (isFull && lagging.includes(selfId)) return { kind: "room", replicas: [selfId] };
-  // If the lowest positions of all members are behind, blame the members whose feeds have stopped. A member
-  // that can store nothing stops its own feed, and with it the lowest position of every member.
+  // If the lowest positions of all members are behind, blame the members whose own writes this replica has not received
+  // up to the stamp (`fed`). A lowest position is a minimum over all coordinators, so a single member that can store
+  // nothing holds back that of every member.
   const stopped = behind.length === members.length ? idsWhere(({ fed }) => fed < stamp) : [];
   if (stopped.length > 0) return { kind: "writes", replicas: stopped };
   if (behind.length > 0) return { kind: "writes", replicas: behind };
   if (withGaps.length === 0) return { kind: "removal", replicas: [] };
-  // If this replica has gaps, blame the members with which it has had no successful pass. A single member
-  // with which no pass succeeds keeps the gaps of all others open.
+  // If this replica has gaps, blame the members with which it has had no successful anti-entropy pass. A member closes
+  // its gaps only after a pass with every member that shares its keys. So one member with which no pass succeeds leaves
+  // gaps on all those members, which are not to blame.
   const uncompared = withGaps.includes(selfId) ? idsWhere(({ compared }) => compared < stamp) : [];
   return { kind: "repair", replicas: uncompared.length > 0 ? uncompared : withGaps };
 }
