@@ -1,8 +1,8 @@
 /**
- * Decides whether the local copies have all versions that a session has seen (HAZARD H12). The local copies
- * have all writes up to this replica's floor (`feed/floors.ts`), and all writes in the spans between the gaps
- * of each feed (`feed/positions.ts`). So the decision only compares the session's stamps with these, and
- * reads no keys.
+ * Decides whether the local copies have all versions that a session has seen (HAZARD H12). The local copies have all
+ * writes up to a stamp, this replica's *floor* (`feed/floors.ts`). For each coordinator, this replica also knows
+ * *spans*: ranges of stamps in which it has all of that coordinator's writes (`feed/positions.ts`). So the decision
+ * only compares the session's stamps with the floor and the spans, and reads no keys.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -21,7 +21,7 @@ export class Coverage {
   readonly #origin: Origin;
   readonly #keptFloors: KeptFloors;
   readonly #positions: Positions;
-  /** The lowest common floor of all keyspaces. */
+  /** The stamp up to which every member has every write to its keys, in all eventual keyspaces. */
   readonly #commonFloor: () => Stamp;
   readonly #lacksKeysOf: (keyspace: Keyspace) => boolean;
   /**
@@ -67,9 +67,9 @@ export class Coverage {
     const covered: number[] = [];
     let index = 0;
     for (const name in vector) {
-      // While keys are being fetched, only writes coordinated by this process count as covered. Why: this
-      // replica stores each write that this process coordinates. Other spans are valid only for the keys that
-      // were assigned to this replica when the spans were reported.
+      // While keys are being fetched, count only the writes that this process has coordinated, because it has stored
+      // each of them itself. Other spans cannot be trusted: they say nothing about keys that were lost, or assigned to
+      // this replica, after the spans were reported.
       const isTrue = !lacksKeys || this.#isFromThisRun(name);
       if (isTrue && this.#covers(name, vector[name]!, floor)) covered.push(index);
       index++;
@@ -78,9 +78,9 @@ export class Coverage {
   }
 
   /**
-   * Adds versions that a client has written or read to the vector of its session, and removes entries that
-   * are below the floors of all replicas. Why: the vector is stored with each later write of the session, and
-   * should therefore stay small.
+   * Adds versions that a client has written or read to the vector of its session, and removes entries whose writes all
+   * replicas are known to have. Why: the vector is stored with each later write of the session, and should therefore
+   * stay small.
    */
   readonly addSeen = (vector: Vector, versions: Versions): Vector => {
     let joined = vector;
@@ -102,7 +102,7 @@ export class Coverage {
   };
 
   /**
-   * Whether an entry of a session's vector covers only writes that this replica has coordinated since
+   * Whether the entry `name` of a session's vector refers only to writes that this replica has coordinated since
    * startup.
    */
   #isFromThisRun(name: string): boolean {
