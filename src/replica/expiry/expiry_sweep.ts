@@ -1,7 +1,8 @@
 /**
- * Replaces expired values in eventual keyspaces with tombstones, which are collected like any other
- * tombstone. Also replaces provisional expiry times that have passed with final ones (`versions/expiry.ts`).
- * Each replica sweeps its own copies, and sends no messages.
+ * Replaces expired values in eventual keyspaces with tombstones, which are collected like any other tombstone. A
+ * *provisional* expiry time is the guess of a coordinator that could not trust its clock (`versions/expiry.ts`). When
+ * such a time has passed, the sweep keeps the value, and starts its TTL again. Each replica sweeps its own copies, and
+ * sends no messages.
  * @module
  */
 import { recordBytesMax } from "../../config/cluster.ts";
@@ -135,8 +136,8 @@ export class ExpirySweep {
 
   #afterDeadline(version: Version): Version {
     if (!isProvisional(version)) return asDelete(version);
-    // Start the TTL now. The provisional deadline has passed by the agreed time, so the clocks of most
-    // members are known, and `ttlStart` is no longer a guess.
+    // Start the TTL again from now, this time with a final expiry time. The value became due by `agreedWallMs`, which
+    // is 0 until the clocks of most members are known. So they are known now, and `ttlStart` is no longer a guess.
     return withFinalDeadline(version, this.#core.peers.clocks.ttlStart().wallMs);
   }
 }
