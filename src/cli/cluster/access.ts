@@ -199,8 +199,9 @@ async function fileAccess(path: string, { flags, timeoutMs, output }: Search, wh
 }
 
 /**
- * Wraps `local` so that the first handshake with a local cluster prints whose cluster it is. Returns `local`
- * unchanged if this user has started a cluster from the file.
+ * Wraps `local`, the check that a replica belongs to the expected local cluster, so that the first handshake with a
+ * local cluster also prints whose cluster it is. Returns `local` unchanged if this user has started a cluster from the
+ * file.
  */
 function withGuessNoted(
   local: LocalCluster | undefined,
@@ -317,8 +318,9 @@ async function ownLocalCluster(
 ): Promise<Invocation["local"]> {
   const data = local?.mark?.account === ownAccount() ? findRecord(path)?.record.data : undefined;
   if (data === undefined) return undefined;
-  // Leave out `--data` if the data is in its default place beside the file. Also leave it out if the recorded path
-  // does not exist: the user may have moved the whole directory, and the record then names the old place of the data.
+  // Leave `--data` out of suggested commands if the data is in its default place beside the file. Also leave it out if
+  // the data directory that the last start has recorded does not exist: the user may have moved the whole directory,
+  // and the recorded path is then the old place of the data.
   const isBeside = path === LOCAL_FILE || data === resolve(dirname(path), "data") || !await exists(data);
   return {
     words: configWords(path) + (isBeside ? "" : ` --data ${shellWord(data)}`),

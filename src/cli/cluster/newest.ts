@@ -29,9 +29,10 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
 /**
  * Picks the newest of the reported configurations, which is normally the one with the highest number.
  *
- * A replica that has not joined yet reports only its own cluster file, so it loses against a member with the same
- * number. If the answers come from two clusters with the same name, their numbers cannot be compared. Then the
- * cluster wins that has more of the replicas in `asked` as members or founders.
+ * A replica that has not joined yet reports only its own cluster file, so its answer loses against a member's answer
+ * with the same number. If the answers come from two clusters with the same name, their numbers cannot be compared.
+ * Then the cluster wins that has more of the replicas in `asked` as members or founders (its members before its first
+ * change).
  */
 export function newestOf(
   known: readonly ConfigStatus[],
@@ -43,7 +44,10 @@ export function newestOf(
   return latest.sort((a, b) => strangerCount(a, asked) - strangerCount(b, asked) || b.number - a.number)[0];
 }
 
-/** The number of replicas in `asked` that are neither members nor founders. */
+/**
+ * The number of replicas in `asked` that are neither members nor founders (the members before the cluster's first
+ * change).
+ */
 export function strangerCount(config: Agreed, asked: readonly string[]): number {
   return asked.filter((id) => isWithout(config, id) && !config.founders?.includes(id)).length;
 }

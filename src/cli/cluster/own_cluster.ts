@@ -60,8 +60,9 @@ export async function findOwnCluster(): Promise<OwnCluster | undefined> {
   for (const [file, data] of new Map(running.map(({ file, data }) => [file, data]))) {
     const index = parents.indexOf(startDirectoryOf(file));
     const config = await readConfigFile(file);
-    // Skip a cluster whose file is invalid, or has no record of a local cluster (and so no `mark`). But keep an
-    // invalid file of the working directory or a parent, so that the user is told of the mistake in that file later.
+    // Skip a cluster whose file is invalid, or has no `mark`, which means that no start of a local cluster is recorded
+    // for the file. But keep an invalid file of the working directory or a parent, so that the user is told of the
+    // mistake in that file later.
     if (config.ok ? config.value.local?.mark === undefined : index < 0) continue;
     const distance = index < 0 ? parents.length : index;
     clusters.push({ file, data, distance, rank: config.ok ? portRank(config.value) : 0 });

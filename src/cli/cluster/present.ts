@@ -46,8 +46,9 @@ export async function changedConfig(
 /**
  * The newest configuration that these replicas report; undefined if none answers.
  *
- * Waits until a majority has reported a configuration that has all of `replicas` as members or founders, or until all
- * requests have ended, but for at most `OTHERS_MS` after the first answer.
+ * Waits until a majority has reported a configuration that has all of `replicas` as members or founders (the members
+ * before the cluster's first change), or until all requests have ended, but for at most `OTHERS_MS` after the first
+ * answer.
  */
 function reportedConfig(
   call: Asking,

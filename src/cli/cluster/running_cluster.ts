@@ -78,8 +78,8 @@ export async function findRunningCluster(search: PortSearch): Promise<RunningClu
   const [first] = services;
   if (first === undefined) return found[0];
   if (!first.isSilent) return first;
-  // The first service is silent. Use another service that lists the silent port as a member of its cluster, or else
-  // try the silent port again with the full timeout.
+  // The first service has not answered the handshake. Use another service that lists the silent port as a member of its
+  // cluster, or else try the silent port again with the full timeout.
   const peer = services.find(({ known }) => known?.members.some(({ port }) => port === first.place.port));
   return peer ?? await look(first.place, search, search.timeoutMs) ?? first;
 }
@@ -124,8 +124,9 @@ async function look(
 }
 
 /**
- * Whether a TCP connection to `place` succeeds. This tells apart two listeners that both fail the handshake: a proxy
- * without a backend accepts a connection and closes it, but a socket that is only for IPv6 accepts none.
+ * Whether a TCP connection to `place` succeeds. Used if the operating system lists a listener on the port, but the
+ * handshake has failed. A proxy without a backend accepts the connection and closes it, and so counts as a silent
+ * service. A socket that is only for IPv6 does not accept the connection, and is ignored.
  */
 async function acceptsConnections(place: HostAndPort): Promise<boolean> {
   const socket = await connectTcp(place, AbortSignal.timeout(ANSWER_MS)).catch(() => undefined);

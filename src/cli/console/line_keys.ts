@@ -35,7 +35,10 @@ export class LineKeys {
   /** The key handler of readline. */
   readonly #type: OnKey;
   #pasted: string | undefined;
-  /** Whether the next character may be the ~ that ends the escape sequence before or after a paste. */
+  /**
+   * Whether readline has reported the escape sequence that begins or ends a paste without its final ~. A ~ that comes
+   * next is then dropped.
+   */
   #isMarkOpen = false;
   #search: { query: string; index: number; readonly before: string } | undefined;
 

@@ -148,8 +148,8 @@ export class WordReader {
   /** Whether a word after the first begins with #, which may be meant as a comment. */
   hasComment = false;
   /**
-   * Maps a word to the unusual whitespace next to it, such as a no-break space, which may be part of the
-   * word.
+   * Maps a word to the unusual whitespace next to it, such as a no-break space, which the user may have meant as part
+   * of the word.
    */
   readonly blanksBeside = new Map<string, string>();
 
@@ -232,9 +232,9 @@ export class WordReader {
     this.#begin = begin;
     this.hasComment ||= character === "#" && this.#words.length > 0;
     const blank = this.#gap.at(-1) ?? "";
-    // Decide whether unusual whitespace before this word may be meant as part of the word. It is not if the gap
-    // begins with unusual whitespace, as when a lone no-break space separates two words, or if the word begins
-    // with a quote.
+    // Decide whether the user may have meant unusual whitespace before this word, such as a no-break space, as part of
+    // the word. Assume so only if the gap before the word begins with ordinary whitespace, and the word does not begin
+    // with a quote. A lone no-break space between two words is just a separator.
     const mayBelong = isForeign(blank) && !isForeign(this.#gap[0]!) && !/['"]/.test(character);
     this.#blankBefore = mayBelong ? blank : undefined;
     this.#gap = "";
@@ -340,8 +340,8 @@ export class CommandReader {
   }
 
   /**
-   * Adds a line, which may end with a CR instead of an LF that was removed. Returns the completed command, or
-   * undefined if quoted text continues on the next line.
+   * Adds a line. `line` comes without its LF, but keeps its line end if that is a lone CR (see `splitLines`). Returns
+   * the completed command, or undefined if quoted text continues on the next line.
    */
   add(line: string): string | undefined {
     if (this.#lines.length === 0 && isBlankLine(line)) return line;

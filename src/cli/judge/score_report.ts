@@ -97,7 +97,10 @@ export interface ScoreRow extends Score {
   readonly name: string;
 }
 
-/** A score as `scores.json` stores it. Files of earlier versions lack `dials`, which is then not compared. */
+/**
+ * A score as `scores.json` stores it. Files of earlier versions lack `dials` (the number of connection attempts between
+ * replicas), which is then not compared.
+ */
 type SavedScore = Omit<Score, "problems" | "dials"> & { readonly dials?: number };
 
 /** Saved scores, keyed by scenario name. */

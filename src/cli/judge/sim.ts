@@ -87,8 +87,8 @@ EXAMPLES
     });
     const page = flags.get("timeline");
     if (page !== undefined) await writePage(page, result);
-    // Warn of steps and faults that never acted only for a scenario file, whose author can correct them. A scenario
-    // that is generated from a seed normally has more of them than can act.
+    // Warn of the scenario's steps and faults that had no effect, but only for a scenario file, whose author can
+    // correct them. In a scenario that is generated from a seed, it is normal that some have no effect.
     const warnings = isScenarioFile(name) ? result.warnings : [];
     for (const warning of warnings) {
       output.note(`${output.paintErr.yellow("warning")}: ${printable(warning)}`);

@@ -189,9 +189,10 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
 }
 
 /**
- * The replicas in the cluster file that a command has removed from the cluster. The newest stored configuration
- * lacks them, although its baseline of the cluster file (`StoredConfiguration.file`) has them. A replica that
- * both lack was not removed, but is being added by an edit of the file.
+ * The replicas that are still in the cluster file, although a command has removed them from the cluster. The newest
+ * stored configuration lacks such a replica, but the copy of the cluster file that is stored with it, for detecting
+ * edits (`StoredConfiguration.file`), has the replica. A replica that both lack was not removed, but is being added by
+ * an edit of the file.
  */
 async function removedMembers(setup: ClusterSetup): Promise<string[]> {
   const newest = await newestStored(replicaDirectories(setup));

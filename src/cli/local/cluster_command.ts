@@ -103,8 +103,9 @@ async function control(
     // Check the secret before stopping anything. Otherwise a restart would stop a replica that then refuses to
     // start.
     if (verb === "restart" || verb === "start") requirePrivateSecret(config, configFile);
-    // To restore several replicas, stop all of them before starting any. Otherwise a restored replica could learn
-    // from a peer that is still running that it has missed deletes, and would be left out again.
+    // To restore several replicas, stop all of them before starting any. Otherwise a restored replica could learn from
+    // a peer that is still running that it has missed deletes whose tombstones are gone. The replica would then be left
+    // out of the cluster again, because it may still have the deleted values.
     const isRestore = startFlags.includes("--restore") && ids.length > 1;
     // If the stop fails, only print the error: an unclean exit must not keep the replicas down, and any other
     // cause makes the restart below fail too.

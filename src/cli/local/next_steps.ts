@@ -30,7 +30,8 @@ export async function nextSteps(claim: Claim): Promise<string[]> {
 async function portWarning({ left, setup }: Claim): Promise<string[]> {
   const { config, configFile, isGenerated, bareCommand } = setup;
   const own = placesOf(config.members.slice(0, 1));
-  // Also warn if an earlier start has moved the ports, because a generated cluster file keeps the new ports.
+  // Also warn if only an earlier start has moved the ports. That start has written the new ports into the generated
+  // cluster file, so the cluster is still not on its usual ports.
   const isAway = isGenerated && own[0]!.port !== WIRE_PORT;
   if (left.length === 0 && !isAway) return [];
   const usual = left.length === 0 ? [`127.0.0.1:${WIRE_PORT}`] : left.map(placeText);

@@ -55,8 +55,8 @@ const BEFORE = "before ";
  */
 const CLOCK_LAG_MS = 100;
 /**
- * A process matches a `BEFORE` mark only if it started at most this long before the time in the mark. An older
- * process is unrelated: the mark then comes from another machine, or from a different clock.
+ * A process matches a `startMark` with the prefix `BEFORE` only if it started at most this long before the time in that
+ * mark. An older process is unrelated: the mark then comes from another machine, or from a different clock.
  */
 const START_MS_MAX = 60_000;
 
@@ -117,7 +117,7 @@ export function isSameProcess(listed: ListedProcess, { pid, startMark }: OsProce
     const ageMs = Number(startMark.slice(BEFORE.length)) - startMs;
     return ageMs >= 0 && ageMs <= START_MS_MAX;
   }
-  // Also accept the marks of earlier releases, which recorded the local time in whole seconds.
+  // Also accept a `startMark` that an earlier release has recorded, which is the local time in whole seconds.
   return Date.parse(startMark) === startMs - startMs % 1000;
 }
 

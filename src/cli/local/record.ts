@@ -1,4 +1,8 @@
-/** Writes the record of a local cluster, which `config/file/local_record.ts` reads. @module */
+/**
+ * Writes the record of a local cluster: a file that stores the cluster's owner, its data directory and any replacement
+ * ports, apart from the cluster file. `config/file/local_record.ts` reads the record.
+ * @module
+ */
 import { userInfo } from "node:os";
 import { dirname, join } from "@std/path";
 import { splitAddress } from "../../base/address.ts";

@@ -15,8 +15,8 @@ const MIB = 1024 * 1024;
 const SMALL_SEGMENT_BYTES = 2 * MIB;
 
 /**
- * A disk counts as small if it has less free space than this per replica. Segments of the default size would then
- * leave hardly any space for data.
+ * A disk counts as small if it has less free space than this per replica. Write-ahead log segments of the default size
+ * would then leave hardly any space for data.
  */
 const AMPLE_BYTES = 32 * MIB;
 

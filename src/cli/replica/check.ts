@@ -118,8 +118,8 @@ function agreementFindings({ stored, file }: ConfigurationStart, config: Cluster
   const { content } = stored.vote.chosen.value;
   const differences = editsText(editsBetween(content, file.content));
   const text = `the file differs from the agreed configuration (${configText(config)}) in: ${differences}`;
-  // Every start since version 0.2.0 stores `voter`, so a directory without it is older, unless it is new
-  // (`mayFound`).
+  // Since version 0.2.0, every start stores the field `voter`. So a directory without that field was last used by an
+  // older version, or has lost its stored configuration, unless the directory is new, which `mayFound` indicates.
   const isOld = stored.voter === undefined && !stored.mayFound;
   const old = `the directory was last used by quartet 0.1.0, or has lost ${CONFIGURATION_FILE}`;
   return [

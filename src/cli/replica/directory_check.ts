@@ -169,8 +169,9 @@ async function ownerFinding(
 }
 
 /**
- * Reads the data as the replica does at startup, but writes nothing. Reports damage that would prevent
- * startup, and keyspaces whose kind has changed. Requires: no other process writes to the directory.
+ * Reads the data as the replica does at startup, but writes nothing. Reports damage that would prevent startup, and
+ * keyspaces whose configured mode, key type or `siblings` setting does not match the stored data. Requires: no other
+ * process writes to the directory.
  */
 async function contentFindings(
   directory: string,

@@ -61,8 +61,8 @@ export async function listenAddresses(
     source: listen.wire ? "--listen" : source,
   }];
   if (http === undefined) return addresses;
-  // If HTTP uses the same host as the first address, give it no name of its own. Otherwise `loopbackFinding`
-  // would warn twice about one name.
+  // If HTTP uses the same host as the first address, set `named` to the resolved address, and not to the name that the
+  // user has written. Otherwise `loopbackFinding` would warn twice about that name.
   const namedHttp = http.host === wire.host ? http.host : (listen.http ?? member.http!).host;
   return [...addresses, {
     id,

@@ -34,8 +34,8 @@ export class Output {
   readonly widthOut: number | undefined;
   readonly widthErr: number | undefined;
   /**
-   * How the user has reached the cluster, so that printed remedies reach the same cluster. Set once the cluster is
-   * found.
+   * The flags and other details with which the user has reached the cluster. They are added to the commands that are
+   * suggested to the user, so that those commands reach the same cluster. `accessOf` fills them in.
    */
   invocation: Invocation;
 
@@ -80,8 +80,8 @@ export class Output {
   }
 
   /**
-   * Writes a line of the result unchanged, even if it has text that looks like a replica id. Use this for users' keys
-   * and values, and for output that programs read.
+   * Writes a line of the result unchanged: unlike `line`, it does not replace text that looks like a replica id with an
+   * address. Use this for users' keys and values, and for output that programs read.
    */
   verbatim(text: string): void {
     if (!this.#isSilenced) this.#write(text + "\n");

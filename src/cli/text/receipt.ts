@@ -196,8 +196,8 @@ export function reportFailure(
 }
 
 /**
- * Adapts the failure's remedy to the user's command line (see `typedRemedy`). Also replaces the remedy's command
- * where the message or the advice quotes it.
+ * Adapts the failure's remedy (a command that fixes the problem) to the user's command line; see `typedRemedy`. Also
+ * replaces the remedy's command where the message or the advice quotes it.
  */
 export function withTypedRemedy(failure: Failure, { invocation }: Output): Failure {
   const { message, advice, remedy: general } = failure;

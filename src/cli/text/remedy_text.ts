@@ -1,6 +1,6 @@
 /**
- * Adapts the command of a remedy to the user's command line, for example by adding the user's `--config`, so that the
- * command cannot act on another cluster.
+ * Adapts a remedy (a command that is suggested to fix a problem) to the user's command line, for example by adding the
+ * user's `--config`, so that the command cannot act on another cluster.
  * @module
  */
 import { printable } from "../../base/printable.ts";

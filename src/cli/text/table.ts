@@ -71,7 +71,10 @@ export function wrapLine(text: string, widthMax = Infinity): string {
 export interface TableOptions {
   /** The terminal width in columns. If absent, no cell is truncated. */
   readonly widthMax?: number | undefined;
-  /** Whether the first column contains keys. They are then printed unchanged, even if they look like replica ids. */
+  /**
+   * Whether the first column contains keys. They are then printed unchanged, whereas in other cells a replica id that
+   * encodes an address is shown as that address.
+   */
   readonly hasKeys?: boolean;
   /** Colours a cell without changing its width. The first row is row 0. */
   readonly paint?: (text: string, row: number, column: number) => string;

@@ -2,8 +2,8 @@
 import { idOf } from "../../start/view_start.ts";
 
 /**
- * Converts an address such as `127.0.0.1:8082` to a replica id. In a cluster without a cluster file, members are
- * known by their addresses. Any other word is returned unchanged.
+ * Converts an address such as `127.0.0.1:8082` to the replica id that encodes it, `127-000-000-001_08082`. Members have
+ * such ids in a cluster without a cluster file. Any other word is returned unchanged.
  */
 export function typedId(word: string): string {
   const [, host, port] = /^([^:]+):(\d{1,5})$/.exec(word) ?? [];

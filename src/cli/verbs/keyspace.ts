@@ -76,8 +76,9 @@ EXAMPLES
 });
 
 /**
- * The refusal to create a dropped keyspace again after too many of its replicas have left; undefined if it may be
- * created. The replica would refuse too, but only the client can suggest a command with the user's own flags.
+ * The refusal to create a dropped keyspace again if so many replicas with its data have left the cluster that writes
+ * may be lost; undefined if it may be created. The replica would refuse too, but only the client can suggest a command
+ * with the user's own flags.
  */
 function lossProblem(
   current: Agreed,

@@ -95,8 +95,8 @@ async function newSecret(call: Call): Promise<number> {
     const inUse = ancestorsOf(own, before).slice(0, AUTHORITIES_KEPT).flatMap((
       { own, vouching },
     ) => [own, vouching]);
-    // Also keep the last few certificates that the current authority has signed, so that the secrets from recent runs
-    // of this command stay usable.
+    // Also keep the last few certificates that the current authority has signed. Each run of this command adds such a
+    // certificate for the secret that it prints, and the secrets from recent runs must stay usable.
     const unused = before.slice(-UNUSED_MAX).filter((pem) =>
       new X509Certificate(pem).issuer === new X509Certificate(own).subject
     );

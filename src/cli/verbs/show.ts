@@ -1,4 +1,4 @@
-/** `show`: the mechanisms of the running cluster. @module */
+/** `show`: shows the state of a mechanism of the running cluster, such as the ring or gossip. @module */
 import { printable } from "../../base/printable.ts";
 import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
 import { MECHANISMS, show } from "../../view/mechanisms.ts";

@@ -169,8 +169,8 @@ async function missingForStop(
   stopping: readonly string[],
 ): Promise<Result<string[], Failure>> {
   const [newest, views] = await Promise.all([newestConfiguration(call), askStatuses(call.caller, members)]);
-  // Fail if a replica that keeps running has a release too old to work with this one. After an upgrade to this
-  // release, the stopped replica could not connect to that replica again.
+  // Fail if a replica that keeps running has a release too old to work with this client's release. If the stopped
+  // replica were upgraded to the client's release, it could no longer connect to that old replica.
   for (const { replica, result } of views) {
     if (!result.ok && result.failure.code === "unsupported_version" && !stopping.includes(replica.id)) {
       return result;

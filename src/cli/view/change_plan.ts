@@ -29,8 +29,9 @@ export interface ChangePlan {
 }
 
 /**
- * Compares the current configuration with the next one. `gone` lists replicas that are permanently lost.
- * While a move is copying keys, `counting` is the configuration from before that move.
+ * Compares the current configuration with the next one. `gone` lists replicas that are permanently lost. `counting` is
+ * the configuration whose replicas count towards consistency levels: normally `before`, but while an earlier change is
+ * still copying keys, the configuration from before that change.
  */
 export function planOf(
   before: ClusterConfig,
@@ -142,7 +143,7 @@ export function plannedCopyLines(copies: readonly PlannedCopy[]): string[] {
 
 /** The state of a key move that is in progress. */
 export interface MoveView extends Pick<Required<ConfigStatus>, "step"> {
-  /** The reason why the step has not ended; absent if unknown. */
+  /** The reason why the current step of the move has not ended; absent if unknown. */
   readonly waits_for?: string;
   readonly copies: readonly CopyProgress[];
 }

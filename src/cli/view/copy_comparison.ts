@@ -37,8 +37,8 @@ export class CopyComparison {
     const open: string[] = [];
     let isBusy = false;
     let hasMore = false;
-    // Every replica is asked. Why: a replica that still has a tombstone may not detect the difference from a
-    // peer without that tombstone.
+    // Ask every replica, so that each pair is compared in both directions. One direction is not enough: a replica that
+    // still has a tombstone may not detect the difference from a peer that has already removed that tombstone.
     for (const id of ids) {
       const request = { op: "repair", keyspace: name, dry_run: true, brief: true } as const;
       const result = await ask(this.#call.caller, id, request);

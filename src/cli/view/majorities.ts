@@ -43,8 +43,8 @@ function behindTheLog(statuses: readonly Status[], keyspace: string): string[] {
       .map((group) => ({ ...group, id }))
   );
   const [leader] = voters.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term);
-  // Use only the voters of the leader's group and generation, because log indexes of different groups or generations
-  // cannot be compared.
+  // Use only the voters with the leader's Raft group id and generation (a number that grows with each `--accept-loss`
+  // or `--restore`), because log indexes of different groups or generations cannot be compared.
   const comparable = voters.filter(({ group, generation }) =>
     leader === undefined || (group === leader.group && generation === leader.generation)
   );
@@ -59,11 +59,12 @@ function behindTheLog(statuses: readonly Status[], keyspace: string): string[] {
 }
 
 /**
- * The index in the middle of the applied entries that a member still has in its log. A voter that is behind this
+ * The index halfway between the start of a member's Raft log and its last applied entry. A voter that is behind this
  * index might need a snapshot if this member became the leader.
  *
- * Any voter may lead next, and only the current leader keeps extra entries for a member that is catching up. The
- * older half of the entries is not relied on, because it may be dropped before the operator stops the replica.
+ * The start of the log would be too optimistic, because the member may drop the older half of these entries before the
+ * operator stops a replica. Any voter may lead next, and only the current leader keeps extra entries for a member that
+ * is catching up.
  */
 function middleOfLog({ last, log, applied }: GroupStatus): number {
   return Math.floor((last - log + applied) / 2);

@@ -1,4 +1,4 @@
-/** The verdict and the tables that `status` and `top` share. @module */
+/** The verdict on the cluster's health, and the tables that `status` and `top` share. @module */
 import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
@@ -61,7 +61,7 @@ function typedCause(cause: Cause, invocation: Invocation): Cause {
   return command === undefined ? cause : { ...cause, remedy: "start it again", command };
 }
 
-/** The verdict, each cause with its remedy, and then the summary of the effects. */
+/** The verdict on the cluster's health, each cause of a problem with its fix, and then a summary of the effects. */
 export function healthLines(
   { state, summary, causes, impact = [], notes = [] }: Health,
   { paint, widthMax = Infinity }: PageStyle,

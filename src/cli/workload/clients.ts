@@ -43,7 +43,7 @@ export interface WorkloadClientsOptions {
 /** Answers that a client remembers for later requests. */
 export interface ClientState {
   readonly session?: ClientSession;
-  /** Contexts of keys with siblings. */
+  /** For a keyspace with siblings: the context of each key, which names the versions that the client has seen. */
   readonly contexts?: ClientContexts;
   /** Values of keys in a strong keyspace, for compare-and-set. */
   readonly values?: ClientValues;

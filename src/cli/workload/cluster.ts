@@ -92,7 +92,8 @@ export class WorkloadCluster {
     }
     for (const id of this.ids.filter((each) => !ids.includes(each))) {
       history.write(encodeFault({ atMs, replicas: [id], text: "left the cluster" }));
-      // A member that was declared lost has left without handing over its writes, so record that as a lost disk.
+      // A member that was declared lost has left without handing its data to other replicas. Record that as a lost
+      // disk, so that the checkers know that its copies are gone.
       if (gone.includes(id)) history.write(encodeDiskLoss({ replica: id, atMs }));
     }
     this.#call.caller.link.learn(members);

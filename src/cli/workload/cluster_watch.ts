@@ -83,7 +83,10 @@ export class ClusterWatch {
     return this.#cluster.ids.filter((id) => this.#watched.get(id)?.isHealthy !== true);
   }
 
-  /** Widens the clock bounds to cover an existing version, whose writer's clock may have been ahead. */
+  /**
+   * Raises the upper bound on the replicas' clocks to cover the time of a version from before the workload. The clock
+   * that wrote the version may have been ahead, and `clockSpreadMs` must include that skew.
+   */
   onStamp(wallMs: number): void {
     this.#greatestMs = Math.max(this.#greatestMs, wallMs - this.#history.nowMs());
   }

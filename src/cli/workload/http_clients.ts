@@ -112,9 +112,9 @@ export class HttpClients {
   }
 
   /**
-   * An integer key may still have a value from an earlier run. Records such a value as a put that ended at
-   * time 0, so that it is legal until it is overwritten. Reading all keys before the run would miss the values
-   * of a server that is down then.
+   * An integer key may still have a value from an earlier run. When a get returns such a value, records it as a put
+   * that ended at time 0, so that the checker accepts the value until it is overwritten. Reading all keys before the
+   * run instead would miss the values of a server that is down then.
    */
   #recordLeftover(key: string, value: string): void {
     const { plan, run, history } = this.#options;

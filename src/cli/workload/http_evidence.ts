@@ -62,7 +62,7 @@ export class HttpEvidence {
     else if (failing === undefined) this.#failing.set(coordinator, exchange);
   }
 
-  /** Whether the clients should still ask for a missing key. */
+  /** Whether the clients should still get a key that does not exist, to see how the store reports a missing key. */
   get needsProbe(): boolean {
     return this.#canProbe && !this.#hasFoundNothing;
   }

@@ -110,7 +110,7 @@ export interface WorkloadSummary {
   readonly others: { readonly before: number; readonly after: number };
   readonly clockSpreadMs: number | undefined;
   readonly comparison: Comparison;
-  /** Why a run on another store proves nothing, although requests succeeded. */
+  /** Why a run on a store other than quartet could not have detected a lost write, although requests succeeded. */
   readonly inconclusive?: string;
   /** Requests and answers that show why `--put`, `--get` or `--field` do not fit another store. */
   readonly examples?: readonly Exchange[];

@@ -25,7 +25,10 @@ export interface EntryChoice {
 
 const EVERYTHING: KeyRange = { begin: "" as ByteString, end: "\u0100" as ByteString };
 
-/** The kind of each keyspace; empty if no kinds are stored. Throws `CorruptionError`. */
+/**
+ * The kind of each keyspace (its mode, key type and `siblings` setting); empty if no kinds are stored. Throws
+ * `CorruptionError`.
+ */
 export async function readKinds({ disk }: StoppedDirectory): Promise<Kinds> {
   // Only `KEYS_KEY` is needed here, so use a trivial merge function: it keeps the newest value of that key, and
   // ignores later writes of all other keys.
@@ -69,8 +72,8 @@ export async function* readEntries(
     throw new UsageError(`--keyspace ${keyspace}: no keyspace "${keyspace}"; known: ${known.join(", ")}`);
   }
   const store = await readStore(directory.disk, mergeOf({ keyspaces: new Map() }));
-  // Skip the Merkle leaves and indexes if a single keyspace is selected. Why: leaves and indexes are derived
-  // from the keys of the keyspace.
+  // If a single keyspace is selected, skip its Merkle leaves and indexes. They add no information, because they are
+  // derived from the keyspace's data, which is listed.
   const ranges = keyspace === undefined
     ? [EVERYTHING]
     : [dataRange(keyspace), HINT_RANGE, FEED_LOG_RANGE, groupRange(keyspace, "")];

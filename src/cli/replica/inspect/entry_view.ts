@@ -19,7 +19,10 @@ import { DELETED } from "../../../storage/deleted.ts";
 import { decodeRecord } from "../../../versions/record.ts";
 import { expiryText, momentText } from "../../../view/time.ts";
 
-/** The kind of each keyspace, such as `text siblings`; see `key_kinds.ts`. */
+/**
+ * The kind of each keyspace (its mode, key type and `siblings` setting), such as `text siblings` or `strong byte`; see
+ * `key_kinds.ts`.
+ */
 export type Kinds = Readonly<Record<string, string>>;
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -27,8 +30,8 @@ type Fields = Readonly<Record<string, unknown>>;
 /** A decoded store key. */
 export interface KeyView {
   /**
-   * The kind of the entry: `value`, `hint`, `owed`, `state`, `member`, `raft`, `merkle`, `index` or
-   * `unknown`.
+   * The kind of the entry: `value`, `hint`, `owed` (a record in the log of the writes that this replica has
+   * coordinated), `state`, `member`, `raft`, `merkle`, `index` or `unknown`. `store_keys.ts` describes the entries.
    */
   readonly kind: string;
   /** The rest of the store key as text, such as the keyspace and the key of a value. */

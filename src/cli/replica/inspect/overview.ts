@@ -28,7 +28,7 @@ import type { Finding } from "../finding.ts";
 import type { StoppedDirectory } from "./stopped_directory.ts";
 import { damageFinding } from "./verification.ts";
 
-/** A table and its level. */
+/** An SSTable, and its level in the LSM tree. */
 interface LevelTable extends TableSummary {
   readonly level: number;
 }

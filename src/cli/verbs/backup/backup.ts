@@ -152,8 +152,9 @@ async function backUp(
     const contents = await verified(draft.file, job.progress);
     const isCompared = !replace || job.call.isGuessed;
     using old = isCompared && replacedBytes(path) > 0 ? await openInput(path) : undefined;
-    // If the client has guessed the cluster, keep a backup of another cluster even with --replace. That flag only
-    // accepts a smaller backup, and does not confirm a cluster that the user has not named.
+    // If the client has found the cluster by itself, keep an existing backup of another cluster even with --replace.
+    // With that flag the user only agrees to a smaller backup, and not to a backup of a cluster that the user has not
+    // named.
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
     if (old && !replace) aside ??= await setAside(old, draft, contents);
     if (old && job.call.isGuessed) aside ??= await setAsideIfUnknownCluster(old, draft, contents);
@@ -178,8 +179,9 @@ async function backUp(
 }
 
 /**
- * Removes superseded files, and says where the old and the new backup are. Throws `InputError` if the new backup was
- * the one set aside, so that the command fails.
+ * Ends a run that has kept both the old and the new backup, one of them under a numbered name (see `SetAside`). Removes
+ * earlier numbered files that are superseded, and says where the two backups are. If the new backup is the one with the
+ * numbered name, throws `InputError`, so that the command fails.
  */
 async function finishSetAside(job: Job, aside: SetAside): Promise<void> {
   const { loss, isAlarm, path } = aside;

@@ -21,8 +21,9 @@ export async function sendOnce(
   const { result } = await calls.send(request);
   if (result.ok || !isDefinite(result.failure)) return result;
   const { code, message } = result.failure;
-  // A timeout or a lost connection is definite here if, for example, the client's registration failed before the
-  // write was sent. Add that nothing was written, because the message of that failure does not mention the write.
+  // The failure is definite here, which means that the write has had no effect. For a timeout or a lost connection,
+  // that is the case if, for example, the request that registers the client before its first write has failed. Add that
+  // nothing was written, because the message of that failure does not mention the write.
   const isUnsent = code === "timeout" || code === "connection_lost";
   return isUnsent ? fail({ ...result.failure, message: `${message}; nothing was written` }) : result;
 }

@@ -129,8 +129,9 @@ async function watch(
 interface Printed extends Omit<WatchBatch, "next"> {
   readonly next: string | undefined;
   /**
-   * Set if the changes end inside a revision: the number of changes in the complete revisions before that one, and
-   * the cursor after those changes.
+   * Set only if `--limit` cuts the changes off inside a revision (a group of changes that were made together, as by a
+   * transaction). Has the number of changes in the complete revisions before that one, and the cursor after those
+   * changes.
    */
   readonly whole?: { readonly count: number; readonly next: string };
 }
@@ -178,8 +179,8 @@ export function watchObjects(batch: Printed): Record<string, unknown>[] {
   const state = next === undefined ? {} : { next, ...(isStale ? { maybe_stale: true } : {}) };
   const reset = isReset ? [{ ok: true, reset: true }] : [];
   if (changes.length === 0) return [...reset, { ok: true, ...state }];
-  // Print the cursor only with the last change that it covers. Otherwise a watch that resumed from an earlier
-  // object would skip changes.
+  // Print the cursor only in the object of the last change that it covers. If an earlier object had the cursor too, a
+  // reader that stopped there and resumed from the cursor would skip the changes in between.
   const objects = changes.map((change, index) => ({
     ok: true,
     ...change,
