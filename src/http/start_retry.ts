@@ -1,6 +1,6 @@
 /**
- * Retries a request while its replica is starting, instead of answering with an error. A proxy would not repeat a
- * write that has got an answer.
+ * Retries a request while its replica is starting, instead of answering with an error. A proxy in front of the cluster
+ * does not repeat a write on another replica once it has got a response, so the error would reach the client.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";

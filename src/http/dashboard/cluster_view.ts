@@ -171,7 +171,9 @@ export class ClusterView {
       : [];
   }
 
-  /** The texts of the page, which are those of `client status` and `client top`. */
+  /**
+   * The texts and tables of the dashboard, in the same words as the commands `client status` and `client top` print.
+   */
   #shown(members: readonly MemberView[]): Texts {
     const { config } = this.#backend;
     const views = members.map(({ id, status, error, faults }): StatusView => ({

@@ -30,7 +30,8 @@ export function picturesOf(
     id,
     status,
     faults: active.get(id)!.flatMap(({ kind }) => kind === "cut" ? [] : kind),
-    // Choose no replica here. The page itself marks the replica that its fault buttons apply to.
+    // Draw the replica as selectable (if the user may inject faults), but not as selected. The script in the browser
+    // marks the replica that the user has selected for the fault buttons.
     isChosen: mayCut ? false : undefined,
   }));
   const all = [...keyspacesOf(config).values()];

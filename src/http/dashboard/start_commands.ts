@@ -15,8 +15,8 @@ export function startCommand(id: string, { local }: ClusterConfig, statuses: rea
 }
 
 /**
- * The `--config` and `--data` flags of a local cluster, derived from the start command of one of its replicas. That
- * replica's data is in `DIR/ID`, and the cluster's in `DIR`.
+ * The `--config` and `--data` flags with which `quartet replica --local` runs the whole cluster, derived from the start
+ * command of one replica. If that replica has `--data DIR/ID`, the cluster has `--data DIR`.
  */
 function localFlags({ start }: Status): string | undefined {
   const match = / (--config .+) --id (\S+) (--data .+?)[\\/]\2(['"]?)(?: --|$)/.exec(start?.command ?? "");

@@ -92,7 +92,10 @@ function bySection(pages: readonly BookPage[]): [section: string, pages: BookPag
   return [...Map.groupBy(pages, ({ section }) => section)];
 }
 
-/** The CSS class for a list of pages. A long list, such as that of the verbs, puts several short names on a line. */
+/**
+ * The CSS class for a list of pages. A long list, such as that of the commands of `quartet client`, puts several short
+ * names on a line.
+ */
 function classOf(pages: readonly BookPage[]): string {
   return pages.length > 20 ? ' class="many"' : "";
 }

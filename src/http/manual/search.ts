@@ -25,7 +25,10 @@ const SYNONYM_WEIGHT = 0.6;
 /** The score bonus for each pair of terms that are adjacent both in the query and in the passage or its heading. */
 const PAIR_GAIN = 0.3;
 
-/** How much more a passage counts if it defines what the query asks for, or has its name, such as `no_leader`. */
+/**
+ * The factor on a passage's score if the passage is the glossary's definition of the query, or contains an identifier
+ * from the query, such as `no_leader`.
+ */
 const EXACT_WEIGHT = 3;
 
 /** These pages rank lower, because they are long and mention everything, but are seldom the place to begin. */
@@ -46,7 +49,7 @@ interface Passage {
   readonly page: BookPage;
   readonly section: Section;
   readonly text: string;
-  /** The terms of the heading and of the text, each between spaces. */
+  /** The terms of the heading and of the text, in order and each between spaces, for finding adjacent query terms. */
   readonly sequence: string;
 }
 

@@ -15,7 +15,7 @@ table { border-collapse: collapse; }
 th, td { padding: .3rem .8rem .3rem 0; border-bottom: 1px solid #8885; text-align: left; vertical-align: top; }
 `;
 
-/** A picture, and the address of the playground that shows the same run. */
+/** A picture. If it shows a simulated run, `href` replays that run in the playground (the simulator's web page). */
 export interface Figure {
   readonly svg: string;
   readonly href?: string | undefined;
@@ -25,7 +25,7 @@ export interface Figure {
 export interface Targets {
   /** The address for the target of a link. */
   readonly link?: (target: string) => string | undefined;
-  /** The address of the page that explains a piece of code. */
+  /** The address to which a code span links, such as the help page of the command in it. */
   readonly code?: (code: string) => string | undefined;
   readonly picture?: (target: string) => Figure | undefined;
 }

@@ -284,7 +284,10 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
   );
 }
 
-/** Adds the metrics that a shape of the status declares, and recursively those of its fields and list items. */
+/**
+ * Adds the metrics that are declared in a `Shape` (the schema of a part of the status), and recursively those of its
+ * fields and list items. `samples` has the values of that part, each with its labels.
+ */
 function described(
   text: MetricsText,
   { metrics = [], schema, fields = {}, item, label }: Shape<unknown>,

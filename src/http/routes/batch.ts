@@ -74,7 +74,7 @@ export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): R
         keyOf: (given) => {
           const name = textOf(given.keyspace ?? keyspace);
           const key = textOf(given.key);
-          // Normalize a byte key, because it can be written in several ways, such as 7 and "007".
+          // In a keyspace whose keys are the numbers 0 to 255, normalize the key, because 7 and "007" are the same key.
           return `${name} ${config.keyspaces.get(name)?.keys === "byte" ? Number(key) : key}`;
         },
         answer: async (given, room) => {

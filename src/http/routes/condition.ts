@@ -56,8 +56,8 @@ export function readCondition(
     return fail(malformed(`If-None-Match is ${shownOf(none)}; allowed: * for a key that does not exist`));
   }
   if (match === undefined) return ok({});
-  // Accept a weak ETag too, because a proxy that compresses a response weakens the tag: nginx turns "5" into W/"5".
-  // The tags of eventual keyspaces still never match, because they also contain an origin.
+  // Accept a weak ETag too, because a proxy that compresses a response weakens the tag: nginx turns "5" into W/"5". The
+  // ETag of a key in an eventual keyspace is still refused, because it has the form W/"STAMP-WRITER".
   const version = Number(/^(?:W\/)?"(\d{1,16})"$/.exec(match)?.[1] ?? NaN);
   if (Number.isSafeInteger(version)) return ok({ expect: { version } });
   return fail(malformed(`If-Match is ${shownOf(match)}; allowed: one ETag of a key in a strong keyspace`));
@@ -84,10 +84,11 @@ export function withWriteTag(
 }
 
 /**
- * Adds the value's version as the ETag of the response to a read, unless the value has siblings. The status
- * becomes 304 if the read found a value and `If-None-Match` contains that ETag or `*`.
+ * Adds the value's version as the ETag of the response to a read, unless the key has siblings (concurrent versions).
+ * The status becomes 304 if the read found a value and `If-None-Match` contains that ETag or `*`.
  *
- * Outside strong keyspaces the ETag is weak. Why: a weak ETag never satisfies `If-Match` (RFC 9110, 13.1.1).
+ * Only strong keyspaces support conditional writes. In other keyspaces the ETag is weak, which tells clients not to
+ * use it in `If-Match` (RFC 9110, 13.1.1).
  */
 export function withReadTag(
   { headers }: Pick<HttpRequest, "headers">,

@@ -181,8 +181,8 @@ function bodyOf(...fields: readonly DescribedField[]): Record<string, unknown> {
 }
 
 /**
- * The replicas that store keys: those in `on`, or all members if `on` is absent. With the partitioner `all`,
- * only the first `replication` of them store keys.
+ * The replicas that store the keys of `/kv-store`: those in the keyspace's setting `on`, or all members if it is
+ * absent. If the keyspace's partitioner is `all`, only the first `replication` of them store keys.
  */
 function replicaIdsOf({ config }: Pick<Backend, "config">): string[] {
   const keyspace = config.keyspaces.get(config.httpKeyspace ?? "");

@@ -28,7 +28,8 @@ const PATH = "/v1/keyspaces/{keyspace}/locks/{name}";
 const WAIT_MS_MAX = 60_000;
 
 /**
- * Extra time beyond `request_timeout_ms`, so that the replica's own timeout error arrives before the call gives up.
+ * The client library waits this much longer than `request_timeout_ms` for an answer, so that it gets the replica's own
+ * timeout error before it gives up.
  */
 const GRACE_MS = 500;
 
@@ -148,8 +149,9 @@ const release: Action = async (place, name, { holder }) => {
 };
 
 /**
- * Rebuilds the lease of a lock from `holder`, which consists of the ticket and the time to live. The lock's key has
- * no suffix with a host and a process, because every replica must be able to compute the key from the ticket alone.
+ * Rebuilds the lease of a lock from `holder`, the text `TICKET-TTL` that `acquire` has returned. The ticket is the
+ * number that gives a contender its place in the lock's queue. The library can add `@HOST:PID` to a contender's key,
+ * but these routes do not, because every replica must be able to compute the key from the ticket alone.
  */
 function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
   const [, ticket, ttlMs] = /^(\d{1,16})-(\d{1,8})$/.exec(String(holder))?.map(Number) ?? [];
@@ -159,7 +161,10 @@ function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
   return new RenewedKey(place, termsOf(new LockLine(name), ticket, leaseTtlMs(ttlMs)));
 }
 
-/** A client whose requests go to `ask`, and so have the rights of the caller's token. */
+/**
+ * A client of the library that sends its requests to `ask` in this process, so that they have the same rights as the
+ * HTTP request.
+ */
 function localClient({ ask, config, selfId, ended }: Backend): Calls {
   const link: CallerLink = {
     attempt: ({ request }, done) =>

@@ -7,7 +7,7 @@ import { errorResponse, jsonResponse } from "../server/exchange.ts";
 import { type FieldRules, readFields } from "../server/fields.ts";
 import type { Backend, ChangedView, Route } from "./route.ts";
 
-/** The path at which members exchange their membership views. */
+/** The path at which members tell each other which members they know. */
 export const VIEW_PATH = "/v1/view";
 
 /** The path at which clients of `/kv-store` change the members. */
@@ -93,7 +93,7 @@ const REFUSED: Failure = {
   message: "this server runs a newer release of quartet; upgrade all members before you change them",
 };
 
-/** With a cluster file, the members are part of the agreed configuration, which `quartet client` changes. */
+/** The failure for adding or removing a member over HTTP if a cluster file lists the members. */
 const FIXED: Failure = {
   code: "conflict",
   message: "the cluster file lists the members; change [[replica]] there, then run quartet client apply",

@@ -26,10 +26,7 @@ export interface ChangedView {
 export interface LiveView {
   /** Sets the replica that serves requests. Called again when the configuration changes. */
   serve(backend: Backend): void;
-  /**
-   * Describes this member to other members: its membership view, its address, and whether the member is
-   * empty.
-   */
+  /** Describes this member to other members: the members that it knows, its address, and whether it stores no data. */
   describe(): Promise<unknown>;
   /** Makes this server and the server at `address` members of the same cluster. */
   add(address: string): Promise<Result<ChangedView, Failure>>;
@@ -63,7 +60,7 @@ export interface Backend {
   readonly isDialling?: () => boolean;
   /** Whether the replica has begun to stop, or to restart. */
   readonly isStopping?: () => boolean;
-  /** Aborted when the replica has stopped. This ends the calls that routes have left running. */
+  /** Aborted when the replica has stopped. This ends the calls of the client library that the lock routes still run. */
   readonly ended?: AbortController;
   metrics(): ReplicaMetrics & HostMetrics;
   /** Set if the requests have only the rights of this token. */

@@ -150,9 +150,10 @@ function majorityProblem({ peers }: Status): string | undefined {
 }
 
 /**
- * Reports a problem unless every live peer has connected to this replica. All are required, because a rolling
- * restart may stop any of them next. One connection since startup is enough: otherwise a peer that loses its name
- * service would make all the other replicas unready.
+ * Says why this replica is not ready, unless every live peer has connected to it. A peer sends its requests over the
+ * connection that it opens, and will need this replica when a rolling restart stops another member. One connection
+ * since startup is enough. Otherwise a peer that can no longer resolve host names, and so cannot reconnect, would make
+ * all the other replicas unready.
  */
 function dialProblem({ peers }: Status, { wasDialledBy }: Backend): string | undefined {
   if (peers.every(({ id, alive }) => !alive || wasDialledBy(id))) return undefined;

@@ -117,8 +117,8 @@ export function binaryReply(result: Result<Reply, Failure>): HttpResponse {
 function receiptHeaders({ siblings, receipt }: Extract<Reply, { kind: "value" }>): Record<string, string> {
   return {
     ...(receipt.session !== undefined && { [SESSION.header!]: receipt.session }),
-    // The context is omitted if there are siblings. Why: a write with this context would also replace the
-    // values that the client has not received.
+    // Omit the causal context if the key has siblings (concurrent values), because the body holds only one value. A
+    // write with this context would also replace the values that the client has not received.
     ...(receipt.context !== undefined && siblings === undefined && { [CONTEXT.header!]: receipt.context }),
     ...(receipt.maybe_stale && { "X-Quartet-Maybe-Stale": "true" }),
   };

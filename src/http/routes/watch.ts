@@ -12,9 +12,10 @@ import type { Backend, Route } from "./route.ts";
 import { batchEvents } from "./watch_events.ts";
 
 /**
- * The timeout of each watch request equals the age of its stream, clamped to these limits. Why: a watch keeps
- * waiting after the client has disconnected. A client that reconnects repeatedly would otherwise leave so
- * many pending watches that the replica stops answering HTTP requests.
+ * A stream is fed by a series of watch requests to the replica. The timeout of each equals the age of the stream,
+ * clamped to `WAIT_MS_MIN` and `WAIT_MS_MAX`. A young stream gets short timeouts because a watch request keeps waiting
+ * after its client has disconnected. A client that reconnects repeatedly would otherwise leave so many pending watches
+ * that the replica stops answering HTTP requests.
  */
 const WAIT_MS_MIN = 1000;
 /**

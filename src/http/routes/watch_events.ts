@@ -32,8 +32,8 @@ export function* batchEvents(
   for (const { revision, text } of groupsOf(batch.changes, { isListing })) {
     const size = Buffer.byteLength(text) + 1;
     if (texts.length > 0 && bytes + size > CHANGES_BYTES_MAX) {
-      // Within a listing of the current values, send `FIRST_CURSOR`, because a client that resumes there needs all
-      // of them again.
+      // A client resumes from the cursor `next`. If this event ends in the middle of a listing of the current values,
+      // send `FIRST_CURSOR`, which starts the listing again, because no cursor can point into a listing.
       const next = isListing
         ? FIRST_CURSOR
         : encodeCursor({ ...parseCursor(batch.next)!, revision: revision! - 1 });
@@ -49,9 +49,9 @@ export function* batchEvents(
 }
 
 /**
- * Groups the changes that must stay in one event: those of one revision, such as a transaction. The changes of a
- * forwarded watch have no revisions, and so form a single group. In a listing of the current values, each value is
- * a group of its own.
+ * Groups the changes that must stay in one event: those with the same revision (position in the keyspace's history),
+ * such as the writes of a transaction. If the watch was forwarded to another replica, its changes have no revisions,
+ * and so form a single group. In a listing of the current values, each value is a group of its own.
  */
 function groupsOf(
   changes: readonly NumberedChange[],

@@ -1,9 +1,12 @@
 /**
- * One HTTP connection: splits its input into requests, answers them in order, and closes if the client is too
- * slow. The connection does not know the API.
+ * One HTTP connection: splits its input into requests, answers them in order, and closes if the client is too slow. The
+ * connection does not know the API.
  *
- * The server does not use `node:http`. Why: that module's limits on time, size and request count differ
- * between Deno versions, and a binary may be compiled with a version that lacks them. See `DESIGN.md`.
+ * A "pause" is a time in which the replica answers nothing, because of an injected fault or because its process has
+ * stalled. A write is dropped if its client is found to have hung up during a pause; see `hang_up_check.ts`.
+ *
+ * The server does not use `node:http`. Why: that module's limits on time, size and request count differ between Deno
+ * versions, and a binary may be compiled with a version that lacks them. See `DESIGN.md`.
  * @module
  */
 import { Buffer } from "node:buffer";
@@ -102,7 +105,10 @@ const REFUSAL_WAIT_MS = 200;
 const UNSENT_BYTES_MAX = 64 * 1024;
 /** Reading stops if more bytes than this are buffered during a response or a pause. */
 const AHEAD_BYTES_MAX = 64 * 1024;
-/** Time allowed after a pause for accepting the queued connections and reading their first bytes. */
+/**
+ * A request that is first read within this time after a pause of the replica may have been sent during the pause, and
+ * have waited in the listener's backlog or in its socket.
+ */
 const BACKLOG_MS = 2000;
 /** The methods that write nothing (RFC 9110, 9.2.1). */
 const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
@@ -140,7 +146,7 @@ export class HttpConnection {
   /** Wakes a stream that waits until the client has read enough. */
   #onRead: () => void = () => {};
   #lastPart: HttpStream["last"] = () => "";
-  /** Time at which the `end` event was queued for a client that stopped reading. */
+  /** Time at which an event stream was ended with a last event, because its client had stopped reading. */
   #toldMs = -Infinity;
   /** The response to the first request, if the server has no room for this connection. */
   #refusal: HttpResponse | undefined;
@@ -149,11 +155,14 @@ export class HttpConnection {
    * then, the next write request first checks whether the client has hung up.
    */
   #connectedMs = -Infinity;
-  /** Whether the next write request checks for a hang-up even if there was no pause. */
+  /** Whether the next write request must first check that the client is still connected; see `suspectHangUp`. */
   #isHangUpSuspected = false;
   /** The running or finished hang-up check of the current request. */
   #hangUpCheck: HangUpCheck | undefined;
-  /** Number of bytes of the next response that `#hangUpCheck` has already sent. */
+  /**
+   * `#hangUpCheck` tests the connection by sending the first bytes of the next response early. This is the number of
+   * bytes that it has sent, which `#write` must skip.
+   */
   #probeBytes = 0;
 
   constructor(socket: Socket, context: ConnectionContext) {
@@ -218,8 +227,9 @@ export class HttpConnection {
   }
 
   /**
-   * Sends the response given to `refuse`, and closes without waiting for the client. The write must finish
-   * first, because a new socket accepts output only in the next turn of the event loop.
+   * Ends a refused connection early, to make room for another: sends the response given to `refuse`, and closes without
+   * waiting for the client. The socket closes only after the write, because a new socket accepts output only in the
+   * next turn of the event loop.
    */
   dismiss(): void {
     this.#isEnded = true;
@@ -267,7 +277,8 @@ export class HttpConnection {
       const stalledMs = nowMs - Math.max(this.#output.sentMs, this.#toldMs);
       if (stalledMs <= timeouts.stallMs) return;
       if (this.#state !== "streaming") return this.close();
-      // Send the reason. A client that resumes reading soon still receives the reason.
+      // End the stream with an event that says why, and restart the timeout. A client that resumes reading soon still
+      // receives that event.
       this.#toldMs = nowMs;
       return this.#endStream("slow");
     }
@@ -415,7 +426,8 @@ export class HttpConnection {
     const next = this.#next;
     this.#next = undefined;
     if (this.#state !== "answering" || next === undefined) return false;
-    // Check a request for a hang-up only once, so that a replica that stalls again and again still serves it.
+    // Before a write starts, check that its client is still connected if it may have given up. Check each request only
+    // once, so that a replica that stalls again and again still serves it.
     const isUncheckedWrite = this.#hangUpCheck === undefined && !SAFE_METHODS.has(next.head.method);
     if (isUncheckedWrite && this.#mayHaveHungUp()) {
       this.#next = next;

@@ -142,8 +142,8 @@ function addJson(
   text: string,
   { rules, isTyped }: { readonly rules: FieldRules; readonly isTyped: boolean },
 ): HttpResponse | undefined {
-  // Count the levels of JSON around a value, so that the depth limit applies to the value alone: 1 for an object, 2
-  // for an array of requests, and 3 for such an array inside an object.
+  // `envelope` is the number of levels of JSON around a stored value, which do not count towards the depth limit: 1 for
+  // `{"value":…}`, 2 for an array of such requests, and 3 for such an array inside an object.
   const envelope = rules.list === undefined ? 1 : text.trimStart().startsWith("[") ? 2 : 3;
   const input = parseJsonInput(text, { depthMax: HTTP_JSON_DEPTH_MAX, envelope });
   // Without a media type, the body may be meant as text, because `curl -T` sends a file that way.
@@ -197,8 +197,8 @@ function isBare({ body }: Pick<FieldRules, "body">): boolean {
 }
 
 /**
- * Whether an empty body means an empty value. True if the body is bare, or if the media type selects
- * the format `text` or `bytes`.
+ * Whether an empty body means an empty value. True if the route takes any body as the value (`isBare`), or if the media
+ * type selects the format `text` or `bytes`.
  */
 function isEmptyValue({ headers }: HttpRequest, { body }: FieldRules): boolean {
   const type = (headers.get("content-type") ?? "").split(";")[0]!.trim().toLowerCase();

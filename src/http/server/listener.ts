@@ -1,10 +1,10 @@
 /**
  * Accepts connections at one address.
  *
- * On Deno, a `node:net` listener ignores a failed accept, for example for a lack of file descriptors, and then
- * never looks at its socket again. So each sweep wakes a listener that has accepted nothing since the last sweep.
- * Waking does not affect a healthy listener, and the clients in the backlog of a stalled listener keep their
- * connections.
+ * On Deno, a `node:net` listener ignores a failed accept, for example for a lack of file descriptors, and then never
+ * looks at its socket again. So `sweep`, which the server calls periodically, wakes a listener that has accepted
+ * nothing since the last call. Waking does not affect a healthy listener, and the clients in the backlog of a stalled
+ * listener keep their connections.
  * @module
  */
 import { createServer, type Server, type Socket } from "node:net";
@@ -47,8 +47,8 @@ export class Listener {
     // response.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (socket) => {
       this.#acceptedCount++;
-      // Check for a shortage now. If this connection has taken the last descriptor, that descriptor may be free
-      // again before a sweep can notice the shortage.
+      // Check now whether this connection has taken the last file descriptor, in which case the next accept fails and
+      // stalls the listener. By the next `sweep`, a descriptor may be free again and hide the shortage.
       this.#isBehind ||= countFreeDescriptors(1) === 0;
       options.onSocket(socket, { mayHaveWaited: this.#waking !== undefined });
     });
