@@ -34,7 +34,10 @@ export class DialRace {
     this.#add();
   }
 
-  /** The greeting, whose channel the caller must close, or the reason why there is none. */
+  /**
+   * Resolves with the winning connection and the peer's first line, or with the reason why no dial has won. The caller
+   * must close the winner's channel.
+   */
   get outcome(): Promise<Greeting | string> {
     return this.#outcome.promise;
   }

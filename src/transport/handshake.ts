@@ -84,8 +84,9 @@ function proofText(prover: "listener" | "dialler", encounter: Encounter): string
 }
 
 /**
- * A process that is younger than this cannot displace an older process with the same id. Why: other replicas
- * may soon reject the newer process.
+ * If the process at a member's address has run for less than this time, an older process with the same id is told to
+ * retry instead of being rejected for good. Why: other replicas may soon reject the newer process, and then both would
+ * be rejected.
  */
 const NEWCOMER_MS = 5000;
 
@@ -167,9 +168,9 @@ export function clientHello(server: ServerHello, nonce: string, keys: Keys): Cli
 }
 
 /**
- * The dialler's proofs. While the secret is being replaced, both secrets are proven, because the listener may know
- * only one of them. `proof` is for the old secret, because earlier releases have that secret and read no other
- * field.
+ * The dialler's proofs. While the secret is being replaced, both secrets are proven, because the listener may know only
+ * one of them. The old secret goes into `proof`, because a listener of an earlier release knows only that secret, and
+ * does not read `next_proof`.
  */
 function proofsOf({ hmac, oldHmac }: Keys, encounter: Encounter): Pick<ClientHello, "proof" | "next_proof"> {
   const text = proofText("dialler", encounter);

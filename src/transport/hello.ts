@@ -1,8 +1,8 @@
 /**
- * Encodes and parses the handshake lines that open a connection. Each hello has the protocol version, and the
- * hello of a replica also identifies the replica and its cluster.
+ * Encodes and parses the handshake lines that open a connection. Each hello has the protocol version, and the hello of
+ * a replica also identifies the replica and its cluster.
  *
- * Wire format: only append.
+ * Wire format: only append new fields, and never change existing ones.
  * @module
  */
 import { advised } from "../base/problem.ts";
@@ -32,17 +32,20 @@ import {
  */
 export interface ProcessClaim {
   /**
-   * 32 random hex digits that identify the process. A replica that lost its id to another process, or lost
-   * its data directory, does not send this field.
+   * 32 random hex digits that identify the process. A process omits this field once it no longer acts as the replica: a
+   * peer has rejected it in favour of another process with the same id, or its data directory was lost.
    */
   readonly run_id?: string;
   /** The address of the process in its own configuration. */
   readonly address?: string;
   /** The time since the process started the replica. */
   readonly uptime_ms?: number;
-  /** Present if the process belongs to a local cluster. */
+  /** The owner and the cluster file of the process's cluster, if `quartet replica --local` has started that cluster. */
   readonly local?: LocalMark;
-  /** The user id of the process. Sent only without `local`, by a replica on loopback that has no secret. */
+  /**
+   * The operating system's user id of the process, which tells apart the clusters of different users on one machine.
+   * Sent only without `local`, by a replica on loopback that has no secret.
+   */
   readonly account?: string;
 }
 
@@ -72,7 +75,7 @@ export interface ServerHello extends ProcessClaim, KnownVersions {
    */
   readonly identity?: string;
   readonly id: ReplicaId;
-  /** The server's directory epoch. */
+  /** The id of the server's data directory. A directory gets a new epoch when it is emptied or restored. */
   readonly epoch: string;
   /** 32 hex digits, drawn at random for this connection. */
   readonly nonce: string;
@@ -122,8 +125,8 @@ const NONCE = /^[0-9a-f]{32}$/;
 const NONCE_ALLOWED = "32 hex digits";
 const PROOF = /^[0-9a-f]{64}$/;
 /**
- * The limit exceeds `KEYSPACES_MAX`. Why: the member list also takes an entry, and later versions may add
- * more entries.
+ * Maximum number of entries in a digest, the summary of the settings that all members must share. A digest has one
+ * entry for each keyspace and one for the member list, and later versions may add more.
  */
 const DIGEST_ENTRIES_MAX = KEYSPACES_MAX + 24;
 const DIGEST_CHARS_MAX = 4096;
@@ -216,7 +219,7 @@ function parseVersions({ replicas, replicas_min }: Fields): Result<KnownVersions
   return ok(present({ replicas, replicas_min }));
 }
 
-/** A replica offers at most this many authorities. */
+/** Maximum number of certificate authorities in the `TlsOffer` of a hello. */
 export const AUTHORITIES_MAX = 16;
 
 function offerIn({ tls }: Fields): Pick<ServerHello, "tls"> {
@@ -275,7 +278,7 @@ function isProof(value: unknown): value is string {
   return typeof value === "string" && PROOF.test(value);
 }
 
-/** Whether `value` is a digest of an allowed size. */
+/** Whether `value` is a digest (a summary of the settings that all members must share) of an allowed size. */
 export function isDigest(value: unknown): value is Digest {
   if (!isFields(value)) return false;
   const entries = Object.values(value);

@@ -1,6 +1,10 @@
 /**
- * The outgoing link to one other member: dials, performs the handshake, sends requests and receives
- * responses, and dials again when the connection breaks.
+ * The outgoing link to one other member: dials, performs the handshake, sends requests and receives responses, and
+ * dials again when the connection breaks.
+ *
+ * In the handshake, the peer sends a hello line, this replica sends its own hello, and the peer accepts it with a
+ * welcome line. If the peer is slow to answer, an extra ("spare") dial may start and take over. The transport calls
+ * `sweep` periodically to apply the timeouts.
  * @module
  */
 import { type Member, placeText, type Settings } from "../config/cluster.ts";
@@ -51,7 +55,8 @@ export interface LinkContext {
   /** Called when bytes arrive from the peer, or when the peer closes the connection. */
   onHeard(id: ReplicaId): void;
   /**
-   * Called on each sweep once the link has waited for an answer for `SILENT_PART` of the time that would close it.
+   * Called on each `sweep` once a request has gone unanswered for the fraction `SILENT_PART` of the timeout that closes
+   * the link.
    */
   onSilent(id: ReplicaId): void;
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
@@ -75,8 +80,8 @@ const REDIAL_MIN_MS = 20;
  */
 const SILENT_PART = 1 / 3;
 /**
- * At most this much of the time between two sweeps counts as silence. Why: a suspended process cannot receive
- * anything from its peers.
+ * Each call of `sweep` adds at most this much to the time for which the peer has been silent. A longer gap between
+ * calls suggests that this process was suspended, and so could not receive the peer's answer.
  */
 const SWEEP_MAX_MS = 400;
 const READ_BYTES_MAX = 64 * 1024;
@@ -90,7 +95,10 @@ const CALL_BACK_MS_MAX = 500;
  * learn later than this replica that TLS is on.
  */
 const ENCRYPT_AGAIN_MS = 3000;
-/** The reason that ends a dial whose welcome is overdue. The spare dial in `#race` then takes over. */
+/**
+ * The reason with which a dial ends when the peer has not accepted its hello in time, and an extra dial (in `#race`)
+ * takes over.
+ */
 const OVERDUE = "the welcome is overdue";
 
 /** The link to one peer. After a connection breaks, the link opens another. */
@@ -104,11 +112,14 @@ export class PeerLink {
   #pace = new DialPace();
   #race: DialRace | undefined;
   /**
-   * Connections whose welcome is overdue, and that a spare dial has replaced. They stay open only so that `#pace` can
-   * measure a late welcome, which shows that the peer is slow.
+   * Connections that an extra dial has replaced, because the peer's welcome (its answer to this replica's hello) was
+   * overdue. They stay open only so that `#pace` can time a late welcome, and give a slow peer more time in future.
    */
   readonly #overdue = new Set<LineChannel>();
-  /** The running checks of which process answers at the peer's address (`#callBack`), by the caller's run id. */
+  /**
+   * The running checks of which process answers at the peer's address (`#callBack`). The key is the `run_id` of the
+   * process that has connected to this replica and claims to be the peer.
+   */
   readonly #callsBack = new Map<string, Promise<ServerHello | undefined>>();
   /** Whether the current connection uses TLS. Undefined until its hello has been read. */
   #isSecure: boolean | undefined;
@@ -125,7 +136,10 @@ export class PeerLink {
   #sweptMs = 0;
   #wake: () => void = () => {};
   #lastReason = "";
-  /** The time of the first failure since the link was last up; undefined if there was no failure. */
+  /**
+   * Since when the link has been failing, and which process of the peer is connected to this replica meanwhile, if
+   * any. The time restarts when that process changes. Undefined before the first failure, and while the link is up.
+   */
   #failing: { readonly runId: string | undefined; readonly sinceMs: number } | undefined;
   /** The hello that the last dial received, if the hello came from the expected peer. */
   #server: ServerHello | undefined;
@@ -170,8 +184,8 @@ export class PeerLink {
         this.#context.onState(this.#member, "down");
       }
       const jitteredMs = backoffMs / 2 + (this.#context.uint32() % 1024) / 1024 * (backoffMs / 2);
-      // Subtracts the duration of the dial. Why: addresses that time out are then dialled about as often as
-      // others.
+      // Subtract the time that the dial took, so that an address whose dials time out is dialled about as often as one
+      // that refuses them at once.
       await this.#pause(Math.max(REDIAL_MIN_MS / 2, jitteredMs - spentMs));
       backoffMs = Math.min(2 * backoffMs, Math.max(REDIAL_MIN_MS, redialCapMs));
     }
@@ -197,8 +211,8 @@ export class PeerLink {
   async rivalOf(caller: InboundPeer): Promise<Failure | undefined> {
     const { run_id: runId } = caller.hello;
     if (runId === undefined) return undefined;
-    // Let all connections from one process share one call back. With separate calls, an earlier connection could be
-    // admitted after a later one, and replace it.
+    // Let all connections from one process share one check of the peer's address. With separate checks, an earlier
+    // connection could be admitted after a later one, and replace it.
     if (!this.#callsBack.has(runId)) {
       // Compares with the last hello instead of `this.runId`. Why: that is undefined until the link is up, but
       // the hello already shows which process listens at this address.
@@ -248,7 +262,10 @@ export class PeerLink {
     }
   }
 
-  /** From `fromMs` on, replaces an unencrypted connection once the peer offers TLS. With 0, closes it immediately. */
+  /**
+   * From the time `fromMs` on, reconnects with TLS if the connection is unencrypted and the peer offers TLS. If
+   * `fromMs` is 0, closes an unencrypted connection immediately.
+   */
   encryptFrom(fromMs: number): void {
     this.#encryptMs = fromMs;
     if (fromMs === 0) this.#endPlain();
@@ -344,8 +361,8 @@ export class PeerLink {
   }
 
   /**
-   * Calls `dial` when a spare dial is due according to `pace`. The delay is checked again when it ends, because it
-   * may have grown meanwhile. The returned function cancels the call.
+   * Calls `dial` to start an extra dial once the line `awaited` has taken longer than `pace` allows. The delay is
+   * checked again when it ends, because it may have grown meanwhile. The returned function cancels the call.
    */
   #whenSpare(pace: DialPace, awaited: HandshakeLine, dial: () => void): () => void {
     const { self, settings: { redialCapMs } } = this.#context;
@@ -363,7 +380,10 @@ export class PeerLink {
     return () => cancel();
   }
 
-  /** Waits for the answer to this replica's hello. Returns undefined if a spare dial takes over. */
+  /**
+   * Waits for the answer to this replica's hello. Returns undefined if the answer is overdue, and an extra dial that
+   * was started meanwhile replaces this connection.
+   */
   async #answerOn(channel: LineChannel, lines: Line[]): Promise<{ readonly line: unknown } | undefined> {
     const askedMs = this.#context.nowMs();
     const answered = nextLine(channel, lines).then((line) => {
@@ -410,7 +430,8 @@ export class PeerLink {
     this.#isSecure = undefined;
     this.#isWaiting = false;
     this.#silentMs = 0;
-    // Start a new dial, except after an overdue welcome: then the spare dial in `#race` already has its hello.
+    // Start a new dial, unless the last connection was given up because its welcome was overdue. In that case `#race`
+    // holds the extra dial that replaces it, which has already received the peer's hello.
     if (this.#race === undefined || this.#overdue.size === 0) {
       this.#server = undefined;
       this.#race = this.#dial(this.#pace, timeoutMs, () => {
@@ -449,7 +470,8 @@ export class PeerLink {
     if (problem !== undefined) return `${problem.code}: ${problem.message}`;
     this.#server = server.value;
     const nonce = this.#context.drawNonce();
-    // Extends the deadline. Why: the peer may dial this replica's address before answering.
+    // Allow extra time for the welcome, because the peer may first dial this replica's address to check which process
+    // answers there.
     this.#deadlineMs = this.#context.nowMs() + this.#dialTimeoutMs + this.#callBackTimeoutMs;
     channel.outbox.pushLine(encodeHello(peerHello(self, server.value, nonce)));
     channel.flush();
@@ -515,8 +537,8 @@ export class PeerLink {
       this.#failing = { runId: caller?.hello.run_id, sinceMs: this.#context.nowMs() };
     }
     const heardMs = caller?.heardMs ?? -Infinity;
-    // If the peer itself answered the dial, the peer can be reached, and the log shows the reason for
-    // the failure.
+    // Do not call the peer unreachable if the process that is connected to this replica has also answered the dial. The
+    // dial has then failed for another reason, which the log shows.
     const isUnreached = this.#server === undefined || this.#server.run_id !== caller?.hello.run_id;
     // Warns only after the failure timeout. Why: a peer that has just started, or is stopping, is connected
     // for a moment without listening.

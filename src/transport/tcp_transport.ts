@@ -56,7 +56,10 @@ const ACCEPT_PAUSE_MS = 50;
  */
 const FAILURES_PER_PAUSE = 256;
 
-/** When TLS is switched on, the links reconnect in this many time slots, each `ENCRYPT_TURN_MS` long. */
+/**
+ * When TLS is switched on, the cluster's links do not all reconnect at once. They are spread over this many time slots,
+ * each `ENCRYPT_TURN_MS` long.
+ */
 const ENCRYPT_TURNS = 49;
 const ENCRYPT_TURN_MS = 400;
 
@@ -164,8 +167,8 @@ export class TcpTransport {
   }
 
   /**
-   * The time at which the link to `peer` switches to TLS. With `preferred`, the links of the cluster reconnect one
-   * after the other, so that enough of them stay up for a quorum.
+   * The time at which the link to `peer` switches to TLS. If the setting `tls` is `preferred`, the links of the cluster
+   * reconnect one after the other, so that enough of them stay up for a quorum.
    */
   #encryptionMs(peer: ReplicaId): number {
     const { config: { settings: { tls }, members }, selfId } = this.#options;
@@ -324,7 +327,8 @@ export class TcpTransport {
     for (const link of this.#links.values()) link.stop();
     this.#dials.abort();
     for (const connection of this.#connections) connection.close("stopped");
-    // Removes the unanswered requests from the scheduler, which HTTP clients may still be using.
+    // Report the unanswered requests to the scheduler as ended. The HTTP server shares the scheduler, and these
+    // requests would otherwise hold up its clients.
     for (const [, { expected }] of this.#requests) this.turns.end(expected, 0);
     this.#requests.clear();
     await Promise.all(this.#tasks);
@@ -366,8 +370,8 @@ export class TcpTransport {
       return this.#turnAway(socket);
     }
     const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
-    // Closes the oldest connection beyond the limit. Why: a peer identifies itself immediately, so the
-    // oldest connection is probably an idle client.
+    // If too many connections were already accepted beyond the connection limit, close the oldest of them. A peer
+    // identifies itself immediately and then leaves `#beyond`, so the oldest is probably an idle client.
     const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
     oldest?.close("closed to accept a connection that may be from a peer");
     const offer = this.#options.certificates?.offer;
@@ -383,8 +387,8 @@ export class TcpTransport {
   }
 
   /**
-   * Refuses a connection without reading. Why: closing a socket without a pending read releases the socket at
-   * once.
+   * Sends an error and closes the connection, without ever reading from it. In Deno 2.8 a pending read would keep the
+   * socket open after `close`.
    */
   #turnAway(socket: Deno.TcpConn): void {
     this.counters.refused++;
@@ -517,7 +521,8 @@ export class TcpTransport {
     this.#inboundPeers.get(id)?.close("replaced by a newer connection");
     this.#inboundPeers.set(id, connection);
     if (this.#links.has(id)) this.#dialledBy.add(id);
-    // Exempt only members from the limit on extra connections. Any other replica counts like a client.
+    // If a member was accepted although the connection limit is reached, take it out of `#beyond`, whose connections
+    // are closed to make room. A replica that is not a member stays there, like a client.
     if (this.#links.has(id)) this.#beyond.delete(connection);
     this.#links.get(id)?.nudge();
     this.#onHeard(id);

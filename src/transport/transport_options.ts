@@ -24,8 +24,8 @@ export interface TransportOptions {
   /** The replica's warnings, which `status` shows. */
   readonly warnings?: Warnings;
   /**
-   * The failure that peers receive instead of a welcome, so that no peer relies on this replica. A replica
-   * with this option dials no peers.
+   * If set, every peer's handshake is refused with this failure, and no peer is dialled. For a replica that has stopped
+   * serving, so that no peer relies on it.
    */
   readonly peerRefusal?: Failure;
   /** Injected faults, if the configuration allows them. Requires: `onFaults` is called after each change. */
@@ -55,8 +55,8 @@ export interface TransportOptions {
    */
   onLink(peer: ReplicaId, state: "up" | "down" | "heard", version?: number): void;
   /**
-   * Called while the outgoing link has long had no answer. The host should send a heartbeat, because the link is
-   * closed unless an answer arrives.
+   * Called repeatedly while a request on the outgoing link to `peer` has gone unanswered for a long time. The host
+   * should send a heartbeat to draw an answer, because the link is closed if the silence continues.
    */
   onSilent?(peer: ReplicaId): void;
   /**

@@ -1,6 +1,6 @@
 /**
- * Parses injected faults, both in the requests of clients and in the reports of replicas. Wire format: only
- * append.
+ * Parses injected faults, both in the requests of clients and in the reports of replicas. Wire format: only append new
+ * fields, and never change existing ones.
  * @module
  */
 import { ok, type Result } from "../../base/failure.ts";

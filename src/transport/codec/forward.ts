@@ -1,8 +1,8 @@
 /**
- * Encodes and parses the requests that one replica forwards to another, and their replies. Requests and
- * replies use the client format without an id, and go through the same parsers as client traffic.
+ * Encodes and parses the requests that one replica forwards to another, and their replies. Requests and replies use the
+ * client format without an id, and go through the same parsers as client traffic.
  *
- * Wire format: only append.
+ * Wire format: only append new fields, and never change existing ones.
  * @module
  */
 import { fail, ok } from "../../base/failure.ts";
@@ -53,8 +53,8 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
 }
 
 /**
- * A reply with a single value of at most this length is not replaced by a failure, because the failure would be no
- * shorter.
+ * A single value of at most this length counts as short. Under load, a reply with a long value is replaced by a
+ * shorter failure (see `hasLongValue`). Replacing a reply with a short value would save nothing.
  */
 const SHORT_VALUE_CHARS_MAX = 20;
 

@@ -1,8 +1,8 @@
 /**
- * Parses messages between the members of a Raft group from untrusted JSON. Entries are checked but not
- * copied, because the parser runs on every follower for every write.
+ * Parses messages between the members of a Raft group from untrusted JSON. Entries are checked but not copied, because
+ * the parser runs on every follower for every write.
  *
- * Wire format: only append.
+ * Wire format: only append new fields, and never change existing ones.
  * @module
  */
 import {
@@ -37,7 +37,10 @@ import {
 } from "../../protocol/fields.ts";
 import { isTransaction } from "./transaction.ts";
 
-/** Maximum number of client records in one snapshot chunk. */
+/**
+ * Maximum number of `ClientRecord`s in one part of a snapshot. Each describes a client that has registered with the
+ * Raft group, so that its retried writes are applied only once.
+ */
 const CLIENTS_MAX = 1024;
 
 /** Parses a message of a Raft group; undefined if the message is malformed. */

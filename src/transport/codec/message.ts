@@ -1,8 +1,10 @@
 /**
- * Encodes and parses messages between replicas, with one JSON array of messages per line. The messages of
- * puts and gets are parsed by hand, for speed. All others are parsed by their shapes.
+ * Encodes and parses messages between replicas, with one JSON array of messages per line. The messages of puts and gets
+ * are parsed by hand, for speed. Those in `DESCRIBED` are parsed by their shapes (declarative schemas; see
+ * `protocol/shape.ts`).
  *
- * Wire format: only append. Most unknown fields are ignored, and messages that cannot be parsed are skipped.
+ * Wire format: only append new fields and messages. Most unknown fields are ignored, and messages that cannot be parsed
+ * are skipped.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -31,7 +33,7 @@ import { BYTES_PER_CHAR_MAX, joinMessages, type Line, LineSplitter } from "./ndj
 import { parseAnswerMany, parseReadMany } from "./read_many.ts";
 import { encodeWrite, parseWrite, parseWritten } from "./write.ts";
 
-/** The shape of each message in `DESCRIBED`, by message type. */
+/** The shape (the schema by which a message is parsed) of each message in `DESCRIBED`, by message type. */
 const SHAPES = new Map<unknown, Shape<Message>>(
   DESCRIBED.flatMap((shape) =>
     (shape.fields!.type!.schema.enum as string[]).map((type) => [type, shape] as const)

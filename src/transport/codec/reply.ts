@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes replies: one JSON object per line, with the id of the request if the id is known. Wire
- * format: only append.
+ * Encodes and decodes replies: one JSON object per line, with the id of the request if the id is known. Wire format:
+ * only append new fields, and never change existing ones.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -133,7 +133,7 @@ function decodeValues({ values: input, versions }: Fields): Result<Reply, Failur
   return areValid ? ok({ kind: "values", values, versions }) : undefined;
 }
 
-/** A recently encoded receipt, and the text of its first fields. */
+/** A recently encoded receipt, and the JSON text of its fields before `version`, which `encodeReceipt` reuses. */
 let lastHead = { receipt: {} as Partial<Receipt>, text: "" };
 
 /**

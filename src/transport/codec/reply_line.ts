@@ -1,9 +1,9 @@
 /**
  * Parses the reply lines that a client receives.
  *
- * Most answers to puts, deletes and gets differ from the previous answer only in the id, the value and the
- * version, so only these parts are parsed. Why: calling `JSON.parse` on every line would take a third of a
- * client's CPU time.
+ * Most answers to puts, deletes and gets differ from the previous answer only in the id, the value and the version, so
+ * only these parts are parsed. The rest of the receipt (the fields that say which replicas have answered) is reused.
+ * Why: calling `JSON.parse` on every line would take a third of a client's CPU time.
  * @module
  */
 import { ok } from "../../base/failure.ts";
@@ -13,8 +13,8 @@ import type { Line } from "./ndjson.ts";
 import { decodeReply, type ParsedReply } from "./reply.ts";
 
 /**
- * The text of a receipt up to its version, and the decoded receipt. Callers get copies of the receipt's
- * lists. Why: a caller may modify the lists.
+ * A receipt that was parsed in full, and its JSON text from `coordinator` up to `version`. A later answer with the same
+ * text reuses the receipt's fields. Each answer gets its own copies of the lists, because a caller may modify them.
  */
 interface Head {
   readonly text: string;
@@ -30,13 +30,16 @@ const VALUE = '"value":"';
 const AFTER_VALUE = '","coordinator":';
 const AFTER_HEAD = ',"version":{';
 
-/** Maximum number of origins that a reader caches. */
+/** Maximum number of strings in the cache `#origins`. */
 const ORIGINS_MAX = 64;
 
 /** Reads the replies of one connection. */
 export class ReplyReader {
   #head: Head | undefined;
-  /** Copies of the origins in recent answers. */
+  /**
+   * The `origin` strings of recent versions, each of which names the replica that wrote the version. They are cached so
+   * that `copyOf` need not copy the same string for every answer.
+   */
   readonly #origins = new Map<string, string>();
 
   /** Parses the reply in a line; undefined if the line is malformed. */
@@ -86,7 +89,9 @@ export class ReplyReader {
     };
   }
 
-  /** Returns the cached copy of an origin. A new origin is added to the cache first. */
+  /**
+   * Returns a copy of `text`, the `origin` of a version, from the cache. Adds the copy to the cache if it is missing.
+   */
   #originOf(text: string): string {
     let origin = this.#origins.get(text);
     if (origin === undefined) {

@@ -3,7 +3,7 @@
  *
  * The parser runs for every request, and is therefore hand-written.
  *
- * Wire format: only append.
+ * Wire format: only append new fields, and never change existing ones.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -77,7 +77,7 @@ const ONCE_ALLOWED =
 const NOT_FOR_GETS = '"expect" and "once" apply only to writes; remove them from the get';
 const ONLY_FOR_PUTS = '"ttl_ms" applies only to put; remove it';
 const NOT_FOR_INCREMENTS = '"expect" applies only to put and delete; a "txn" has its conditions in "if"';
-/** What each write other than a txn can do instead of an "if". */
+/** The advice in the error for a write that has an "if", by operation. Only a txn may have that field. */
 const INSTEAD_OF_IF: ReadonlyMap<Request["op"], string> = new Map([
   ["put", 'a put has its condition in "expect"'],
   ["delete", 'a delete has its condition in "expect"'],
@@ -205,8 +205,8 @@ function parseOperation(input: Fields): Result<Request, Failure> {
  */
 export function parseForwardable(input: Fields): ForwardedRequest | undefined {
   if (!isRequestOp(input.op) || !REQUEST_KINDS[input.op].isForwarded) return undefined;
-  // Parse the stamps of a get here, and not in `parseOperation`, because only a replica may give a get an
-  // `after_stamp`.
+  // Parse `after_stamp` of a get here, and not in `parseOperation`, because clients may not set it on a get. The
+  // forwarding replica sets it to the stamp of a recent write that the get must not miss.
   const request = input.op === "get"
     ? addStamps(parseKeyOperation("get", input), input)
     : parseOperation(input);
@@ -287,8 +287,8 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
 }
 
 /**
- * Adds the `WriteStamps` to a parsed write. Modifies the write in place, because the library sends stamps with
- * every write and a copy would be wasteful.
+ * Adds `after_stamp` and `deadline_stamp`, the bounds for a write's stamp, to a parsed request. Modifies the request in
+ * place, because the client library sends them with every write and a copy would be wasteful.
  */
 function addStamps(
   parsed: Result<KeyRequest | PutManyRequest, Failure>,

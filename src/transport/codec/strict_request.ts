@@ -12,7 +12,10 @@ import { parseRequests } from "./request.ts";
 
 const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];
 
-/** The fields of the operations that users write as JSON. HTTP routes check the fields of all others. */
+/**
+ * The allowed fields of the operations that users write as JSON. For any other operation, the HTTP route that builds
+ * the request checks the field names.
+ */
 const REQUEST_FIELDS = new Map<unknown, readonly string[]>([
   ["get", ["key", ...COMMON]],
   ["put", ["key", "value", "ttl", "ttl_ms", "expect", "once", ...COMMON]],
@@ -34,7 +37,8 @@ export function parseStrictRequest(input: Fields): Result<Request, Failure> {
   const first = parsed.value[0]!;
   if (!first.isRequest) return fail(first.failure);
   const { request } = first;
-  // Treat any field that the parser has not copied as unknown. That is safe because a fault has no optional fields.
+  // In a request that injects a fault, refuse any field of `fault` that is missing from the parsed fault. The parser
+  // copies every field that it knows, and a fault has no optional fields.
   const surplus = "fault" in request && isFields(request.fault)
     ? unknownField(input.fault, Object.keys(request.fault), '"fault"')
     : undefined;

@@ -1,4 +1,7 @@
-/** Parses the steps of a traced request. Wire format: only append. @module */
+/**
+ * Parses the steps of a traced request. Wire format: only append new fields, and never change existing ones.
+ * @module
+ */
 import { isErrorCode } from "../../protocol/error_codes.ts";
 import { LEVELS } from "../../protocol/level.ts";
 import { TRACE_CHARS_MAX } from "../../protocol/limits.ts";

@@ -1,6 +1,6 @@
 /**
- * Parses the conditions and operations of a client's transaction, and validates transactions in Raft log
- * entries. Wire format: only append.
+ * Parses the conditions and operations of a client's transaction, and validates transactions in Raft log entries. Wire
+ * format: only append new fields, and never change existing ones.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";

@@ -1,9 +1,11 @@
 /**
- * Encodes and parses replicated writes and their acknowledgements. Wire format: only append.
+ * Encodes and parses replicated writes and their acknowledgements. Wire format: only append new fields.
  *
+ * Each entry of a write message has one of three forms. The first two are short forms for a single version that has no
+ * optional fields, and whose `origin` (the replica that wrote it) is the `origin` of the message.
  * ```
- * entry  [keyspace, key, stamp, value]  one version, from the `origin` of the message, without further fields
- *      | [keyspace, key, stamp]         the same for a delete
+ * entry  [keyspace, key, stamp, value]  a put
+ *      | [keyspace, key, stamp]         a delete
  *      | [keyspace, key, versions]      any versions
  * ```
  * @module

@@ -17,11 +17,11 @@ import { OutputTurns } from "./output_turns.ts";
 const TURN_BYTES_MAX = 512 * 1024;
 /** Cost of a request in addition to its answer, expressed in bytes. */
 const REQUEST_BYTES = 512;
-/** While only one client sends requests, answers up to this size usually do not count towards the limit. */
+/** While only one client sends requests, a cost of up to this many bytes does not count towards `TURN_BYTES_MAX`. */
 const SHORT_BYTES = 1024;
 /**
- * Limit on the expected bytes of large answers in flight. Some of the requests are waiting for other
- * replicas, and use no CPU time meanwhile.
+ * Limit on the total expected size of the answers to requests in flight, counting only large answers (those above
+ * `SMALL_VALUE_BYTES`).
  */
 const LARGE_BYTES_MAX = 1024 * 1024;
 /** Initial limit on the requests in flight from new clients, whose answer sizes are not known yet. */
@@ -54,7 +54,7 @@ export class AnswerTurns {
   readonly #fresh: Waiting[] = [];
   readonly #large: Waiting[] = [];
   #turnBytes = 0;
-  /** The first client of this turn, and whether other clients have requests too. */
+  /** The first client that called `enter` in this turn of the event loop, and whether other clients compete with it. */
   #client: Waiting["begin"] | undefined;
   #isShared = false;
   /**
@@ -97,14 +97,17 @@ export class AnswerTurns {
     return false;
   }
 
-  /** Adds the cost of the other requests that started together with the most recent request. */
+  /**
+   * Counts `requestCount` more requests towards this turn's limit, for the further keys of a batch that has just
+   * started. Does nothing while only one client sends requests.
+   */
   charge(requestCount: number): void {
     if (this.#isShared) this.#spend(requestCount * REQUEST_BYTES);
   }
 
   /**
-   * Records the answer to a request. `expected` is the value that was passed to `enter`, or 0 if `end` was
-   * already called for this request.
+   * Records the answer to a request. `expected` is the value that was passed to `enter`. A caller that calls `end`
+   * early, as for a watch, passes 0 when it calls `end` again with the real answer.
    */
   end(expected: Expected, answerBytes: number): void {
     this.#spend(Math.max(0, answerBytes - foreseenBytes(expected)));
@@ -126,8 +129,9 @@ export class AnswerTurns {
    */
   sweep(): void {
     if (!this.#hasLargeProgress) this.#largeBytes = 0;
-    // The limit is raised by the number of requests in flight from new clients. Why: by now these requests
-    // are waiting for other replicas, and cost this replica little.
+    // If no new client is waiting, allow `FRESH_MAX` requests of new clients beyond those in flight, which by now are
+    // probably waiting for other replicas and cost little. If new clients are waiting and none was answered since the
+    // last call, double the limit.
     if (this.#fresh.length === 0) this.#freshMax = FRESH_MAX + this.#freshCount;
     else if (!this.#hasFreshProgress) this.#freshMax = 2 * Math.max(this.#freshMax, this.#freshCount);
     this.#hasLargeProgress = this.#hasFreshProgress = false;
@@ -156,12 +160,12 @@ export class AnswerTurns {
   }
 
   #spend(bytes: number): void {
-    // Small answers to a single client are not counted. Why: a turn ends with a timer, which costs as much as
-    // ten small requests.
+    // While there is only one client, do not count small costs. Otherwise they would add up to the limit, and waiting
+    // for the next turn takes a timer, which costs as much as ten small requests.
     if (!this.#isShared && bytes <= SHORT_BYTES) return;
     this.#turnBytes += bytes;
-    // Schedules the next turn when half of the limit is used. Why: the next turn then usually begins before
-    // any request has to wait.
+    // Schedule the next turn, which resets `#turnBytes`, once half of the limit is used. That turn then usually begins
+    // before any request has to wait.
     this.#arm(this.#turnBytes > TURN_BYTES_MAX / 2);
   }
 
@@ -179,8 +183,8 @@ export class AnswerTurns {
     // Starts at least one large request or one request of a new client, if the limits allow. Why: many small
     // requests must not starve a large request.
     do {
-      // The newest client goes first. Why: a burst of clients with large requests must not block later
-      // clients.
+      // Among new clients, start the one that arrived last. Otherwise a client would wait behind a whole burst of
+      // earlier new clients, whose answers may be large.
       const next = (this.#hasFreshRoom ? this.#fresh.pop() : undefined) ??
         (this.#hasRoom ? this.#large.shift() : undefined);
       if (next === undefined) break;

@@ -78,7 +78,7 @@ export class Claims {
     };
   }
 
-  /** Applies a change of the configuration to this replica's identity in handshakes. */
+  /** Updates the settings and the member list that handshakes send and check, after the configuration has changed. */
   configure(): void {
     this.self = { ...this.self, ...sharedOf(this.#options.config) };
   }
@@ -118,10 +118,10 @@ export class Claims {
   }
 
   /**
-   * Disconnects from all peers, because one of them has rejected this replica.
+   * Disconnects from all peers, because one of them has rejected this process in favour of another with the same id.
    *
-   * The rejection lasts until a restart. Why: this replica has its own data, and must not replace the other
-   * process each time that process restarts.
+   * The rejection lasts until this process restarts. Otherwise this process, whose data differs from that of the other
+   * process, would take over the id whenever the other process restarts.
    */
   #onRejected(reason: string): void {
     if (this.#rejection !== undefined) return;

@@ -1,4 +1,10 @@
-/** Limits the number and the memory of open connections, and makes room for new ones. @module */
+/**
+ * Limits the number and the memory of open connections, and makes room for new ones.
+ *
+ * The transport still accepts some connections "beyond the limit", so that peers and status requests get through. Any
+ * other client on such a connection gets an error.
+ * @module
+ */
 import type { Failure } from "../../protocol/failure.ts";
 import { CLIENTS_HELD_BYTES_MAX, CONNECTIONS_MAX } from "../../protocol/limits.ts";
 import type { TransportCounters, TransportOptions } from "../transport_options.ts";
@@ -9,14 +15,15 @@ import type { InboundConnection } from "./inbound_connection.ts";
 /** Minimum time between two rounds of closing connections to free file descriptors. */
 const SHORTAGE_MS = 1000;
 /**
- * When file descriptors run out, the limit becomes this fraction of the connections that there are descriptors for.
+ * When file descriptors run out, the connection limit is lowered to this fraction of the number of connections that the
+ * descriptors would allow. The other descriptors remain for peers, status requests and error replies.
  */
 const SERVED_SHARE = 7 / 8;
 /** While the limit is lowered, the free file descriptors are counted this often. */
 const RECOUNT_MS = 2000;
 /**
- * This many free descriptors are ignored when the limit is raised, because files and HTTP connections need some
- * too.
+ * When the connection limit is raised again, this many free descriptors are left in reserve for files and HTTP
+ * connections.
  */
 const SPARE_DESCRIPTORS = 16;
 
@@ -91,8 +98,8 @@ export class ConnectionRoom {
    * descriptors remain for peers, status requests and error replies to new clients.
    */
   onShortage(nowMs: number): void {
-    // Do nothing while there are connections beyond the limit, or shortly after connections were closed. Both kinds
-    // release their file descriptors soon.
+    // Do nothing while there are connections beyond the limit, which are short-lived, or if this method has just closed
+    // connections. In both cases, file descriptors will be released soon.
     if (this.#beyond.size > 0 || nowMs - this.#shortageMs < SHORTAGE_MS) return;
     this.#shortageMs = nowMs;
     this.#countedMs = nowMs;

@@ -1,6 +1,7 @@
 /**
- * One accepted connection: sends the hello, distinguishes peers from clients, and passes on messages or
- * requests.
+ * One accepted connection: sends the hello, distinguishes peers from clients, and passes on messages or requests. The
+ * hello is the line with which a side introduces itself. This replica accepts the other side's hello by sending a
+ * welcome line.
  *
  * Backpressure: the requests of a client are read only as fast as the client reads its answers.
  * @module
@@ -56,7 +57,7 @@ export interface InboundContext {
   readonly isDraining: boolean;
   /** Injected faults, if the configuration allows them. */
   readonly faults?: LineFaults | undefined;
-  /** The failure that peers receive instead of a welcome. */
+  /** If set, every peer's hello is refused with this failure, because the replica has stopped serving. */
   readonly peerRefusal?: Failure | undefined;
   /** Decides which client's request starts next. */
   readonly turns: AnswerTurns;
@@ -88,9 +89,15 @@ export interface InboundContext {
   halt(cause: unknown): void;
 }
 
-/** Timeout for the hello if the cluster has a secret, and for a peer that an injected fault cuts off. */
+/**
+ * Time allowed for the other side's hello if the cluster has a secret. Also the time after which a connection is closed
+ * whose hello was ignored because an injected fault cuts off that peer.
+ */
 const HELLO_TIMEOUT_MS = 10_000;
-/** Timeout for a connection beyond the connection limit. A peer must send its hello within this time. */
+/**
+ * A connection that was accepted although the connection limit is reached is closed after this time, unless it has
+ * completed the handshake of a peer.
+ */
 const PEER_HELLO_TIMEOUT_MS = 1000;
 /** Timeout for the other side to read output, or to continue an incomplete line. */
 const STALL_MS = 30_000;
@@ -114,13 +121,13 @@ export class InboundConnection {
   readonly #context: InboundContext;
   readonly #channel: LineChannel;
   readonly #hello: ServerHello;
-  /** The identity of the replica that accepted the connection. */
+  /** This replica's id and configuration at the time when it accepted the connection. */
   readonly #self: Self;
   readonly #from: string;
   /** The remote side's role: `unknown` before its first line, `unheard` if an injected fault blocks it. */
   #role: "unknown" | "client" | "peer" | "unheard" = "unknown";
   #peerId: ReplicaId = "";
-  /** Length of a line that was read but must wait, in characters. */
+  /** Length in characters of the line that was read but is not handled yet, because `#isBlocked` is true. */
   #unseenChars = 0;
   /** Invariant: the sum of all `onHeld` calls; 0 for a peer, and after the connection is closed. */
   #heldBytes = 0;
@@ -245,7 +252,8 @@ export class InboundConnection {
         const line = lines[i]!;
         if (this.#isBlocked) await this.#unblocked(line);
         if (this.#channel.isClosed) return;
-        // Continues to read. Why: closing a connection with unread input could lose answers in transit.
+        // Discard a client's line while the connection is being ended, but keep reading. Closing a socket with unread
+        // input resets the connection, and could lose answers in transit.
         if ((this.#context.isDraining || this.#isRetired) && this.#role !== "peer") continue;
         const refusal = this.#role === "unknown" ? await this.#onFirstLine(line) : this.#onLine(line);
         if (refusal !== undefined) return await this.#refuse(refusal);
@@ -379,7 +387,10 @@ export class InboundConnection {
     return this.#requests.isWaiting || this.#parkedChars > PARKED_CHARS_MAX || this.#requests.isFull;
   }
 
-  /** Waits until `next` may be handled. Only `next` counts as held memory; the read buffer caps the rest. */
+  /**
+   * Waits until the line `next` may be handled. Meanwhile `next` counts as memory held for this client. Later lines
+   * from the same read are not counted, because the size of the read buffer limits them.
+   */
   async #unblocked(next: Line): Promise<void> {
     this.#unseenChars = next?.length ?? 0;
     this.#account();
@@ -408,7 +419,8 @@ export class InboundConnection {
   }
 
   #wake(): void {
-    // Advances the queue in a microtask. Why: the answer may arrive while its request is still starting.
+    // Start the waiting requests in a microtask. A request may be answered synchronously, so this method may be called
+    // while the queue is still starting that request.
     if (this.#requests.isWaiting) queueMicrotask(() => this.#requests.advance());
     if (this.#waiters.length === 0) return;
     const waiters = this.#waiters;
@@ -472,7 +484,8 @@ export class InboundConnection {
       if (rejection !== undefined) return this.#refused(rejection);
       if (this.#self !== this.#context.self) return CHANGED;
     }
-    // Beyond the limit on connections, a client may only request the status, and keeps its short timeout.
+    // Lift the handshake's timeout and line limit, except for a client that was accepted although the connection limit
+    // is reached. Such a client may only request the status, and is disconnected soon.
     if (this.#refusal === undefined || hello.value.role === "peer") {
       this.#deadlineMs = Infinity;
       this.#channel.limitInput(hello.value.role === "peer" ? LINE_BYTES_CEILING : this.#context.lineBytesMax);

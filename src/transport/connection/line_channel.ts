@@ -29,8 +29,9 @@ export interface ChannelOptions {
   /** Schedules large writes fairly among connections. If absent, writes never wait for other connections. */
   readonly outputTurns?: OutputTurns;
   /**
-   * Whether input is discarded after `close` for as long as a write is pending. Set it only if the socket
-   * cannot cancel a write, because a silent client then keeps the socket open: see `pending_write.ts`.
+   * Whether `close` keeps reading and discarding input while a write is pending, so that a client that sends before it
+   * reads does not hang. Set it only if the socket cannot cancel a write, because a client that neither sends nor reads
+   * then keeps the socket open: see `pending_write.ts`.
    */
   readonly unblocksSender?: boolean;
   /** Called when output was written, when an injected fault held or dropped output, or on close. */
@@ -337,8 +338,8 @@ export class LineChannel {
     const hasRoom = obstruction.takesInput && obstruction.inputChars < OBSTRUCTED_CHARS_MAX;
     if (!this.#isReading && this.#hiddenLoss === "" && hasRoom) this.#startRead();
     obstruction.arm();
-    // The obstruction is kept while a socket read is pending and no `read` call is waiting. Why: otherwise
-    // the input of that socket read would be lost.
+    // Drop `#obstruction` once the fault has ended and its lines are delivered. But keep it while a socket read is
+    // pending and no `read` call is waiting, because nothing else could hold the input of that socket read.
     if (obstruction.isOver && (this.#isAwaited || !this.#isReading)) this.#obstruction = undefined;
   }
 

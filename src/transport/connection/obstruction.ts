@@ -80,7 +80,7 @@ export class Obstruction {
     return this.#obstacle === undefined && this.#input.length === 0 && this.#output.length === 0;
   }
 
-  /** Whether the loss of the connection must stay hidden. */
+  /** Whether the reader must not yet learn that the connection has broken, because the fault blocks all input. */
   get hidesLoss(): boolean {
     return this.#hidesEnd && this.#obstacle !== undefined && (this.#obstacle.cutsIn || this.#obstacle.holds);
   }

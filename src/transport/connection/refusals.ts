@@ -6,8 +6,8 @@ import type { Reply } from "../../protocol/reply.ts";
 import { hasLongValue } from "../codec/forward.ts";
 
 /**
- * The answer to a client that does not read its answers. The failure is definite, because only the answers to
- * read requests are replaced with this failure.
+ * Replaces an answer to a client that has too many unread answers. The failure is definite (the request has had no
+ * effect), because the answer to a write is never replaced.
  */
 export const OVERLOADED: Result<Reply, Failure> = fail({
   code: "overloaded",

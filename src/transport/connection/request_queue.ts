@@ -9,7 +9,10 @@ import type { Request } from "../../protocol/request.ts";
 import type { ParsedRequest } from "../codec/request.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "./answer_turns.ts";
 
-/** Limit on a new client's requests in flight. The first answer or `sweep` lifts the limit. */
+/**
+ * Limit on the requests in flight of a new client, whose answer sizes are not known yet. The limit is lifted by the
+ * first answer, or by the periodic call of `sweep`.
+ */
 const FIRST_REQUESTS_MAX = 16;
 
 /** How a request counts towards the limits of its connection. */
@@ -45,7 +48,7 @@ export class RequestQueue {
   #waiting: ParsedRequest[] = [];
   #chars = 0;
   #inFlightCount = 0;
-  /** The total weight of the requests in flight. */
+  /** The sum of `weightOf` over the requests in flight, in which a batch counts once per key. */
   #weight = 0;
   /** The number of watches in flight. Their answers are usually small and come much later. */
   #watchCount = 0;
@@ -85,8 +88,8 @@ export class RequestQueue {
    */
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
-    // Watches have a separate limit. Why: watches wait for changes, and must not block other requests. Allow one
-    // watch beyond `WATCHES_MAX`, because its arrival makes the replica end the oldest watch.
+    // Watches have a separate limit, because they wait for changes and must not block other requests. Allow one watch
+    // beyond `WATCHES_MAX`, so that the replica sees it and can end an old watch to make room.
     const expectedChars = (this.#inFlightCount - this.#watchCount) * (this.#expected ?? 0);
     return this.#weight - this.#watchCount >= countMax || this.#watchCount > WATCHES_MAX ||
       this.#options.untakenChars() + expectedChars > CLIENT_QUEUE_BYTES_MAX;
@@ -144,7 +147,8 @@ export class RequestQueue {
       this.#weight += weight;
       if (weight > 1) this.#options.turns.charge(weight - 1);
     }
-    // End a watch's turn at once, because it waits for changes and would hold up other clients in the meantime.
+    // Report a watch to the scheduler as answered at once. A watch may wait long for changes, and would meanwhile count
+    // towards the scheduler's limits and hold up other clients.
     const isWatch = parsed.isRequest && parsed.request.op === "watch";
     if (isWatch) {
       this.#watchCount++;

@@ -12,8 +12,8 @@ import { createECDH, createPublicKey, hkdfSync, X509Certificate } from "node:cry
 import { fingerprintOfKey } from "./certificate.ts";
 
 /**
- * The host name in every replica certificate of a derived authority. No public authority signs this name, and it
- * stays valid whatever address a replica is reached at, for example behind a NAT.
+ * The host name in every replica certificate whose authority is derived from the cluster's secret. No public authority
+ * signs this name, and it stays valid whatever address a replica is reached at, for example behind a NAT.
  */
 export const REPLICA_NAME = "replica.quartet.invalid";
 
@@ -22,11 +22,14 @@ export function authorityName(fingerprint: string): string {
   return `quartet authority ${fingerprint.slice(0, 16)}`;
 }
 
-/** The key pair of the authority of a secret. Changing this derivation would invalidate all tokens. */
+/**
+ * Derives the key pair of the certificate authority from a secret. Changing this derivation would invalidate the access
+ * tokens already issued, because they contain the fingerprint of the public key.
+ */
 export function authorityKey(secret: string): JsonWebKey {
   const curve = createECDH("prime256v1");
   const scalar = Buffer.from(hkdfSync("sha256", secret, "quartet", "authority 1", 32));
-  // Keeps the number below the order of the curve.
+  // Clear the top bit, because a private key must be less than the order of the curve.
   scalar[0]! &= 0x7f;
   curve.setPrivateKey(scalar);
   const point = curve.getPublicKey();
@@ -41,7 +44,10 @@ export function fingerprintOfSecret(secret: string): string {
   return fingerprintOfKey(createPublicKey({ key, format: "jwk" }).export({ type: "spki", format: "der" }));
 }
 
-/** An earlier authority: its self-signed certificate, and the certificate that it has signed for its successor. */
+/**
+ * The authority of an earlier secret. `own` is its self-signed certificate, and `vouching` is the certificate that it
+ * has signed for the authority of the next secret.
+ */
 export interface Ancestor {
   readonly own: string;
   readonly vouching: string;

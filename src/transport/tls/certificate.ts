@@ -54,7 +54,10 @@ const HASHES: Readonly<Record<string, string>> = {
 
 const RSA_BITS_MIN = 2048;
 
-/** The bits of the extension "key usage". */
+/**
+ * Bit masks for the extension "key usage". `handshake`: digitalSignature, keyEncipherment and keyAgreement, one of
+ * which a server needs. `certificates`: keyCertSign, which an authority needs.
+ */
 export const USAGE = { handshake: 0xa8, certificates: 0x04 };
 
 /** The name constraints of an authority: domains, and networks, each as an address followed by its mask. */
@@ -79,7 +82,7 @@ export interface Certificate {
   readonly isAuthority: boolean;
   /** The path length constraint: how many intermediate authorities may be between this authority and a server. */
   readonly depthMax: number;
-  /** Bits of `USAGE`. */
+  /** What the key may be used for, as bits to test with the masks in `USAGE`. */
   readonly usage: number;
   readonly isForServers: boolean;
   readonly hasUnknownCritical: boolean;
@@ -115,7 +118,10 @@ export function fingerprintOfKey(publicKey: Uint8Array): string {
   return createHash("sha256").update(publicKey).digest("hex").slice(0, 32);
 }
 
-/** Whether a certificate is self-issued: it names itself as its issuer, and not an earlier key of the same name. */
+/**
+ * Whether a certificate names itself as its issuer. The key ids must agree too, if present, because the issuer could be
+ * an earlier authority with the same name and another key.
+ */
 export function isRoot({ subject, issuer, keyId, issuerKeyId }: Certificate): boolean {
   return subject === issuer && agree(keyId, issuerKeyId);
 }

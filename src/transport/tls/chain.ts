@@ -31,7 +31,10 @@ export interface Trust {
    * root, it may end at any of them.
    */
   readonly authorities: readonly Certificate[];
-  /** Certificates whose public key has a known fingerprint. Their other fields are not authenticated. */
+  /**
+   * Certificates that are trusted because the dialler knows the fingerprint of their public key. The fingerprint covers
+   * only the key, so their other fields may be forged.
+   */
   readonly pinned: readonly Certificate[];
   /** The host that was dialled. */
   readonly host: string;

@@ -140,8 +140,8 @@ export class TlsStream {
       }
     });
     return tls.once("secureConnect", async () => {
-      // Skip the `isReadable` test for certificates of a derived authority, because quartet writes them in a form
-      // that Deno can parse.
+      // Skip the `isReadable` test if the certificate's authority is derived from the cluster's secret. Quartet issues
+      // such certificates itself, in a form that Deno can parse.
       const needsTrial = "Deno" in globalThis && verified!.name !== REPLICA_NAME;
       if (needsTrial && !await isReadable(verified!.path[0]!, trust)) {
         const problem = advised(
@@ -168,12 +168,13 @@ export class TlsStream {
 const TRIED = new Map<string, Promise<boolean>>();
 
 /**
- * Whether Deno can parse a certificate. If it cannot, it does not make the server prove that it has the private
- * key.
+ * Whether Deno can parse a server's certificate. If Deno cannot, its TLS client does not make the server prove that it
+ * has the private key.
  *
- * Imitating Deno's parser would miss cases, so this function tests the parser itself. A Deno server uses it to
- * check that its certificate matches its private key. So the certificate is readable if an in-memory server with a
- * fresh key accepts a copy that has the matching public key, and refuses the original.
+ * Imitating Deno's parser would miss cases, so this function tests the parser itself. A Deno server uses that parser to
+ * check that its certificate matches its private key. So an in-memory server is given a fresh private key. The
+ * certificate is readable if that server notices the mismatch and refuses it, but accepts a copy that has the matching
+ * public key.
  */
 function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
   const ask = async (): Promise<boolean> => {
