@@ -19,8 +19,8 @@ export class PassingMap<Key, Value> {
   #map = new Map<Key, Value>();
   #insertionCount = 0;
   /**
-   * The number of active iterators. The entries are not copied while an iterator is active. Why: the iterator
-   * would not see changes to the new `Map`.
+   * The number of active iterators. The periodic copy of the entries into a new `Map` is put off while an iterator is
+   * active, because the iterator would stay on the old `Map` and miss later changes.
    */
   #iterationCount = 0;
 

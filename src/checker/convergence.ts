@@ -137,7 +137,8 @@ function equalSinceMs(
  */
 function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombstones: boolean): boolean {
   const [one, two] = [heldVersions(a), heldVersions(b)];
-  // Collects the tombstones of both copies. Why: a version may be known as a tombstone in only one snapshot.
+  // Gather the tombstones from both copies, so that each is ignored in both. One snapshot may list a version without
+  // its value, and then only the other snapshot shows that the version is a tombstone.
   const deleted = new Set(
     [...one, ...two].filter(({ value }) => collectsTombstones && value === null).map(nameVersion),
   );

@@ -48,7 +48,10 @@ export function judgeExpiry(history: History, { ttls, earlyMsMax, drift = 0 }: L
   return violations;
 }
 
-/** Whether an operation is a get that found a tombstone, or found nothing although it had to see the put. */
+/**
+ * Whether an operation is a get that found a tombstone, or found nothing although the put had ended before, their
+ * quorums overlap, and no lost disk explains the result.
+ */
 function showsRemoval(get: Operation, put: Operation, history: History): boolean {
   if (get.op !== "get" || get.outcome !== "ok" || get.value !== undefined) return false;
   if (get.version !== undefined) return true;

@@ -105,7 +105,8 @@ export function impossibleRead(
   value: string,
   kind: "unwritten" | "failed" | "early",
 ): string {
-  // Show the value with the id of its run, because a value that nobody wrote in this run may come from an earlier run.
+  // Use `showValue`, which keeps the run id with which each value of the `workload` command begins. A value that nobody
+  // wrote in this run may come from an earlier run.
   if (kind === "unwritten") return `${tell(read, showValue)}, but no put had stored ${showValue(value)}.`;
   return `${tell(read)}, but the put of ${brief(value)} ${
     kind === "failed" ? "had failed" : "began only later"

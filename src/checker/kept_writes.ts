@@ -30,9 +30,9 @@ import { staleValues } from "./stale_values.ts";
 import type { Judgement, Violation } from "./verdict.ts";
 
 /**
- * Checks the acknowledged writes of a history. `finals` are the final states of the replicas. With
- * `onlyWrites`, a version may be lost if its write was never acknowledged, even if a get returned it. With
- * `anywhere`, it is enough that one replica has a version, even one that does not hold its key.
+ * Checks the acknowledged writes of a history. `finals` are the final states of the replicas. With `onlyWrites`, a
+ * version may be lost if its write was never acknowledged, even if a get returned it. With `anywhere`, it is enough
+ * that any one replica has a version in the end, even a replica to which the key is not assigned.
  */
 export function judgeKeptWrites(
   history: History,
@@ -92,8 +92,9 @@ function exemptIn(history: History, writes: readonly Operation[]): string[] {
   const mayMiss = history.operations.some(({ op, required }) =>
     op === "get" && required + least <= history.copies
   );
-  // Count the stale gets by checking again with `copies: -1`, which makes all levels overlap. The real check has found
-  // no violation, so each violation of this second check is a get that the model excuses.
+  // Count the stale gets by checking again with `copies: -1`. Two levels overlap if they require more than `copies`
+  // replicas together, so now all levels do. The real check has found no violation, so each violation of this second
+  // check is a get that the model excuses.
   const staleCount = mayMiss ? judgeKeptWrites({ ...history, copies: -1 }, new Map()).length : 0;
   const lostCount = writes.filter((write) => isLostWithDisks(write, history)).length;
   const exempt: string[] = [];
@@ -318,9 +319,10 @@ class Unreplaced {
 
 /** Whether lost disks may explain that the version of an operation is missing. */
 export function isLostWithDisks(operation: Operation, history: History): boolean {
-  // A disk loss excuses nothing if the disk was replaced with a copy that was made after the operation, unless the key
-  // was deleted at some time. In that case the copy may lack a tombstone that was already collected, so that an even
-  // earlier copy can bring back any version of the key.
+  // If a disk was replaced with a copy made after the operation, the copy has the operation's version or a later one,
+  // so that loss excuses nothing. The exception is a key that was deleted at some time. The copy may then date from
+  // after the tombstone was collected, and have no version of the key. Nothing then stops an even earlier copy of a
+  // disk from bringing back any old version.
   const isCopied = ({ copiedMs = -Infinity }: DiskLoss): boolean =>
     operation.endedMs < copiedMs &&
     !history.operations.some(({ op, key }) => op === "delete" && key === operation.key);

@@ -23,8 +23,9 @@ export interface Activity {
 }
 
 /**
- * A cluster at rest may send and write this many times as much as an idle cluster. An idle cluster lets one message
- * serve several purposes, which is not possible while a member is unreachable or lags behind.
+ * A cluster at rest may send and write this many times as much as an idle cluster. The margin is needed because an idle
+ * cluster combines messages, such as the heartbeats of its Raft groups, which is not possible for a member that is
+ * unreachable or lags behind.
  */
 export const IDLE_TIMES = 3;
 
@@ -61,7 +62,7 @@ export function judgeRest(
     `in the end, each second: ${figures.join(", ")}`;
 }
 
-/** The mean of a measure per second, by source. */
+/** The mean per second of a measure, such as the bytes sent, for each key of `Activity.sent` or `Activity.written`. */
 function ratesBySource(seconds: readonly Activity[], { part, unit }: Measure): Map<string, number> {
   const rates = new Map<string, number>();
   for (const second of seconds) {

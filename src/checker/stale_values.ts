@@ -32,8 +32,9 @@ function firstStale(
     b.endedMs - a.endedMs
   );
   const gets = operations.filter(({ op, outcome }) => op === "get" && outcome === "ok");
-  // For each level and coordinator, keep only the write that began last among those that have ended. Whatever the
-  // other writes have certainly replaced, that write has certainly replaced too.
+  // Of the writes that ended before the current get, it is enough to keep the one that began last, for each level and
+  // coordinator. A write certainly replaces those that ended early enough before it began (see `replaces`), so the
+  // write that began last replaces all that the others do.
   const latest = new Map<string, Operation>();
   for (const get of gets.sort((a, b) => a.invokedMs - b.invokedMs)) {
     while ((pending.at(-1)?.endedMs ?? Infinity) < get.invokedMs) {

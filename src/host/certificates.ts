@@ -151,9 +151,9 @@ export class Certificates {
     if (issued === this.#source) return undefined;
     const authority = await authorityCertificate(secret);
     const { oldSecret = "" } = this.#config;
-    // After a change of the secret, the old authority must sign the new one, so that tokens stay valid. If this
-    // replica's configuration lacks that signature, create it here from `old_secret`: the replica may have been
-    // down when the cluster agreed on the signature.
+    // The certificate authority is derived from the secret. After a change of the secret, the old authority must sign
+    // the new one, because existing access tokens trust only the old one. If this replica's configuration lacks that
+    // signature, create it here from `old_secret`: the replica may have been down when the cluster agreed on it.
     this.#isUnsigned = isGenerated(oldSecret) && ancestorsOf(authority, earlier).length === 0;
     const own = this.#isUnsigned
       ? [await authorityCertificate(oldSecret), await authorityCertificate(secret, oldSecret)]

@@ -64,7 +64,10 @@ export function watchDirectory(
   };
 }
 
-/** Checks that the stored keyspaces match the configuration and the edits of the cluster file. Throws `DirectoryError`. */
+/**
+ * Checks that each stored keyspace has the same kind (mode, key type, siblings) as in the configuration. If the cluster
+ * file has pending edits of members, keyspaces or placement, checks against that file too. Throws `DirectoryError`.
+ */
 export function checkKeys(
   engine: Engine,
   config: ClusterConfig,

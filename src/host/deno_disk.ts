@@ -156,7 +156,8 @@ export class DenoDisk implements Disk {
     try {
       const found = await inodeAt(join(this.directory, name));
       if (found !== inode) return this.#lose(await this.#describeLoss(name));
-      // Use `#list`, which does not wait for a free file descriptor, because a shutdown waits for this check.
+      // Use `#list` and not `list`, which would wait for a free file descriptor. A shutdown waits for this check, and
+      // must not hang.
       const present = new Set(await this.#list());
       // Files that seem to be missing are checked again. Why: files may have been created or renamed while
       // the list was read.

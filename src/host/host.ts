@@ -136,9 +136,9 @@ export class Host {
     this.#gate = new Gate(options.config);
     this.#memory = new MemoryGauge(options.config.settings.memoryBytesMax);
     this.#members = new MemberClient(options.config);
-    // Create `Faults` even if `QUARTET_FAULTS` is set but not in effect now. Without a secret, it is in effect
-    // only while all members are on loopback. So it takes effect again, without a restart, when the last member
-    // with a non-loopback address has left.
+    // Create `Faults` also if the environment variable `QUARTET_FAULTS` is set, but `config.faults` is false for now.
+    // Without a secret, the variable allows faults only while all members have loopback addresses. So faults become
+    // allowed, without a restart, when the last member with another address leaves.
     this.#faults = options.config.faults || options.start?.file.faults ? this.#newFaults() : undefined;
     this.#replica = this.#newReplica();
     this.#runner = this.#newRunner();
@@ -207,7 +207,7 @@ export class Host {
     return this.#replica.status();
   }
 
-  /** See `Replica`. */
+  /** The flags `--restore` and `--accept-loss`, as far as they have not taken effect yet. */
   get pendingFlags(): Replica["pendingFlags"] {
     return this.#replica.pendingFlags;
   }
@@ -297,8 +297,8 @@ export class Host {
 
   #newRunner(): Runner {
     return new Runner(this.#replica, this.#store.engine, {
-      // Read the clock anew for each event. With an earlier reading, a lease could be checked against a time
-      // before the request arrived, and seem valid although it has expired.
+      // Read the clock anew for each event. With a reading from before a request arrived, a Raft leader could take its
+      // expired lease for valid, and answer the request without asking its followers.
       now: () => this.#clock.now(),
       send: (envelope) => this.#transport.send(envelope),
       reply: (id, result) => this.#local.onReply(id, result) || this.#reply(id, result),
@@ -377,9 +377,9 @@ export class Host {
   #newApi(): HttpApi {
     const { config, id, listening } = this.#options;
     const place = config.members.find((member) => member.id === id)!.http!;
-    // The API checks the `Host` header, against DNS rebinding, only if it is given a loopback address. Without
-    // a secret, that check is also needed if the replica listens elsewhere and its port is forwarded from
-    // loopback, as in a container. So in that case pass the published address, not the listening one.
+    // The API checks the `Host` header, against DNS rebinding, only if the address passed here is a loopback address.
+    // Without a secret, that check is also needed if the member's configured address (`place`) is loopback, but is
+    // forwarded to another address on which the replica listens, as in a container. So in that case pass `place`.
     const isUnguarded = config.secret === undefined && isLoopback(place.host);
     return new HttpApi(this.#backend(), isUnguarded ? place : listening.http ?? place);
   }
@@ -478,8 +478,8 @@ export class Host {
       this.#onRequest(id, request);
     }, (result) => {
       this.#transport.reply(id, result);
-      // Flush a failure now. Replies are normally flushed at the end of the replica's turn, but a refusal by
-      // the gate does not come from a turn.
+      // Flush a failure now. Replies are normally flushed after the replica has handled a batch of events, but a
+      // request that the gate refuses never reaches the replica, so no flush would follow.
       if (!result.ok) this.#transport.flush();
     });
   }
@@ -627,8 +627,8 @@ export class Host {
   }
 
   /**
-   * Stops at once after a halt. The outcome of requests in flight is unknown. HTTP clients get an error that
-   * says so, and their later requests are refused.
+   * Stops at once, after a fatal error was reported through `halt`. The outcome of requests in flight is unknown. HTTP
+   * clients get an error that says so, and their later requests are refused.
    */
   async abandon(): Promise<void> {
     this.#isStopping = true;

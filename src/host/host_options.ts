@@ -20,8 +20,8 @@ export interface HostOptions {
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
   /**
-   * Whether the replica was started with `--restore`. All replicas then get that flag, usually because their
-   * directories come from a backup.
+   * Whether the replica was started with `--restore`. An operator gives that flag to all replicas together, usually
+   * because their directories come from a backup.
    */
   readonly isRestored?: boolean;
   /** Tables that are known to be damaged. These tables are replaced at startup. */

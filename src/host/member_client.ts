@@ -15,7 +15,7 @@ import type { Request } from "../protocol/request.ts";
 import type { Known } from "../messages/configuration.ts";
 import { connectSharingLookup } from "../transport/connection/lookups.ts";
 
-/** Connections are closed this long after the timeout of the last request. */
+/** All connections are closed if no new request is sent within the time limit of the last request plus this time. */
 const IDLE_MS = 10_000;
 
 /** The failure of requests after `close`. */

@@ -61,11 +61,11 @@ export function filesNeeded(need: FilesNeed): number {
 }
 
 /**
- * Derives connection limits from a limit on open files; undefined if the limit is too low for even a few
- * clients.
+ * Derives connection limits from a limit on open files; undefined if the limit is too low for even a few clients.
  *
- * Under a low limit, active connections get only a third of the file descriptors. Why: each closed connection
- * may leave a lingering socket, and an equal number of excess connections may be open, waiting to be refused.
+ * Under a low limit, active wire connections get only a third of the file descriptors that are left for the wire
+ * protocol. Another third is for the sockets of closed connections, which linger until the other side closes them too.
+ * The last third is for connections beyond the limit, which stay open until they are refused.
  */
 export function placesWithin(filesMax: number, { peerCount, hasHttp }: FilesNeed): Places | undefined {
   const reserved = filesMax === Infinity ? 0 : Math.max(FILES_RESERVED, Math.floor(filesMax / STORE_SHARE));

@@ -82,8 +82,9 @@ class ReplicaProcess {
   /** Tables that were found damaged. */
   readonly #damaged: string[] = [];
   /**
-   * The options that carry over to the next host: the injected faults, and the flags that have not taken effect
-   * yet. So a restart continues an unfinished restore, but does not repeat a forced recovery that is done.
+   * The options that carry over to the next host: the injected faults, and the flags `--restore` and `--accept-loss` if
+   * they have not taken effect yet. So a restart continues an unfinished restore, but does not apply `--accept-loss` a
+   * second time.
    */
   #carried: Pick<HostOptions, "acceptLoss" | "isRestored" | "faults">;
   #host: Host | undefined;
@@ -184,7 +185,8 @@ class ReplicaProcess {
       const faults = host.lastingFaults;
       this.#host = undefined;
       await (this.#isAbandoned ? host.abandon() : host.stop());
-      // Read the pending flags only now, because a flag may still take effect while the host stops.
+      // Read `pendingFlags` only now, because `--restore` or `--accept-loss` may still take effect while the host
+      // stops.
       this.#carried = { ...host.pendingFlags, faults };
       this.#isAbandoned = false;
       const start = await read();

@@ -7,8 +7,8 @@
 import { pollSockets } from "./time_slice.ts";
 
 /**
- * If a tick is due at least this long after the last turn ended, the event loop was idle and has polled its
- * sockets.
+ * If a tick is due at least this long after the replica last finished handling events, the event loop was idle in
+ * between, and has polled its sockets.
  */
 const IDLE_MS = 1;
 

@@ -1,4 +1,11 @@
-/** The agreed configuration, as replicas store it, send it to each other, and show it to clients. @module */
+/**
+ * The agreed configuration, as replicas store it, send it to each other, and show it to clients.
+ *
+ * A change that assigns keys to other replicas starts a *move*, which has three steps. In `copy`, requests count only
+ * the old replicas of a key towards their consistency level. In `joint` they count both the old and the new replicas,
+ * and in `hand over` only the new ones.
+ * @module
+ */
 import {
   count,
   flag,
@@ -30,13 +37,13 @@ export type Dropped = TypeOf<typeof DROPPED>;
 export const DROPPED = record({
   partitioner: oneOf(["all", "byte-ordered", "consistent-hash"]),
   replication: count(),
-  /** The replicas that the partitioner could choose from. */
+  /** The replicas over which the partitioner distributed the keys. */
   on: list(text()),
   /** The replicas in `on` that have left the cluster since the drop. */
   "left?": list(text()),
   /** The kind of the keyspace, such as `strong text` or `byte siblings`. */
   kind: text(),
-  /** Set if other replicas may have copies too, because the keyspace was dropped while it moved. */
+  /** Set if the keyspace was dropped during a move, so that keys may also be on replicas outside this placement. */
   "stray?": marker,
   /** Set while the replicas delete the data. */
   "purge?": marker,
@@ -44,17 +51,20 @@ export const DROPPED = record({
 
 const AGREED_FIELDS = {
   content: object,
-  /** The content before the change. Present only during a move. */
+  /** The `content` (the cluster file as JSON) from before the change. Present only during a move. */
   "former?": object,
   "step?": oneOf(["copy", "hand over"]),
   /**
-   * Set in the last part of the step `copy`, when both the old and the new replicas count. This is a flag and not a
-   * third value of `step`, because clients of earlier releases would reject an unknown step.
+   * Set during the step `joint`, in which `step` still says `copy`. This is a flag and not a third value of `step`,
+   * because clients of earlier releases would reject an unknown step.
    */
   "joint?": marker,
   /** The `[[replica]]` tables of the members that an interrupted move has not removed yet. */
   "leaving?": list(object),
-  /** Replicas that are permanently lost. They are no members, even if the former placement names them. */
+  /**
+   * Replicas that an operator has declared permanently lost. The move does not wait for them, and they are not members,
+   * even if `former` lists them.
+   */
   "gone?": list(text()),
   /**
    * The keyspaces whose move has ended. A replica may delete the keys of these keyspaces that now belong only
@@ -78,19 +88,29 @@ const AGREED_FIELDS = {
    */
   "purged?": table(count()),
   /**
-   * The number of the configuration whose joint step was completed last. Configurations with lower numbers have an
-   * outdated placement.
+   * The number of the last configuration in which a move completed its step `joint`. A replica that runs a lower number
+   * would still count copies on former replicas, so up-to-date replicas exchange no data with it.
    */
   "settled?": count(),
   /** The last change that was made without a majority, and the number of the configuration on which it was based. */
   "forced?": record({ number: count(), after: count(), by: text() }),
-  /** Members that were removed while they were silent, and may come back with writes of their own. */
+  /**
+   * Members that did not answer when they were removed, and so may return with writes that they have not handed over to
+   * the others. `at_ms` is the time of the removal, and `member` is the `[[replica]]` table of the member.
+   */
   "absent?": table(record({ at_ms: count(), member: object })),
-  /** The keyspaces with an incomplete restore, each with the name that the client has chosen for that restore. */
+  /**
+   * The keyspaces into which `quartet client restore` has begun to write a backup, but has not finished. Each has an id
+   * that the command has chosen to recognize its own restore.
+   */
   "restores?": table(text()),
   /** The tokens, by name. */
   "tokens?": table(GRANT),
-  /** For each change of the secret: the old authority's own certificate, and its certificate for the new one, as PEM. */
+  /**
+   * The cluster's certificate authority is derived from the secret, and changes with it. For each remembered change,
+   * this list has two certificates as PEM: that of the old authority, and one in which the old authority signs the new
+   * one. So clients that trust the old authority can still connect.
+   */
   "certificates?": list(text()),
   /** The format version of the configuration. Absent until the first change. */
   "format?": count(),
@@ -120,11 +140,11 @@ const OWN_FIELDS = {
   "file_differs?": text(),
   /** The replica has a new data directory and knows only its own cluster file, not yet the agreed configuration. */
   "unjoined?": marker,
-  /** The replica cannot vote on changes yet. */
+  /** The replica does not vote on changes of the configuration yet, because it may have forgotten earlier votes. */
   "abstains?": marker,
   /**
-   * Only in an answer to a token: the cluster's default keyspace, if `content` omits it because the token may not
-   * read it.
+   * The cluster's default keyspace. Present only if the client has an access token that may not read this keyspace, so
+   * that `content` omits the keyspace.
    */
   "foreign_default?": text(),
   /** Only in an answer to a token without the right `monitor`: the number of keyspaces that `content` omits. */

@@ -49,7 +49,10 @@ export interface Failure {
   readonly maybe_stale?: true;
   /** With `not_found`: see `Receipt.lease`. */
   readonly lease?: true;
-  /** With `compacted` in a strong keyspace: the oldest cursor from which the replica can resume, if any. */
+  /**
+   * With `compacted`, for a watch of a strong keyspace whose cursor is too old: the oldest cursor from which the
+   * replica can resume, if any.
+   */
   readonly next?: string;
   /** With a definite `timeout` of a write that has missed its `deadline_stamp`: the coordinator's clock. */
   readonly clock_stamp?: Stamp;

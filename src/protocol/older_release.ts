@@ -1,6 +1,9 @@
 /** What to do about a replica that is too old for this release. @module */
 
-/** The version of the peer protocol in release 0.2.0, the oldest that can be a peer of 0.12.0. */
+/**
+ * The version of the peer protocol in release 0.2.0. That is the oldest release that can be a peer of 0.12.0, and so
+ * the oldest that can be upgraded one replica at a time, by way of 0.12.0.
+ */
 const ROLLING_VERSION_MIN = 5;
 
 /** The only way to upgrade from 0.1.0. */

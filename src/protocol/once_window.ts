@@ -9,8 +9,8 @@ export class OnceWindow {
   /** The name under which the client is registered. */
   readonly client: string;
   /**
-   * Whether the client is registered in the keyspace, and whether registration is in progress. Only replicas
-   * set these two fields.
+   * Whether the client is registered in the keyspace, and whether registration is in progress. These two fields are set
+   * only by a replica, which registers as a client to number the writes that it forwards.
    */
   isRegistered = false;
   isRegistering = false;

@@ -7,7 +7,10 @@
 import { KEEP_LOCAL_KEYS } from "./local_keys.ts";
 import { list, record, type Shape, text, word } from "./shape.ts";
 
-/** See `REMEDY` for the fields. The type is written out because the package's declarations are not inferred. */
+/**
+ * See `REMEDY` for the fields. The type is written out, and not derived from `REMEDY`, because `deno pack` cannot infer
+ * types when it generates the declarations of the npm package.
+ */
 export interface Remedy {
   readonly text: string;
   readonly command: string;
@@ -41,15 +44,19 @@ function startOnce(on: readonly string[], flags: string, text: string): Remedy {
   return { text, command: `quartet replica --config FILE --id ${id} --data DIR ${flags}`.trimEnd(), on };
 }
 
-/** The one-time flags of a remedy, such as ` --rebuild`, each after a space; undefined if it starts no replica. */
+/**
+ * The flags that a remedy adds for a single start of a replica, such as ` --rebuild`, each after a space. Undefined if
+ * the remedy starts no replica.
+ */
 export function startFlagsOf({ command }: Remedy): string | undefined {
   return /^(?:[A-Z_]+=.* )?quartet replica .*?((?: --rebuild| --restore| --accept-loss \S+)*)$/.exec(command)
     ?.[1];
 }
 
 /**
- * Replaces the placeholder command of a remedy with `usual`, the command that really starts the replica, and keeps
- * the one-time flags. A remedy that starts no replica is returned unchanged.
+ * Replaces the generic start command in a remedy (`quartet replica --config FILE …`) with `usual`, the command with
+ * which this replica is normally started. Keeps the remedy's flags, such as `--rebuild`. A remedy that starts no
+ * replica is returned unchanged.
  */
 export function startedBy(remedy: Remedy, usual: string): Remedy {
   const flags = startFlagsOf(remedy);
@@ -89,8 +96,9 @@ export function acceptLoss(id: string, keyspace: string): Remedy {
 }
 
 /**
- * Rebuilds a replica although it has the last copy of `keyspaces`. `accepted` lists the keyspaces that the refused
- * start had already passed to `--accept-loss`.
+ * The remedy after a start with `--rebuild` was refused because the replica may have the last copy of `keyspaces`:
+ * start again, and name these keyspaces in `--accept-loss`. `accepted` lists the keyspaces that the refused command had
+ * already named there, which the new command must repeat.
  */
 export function giveUpLastCopy(
   id: string,

@@ -4,7 +4,7 @@
  * ```
  * quartet-token.NAME.RANDOM[.FINGERPRINT[.tls]]
  * ```
- * The fingerprint identifies the authority of the cluster, and `tls` says that the cluster requires TLS.
+ * The fingerprint identifies the cluster's certificate authority, and `tls` says that the cluster requires TLS.
  * @module
  */
 import type { ConfigStatus, Grant } from "./agreed.ts";

@@ -21,13 +21,17 @@ import { KEYSPACES_MAX, TOKEN_CHARS_MAX } from "./limits.ts";
 /** Maximum number of entries in the vector of a token. */
 export const TOKEN_ORIGINS_MAX = 128;
 
-/** Maximum total length of the names in a vector. Why: a value and its vector must fit in one log segment. */
+/**
+ * Maximum total length of the entry names in a token's vector. The length is limited because a write stores the vector
+ * with its value, and both must fit in one segment of the write-ahead log.
+ */
 export const TOKEN_NAMES_MAX = TOKEN_ORIGINS_MAX * 49;
 
 /**
- * The placeholder origin in a session vector for writes whose origins did not fit into the token. No replica
- * has this origin, because real epochs are longer. With this entry, a get is guaranteed to be fresh only if
- * all replicas of the key answer.
+ * The placeholder origin in a session vector for writes whose origins did not fit into the token. A real origin has the
+ * form `id.epoch`, and its epoch (the id of a data directory) is longer than `0`, so the names cannot collide. The
+ * entry does not say which writes it stands for, so a get is guaranteed to be fresh only if all replicas of the key
+ * answer.
  */
 const UNNAMED = "unnamed.0";
 
@@ -35,8 +39,9 @@ const UNNAMED = "unnamed.0";
 const LOGS_CHARS_MIN = 8 * 1024;
 
 /**
- * The maximum length of one encoded entry of `logs`, including its comma. A token therefore has room for at least 180
- * strong keyspaces. Beyond that, the session's gets at `ONE` may go to the leader.
+ * The maximum length of one encoded entry of `logs`, including its comma. So `LOGS_CHARS_MIN` has room for at least 180
+ * strong keyspaces. For a keyspace whose entry may have been dropped, a follower cannot tell whether it has all that
+ * the session has seen, so the session's gets at `ONE` go to the leader.
  */
 const LOG_CHARS_MAX = 45;
 
@@ -44,7 +49,10 @@ const LOG_CHARS_MAX = 45;
 export interface Session {
   /** The session's next write gets a greater stamp than this one. Initially 0. */
   readonly stamp: Stamp;
-  /** The writes that the session depends on, with names as in `versions/dependence.ts`. */
+  /**
+   * The writes that the session depends on, as a vector clock. An entry named `origin` covers the writes of that origin
+   * up to its stamp, and one named `origin@after` only those after the stamp `after` (`versions/dependence.ts`).
+   */
   readonly vector: Vector;
   /**
    * For each strong keyspace, the index of the last log entry that the session depends on. A token may have
@@ -124,9 +132,9 @@ export function cutContext(vector: Vector): Vector {
 }
 
 /**
- * Shortens the vector of a session to fit into a token. A vector that already fits is returned unchanged. The
- * new vector covers at least the same writes: one entry covers all writes of an origin. If there are too many
- * origins, `UNNAMED` replaces the oldest origins.
+ * Shortens the vector of a session to fit into a token. A vector that already fits is returned unchanged. Otherwise the
+ * entries of each origin are merged into one, which covers all its writes up to the greatest of their stamps. If there
+ * are still too many entries, a single `UNNAMED` entry replaces those with the lowest stamps.
  */
 export function cutSession(vector: Vector): Vector {
   if (isShort(vector)) return vector;

@@ -15,7 +15,7 @@ export interface Call {
   readonly operation: Operation;
   readonly limitMs: number;
   readonly hasDefaultLimit?: boolean;
-  /** Whether the call is a delete of siblings, which takes several requests. */
+  /** Whether the call is a delete in a keyspace with siblings, which may take several requests (`client/delete.ts`). */
   readonly hasSteps?: boolean;
   /** For how long the program was paused during the call. */
   readonly pausedMs: number;

@@ -12,7 +12,10 @@ const REFUSAL = "not sent (fail_fast)";
 /** The longest time that a refusal "at once" may take: one tick of the library's timer. */
 const AT_ONCE_MS = 30;
 
-/** Extra time in which the replicas detect that their peers are gone, and for the pauses between a client's probes. */
+/**
+ * Extra time that the library gets before it must refuse calls. It covers the time in which the replicas detect that
+ * their peers are gone, and the pauses between the library's probes (reads with which it confirms an outage).
+ */
 const SLACK_MS = 2000;
 
 /** After the faults, replicas have started and elected a leader within this time. */

@@ -9,8 +9,8 @@ export const TICK_MS = 30;
 export const TICK_COUNT = 2;
 
 /**
- * A pause of the program that is longer than this counts as a freeze. The library measures pauses with its timer, so it
- * may overestimate a pause by one tick.
+ * A pause of the program that is longer than this counts as a freeze, and extends a call's default time limit (see
+ * `excusedMs`). The library measures pauses with its timer, so it may overestimate a pause by one tick.
  */
 const FREEZE_MS = 300;
 const FREEZES_MAX = 5;
@@ -62,11 +62,12 @@ function noticedMs({ standstills }: Call, deadlineMs: number): number {
  */
 function beginOf(call: Call, calls: readonly Call[]): number {
   const { op, invokedMs } = call.operation;
-  // Ignore `sentMs` if it may belong to an earlier call with an identical request. That cannot happen to a put, because
-  // each put has a unique value.
+  // The simulator attributes a sent request to a call by its operation, key and value. So ignore `sentMs` if it may
+  // come from the identical request of an earlier call. That cannot happen to a put, because each put has a unique
+  // value.
   const isAmbiguous = call.hasSteps || (call.isQueued && op !== "put");
-  // Add `AT_ONCE_MS`, because the library sends the next call just before the program learns that the previous call has
-  // ended.
+  // Only answers that came before this call was sent restart its limit. Add `AT_ONCE_MS`, because the library sends the
+  // next call just before the program learns that the previous call has ended.
   const releasedMs = Math.min(isAmbiguous ? Infinity : call.sentMs, endOf(call)) + AT_ONCE_MS;
   const answeredMs = calls.filter((other) => isAhead(other, call) && isAnswered(other)).map(endOf);
   return Math.max(invokedMs, ...answeredMs.filter((ms) => ms <= releasedMs));

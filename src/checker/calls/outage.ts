@@ -16,8 +16,8 @@ const NOTICED_MS = 6000;
 const NOTICED_EXTRA_MS = 2000;
 
 /**
- * The default of `request_timeout_ms`. With a longer setting, the client may give up an attempt before the replica
- * refuses it, so the error code is not checked.
+ * The longest `request_timeout_ms` (its default) with which `judgeCauses` checks error codes. With a longer setting,
+ * the client may give up an attempt before the replica refuses it, and so never get the error code of the replica.
  */
 const REFUSAL_MS_MAX = 2000;
 
@@ -68,8 +68,8 @@ export function judgeStreams(streams: readonly StreamOutcome[], outage: Outage):
   // Demand prompt answers only if one side of the partition can serve all servable calls. A client uses one coordinator
   // at a time, so calls that need different sides have to wait for each other.
   const isOneSideEnough = outage.sides.some((side) => servable.every((call) => isServable(call, [side])));
-  // Until this time, the library may retry a refused call with success, which restarts the time limits of other calls
-  // (see `answersInQueueOf`).
+  // Until this time, a call that a replica has refused may still succeed when the library retries it. Each such success
+  // restarts the time limits of the other refused calls (see `answersInQueueOf`).
   const retriedUntilMs = isOneSideEnough ? noticedMsOf(outage) : outage.endMs;
   return streams.flatMap((stream) => [
     ...isOneSideEnough ? judgeServable(stream, outage) : [],

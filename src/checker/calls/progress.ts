@@ -23,8 +23,8 @@ const CUT_OFF_CALLS_MAX = 3;
 const LIMIT_MS_MIN = 1000;
 
 /**
- * A write counts as held back if the library still had not handed it to a connection this long after a later write had
- * succeeded.
+ * A write counts as held back if the library still had not handed it to a connection this long after a later write of
+ * the same program and keyspace had succeeded.
  */
 const HELD_MS_MAX = 300;
 
@@ -58,8 +58,9 @@ function waitForOtherKeyspace(call: Call, own: readonly Call[]): BrokenPromise[]
   const heldUntilMs = Math.min(call.releasedMs, endOf(call));
   if (!isWriting(call) || call.isQueued || heldUntilMs - invokedMs - call.pausedMs <= HELD_MS_MAX) return [];
   const open = own.filter((other) => other.operation.key === key && mayHoldBack(other, invokedMs));
-  // Blame only a write of the same key that was still open `HELD_MS_MAX` after this call began. If all of those writes
-  // ended sooner, the call has waited for something else, such as the registration of its client.
+  // Look for a write that wrongly holds this call back because it has the same key in another keyspace. Blame only a
+  // write that could still do so `HELD_MS_MAX` after this call began. If there is none, the call has waited for
+  // something else, such as the registration of its client.
   const stuck = open.find((other) => mayHoldBack(other, invokedMs + HELD_MS_MAX));
   if (stuck === undefined || open.some((other) => other.keyspace === keyspace)) return [];
   const passing = own.find((other) =>

@@ -19,8 +19,8 @@ import {
 } from "./call.ts";
 
 /**
- * Checks that each call has written at most once, and not at all if its failure was definite. With `siblings`, deletes
- * are not checked, because a delete may then write twice.
+ * Checks that each call has written at most once, and not at all if its failure was definite. In a keyspace with
+ * `siblings`, deletes are not checked, because the library may send a second delete to remove the siblings.
  */
 export function judgeAtMostOnce(
   key: KeyCalls,

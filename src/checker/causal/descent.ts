@@ -115,8 +115,9 @@ export class Descent {
   }
 
   /**
-   * Returns in `reached` the versions in `held` and all versions known to be replaced by them, down to
-   * `least`. `ends` lists the reached versions whose causal context is unknown.
+   * Follows causal contexts back from the versions in `held`, but not to versions lower than `least`. `reached` has the
+   * versions in `held` and all that they are known to have replaced. `ends` lists the reached versions at which the
+   * search ends because their causal context is unknown.
    */
   #past(
     held: readonly HistoryVersion[],

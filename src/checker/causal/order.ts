@@ -3,9 +3,9 @@
  * of its session, and a get also follows the writes that the get returned.
  *
  * A line is the sequence of operations of one client in one session. Each operation has a vector clock that
- * counts, for each line, the operations that happened before the operation. Writes with an unknown outcome
- * have separate lines, because their only direct successors are the gets that read them. Two such writes can
- * share a line if one happened before the other.
+ * counts, for each line, the operations that happened before the operation. A write with an unknown outcome is
+ * not on the line of its client, because it may take effect after the client's later operations. Its only direct
+ * successors are the gets that read it. Such writes get extra lines, and share one if one happened before the other.
  * @module
  */
 import type { Operation } from "../history/history.ts";

@@ -51,8 +51,8 @@ export interface Step {
   readonly from: Operation;
   readonly to: Operation;
   /**
-   * A get that returned `to` although `from` had happened before the get. Absent if `from` happened before
-   * `to`.
+   * The get that forces this order: it returned `to` although `from` had happened before the get, so `to` must have
+   * overwritten `from`. Absent if `from` itself happened before `to`.
    */
   readonly because?: Operation;
 }
@@ -133,8 +133,9 @@ class PatternSearch {
     const touch = this.#touches.of(operation);
     if (!touch) return this.#missingBefore(operation);
     const [source] = operation.op === "get" ? touch.sources : [];
-    // Skip the writes that precede `source`, because they were compared with `source` when `source` itself was checked.
-    // A `source` with an unknown outcome is never checked, so in that case include those writes.
+    // For a get, `source` is the write that it returned. Skip the writes that happened before `source`, because they
+    // were compared with `source` when it was checked itself. But `first` checks only successful operations, so include
+    // those writes if the outcome of `source` is unknown.
     const isSourceUnknown = source?.outcome === "info";
     const lasts = this.#lines.lastBefore(operation, isSourceUnknown ? undefined : source);
     if (isSourceUnknown) lasts.push(...this.#lines.lastBefore(source));
@@ -169,7 +170,8 @@ class PatternSearch {
     const { op, value, version } = operation;
     if (!write || op !== "get" || value !== undefined || version) return undefined;
     for (const deletion of this.#touches.maybeDeletedBy(operation)) {
-      // Report nothing if the deletion is not in the causal order. Its outcome is unknown, so the get may have read it.
+      // The causal order omits a deletion with an unknown outcome that no get is known to have read. Such a deletion
+      // may have taken effect at any time, and so may explain this get.
       if (!this.#order.before.has(deletion)) return undefined;
       const isGone = this.#order.precedes(operation, deletion) ||
         lasts.some((last) => last !== deletion && this.#order.precedes(deletion, last));
@@ -249,7 +251,8 @@ class PatternSearch {
 }
 
 /**
- * Merges consecutive happened-before steps into one step. The result begins with a step that a get forces.
+ * Shortens a cycle by merging consecutive happened-before steps into one step. The result begins with a step of the
+ * other kind, which a get forces (`Step.because`).
  */
 function withoutDetours(steps: readonly Step[]): readonly Step[] {
   const begin = steps.findIndex(({ because }) => because);

@@ -91,8 +91,8 @@ function repeatedPuts(
   const see = (key: string, value: string | null | undefined, sighting: Sighting, where: string): void => {
     const [put, ...others] = (typeof value === "string" ? writes.get(key)?.get(value) : undefined) ?? [];
     if (!put || others.length > 0 || put.op !== "put" || accused.has(put)) return;
-    // Skip a version that another write has created. That is a different violation, and does not show that this put was
-    // applied twice.
+    // Skip the sighting if it shows this put's value under the version of another write. That is a different violation,
+    // and does not show that this put was applied twice.
     if ((makers.get(`${sighting.version} ${key}`) ?? put) !== put) return;
     const before = first.get(put);
     if (!before) first.set(put, sighting);

@@ -199,6 +199,7 @@ export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   if (later.operation.op === "get") {
     return later.descent.uncovered(later.versions, earlier.versions) !== undefined;
   }
-  // A put with a context is never older. Why: the put either replaces a version or becomes its sibling.
+  // If the key is written with causal contexts, a write never counts as older, because it either replaces the earlier
+  // version or becomes its sibling.
   return !later.descent.hasContexts && compareVersions(greatest!, earlier.versions[0]!) < 0;
 }

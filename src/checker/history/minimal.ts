@@ -29,8 +29,8 @@ export function smallestWrong(
     workLeft -= subset.length;
     return workLeft > 0 && isWrong(subset);
   };
-  // Compare-and-set operations that failed with a conflict are removed first. Why: as long as such an
-  // operation remains, all earlier writes of its key must remain too.
+  // First try to remove all compare-and-set operations that failed with a conflict. Such an operation may have read any
+  // earlier write of its key, so none of these writes can be removed as long as the operation remains.
   const withoutConflicts = operations.filter((operation) => !hasLost(operation));
   let kept = isStillWrong(withoutConflicts) ? withoutConflicts : operations;
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = Math.floor(size / 2)) {

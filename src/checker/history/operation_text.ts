@@ -59,7 +59,7 @@ export function showValue(value: string | null | undefined): string {
   return value.length > VALUE_CHARS_MAX ? `${value.slice(0, VALUE_CHARS_MAX)}…` : value;
 }
 
-/** Replaces the padding in a value of `workload` with `…`. */
+/** Replaces with `…` the padding that the `workload` command appends to the values that it writes. */
 export function unpadded(value: string): string {
   return value.replace(PADDED, "$1…");
 }

@@ -109,8 +109,9 @@ export function judgeLinearizability(
 function violationOf(operations: readonly Operation[], atMs: number): Violation {
   const budget = { steps: TRIAL_STEPS_MAX };
   const isWrong = (subset: readonly Operation[]): boolean => linearize(subset, budget).outcome === "none";
-  // First try without the operations invoked after `atMs`. Why: those operations seldom matter, although the
-  // search looks ahead.
+  // First try without the operations invoked after `atMs`, the time at which the search failed. They are seldom part of
+  // the violation. But they can be, because the search rejects an order early if it overwrites a value that a later
+  // operation must read.
   const early = withWriters(operations.filter(({ invokedMs }) => invokedMs <= atMs), operations);
   const smallest = [...smallestWrong(isWrong(early) ? early : operations, isWrong)]
     .sort((a, b) => a.invokedMs - b.invokedMs);

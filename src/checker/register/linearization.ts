@@ -1,12 +1,16 @@
 /**
  * Searches for an order of one key's operations that is consistent with their times and results.
  * `linearizability.ts` explains the algorithm and why the algorithm is exact.
+ *
+ * A *step* is an operation as a read or write of a register (`register.ts`). A step is *open* from its invocation to
+ * its end, *placed* once it has a position in the order, and *optional* if its outcome is unknown. A *conflict* is a
+ * compare-and-set that failed because it found another value than the expected one.
  * @module
  */
 import type { Operation } from "../history/history.ts";
 import { type Content, EXPIRY, NOTHING, type RegisterStep, registerSteps } from "./register.ts";
 
-/** The number of steps left. Several searches can share a budget. */
+/** The work left, counted in attempts to place a write. Several searches can share a budget. */
 export interface Budget {
   steps: number;
 }
@@ -71,14 +75,17 @@ class Search {
    * have not ended may have no position yet.
    */
   #configurations = new Map<string, Configuration>();
-  /** Steps that have begun but not ended, by bit number. Optional steps never end, except expiries. */
+  /**
+   * The open steps, each at the index of its bit in the bit sets. An optional step stays open forever, unless it models
+   * the expiry of a value (`EXPIRY`).
+   */
   readonly #open: (RegisterStep | undefined)[] = [];
   readonly #bits = new Map<RegisterStep, bigint>();
   readonly #uses = new Map<Content, Uses>();
   /** Open steps that failed with a conflict. A write that no other step reads may explain the conflict. */
   #conflicts = 0n;
   /**
-   * The invocation times of the conflicting steps that have not begun yet.
+   * The invocation times of the conflicts that have not begun yet.
    * Invariant: the times are in descending order.
    */
   readonly #conflictBeginsMs: number[];
@@ -126,7 +133,10 @@ class Search {
     this.#configurations = next;
   }
 
-  /** Places a step in every configuration, because its operation has ended. An optional step is dropped instead. */
+  /**
+   * Places a step in every configuration, because its operation has ended. An optional step need not have taken effect,
+   * so it is only removed from the open steps.
+   */
   onEnd(step: RegisterStep): void {
     const bit = this.#bits.get(step)!;
     const next = new Map<string, Configuration>();
@@ -193,7 +203,10 @@ class Search {
     return bits & ~placed;
   }
 
-  /** Open writes that no step will read. Such a write has no effect just before an unconditional write. */
+  /**
+   * The open puts and deletes, except optional ones, whose values no step will read. They can all be placed just before
+   * another put or delete, which overwrites them unseen.
+   */
   #useless(placed: bigint): bigint {
     let bits = 0n;
     for (const step of this.#open) {
@@ -208,9 +221,9 @@ class Search {
     const uses = this.#usesOf(writes!);
     if (uses.optionalReaders > 0 || uses.readersLeft > countBits(placed & uses.readers)) return false;
     if ((this.#conflicts & ~placed) !== 0n) return false;
-    // The write is still needed if a conflict begins before the write is certainly overwritten, because the write may
-    // explain that conflict. An optional write is not needed yet, because it can still be placed when the conflict
-    // begins.
+    // The write is still needed if a conflict begins before the write is certainly overwritten, because the conflict
+    // may have found the value of this write. An optional write is not needed yet, because it can still be placed when
+    // the conflict begins.
     const nextConflictMs = this.#conflictBeginsMs.at(-1) ?? Infinity;
     return isOptional || nextConflictMs > this.#overwritten.afterMs(operation.endedMs);
   }

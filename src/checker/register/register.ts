@@ -34,9 +34,9 @@ export interface RegisterStep {
 }
 
 /**
- * Converts the operations of one key to steps, in order. Omits gets with an unknown outcome, and failed
- * operations other than conflicts. A conflict is omitted only if no operation tried to write the expected
- * value.
+ * Converts the operations of one key to steps, in order. Omits failed operations, and gets with an unknown outcome. But
+ * a compare-and-set that failed with `conflict` has read the register, so it is kept, unless it expected a value that
+ * no operation tried to write.
  */
 export function registerSteps(operations: readonly Operation[]): RegisterStep[] {
   const contents = new Map<string, Content>();

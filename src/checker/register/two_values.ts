@@ -31,9 +31,9 @@ export function explainTwoValues(operations: readonly Operation[]): Explanation 
   });
 
   const differing = pairs.filter(([first, second]) => first.value !== second.value);
-  // Find the pairs in which one get ended before the other began. In such a pair the later get has the older value,
-  // because otherwise the set would be linearizable. Leave out a pair if there are several writes and all of them ended
-  // before the first get, because then neither value is known to be the newer one.
+  // Find the pairs in which one get ended before the other began. In such a pair the later get has the older value:
+  // reading the old value and then the new one is legal, and would be no violation. Leave out a pair if there are
+  // several writes and all of them ended before the first get, because then neither value is known to be the newer one.
   const ordered = differing.filter(([first, second]) =>
     precedes(first, second) && (writes.length === 1 || !writes.every((write) => precedes(write, first)))
   );

@@ -38,8 +38,8 @@ const TICK_PX_MIN = 76;
 const TICK_STEPS_MS: readonly number[] = tickSteps();
 
 /**
- * Ticks are added between two existing ticks only if at most this many steps fit between them. The limit
- * avoids a tick at 312 ms between 200 ms and 400 ms.
+ * The axis is filled with ticks from the coarsest step to the finest. A step adds ticks between two existing ticks only
+ * if at most this many such steps fit between them. The limit avoids a tick at 312 ms between 200 ms and 400 ms.
  */
 const STEPS_MAX = 20;
 
