@@ -3,7 +3,8 @@
  *
  * The open writes of a key form a list. A write may be sent while the previous write is in flight, but only on the same
  * connection (`Route`), where it cannot overtake that write. A write that ends with an unknown outcome leaves a
- * *fence*. The fence holds back later writes of the key until the uncertain write can no longer undo them.
+ * *fence*. The fence holds back later writes of the key until the uncertain write can no longer undo them. A
+ * write that is running out of time may pass the fence earlier; see `#isFenced`.
  * @module
  */
 import { assert } from "../../base/assert.ts";
