@@ -93,7 +93,8 @@ const IN_WORDS: Readonly<Record<string, string>> = {
   History:
     `The \`operations\` of a run, each a \`${RECORDED}\`, with the other facts of a [history](histories.md).`,
   KeyRequest: 'A `Request` whose `op` is "put", "get" or "delete", and which names its `keyspace`.',
-  Remedy: "A way out that an operator can take, as in the `remedies` of `status --json`.",
+  Remedy:
+    "A `command` with which an operator can fix a problem, and a `text` that says what it does. [The protocol](protocol.md#errors) describes its optional fields.",
   ReplicaWatchOptions: "`keyspace`, and `key`, `prefix`, `after` and `signal` as in `WatchOptions`.",
   Reply: `An answer of a replica; ${WIRE} lists them.`,
   Request: `A request to a replica; ${WIRE} lists them.`,

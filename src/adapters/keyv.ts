@@ -28,13 +28,15 @@ export interface KeyvStoreOptions {
   /** The prefix of the store's keys; "keyv/" by default. */
   readonly prefix?: string;
   /**
-   * Decides whether `clear` and the iterator of a Keyv instance without a namespace cover keys that contain `::`.
-   * Under Keyv 6, a key such as `User::1` looks like a key of the namespace `User`.
+   * Decides which keys `clear` deletes, and the iterator yields, for a Keyv instance without a namespace. Keyv 6 passes
+   * the key `1` of the namespace `User` to the store as `User::1`. An instance without a namespace can set a key
+   * `User::1` too, and the two look the same.
    *
-   * If true, they cover all such keys, including those of namespaces, so give this store a `prefix` of its own. If
-   * false, they skip every key with `::` after its first character, even a key that this instance has set, and also
-   * under Keyv 4 and 5. If the option is not set, the store guesses from the keys that it has seen, and warns the
-   * first time that `clear` leaves keys behind.
+   * If true, both kinds are included. Under Keyv 6, `clear` then also empties the namespaces of other stores with the
+   * same `prefix`, so give this store its own. If false, every key with `::` after its first character is skipped, even
+   * one that this instance has set, and also under Keyv 4 and 5. If the option is not set, the store guesses under Keyv
+   * 6, from the keys in earlier calls, which keys belong to a namespace. It skips those, and warns the first time that
+   * `clear` leaves keys behind.
    */
   readonly noNamespaceAffectsAll?: boolean | undefined;
 }
@@ -50,8 +52,9 @@ interface KeyvEntry {
  */
 export class KeyvStore {
   /**
-   * Makes Keyv offer its iterator. Keyv 4 and 5 iterate only over stores that name a dialect which they know, and
-   * earlier releases look for that name in `url`.
+   * Read by Keyv; applications do not need it. Keyv 4 and 5 provide `keyv.iterator()` only for kinds of stores that
+   * they know, and look for the kind in `dialect` or, in earlier releases, in `url`. So these fields name etcd and
+   * Redis, although the store connects to neither.
    */
   readonly opts: Record<string, unknown> = { dialect: "etcd", url: "quartet, iterable like redis" };
   readonly #client: KvClient;

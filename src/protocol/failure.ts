@@ -10,18 +10,23 @@ export interface Failure {
   readonly code: ErrorCode;
   /** A human-readable description of the problem and, usually, the remedy. */
   readonly message: string;
-  /** The last part of `message`, which says what to do. Present only if the sender has marked that part. */
+  /**
+   * A copy of the last part of `message`, which says what to do, such as "try again later". Some failures lack this
+   * field even though their message gives advice.
+   */
   readonly advice?: string | undefined;
   /** The command that fixes the problem, if an operator must act. */
   readonly remedy?: Remedy | undefined;
-  /**
-   * The number of replicas that the consistency level requires, and the number of live replicas that count.
-   */
+  /** The number of replicas that the consistency level requires, or that a leader needs for a majority. */
   readonly required?: number;
+  /**
+   * The number of live replicas that count towards `required`. A replica that is up may not count yet, for example
+   * while it recovers lost data.
+   */
   readonly live?: number;
   /** Replicas that counted towards the level when the request failed. */
   readonly acked?: readonly string[];
-  /** The coordinator. Often absent if the request was rejected before execution. */
+  /** The replica that coordinated the request. Often absent if the request was rejected before execution. */
   readonly coordinator?: string;
   /** With `no_leader`: the leader, if the replica that refused the request knows it. */
   readonly leader?: string;
@@ -37,15 +42,18 @@ export interface Failure {
   /** With `not_found`: the versions of all deletes, greatest first, if there are several concurrent ones. */
   readonly siblings?: readonly VersionName[];
   /**
-   * Overrides `ERRORS`: false for a write that may still happen despite its error code, true for a failed
-   * read, which changes nothing.
+   * True if the request had no effect and never will, as after a failed read. False if a write may have happened, or
+   * may still happen. If this is absent, the default of the error code applies. Applications should read
+   * `QuartetError.definite`, which is always set.
    */
   readonly definite?: boolean;
   /** The trace, if the request asked for one. */
   readonly trace?: readonly TraceStep[];
   /** With `not_found`: the context token; see `Receipt.context`. */
   readonly context?: string;
+  /** See `Receipt.session`. */
   readonly session?: string;
+  /** See `Receipt.maybe_stale`. */
   readonly maybe_stale?: true;
   /** With `not_found`: see `Receipt.lease`. */
   readonly lease?: true;
@@ -54,7 +62,10 @@ export interface Failure {
    * replica can resume, if any.
    */
   readonly next?: string;
-  /** With a definite `timeout` of a write that has missed its `deadline_stamp`: the coordinator's clock. */
+  /**
+   * With a definite `timeout`: the time on the coordinator's clock, if the write was refused because that clock had
+   * passed the request's `deadline_stamp` (the latest stamp that the client allowed for the write).
+   */
   readonly clock_stamp?: Stamp;
 }
 

@@ -39,7 +39,10 @@ export type TraceWord =
 export interface TraceStep {
   /** Milliseconds since the client's request arrived at the first replica, to the microsecond. */
   readonly at_ms: number;
-  /** A `TraceWord`, or an event name from a newer version of quartet. */
+  /**
+   * What happened, such as "received", "stored" or "level_met". The section "Traces" of `quartet help protocol`
+   * explains the names. A newer version of quartet may send other names.
+   */
   readonly what: string;
   /** The replica involved, for events that involve a single replica. */
   readonly replica?: string;

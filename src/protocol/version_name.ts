@@ -9,7 +9,10 @@ export function versionName(
   return expires === undefined ? name : { ...name, expires_ms: expires };
 }
 
-/** Identifies a write by origin and stamp. */
+/**
+ * Identifies a write by its `stamp`, which is its time on a hybrid logical clock, and its `origin`, which names the
+ * replica that gave it the stamp.
+ */
 export interface VersionName {
   readonly stamp: number;
   readonly origin: string;

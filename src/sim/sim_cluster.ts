@@ -55,7 +55,9 @@ import { SimSockets } from "./world/sim_sockets.ts";
  * The options of a cluster. `keyspace` and `settings` match the tables of the same names in `cluster.toml`.
  */
 export interface SimClusterOptions extends RunOptions {
+  /** The seed for the simulator's random choices; 1 by default. */
   readonly seed?: number;
+  /** The number of replicas; 4 by default. */
   readonly replicas?: number;
   readonly keyspace?: Readonly<Record<string, unknown>>;
   readonly settings?: Readonly<Record<string, unknown>>;
@@ -118,7 +120,11 @@ const START_MS_MAX = 10_000;
 /** Shortest interval between two checks in `until` or `assertConverged`. */
 const LOOK_MS = 50;
 
-/** A cluster under test. */
+/**
+ * A simulated cluster for tests. Its replicas run quartet's real code inside the test's process, with a simulated
+ * network, disks and clocks. Time is virtual: it passes only while the test waits for the cluster. The same seed
+ * produces the same run.
+ */
 export class SimCluster implements AsyncDisposable {
   readonly #run: SimRun;
   readonly #activeFaults: ActiveFaults;
@@ -352,9 +358,13 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Injects a fault now, ignoring `atMs`, `onAck` and `onSync`. `wipe` and `rot` take effect only while all
-   * members are healthy. A fault that skips a replica prints a warning with the reason. Throws `TypeError`
-   * if the fault is invalid or names a role.
+   * Injects a fault now, such as `{ kind: "kill", replicas: ["r1"] }`. The fields with which a scenario file schedules
+   * a fault for later (`atMs`, `onAck`, `onSync`) are ignored. `wipe` (erase the data directory) and `rot` (damage a
+   * file) take effect only while all members are healthy. If the fault cannot be applied to a replica, a warning gives
+   * the reason.
+   *
+   * Throws `TypeError` if the fault is invalid. Name replicas by id: the roles that scenario files allow, such as
+   * "leader", are refused.
    */
   fault(fault: Partial<Fault> & Pick<Fault, "kind">): void {
     // The kind is checked at run time. Why: tests run without type checks.

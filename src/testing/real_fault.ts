@@ -28,16 +28,26 @@ export const REAL_FAULT_KINDS = [
 
 /** A fault to inject into a `RealCluster`. Each kind uses only some of the fields. */
 export interface RealFault {
+  /**
+   * `kill` stops the replicas with SIGKILL, and `wipe` also deletes their data directories. `pause` makes them stop
+   * working without ending their processes. `partition` drops all messages between `replicas` and `peers`, and
+   * `one_way` only those from `replicas` to `peers`. For `clock`, `delay` and `drop`, see the fields below.
+   */
   readonly kind: typeof REAL_FAULT_KINDS[number];
+  /** The ids of the replicas that the fault hits, such as "r1". */
   readonly replicas: readonly string[];
+  /** For `partition` and `one_way`: the replicas on the other side; by default all others. */
   readonly peers?: readonly string[];
   /**
    * How long the fault lasts, in milliseconds. If this is absent or 0, the fault lasts until `heal`, but at most an
    * hour. Not allowed for `kill` and `wipe`.
    */
   readonly forMs?: number;
+  /** For `delay`: the milliseconds by which each message to or from another replica is delayed. */
   readonly delayMs?: number;
+  /** For `clock`: the milliseconds by which the wall clocks are set ahead, or back if negative. */
   readonly skewMs?: number;
+  /** For `drop`: about how many of 1,000 messages to or from other replicas are lost. */
   readonly perMille?: number;
 }
 

@@ -26,9 +26,10 @@ export interface WatchOptions {
    * state, as if each key had just changed. With the `cursor` of a change, or a cursor from `onProgress`, it
    * continues an earlier watch.
    *
-   * If the options are the second argument of `watch`, an `after` that is not a cursor causes a warning, and is
-   * treated as "0". But an empty value or a time, such as `null`, "", "now" or a `Date`, is treated as if `after`
-   * were absent. A time as text that starts with the watch's prefix is taken for a key, and is refused.
+   * In the form `watch(prefix, { after })`, other values are tolerated, with a warning. An empty value or a time, such
+   * as `null`, "", "now" or a `Date`, is ignored, so the watch begins with the next change. Any other value that is not
+   * a cursor is treated as "0". One case is refused: a time as text that starts with the prefix, as in
+   * `watch("2026-", { after: "2026-01-01" })`. That was probably meant as a key, and a watch cannot begin at a key.
    */
   readonly after?: string;
   /**
@@ -45,13 +46,14 @@ export interface WatchOptions {
    */
   readonly onReset?: () => void;
   /**
-   * Called with a cursor that you can save to resume the watch. The watch calls it when your loop has taken a whole
-   * batch of changes and asks for more, and every few seconds while nothing changes. Save the cursor only after you
-   * have finished processing the changes that your loop has taken.
+   * Called with a cursor that you can save to resume the watch. The watch calls it when your `for await` loop has taken
+   * a whole batch (the changes that arrived together) and asks for more, and every few seconds while nothing changes.
+   * Save the cursor only after you have finished processing the changes that your loop has taken.
    *
    * In a strong keyspace, `signal` or `close` may end the watch in the middle of a batch. If your loop then asks for
-   * another change, there is one last call. Its cursor covers the complete writes and transactions before the last
-   * change that your loop took.
+   * another change, `onProgress` may be called once more, with a cursor for the part of the batch that is done. That
+   * part excludes the last change that your loop took, whose processing may have been interrupted, and the other
+   * changes of the same transaction. A resumed watch repeats them.
    */
   readonly onProgress?: (progress: WatchProgress) => void;
   /**

@@ -52,8 +52,8 @@ export interface Lease extends AsyncDisposable {
    */
   readonly condition: Condition;
   /**
-   * Stops renewing the key, and deletes it. First waits for this client's earlier writes and transactions that name
-   * the key.
+   * Stops renewing the key, and deletes it. First waits for this client's earlier writes and transactions that involve
+   * the key, for example through `condition`.
    *
    * Resolves to false if the lease was already lost, or if the delete has failed, in which case the key is left to
    * expire.
