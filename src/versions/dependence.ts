@@ -11,7 +11,10 @@
 import type { Stamp } from "./stamp.ts";
 import { directoryOrigin, type Origin, type Vector } from "./version.ts";
 
-/** Maximum number of `origin@after` entries for one origin. */
+/**
+ * How many entries of the form `origin@after` (an origin's writes with stamps greater than `after`) `foldOlder` keeps
+ * for each origin in a session's vector clock.
+ */
 const NAMED_MAX = 4;
 
 /** Identifies the writes of an origin whose stamps are greater than `after`. */
@@ -26,8 +29,9 @@ export function nameOf({ origin, after }: Dependence): string {
 }
 
 /**
- * Splits a valid entry name into `origin` and `after`. Removes the random suffix that `startOrigin` appends to an
- * origin, because a replica of version 0.2.0 may have written it into the name.
+ * Parses the name of an entry in a session's vector clock, `origin` or `origin@after`. Removes the random suffix that a
+ * replica may add to its origin for one run (`startOrigin`), because a replica of version 0.2.0 may have written it
+ * into the name. Requires: the name is valid.
  */
 export function partsOf(name: string): Dependence {
   const at = name.indexOf("@");
@@ -36,8 +40,9 @@ export function partsOf(name: string): Dependence {
 }
 
 /**
- * Keeps the four newest `origin@after` entries of each origin, and merges the others into its entry `origin`,
- * so that the vector stays short after many restarts. The new vector covers at least the same writes.
+ * Keeps a session's vector clock short after many restarts of replicas. An entry `origin@after` covers only the
+ * origin's writes with stamps greater than `after`. Keeps the four newest such entries of each origin, and merges the
+ * others into the entry `origin`, which has no lower bound. So the new vector covers at least the same writes.
  */
 export function foldOlder(vector: Vector): Vector {
   const named = new Map<Origin, string[]>();

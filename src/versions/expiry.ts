@@ -23,12 +23,15 @@ export function hasExpiredValue(version: Version, nowMs: number): boolean {
   return isDue(version, nowMs) && !isProvisional(version);
 }
 
-/** Whether a version has a value whose deadline, final or provisional, has passed at this time. */
+/** Whether a version has a value whose expiry time has passed, even if that time is only a guess (`isProvisional`). */
 export function isDue({ value, expires }: Version, nowMs: number): boolean {
   return value !== undefined && expires !== undefined && expires <= nowMs;
 }
 
-/** Whether the deadline of a version is provisional. */
+/**
+ * Whether a version's expiry time is only the guess of a coordinator that could not trust its clock. The value does not
+ * expire until `withFinalDeadline` has replaced that guess.
+ */
 export function isProvisional(version: Version): boolean {
   return (ttlOf(version) ?? 0) > 0;
 }

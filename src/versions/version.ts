@@ -57,7 +57,7 @@ export function originOf(replicaId: string, epoch: string): Origin {
   return origin;
 }
 
-/** The number of hex digits in an epoch, and in the `token` that `startOrigin` appends. */
+/** The number of hex digits in an epoch (a data directory's id), and in the random suffix that `startOrigin` adds. */
 const EPOCH_DIGITS = 8;
 
 /**
@@ -107,8 +107,9 @@ export function concurrent(a: Version, b: Version): boolean {
 }
 
 /**
- * The total order of writes: by stamp, then by origin. This order extends the causal order, because the stamp
- * of a version is greater than all stamps in its `seen` and `deps`. The result is zero only for equal dots.
+ * The total order of writes: by stamp, then by origin. This order extends the causal order, because the stamp of a
+ * version is greater than all stamps in its `seen` and `deps`. The result is zero only if both stamp and origin are
+ * equal.
  */
 export function compareVersions(
   a: { readonly stamp: Stamp; readonly origin: Origin },
@@ -127,7 +128,10 @@ export function joinVectors(a: Vector, b: Vector): Vector {
   return joined;
 }
 
-/** The causal context after reading these versions: their dots and `seen` vectors, joined. */
+/**
+ * The causal context after reading these versions: a vector that covers each version, and all that its writer had
+ * `seen`.
+ */
 export function contextOf(versions: readonly Version[]): Vector {
   let context: Vector = {};
   for (const version of versions) {

@@ -30,13 +30,13 @@ import type { Core } from "../core/core.ts";
 import type { Group } from "./group.ts";
 import { roomToReport } from "./member_space.ts";
 
-/** The beats that one replica sends and answers. */
+/** Sends and answers the beats of one replica. A beat is one heartbeat for all idle groups that two replicas share. */
 export class Beats {
   readonly #core: Pick<Core, "queue" | "peers">;
   readonly #groups: ReadonlyMap<string, Group>;
-  /** The keyspace in each slot of this replica. */
+  /** This replica's keyspaces, indexed by slot: the number by which this replica's beats identify a group. */
   readonly #own: string[] = [];
-  /** The keyspace that a peer has last offered in each of its slots. */
+  /** For each peer, the keyspaces that its beats refer to, indexed by the slot (group number) that it has announced. */
   readonly #offered = new Map<ReplicaId, string[]>();
 
   constructor(core: Pick<Core, "queue" | "peers">, groups: ReadonlyMap<string, Group>) {
@@ -44,7 +44,7 @@ export class Beats {
     this.#groups = groups;
   }
 
-  /** Gives a new group the lowest free slot. */
+  /** Gives a new group the lowest free slot, the number by which this replica's beats will identify the group. */
   assignSlot(keyspace: string): number {
     const free = this.#own.findIndex((name) => name === keyspace || !this.#groups.has(name));
     const slot = free < 0 ? this.#own.length : free;
@@ -56,7 +56,10 @@ export class Beats {
     retainKeys(this.#offered, this.#core.peers);
   }
 
-  /** Sends a beat to each peer that follows this replica in at least one quiet group. */
+  /**
+   * Sends each peer one beat, which lists the idle groups in which the peer follows this replica and has agreed to do
+   * without ordinary heartbeats. A peer without such a group gets no beat.
+   */
   send(): void {
     const slotsOf = new Map<ReplicaId, number[]>();
     for (const { quiet } of this.#groups.values()) {
@@ -70,7 +73,7 @@ export class Beats {
     }
   }
 
-  /** Notes the slot that a message offers, if any. */
+  /** Notes the slot, if any, that a leader announces in an append: the number by which its beats identify the group. */
   onMessage(from: ReplicaId, { keyspace, slot, body }: GroupMessage): void {
     if (slot === undefined || slot >= KEYSPACES_MAX || body.kind !== "append") return;
     if (!this.#offered.has(from)) this.#offered.set(from, []);

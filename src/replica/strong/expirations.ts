@@ -32,7 +32,7 @@ export type Unsettled = Exclude<Decision["kind"], "applied">;
 /** The periodic removal of expired values in one group, whether or not clients read them. */
 interface Sweep {
   isRunning: boolean;
-  /** The last position in the index that this sweep has reached. */
+  /** The last position that this sweep has reached in the expiry index, which lists keys by their expiry time. */
   after: ByteString | undefined;
   notBeforeMs: number;
 }

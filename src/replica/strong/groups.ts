@@ -36,8 +36,8 @@ import { LogBudget } from "./state/kept_log.ts";
 import { exclusionWrites } from "./state/raft_store.ts";
 
 /**
- * A sweep normally wakes at most this many groups that have no near deadline. They take turns, so that each
- * gets a tick for duties such as the handover of a slow leader.
+ * A sweep (the periodic pass that wakes sleeping groups) normally wakes at most this many groups that have no near
+ * deadline. They take turns, so that each gets a tick for duties such as the handover of a slow leader.
  */
 const SWEPT_MAX = 100;
 
@@ -69,7 +69,10 @@ export class Groups {
   readonly #groups = new Map<string, Group>();
   readonly beats: Beats;
   readonly #awake = new Set<Group>();
-  /** The times of the next beat and the next sweep, and whether this turn has had a sweep. */
+  /**
+   * When to send the next beat (the combined heartbeat of idle groups), when to run the next sweep (the pass that wakes
+   * sleeping groups), and whether this turn of the event loop has had a sweep.
+   */
   #beatMs = 0;
   #sweepMs = 0;
   #hasSwept = false;
@@ -236,7 +239,10 @@ export class Groups {
     return [...this.#histories].flatMap(([name, history]) => this.#groups.get(name)!.hasState ? history : []);
   }
 
-  /** Excludes the member of a keyspace, whether it runs or not; see `Member.onExcluded`. */
+  /**
+   * Excludes this replica's member of a keyspace from voting, whether the member runs or is only stored. Returns the
+   * writes that store the exclusion; see `Member.onExcluded`.
+   */
   exclude(keyspace: string): StoreWrite[] | undefined {
     const group = this.#groups.get(keyspace);
     return group === undefined ? exclusionWrites(this.#core.store, keyspace) : group.onExcluded();
@@ -292,7 +298,10 @@ export class Groups {
     }
   }
 
-  /** Whether a group has nothing to do before the next sweep. If so, includes its deadline in `#sleepMs`. */
+  /**
+   * Whether a group can do without ticks until `#sweep` next wakes the groups that have work. If so, includes the
+   * group's deadline in `#sleepMs`.
+   */
   #maySleep(group: Group, soonMs: number): boolean {
     const deadlineMs = this.#deadlineOf(group, soonMs);
     if (deadlineMs < this.#sweepMs || group.hasUnstoredChanges) return false;
@@ -309,8 +318,8 @@ export class Groups {
   }
 
   /**
-   * The wall time by which the next sweep will have run. A leader with values that expire earlier must keep
-   * ticking.
+   * The wall time by which `#sweep` will next have woken the groups that have work. A leader with values that expire
+   * earlier must stay awake to remove them.
    */
   get #soonMs(): number {
     return this.#core.peers.clocks.agreedWallMs() + this.#options.restMsMax;

@@ -45,7 +45,7 @@ export class MemberIdentity {
   #recovery: number | undefined;
   #self: MemberName;
   #copy: CopyState = "sound";
-  /** Whether this process has told a leader that the present member is excluded. */
+  /** Whether this process has told a leader that the present member is excluded from voting. */
   #hasReported = false;
   #missedRestore: MissedRestore | undefined;
 
@@ -93,16 +93,16 @@ export class MemberIdentity {
   }
 
   /**
-   * Ends the exclusion, because a forced recovery continues from this copy, which makes it correct by
-   * definition.
+   * Lets this member vote again, because a forced recovery continues the group from this member's copy, which makes the
+   * copy correct by definition.
    */
   onChosen(): void {
     this.#copy = "sound";
   }
 
   /**
-   * Records an exclusion that the leader has yet to be told. The copy counts as `old` unless it is already
-   * `damaged`.
+   * Marks this member as excluded from voting, and notes that it has yet to report this to the leader. Its copy of the
+   * keyspace counts as `old` (intact, but possibly outdated) unless it is already `damaged`.
    */
   onExcluded(): void {
     if (!this.isExcluded) this.exclude("old");
@@ -110,7 +110,7 @@ export class MemberIdentity {
   }
 
   /**
-   * Call this for each answer to a leader. If the member is excluded, that answer has reported the exclusion.
+   * Call this for each answer to a leader. If this member is excluded from voting, that answer has told the leader so.
    */
   onAnswered(): void {
     this.#hasReported ||= this.isExcluded;
@@ -192,8 +192,8 @@ export class MemberIdentity {
   }
 
   /**
-   * The replacement count in the member name to which a leader addresses an append; undefined if the message
-   * is no append, or is not addressed to this data directory.
+   * The number of rejoins that is encoded in the member name by which a leader's append addresses this replica;
+   * undefined if the message is no append, or is not addressed to this data directory.
    */
   replacementCountIn({ body, to }: GroupMessage): number | undefined {
     return body.kind === "append"

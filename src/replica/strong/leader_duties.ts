@@ -50,7 +50,8 @@ export class LeaderDuties {
     const isStateStuck = member.applied.isStuckBefore(commit, leading.lastedMs);
     const isLeftBehind = isDiskSlow || isLogStuck || isStateStuck ||
       this.#options.core.queue.memory.isLeadOver(leading.lastedMs);
-    // An excluded leader serves no requests, so it ignores the pause between transfers (`mayHandOver`).
+    // A leader that is excluded from voting (its copy is old or wrong) serves no requests. So it hands over without
+    // waiting for the pause between transfers (`mayHandOver`).
     const isUnfit = (isLeftBehind && leading.mayHandOver) || member.identity.isExcluded;
     if (isUnfit && member.transfer(undefined)) {
       mark("group: a leader with a full or slow disk, little memory or a wrong copy hands over");

@@ -18,7 +18,9 @@ import type { GroupBody, GroupMessage } from "../../messages/group.ts";
 import { replicaOf } from "./member_names.ts";
 import { addedBytesOf, COPIES_ON_DISK, ReservedSpace } from "./reserved_space.ts";
 
-/** A member reports its room only below this size, which is far more than the writes in flight. */
+/**
+ * A member reports its free disk space to the leader only below this size, which is far more than the writes in flight.
+ */
 const REPORTED_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The `room` that a follower reports to its leader; undefined while the disk has plenty of space. */
@@ -55,7 +57,7 @@ const UNSTORED_TIMES = 8;
 
 /** What all leaders on one replica know about the disks of their followers. */
 export class FollowerDisks {
-  /** The room that each replica has last reported, in any group. */
+  /** The free disk space for puts that each replica has last reported, in any group. */
   readonly rooms = new Map<ReplicaId, number>();
   /** The sum of `addedBytes` over the undecided proposals of all groups. `rooms` may not reflect them yet. */
   pendingBytes = 0;
@@ -76,7 +78,7 @@ export class MemberSpace {
     this.#followers = followers;
   }
 
-  /** Records the room that a follower reports in an answer to this leader in `term`. */
+  /** Records the free disk space (`room`) that a follower reports in an answer to this leader in `term`. */
   onReport(term: number, { from, room = Infinity }: Pick<GroupMessage, "from" | "room">): void {
     if (term !== this.#term) this.#reporters.clear();
     this.#term = term;

@@ -25,20 +25,26 @@ interface Member {
   act(fn: (raft: Raft<Command>) => void): void;
 }
 
-/** The state that a leader and a follower had in common when the group became quiet between them. */
+/**
+ * The state that a leader and a follower had in common when they agreed to replace this group's heartbeats with beats
+ * (one combined heartbeat for all idle groups).
+ */
 interface Agreement extends CopyMark {
   readonly raft: Raft<Command>;
   readonly term: number;
   /** The other member. */
   readonly name: MemberName;
-  /** The leader's slot. */
+  /** The number by which the leader's beats (combined heartbeats) identify this group. */
   readonly slot: number;
 }
 
 export class Quiet {
   readonly slot: number;
   readonly #member: Member;
-  /** By peer. A leader has an agreement with each quiet follower, and a follower has one with its leader. */
+  /**
+   * The agreements to use beats (combined heartbeats) instead of this group's own heartbeats, by peer. A leader has one
+   * with each follower that has agreed, and a follower has one with its leader.
+   */
   readonly #agreements = new Map<ReplicaId, Agreement>();
 
   constructor(member: Member, slot: number) {
@@ -47,9 +53,9 @@ export class Quiet {
   }
 
   /**
-   * The fields to add to an outgoing message. An idle leader offers its slot. A follower accepts the slot
-   * offered in `answered`, the message that it is answering, by returning the slot with the hash of its
-   * state.
+   * The fields to add to an outgoing message, by which two members agree to use beats (combined heartbeats). An idle
+   * leader offers its `slot`, the number by which its beats identify this group. A follower accepts the slot offered in
+   * `answered`, the message that it is answering, by returning the slot with the hash of its state.
    */
   fieldsFor(
     body: GroupBody,
@@ -68,16 +74,17 @@ export class Quiet {
     const raft = this.#member.raft!;
     if (slot !== this.slot || term !== raft.term || raft.role !== "leader") return;
     const own = this.#settledCopy();
-    // Become quiet only if both states are equal. A follower whose copy differs must keep getting heartbeats,
-    // because its answers carry the hashes that `CopyWatch` compares.
+    // Replace the follower's heartbeats with beats (combined heartbeats) only if both states are equal. A follower
+    // whose copy differs must keep getting ordinary heartbeats, because its answers carry the hashes that `CopyWatch`
+    // compares.
     if (own !== undefined && own.index === copy?.index && own.hash === copy.hash) {
       this.#agree(from, slot, own);
     }
   }
 
   /**
-   * Returns the followers whose next beat should list this group. The beat counts as their heartbeat, so
-   * their next ordinary heartbeat is postponed by one interval.
+   * Returns the followers whose next beat (the combined heartbeat of all idle groups) should list this group. The beat
+   * counts as their heartbeat, so their next ordinary heartbeat is postponed by one interval.
    */
   beat(): ReplicaId[] {
     const { raft, nowMs } = this.#member;
@@ -92,8 +99,9 @@ export class Quiet {
   }
 
   /**
-   * Handles a beat as a heartbeat of the leader. Returns false, which refuses the beat, if the leader, the
-   * term or the state has changed since this follower accepted the slot.
+   * Handles a beat (a combined heartbeat) that lists this group under the number `slot`, and counts it as a heartbeat
+   * of the leader. Returns false, which refuses the beat, if this follower has not agreed to that slot, or if the
+   * leader, the term or the state has changed since it agreed.
    */
   onBeat(from: ReplicaId, slot: number): boolean {
     const { raft, nowMs } = this.#member;
@@ -104,7 +112,10 @@ export class Quiet {
     return true;
   }
 
-  /** Handles a follower's answer to a beat: the leader has heard from that follower, and records its room. */
+  /**
+   * Handles a follower's answer to a beat (a combined heartbeat). The leader notes that it has heard from that
+   * follower, and records `room`, the follower's free disk space for puts.
+   */
   onAck(from: ReplicaId, room: number | undefined): void {
     const { raft, space, nowMs } = this.#member;
     const agreement = this.#agreements.get(from);

@@ -103,7 +103,10 @@ export class RestoredCopies {
   }
 }
 
-/** The bases of a group that continues from this copy: the earlier `bases`, and the end of the copy's log. */
+/**
+ * Appends the end of this copy's log to `bases`, the log positions from which restores have continued the group. Keeps
+ * the last `RESTORE_BASES_MAX` of them.
+ */
 export function withBase({ generation, term, index }: Ranked, bases: Bases = []): Bases {
   return [...bases, { generation, term, index }].slice(-RESTORE_BASES_MAX);
 }
@@ -120,11 +123,12 @@ export function exceedsBases({ generation, term, index }: Ranked, bases: Bases =
 }
 
 /**
- * Whether a copy that exceeds its base looks like that of a deposed leader: its log ends in an earlier term
- * than the base, and no entry beyond the base is known to be committed.
+ * Whether a copy with entries beyond the base (the end of the log from which a restore continued the group) looks like
+ * that of a deposed leader: its log ends in an earlier term than the base, and no entry beyond the base is known to be
+ * committed.
  *
- * That is enough to advise `--rebuild`, but not to delete the copy automatically. The copy's commit index may
- * lag, and the base may have its higher term only from an election among old copies.
+ * That is enough to advise `--rebuild`, but not to delete the copy automatically. The copy's commit index may lag, and
+ * the base may have its higher term only from an election among old copies.
  */
 export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: Bases = []): boolean {
   const base = bases.findLast(({ generation }) => generation === copy.generation);

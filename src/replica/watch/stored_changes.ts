@@ -93,12 +93,12 @@ export class StoredChanges implements ChangeSource {
     return nowMs - (this.#joinedMs ??= nowMs) > APART_MS;
   }
 
-  /** The other replicas that report changes for clients. */
+  /** The replicas that this replica watches on behalf of its clients, for the keys that it does not store. */
   get followed(): readonly ReplicaId[] {
     return this.#following?.replicas ?? [];
   }
 
-  /** Starts following other replicas, so that clients can watch all keys. */
+  /** Starts watching other replicas for changes to the keys not stored here, so that clients can watch all keys. */
   follow(): void {
     if (this.#following !== undefined) return;
     this.#clientName = this.#newName();
@@ -113,7 +113,7 @@ export class StoredChanges implements ChangeSource {
     this.#following.begin();
   }
 
-  /** Stops following other replicas. */
+  /** Stops watching other replicas for changes to the keys not stored here. */
   unfollow(): void {
     this.#following?.end();
     this.#following = undefined;

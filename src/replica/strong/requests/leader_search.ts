@@ -89,12 +89,12 @@ export class LeaderSearch {
   }
 
   /**
-   * Handles a refusal that does not say who leads, as from a replica that is starting, overloaded or full. Stops
-   * asking that replica, because another one may serve.
+   * Handles a refusal that does not say who leads, as from a replica that is starting, overloaded or full. Stops asking
+   * that replica, because another one may serve.
    *
-   * Also resets `#newsMs`, whose recent value counts as a sign of an election. Without such a sign, a replica that
-   * has no copy sends all its requests at once. Otherwise, if no replica serves, the requests would queue up only
-   * to be refused one by one.
+   * Also clears `#newsMs`. While that time is recent, `Targets.pick` suspects an election, and lets one request search
+   * for the leader while the others wait. If no replica can serve, they would wait only to be refused one by one. With
+   * the time cleared, a replica that has no copy of the keyspace sends all its requests at once.
    */
   onUnable(id: ReplicaId): void {
     this.#newsMs = -Infinity;

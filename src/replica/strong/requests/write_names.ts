@@ -10,7 +10,10 @@ import type { Keyspace } from "../../../placement/keyspace.ts";
 import { ONCE_OUTCOMES_MAX } from "../../../protocol/limits.ts";
 import { OnceWindow } from "../../../protocol/once_window.ts";
 
-/** The id of one write. It includes the window, because a new registration numbers its writes from 0 again. */
+/**
+ * The id of one write: its sequence number, and the `window` of the client name under which this replica has registered
+ * with the group. The number alone is not unique, because each registration numbers its writes from 0.
+ */
 export interface WriteName {
   readonly window: OnceWindow;
   readonly sequence: number;
@@ -63,12 +66,12 @@ export class WriteNames {
     window.isRegistered = isRegistered;
   }
 
-  /** Drops the windows of the keyspaces that are not in `keyspaces`. */
+  /** Forgets this replica's client names and sequence numbers for the keyspaces that are not in `keyspaces`. */
   retain(keyspaces: ReadonlyMap<string, unknown>): void {
     retainKeys(this.#windows, keyspaces);
   }
 
-  /** Drops a window whose client the Raft group has forgotten. */
+  /** Drops a client name that the Raft group has forgotten, so that the next write registers a new one. */
   forget(keyspace: Keyspace, window: OnceWindow): void {
     if (this.#windows.get(keyspace.name) === window) this.#windows.delete(keyspace.name);
   }

@@ -18,8 +18,9 @@ const NEEDS = ["nobody", "absent member", "lagging member"] as const;
 export type LogNeed = typeof NEEDS[number];
 
 /**
- * When the budget is used up, the logs shrink to this fraction of it, so that they need not shrink at every
- * tick. Entries that a lagging member needs are dropped only while the budget itself is exceeded.
+ * When the logs of all groups together exceed their size limit (`LogBudget.bytesMax`), they shrink to this fraction of
+ * it, so that they need not shrink at every tick. Entries that a lagging member needs are dropped only while the limit
+ * itself is exceeded.
  */
 const SHRUNK_SHARE = 7 / 8;
 
@@ -57,7 +58,10 @@ export class LogBudget {
     if (log.bytes > 0) this.#logs.add(log);
   }
 
-  /** Shrinks the logs if the budget is used up. Among entries with the same need, those of idle groups go first. */
+  /**
+   * Shrinks the logs if together they exceed `bytesMax`. Entries that no member needs go first, then those that only
+   * absent members need, then the rest. Within each of these classes, the entries of idle groups go first.
+   */
   tick(): void {
     if (this.#bytes <= this.segmentBytes) return;
     const { bytesMax } = this;
@@ -192,8 +196,9 @@ export class KeptLog {
   }
 
   /**
-   * Drops the oldest spans until the log is within this group's limit. The size of the span that was dropped
-   * last still counts towards the limit, as an allowance for the entries whose changes are not stored yet.
+   * Drops the oldest spans (runs of consecutive entries) until the log is within this group's limit. The newest
+   * entries, whose changes are not stored yet, are in no span. To allow for their size, the span that was dropped last
+   * still counts towards the limit.
    */
   #dropExcess(appliedIndex: number): void {
     if (!this.#exceeds(1, appliedIndex)) return;

@@ -65,7 +65,7 @@ class Commit extends Batch {
   compactedCount = 0;
   /** How many records the batch cuts from the end of the log. */
   cutCount = 0;
-  /** The records that the batch appends to the log after the cut. */
+  /** The records that the batch appends to the log, after it has removed the entries that they replace. */
   readonly added: RecordRange[] = [];
   /** The saves that are complete once the batch is stored. */
   readonly saves: Save[] = [];

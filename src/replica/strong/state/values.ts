@@ -29,7 +29,10 @@ import { decodeStoredValue } from "./stored_values.ts";
 /** Changed values by store key; null for deleted keys. */
 export type ChangedValues = ReadonlyMap<ByteString, HashedValue | null>;
 
-/** The limits of one page of the startup check. Why: reading a page blocks the replica. */
+/**
+ * The limits of one page of the check that rereads all stored values after startup. Pages are small, because reading
+ * one blocks the replica.
+ */
 const CHECK_PAGE = { countMax: 512, bytesMax: 128 * 1024, passedMax: 2048 };
 
 /** The approximate size of a stored value without its key and its text. */
@@ -52,11 +55,14 @@ export class StateValues {
   /** The cache of recently used keys. Its entries are called slots. */
   #slots = new KeySlots();
   /**
-   * The count and hash of the current values. If no totals were found on disk, the field is undefined until
-   * the startup check has computed them.
+   * The count and hash of the current values. If none were found on disk, the field is undefined until `checkNext` has
+   * read all stored values.
    */
   #totals: Totals | undefined = new Totals();
-  /** The progress of the startup check: the recomputed totals of the keys before `next`. */
+  /**
+   * The progress of the startup check, which rereads all values to verify their stored count and hash. `totals` covers
+   * the keys before `next`.
+   */
   #check: { next: ByteString; readonly totals: Totals } | undefined;
 
   constructor(keyspace: Keyspace, store: StoreView) {
@@ -70,7 +76,10 @@ export class StateValues {
     return this.#totals;
   }
 
-  /** The approximate size of all values. It is not stored, so it is unknown until the startup check has ended. */
+  /**
+   * The approximate size of all values. It is not stored, so after a start it is unknown until `checkNext` has read all
+   * values.
+   */
   get bytes(): number | undefined {
     return this.#check === undefined ? this.#totals?.bytes : undefined;
   }
@@ -84,7 +93,7 @@ export class StateValues {
     this.#slots = new KeySlots();
   }
 
-  /** Whether the startup check has pages left. */
+  /** Whether the startup check, which verifies the stored count and hash of the values, has pages left to read. */
   get isChecking(): boolean {
     return this.#check !== undefined;
   }
@@ -130,8 +139,8 @@ export class StateValues {
     const parsed = this.#keyspace.parseKey(key);
     if (!parsed.ok) return undefined;
     const name = this.#keyspace.wireKey(parsed.value);
-    // A byte key may arrive as decimal text. Both forms share a slot. Why: a second slot would keep a stale
-    // value.
+    // A byte key may arrive as decimal text. Use one cache entry for both forms, because a write through one entry
+    // would leave a stale value in the other.
     if (name !== key) return this.find(name);
     const storeKey = this.#keyspace.storeKey(parsed.value);
     return this.#slots.add(key, { storeKey, hash: hashOfKey(key), bytes: storedBytesOf(key, "") });
