@@ -489,7 +489,8 @@ export class SimCluster implements AsyncDisposable {
    */
   stop(): Promise<void> {
     for (const client of this.#applications.keys()) client.close();
-    // Do not report long reads, because an application may rightly ask for any number of large values at once.
+    // Ignore the violation that a replica has read too much from its disk in one turn of the event loop, because an
+    // application may rightly ask for any number of large values at once.
     const first = this.#run.world.complaints.find(({ kind }) => kind !== LONG_READ);
     return first === undefined ? Promise.resolve() : Promise.reject(new Error(first.sentence));
   }

@@ -45,7 +45,10 @@ export interface LoggedCall {
   readonly invokedMs: number;
   /** Absent while the call is in progress. */
   end?: { readonly atMs: number; readonly answer: ObservedAnswer };
-  /** Set if the workload has recorded this call as an operation, so that the call must not be converted again. */
+  /**
+   * Set once `Workload`, which sends the requests of `SimCluster.put`, `get`, `delete` and `ask`, has recorded this
+   * call as an operation. The call must then not be converted to a second operation.
+   */
   isRecorded?: true;
 }
 
@@ -69,7 +72,7 @@ export class CallLog {
     return this.#calls.get(keyspace) ?? [];
   }
 
-  /** The keyspaces that have calls which the workload has not recorded itself. */
+  /** The keyspaces with calls that must be converted to operations, because `Workload` has not recorded them. */
   get keyspaces(): string[] {
     return [...this.#calls.keys()].filter((name) => this.of(name).some((call) => !call.isRecorded));
   }
@@ -83,7 +86,10 @@ export class CallLog {
     };
   }
 
-  /** Logs a request of the workload. Call the returned function when the workload has recorded its operation. */
+  /**
+   * Logs a request that `Workload` sends, and will itself record as an operation when the request ends. Until then,
+   * the log shows the request as in progress. Call the returned function once the operation is recorded.
+   */
   addOpen(client: number, request: Request): () => void {
     const call = this.#add(client, request, {});
     return () => {

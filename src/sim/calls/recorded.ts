@@ -128,8 +128,9 @@ export function withExpiry(recorded: Recorded, model: Model): Recorded {
 function freshGets({ history, expiries, vagueGets, siblings }: Recorded): Set<Operation> {
   const byKey = groupBy([...history.operations, ...expiries.deletes()], ({ key }) => key);
   return new Set([...groupBy([...vagueGets], ({ key }) => key)].flatMap(([key, gets]) => {
-    // With siblings, leave out the gets that are not vague. A delete keeps the siblings that it has not seen, so
-    // these gets may rightly return a value that the linearizability checker considers deleted.
+    // With siblings, check only the writes and the `vagueGets`, whose answers may not name all versions that were
+    // read. A delete keeps the siblings that it has not seen, so the other gets may rightly return a value that the
+    // linearizability checker considers deleted.
     const operations = byKey.get(key)!.filter((each) =>
       !siblings || each.op !== "get" || vagueGets.has(each)
     );

@@ -1,8 +1,8 @@
 /**
  * Checks client sessions: the guarantees of each session, and causality across all sessions.
  *
- * Answers that were marked as possibly stale may lack writes. A session may span several keyspaces, so the
- * histories of the keyspaces are joined.
+ * A session may span several keyspaces, so the histories of the keyspaces are joined. An answer that was marked as
+ * possibly stale may miss earlier writes without counting as a violation.
  * @module
  */
 import { judgeCausality } from "../../checker/causal/causality.ts";

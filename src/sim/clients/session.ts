@@ -25,7 +25,7 @@ export class ClientSession {
   }
 }
 
-/** The receipt of an answer. A failure has the same optional fields. */
+/** The session token, causal context and trace of an answer, as far as it has them. A failure may have them too. */
 export function receiptOf(
   result: Result<Reply, Failure>,
 ): Pick<Partial<Receipt>, "session" | "context" | "trace"> {

@@ -244,8 +244,8 @@ export class Nemesis extends Accidents {
     if (victims.length > 1 && fault.count > 0) {
       this.#operator ??= new Operator(world, replicas, () => {
         onForked();
-        // Record a loss for the other replicas too, because the operator's recovery may bring back keys that
-        // were deleted after the copies were made.
+        // Tell the checkers that the members which were not restored have lost data too, because the operator's
+        // recovery may bring back keys that were deleted after the copies were made.
         for (const replica of others) this.#lose(replica, copiedMs);
       });
     }

@@ -1,6 +1,6 @@
 /**
- * Makes the calls of a backlog. The calls are too many for the histories, so only their combined outcome is
- * kept.
+ * Makes the calls of a backlog: many writes that a program begins at once. The calls are too many for the histories,
+ * so only their combined outcome is kept.
  * @module
  */
 import type { BacklogOutcome } from "../../checker/calls/healthy.ts";

@@ -24,12 +24,15 @@ const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
 const AT_ONCE_MS = 10;
 
 /**
- * The delay between the start of a backlog and its freeze. By then the first calls are in flight, and the
- * others are queued.
+ * If a backlog (many writes begun at once) has `freezeMs`, the simulator pauses its program this long after the
+ * writes begin. By then the first calls are in flight, and the others are queued.
  */
 const FREEZE_AFTER_MS = 5;
 
-/** The program of a stream keeps alternating between freezing and running for this time after the faults end. */
+/**
+ * For this time after the faults end, the simulator keeps pausing and resuming a program whose stream of calls has
+ * `freezeFromMs`.
+ */
 const FREEZES_AFTER_FAULTS_MS = 6000;
 
 /**
@@ -148,9 +151,9 @@ export class Programs {
   }
 
   /**
-   * Alternately freezes and runs the program of a stream until `untilMs`. Each running period has two bursts of
-   * calls: the first before the program reads the input that arrived during the freeze, and the second at the
-   * end of the period.
+   * Alternately pauses and resumes the program that makes the calls of `stream`, until `untilMs`. Each running period
+   * has two bursts of calls: the first before the program reads the input that arrived during the pause, and the
+   * second at the end of the period.
    */
   #freezeInTurns(stream: Stream, run: StreamRun, untilMs: number): void {
     const { client, freezeMs = 0, runMs = 0 } = stream;

@@ -14,7 +14,10 @@ export interface Discovery {
   readonly memberships: readonly Membership[];
   /** The members that the program was given when it connected. */
   readonly given: readonly string[];
-  /** Whether the program stood still, or one of the `leaving` members was away, at about this time. */
+  /**
+   * Whether, at about this time, the program was paused, or one of the `leaving` members was down, starting or
+   * paused. The program may then have been unable to learn of new members.
+   */
   readonly wasHindered: (atMs: number, leaving: readonly string[]) => boolean;
   /** Whether replicas may run an earlier release, which leaves without waiting for clients. */
   readonly isMixed: boolean;
@@ -27,7 +30,11 @@ export function mayBeStranded(discovery: Discovery): boolean {
   return memberships.some((_, index) => index > 0 && mayHaveMissed(discovery, index));
 }
 
-/** Whether members left at this index before the program had `DISCOVERY_MS` on end to learn of one that stayed. */
+/**
+ * Whether the program may have lost track of the cluster when members left at `memberships[index]`. That is so if
+ * every remaining member has joined during the run, and the program never had `DISCOVERY_MS` without interruption to
+ * learn of one. Unless `isMixed` is set, a lack of time counts only if the program was hindered (`wasHindered`).
+ */
 function mayHaveMissed({ memberships, wasHindered, isMixed }: Discovery, index: number): boolean {
   const { atMs: leftMs, ids: staying } = memberships[index]!;
   const leaving = memberships[index - 1]!.ids.filter((id) => !staying.includes(id));
@@ -35,7 +42,7 @@ function mayHaveMissed({ memberships, wasHindered, isMixed }: Discovery, index: 
   if (leaving.length === 0 || joinIndex === 0) return false;
   let freeFromMs = memberships[joinIndex]!.atMs;
   let hasExcuse = isMixed;
-  // Skip the last slots, in which the regular exit of a leaving member would count as a hindrance.
+  // Stop shortly before the members leave. Otherwise their regular exit would make `wasHindered` true.
   for (let atMs = freeFromMs; atMs < leftMs - 2 * SLOT_MS; atMs += SLOT_MS) {
     if (wasHindered(atMs, leaving)) {
       freeFromMs = atMs;
@@ -45,7 +52,7 @@ function mayHaveMissed({ memberships, wasHindered, isMixed }: Discovery, index: 
   return hasExcuse;
 }
 
-/** The index since which a replica has been a member without interruption. */
+/** The index in `memberships` since which a replica has been a member without interruption. */
 function joinIndexOf(memberships: readonly Membership[], id: string): number {
   return memberships.findLastIndex(({ ids }) => !ids.includes(id)) + 1;
 }

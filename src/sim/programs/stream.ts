@@ -1,4 +1,8 @@
-/** Makes the calls of a stream. They are too many for the histories, so only their times and errors are kept. @module */
+/**
+ * Makes the calls of a stream: calls that a program begins at a steady rate. They are too many for the histories, so
+ * only their times and errors are kept.
+ * @module
+ */
 import type { Standstill } from "../../checker/calls/call.ts";
 import type { FailFastOutcome } from "../../checker/calls/fail_fast.ts";
 import type { Outage, StreamCall } from "../../checker/calls/outage.ts";
@@ -67,9 +71,9 @@ export class StreamRun implements FailFastOutcome {
 }
 
 /**
- * Describes the outage of a scenario: which replicas still reach each other, from the start of the last fault
- * until the faults end or a stream freezes. Requires: each fault kills, pauses or cuts off named replicas, and
- * has no time limit.
+ * Describes the outage of a scenario: which replicas still reach each other. The described period begins with the
+ * last fault. It ends when the faults end or, if that is earlier, when the simulator begins to pause a program
+ * (`Stream.freezeFromMs`). Requires: each fault kills, pauses or cuts off named replicas, and has no time limit.
  */
 export function outageOf(scenario: Scenario): Outage {
   const { cluster, faults, phases, streams = [] } = scenario;

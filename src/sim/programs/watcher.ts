@@ -16,7 +16,7 @@ export class Watcher {
   readonly #step: Step;
   readonly #program: number;
   readonly #application: Application;
-  /** The changes since the last reset. */
+  /** For each key, the changes that the watch has reported since it last started over from the current state. */
   readonly #byKey = new Map<string, Watched["changes"][number][]>();
   #cursor = FIRST_CURSOR;
 

@@ -78,8 +78,9 @@ export interface DrawOptions {
    */
   readonly library?: boolean;
   /**
-   * Makes programs issue many calls: `backlogs` in a healthy cluster, streams of calls during a lasting
-   * `outage`, or streams during an outage that is designed to test `fail_fast`.
+   * Makes programs issue many calls. With `backlogs`, they begin up to thousands of calls at once in a healthy
+   * cluster. With `outage`, they make calls at a steady rate during a lasting outage. With `fail_fast`, that outage
+   * is designed to test the client option of the same name.
    */
   readonly load?: "backlogs" | "outage" | "fail_fast";
   /** A fault that outlasts the requests. The other options then have no effect. */
@@ -152,7 +153,8 @@ const FOUNDER_PER_MILLE = 80;
 
 /**
  * The options for a cluster without a cluster file. Such a cluster has no strong keyspaces. It may change its members
- * without a majority, so a read quorum after a change need not overlap a write quorum before it.
+ * without a majority, so a read quorum after a change need not overlap a write quorum before it. The generated
+ * steps therefore use `ONE`, which promises no such overlap.
  */
 const WITHOUT_FILE: DrawOptions = {
   mode: "eventual",
@@ -187,13 +189,16 @@ const EXPIRY_PER_MILLE = 200;
  */
 const LIBRARY_PER_MILLE = 480;
 
-/** Share of the seeds without any option that have a healthy cluster, and programs with backlogs. */
+/** Share of the seeds without any option that have a healthy cluster, and programs that begin many writes at once. */
 const HEALTHY_PER_MILLE = 125;
 
 /** Chance that `drawAnyKind` picks a scenario with a lasting outage, and a program with streams of calls. */
 const OUTAGE_PER_MILLE = 80;
 
-/** Chance that `drawAnyKind` picks a scenario in which a program with `fail_fast` meets an outage, and freezes. */
+/**
+ * Chance that `drawAnyKind` picks a scenario in which a program with `fail_fast` meets an outage, and is later paused
+ * repeatedly.
+ */
 const FAIL_FAST_PER_MILLE = 70;
 
 /**

@@ -32,7 +32,10 @@ type Partly = Pick<Fault, "kind"> & Partial<Fault>;
 const LEADER = ["leader"];
 const FOLLOWERS = Array<string>(7).fill("follower");
 
-/** The faults of each kind of episode, with times from its beginning. */
+/**
+ * The kinds of episodes. An episode is a short series of faults that tries to get a second leader elected while the
+ * first still answers reads. The times of its faults count from its beginning.
+ */
 const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
   // The followers' connections break, so that without the lease they would elect another leader at once.
   () => [...brokenConnections(), { kind: "partition", replicas: LEADER, atMs: 1, forMs: 2000 }],
@@ -77,7 +80,10 @@ function brokenConnections(): Partly[] {
   return [{ kind: "reset", replicas: FOLLOWERS }];
 }
 
-/** Adds the episodes of faults, and their probes, to a scenario. Requires: the keyspace `main` is strong. */
+/**
+ * Adds to a scenario several series of faults that try to break the leader's lease, and gets and puts that would
+ * reveal a stale read during each series. Requires: the keyspace `main` is strong.
+ */
 export function withLeaseFaults(scenario: Scenario): Scenario {
   const { seed, cluster, phases: { faultsMs } } = scenario;
   const random = Random.of(seed, "lease");
@@ -100,8 +106,9 @@ export function withLeaseFaults(scenario: Scenario): Scenario {
 }
 
 /**
- * Generates the probing gets and puts of one episode. Each replica has its own reading client and writing
- * client, so that a request that hangs at one replica does not delay the other probes.
+ * Generates the gets and puts of one key that would reveal a stale read during one series of faults. Each replica has
+ * its own reading client and writing client, so that a request that hangs at one replica delays no other replica's
+ * requests.
  */
 function probesAt(fromMs: number, ids: readonly string[], { seed, steps }: Scenario): Step[] {
   const { key } = steps.find(({ keyspace }) => keyspace === "main")!;

@@ -37,7 +37,10 @@ const STEPS_MAX = 60;
  */
 const REQUEST_TIMEOUTS_MS = [2000, 2000, 600, 5000, 5000, 5000, 20_000];
 
-/** How long the calls of a program must be seen to fail fast before the program begins to freeze. */
+/**
+ * The period in which the checker can verify that a client with `fail_fast` refuses calls at once. It begins when the
+ * client must have noticed the outage. Afterwards the simulator pauses the client's program repeatedly.
+ */
 const REFUSING_MS = 2000;
 
 export function withOutage(scenario: Scenario): Scenario {
@@ -65,8 +68,9 @@ export function withOutage(scenario: Scenario): Scenario {
 }
 
 /**
- * Adds an outage that lasts until a client with `fail_fast` must have noticed it. From then on, the program
- * freezes repeatedly.
+ * Adds an outage that lasts until after a client with `fail_fast` must have noticed it. Near the end of the outage,
+ * the simulator begins to pause the client's program repeatedly. After a pause, the client must not refuse calls
+ * because of an outage that has ended meanwhile.
  */
 export function withFailFast(given: Scenario): Scenario {
   const random = Random.of(given.seed, "fail fast outage");

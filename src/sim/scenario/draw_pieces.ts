@@ -7,14 +7,16 @@ import { Random } from "../../base/random.ts";
 import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /**
- * The possible sizes of a piece. The WAL yields to other work after a fixed number of pieces, and these sizes make it
- * yield even within the smallest segment. With 700, a piece ends inside a sector.
+ * The possible sizes of a piece, which is one of the writes with which the WAL prepares a new log segment. The WAL
+ * yields to other work after a fixed number of pieces, and these sizes make it yield even within the smallest
+ * segment. With 700, a piece ends inside a sector.
  */
 const PIECE_BYTES = [512, 700, 1024];
 
 /**
- * Adds pieces, and power cuts between them, to a scenario that already has power cuts. Two replicas get such a
- * cut, because new segments are rare, and a single cut might never be triggered.
+ * If a scenario already has power cuts, makes the WAL prepare its log segments with many small writes, and adds power
+ * cuts between those writes. Two replicas get such a cut, because new segments are rare, and a single cut might never
+ * be triggered.
  */
 export function withPieces(scenario: Scenario): Scenario {
   const { seed, cluster, disk, faults } = scenario;

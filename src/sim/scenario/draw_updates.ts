@@ -1,6 +1,6 @@
 /**
- * Turns the first backlog of some scenarios into calls of `update`, which together take longer than the time
- * limit of a single call.
+ * In some scenarios, turns the first backlog (many writes that a program begins at once) into calls of `update`,
+ * which together take longer than the time limit of a single call.
  * @module
  */
 import { Random } from "../../base/random.ts";
@@ -21,12 +21,15 @@ const TURNS = { countMax: 200, syncsMs: 10_000 };
 const DISTANT = { nearMs: 80, timeoutMs: 1000, stepTimeoutMs: 5000 };
 
 /**
- * The client number of the program that freezes. No step uses it, because the time limits of steps would expire
- * during the freeze.
+ * The client number of the program that `withFreeze` pauses for several seconds. No step uses this number, because
+ * the time limits of steps would expire during the pause.
  */
 const FREEZING_CLIENT = 100;
 
-/** Turns the first backlog of some scenarios into updates. Requires: the scenario comes from `withBacklogs`. */
+/**
+ * In some scenarios, replaces the writes of `backlogs[0]`, which a program begins at once, with calls of `update`.
+ * Requires: the scenario comes from `withBacklogs`.
+ */
 export function withUpdates(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "updates");
   if (!random.chance(UPDATES_PER_MILLE)) return scenario;

@@ -419,7 +419,7 @@ export interface Backlog {
   readonly ttlMs: number;
   /** How long the event loop of the program is overloaded; see `Step.busyMs`. */
   readonly busyMs: number;
-  /** The program freezes for this time, just after it has begun the calls. */
+  /** The simulator pauses the program for this time, as SIGSTOP does, just after the program has begun the calls. */
   readonly freezeMs?: number;
 }
 
@@ -437,8 +437,8 @@ export interface Stream {
   readonly keys: number;
   readonly valueChars: number;
   /**
-   * From this time on, the program alternately freezes for `freezeMs` and runs for `runMs`, until a while after
-   * the faults end. The stream then makes its calls just after and just before each freeze.
+   * From this time on, the simulator alternately pauses the program for `freezeMs` and lets it run for `runMs`, until
+   * a while after the faults end. The stream then makes its calls just after and just before each pause.
    */
   readonly freezeFromMs?: number;
   readonly freezeMs?: number;

@@ -375,8 +375,9 @@ export class SimNetwork {
     if (patienceMs !== undefined) pace.onSpareDial();
     link.waitingIncarnation = incarnation;
     // A real link may begin a second dial before the first has timed out (see `DialPace`). If the first dial has
-    // received its hello, the second replaces it only after `takeoverMs`. The second dial spends `helloMs` of that
-    // time waiting for its own hello, so it can begin that much earlier.
+    // received the listener's hello and waits for the rest of the handshake, the second replaces it only once that
+    // wait has lasted `takeoverMs`. The second dial needs `helloMs` to get its own hello, so it can begin that much
+    // earlier.
     const heldMs = arrived > 0 ? pace.takeoverMs - helloMs : 0;
     const waitMs = Math.min(Math.max(patienceMs ?? Infinity, heldMs), dialTimeoutMs(redialCapMs));
     this.#world.queue.after(helloMs + waitMs, () => {
