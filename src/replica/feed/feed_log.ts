@@ -51,7 +51,7 @@ const NOTHING = new Uint8Array(0);
 
 const NO_BACKLOG: Backlog = new Map();
 
-/** A record of the log that a backlog needs or has needed. */
+/** A record on disk that lists the keys of one write batch, and to which hints point or have pointed. */
 export interface LogRecord {
   readonly storeKey: ByteString;
   /** The first stamp of the write batch. */
@@ -89,7 +89,7 @@ interface FeedReader {
   droppedCount: number;
 }
 
-/** The log and the backlogs of one replica. */
+/** The hints of one replica: for each peer the keys that it has missed (its backlog), and their log on disk. */
 export class FeedLog {
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
@@ -169,7 +169,10 @@ export class FeedLog {
     }
   }
 
-  /** Rebuilds the backlogs from the log. `cursorOf` returns the stored cursor of a reader. */
+  /**
+   * Rebuilds the hints in memory from the log. `cursorOf` returns the stored stamp up to which a peer needs no more
+   * hints.
+   */
   load(cursorOf: (id: ReplicaId) => Stamp): void {
     for (const entry of entriesOf(this.#store, HINT_RANGE)) {
       this.#restore(entry, decodeHint(entry.value), () => true);
@@ -198,7 +201,7 @@ export class FeedLog {
     this.#noteUse(record);
   }
 
-  /** The readers of the feed. */
+  /** The peers for which hints can be kept. */
   get readerIds(): Iterable<ReplicaId> {
     return this.#readers.keys();
   }
@@ -219,12 +222,12 @@ export class FeedLog {
     return this.#readers.get(id)!.droppedCount;
   }
 
-  /** Records that a reader is alive and has no backlog. */
+  /** Records that a peer is alive and that no hints are left for it. */
   onCaughtUp(id: ReplicaId): void {
     this.#readers.get(id)!.droppedCount = 0;
   }
 
-  /** Whether any reader has a backlog. */
+  /** Whether there are hints for any peer. */
   get hasBacklog(): boolean {
     return this.#memoryBytes > 0;
   }
@@ -234,7 +237,10 @@ export class FeedLog {
     return this.#changeCount;
   }
 
-  /** Removes the record of a write batch that no reader has missed. `stamp` is the first stamp of the write batch. */
+  /**
+   * Queues the deletion of the log record of a write batch that no peer has missed. `stamp` is the first stamp of the
+   * write batch.
+   */
   release(stamp: Stamp): void {
     this.#removals.push({ key: feedLogKey(stamp), value: NOTHING });
   }
@@ -259,9 +265,9 @@ export class FeedLog {
     const dropped = new Map<ReplicaId, readonly ByteString[]>();
     for (const [id, own] of missed) {
       if (!this.#readers.has(id)) continue;
-      // If this reader has the whole batch but also an older backlog, let `tidy` remove the reader from the record.
-      // The backlog keeps the reader's cursor from passing the record, so after a restart the reader would
-      // otherwise get hints for keys that it already has.
+      // If this peer has the whole batch but also older hints, let `tidy` remove the peer from the record. A restart
+      // rebuilds a peer's hints from the records above a stored stamp, which does not advance while the peer has hints.
+      // So the peer would otherwise get hints for keys that it already has.
       if (own.length === 0 && this.backlogOf(id).size > 0) this.#sparse.add(record);
       const left = own.filter((name) => !this.#add(id, name, record));
       if (left.length < own.length) this.#counters.add("hints_kept", own.length - left.length);
@@ -330,7 +336,7 @@ export class FeedLog {
     }
   }
 
-  /** Adds a key to a backlog. Returns false if the limits leave no room for the key. */
+  /** Adds a key to the keys that a peer has missed. Returns false if the limits on hints leave no room for the key. */
   #add(id: ReplicaId, name: ByteString, record: LogRecord): boolean {
     const reader = this.#readers.get(id)!;
     const before = reader.backlog.get(name);

@@ -14,19 +14,19 @@
 import { decodeText, encodeText } from "../../base/bytes.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 
-/** The floors of one keyspace; see `floors.ts`. */
+/** The stamps that decide which tombstones of one keyspace may be removed; see `floors.ts`. */
 export interface KeyspaceFloors {
   /** The stamp up to which this replica has every write to its keys, or a newer version. */
   readonly localFloor: Stamp;
-  /** The lowest of the local floors of all members. Tombstones up to this stamp have reached every replica. */
+  /** The lowest `localFloor` of all members. Tombstones up to this stamp have reached every replica. */
   readonly commonFloor: Stamp;
   /**
-   * The stamp up to which this replica removes tombstones: the common floor at the last time that it had tombstones to
+   * The stamp up to which this replica removes tombstones: the value of `commonFloor` when it last had tombstones to
    * remove. It is not raised without need, because a replica that returns after it was no member is barred from reads
-   * and anti-entropy if it has not received the writes up to the kept floor (`tombstones/collecting.ts`).
+   * and anti-entropy if it has not received the writes up to this stamp (`tombstones/collecting.ts`).
    */
   readonly keptFloor: Stamp;
-  /** The greatest kept floor that this directory has had or heard of. */
+  /** The greatest `keptFloor` that this directory has had, or heard of from a peer. */
   readonly highestKeptFloor: Stamp;
 }
 

@@ -53,8 +53,8 @@ import type { KeptFloors } from "./kept_floors.ts";
 import type { Positions } from "./positions.ts";
 
 /**
- * The pause after the floors of all keyspaces were computed, per keyspace. With 1000 keyspaces, the floors
- * are thus computed at most twice a second, and not after each heartbeat.
+ * The pause, per keyspace, after computing up to which stamps the tombstones of all keyspaces can be removed (the
+ * floors). With 1000 keyspaces, they are thus computed at most twice a second, and not after each heartbeat.
  */
 const REST_MS_PER_KEYSPACE = 0.5;
 
@@ -74,14 +74,17 @@ export interface FloorSpace {
 export interface MemberProgress {
   readonly id: ReplicaId;
   readonly wallMs: number;
-  /** The member's lowest position. */
+  /**
+   * The stamp up to which the member has received the writes of all coordinators, apart from ranges that only
+   * anti-entropy can fill.
+   */
   readonly lowest: Stamp;
-  /** The position of this replica in the member's feed. */
+  /** Like `lowest`, but for the writes that this replica has received from the member as their coordinator. */
   readonly fed: Stamp;
   readonly localFloor: Stamp;
   /**
-   * The stamp up to which passes with the member have closed the gaps of this replica. `Infinity` if no pass
-   * is needed, because the member is this replica or shares no keys with it.
+   * The stamp up to which anti-entropy passes have given this replica the writes that it had missed and the member has.
+   * `Infinity` if no pass is needed, because the member is this replica or shares no keys with it.
    */
   readonly compared: Stamp;
 }
@@ -116,35 +119,38 @@ interface FloorsOptions {
   readonly onObserved: () => void;
 }
 
-/** The floors of one replica. */
+/** Computes, for each keyspace, the stamps up to which this replica and all members have every write (the floors). */
 export class Floors {
   readonly #options: FloorsOptions;
   readonly #heard = new Map<ReplicaId, LastHeartbeat>();
-  /** By peer: the stamp up to which passes in the current view have closed the gaps. */
+  /**
+   * By peer: the stamp up to which anti-entropy passes have given this replica the writes that it had missed and the
+   * peer has. Cleared when the members, their data directories or the placement of keys change.
+   */
   readonly #compared = new Map<ReplicaId, Stamp>();
   #view = "";
   /**
-   * The hash of the members and the placement in the current view, and in `#viewBegan` the stamp of the clock when the
-   * view began. Heartbeats carry that stamp in the field `doubt`.
+   * The hash of the members and the placement of keys. `#viewBegan` is the stamp of the clock at startup, or when the
+   * members, their data directories or the placement last changed. Heartbeats carry that stamp in the field `doubt`.
    */
   #layout = "";
   #viewBegan: Stamp = 0;
   /** The keyspaces in which this replica has keys that now belong to other replicas. */
   #foreign: readonly string[] = [];
   #raisedMs = -Infinity;
-  /** Whether a floor may have changed since the last tick. */
+  /** Whether something has happened, such as a heartbeat or a pass, after which `tick` may be able to raise a floor. */
   #hasNews = true;
   #restEndMs = -Infinity;
   /**
-   * Slows down raising the lowest position while any member is out of disk space or memory. That member
-   * misses writes, and no floor can pass those writes, so a higher position would only cost a sync.
+   * Slows down `#raiseLowest` while any member is out of disk space or memory. That member misses writes, and no
+   * tombstone newer than those writes can be removed until it has them. So each call would only cost a sync.
    */
   readonly #roomWait = new RoomWait(() => {
     const { queue, peerIds, isFull } = this.#options;
     return queue.isFull || peerIds.some(isFull);
   });
   readonly #tables: () => Pick<FloorReport, "floors" | "own">;
-  /** The lowest common floor of the keyspaces of which this replica stores a part. */
+  /** The stamp up to which all members have every write, in all of `spaces` of which this replica stores a part. */
   readonly #lowestCommon: () => Stamp;
 
   constructor(options: FloorsOptions) {
@@ -161,13 +167,19 @@ export class Floors {
     );
   }
 
-  /** Begins the first view. Requires: the clock has recovered. */
+  /**
+   * Computes the first view (a hash of the members, their data directories and the placement of keys). Requires: the
+   * clock has recovered.
+   */
   recover(): void {
     this.#changeView();
     this.#findForeign();
   }
 
-  /** Applies a new configuration. Begins a new view if the members or the placement have changed. */
+  /**
+   * Applies a new configuration. If the members or the placement of keys have changed, earlier anti-entropy passes no
+   * longer count as proof that this replica has every write.
+   */
   configure(): void {
     for (const id of this.#heard.keys()) if (!this.#options.peerIds.includes(id)) this.#heard.delete(id);
     if (this.#layout !== this.#options.layout()) this.#changeView();
@@ -183,8 +195,9 @@ export class Floors {
   }
 
   /**
-   * The floors to report in heartbeats. Undefined if no keyspace has ever collected tombstones, or if this
-   * directory is new and has not adopted the floors of its peers yet.
+   * The part of a heartbeat that tells peers up to which stamps this replica has every write, and tombstones may have
+   * been removed. Undefined if no keyspace has ever collected tombstones, or if this directory is new and has not yet
+   * learned from its peers which tombstones they have removed.
    */
   report(): FloorReport | undefined {
     const { keptFloors, spaces, isRecovering } = this.#options;
@@ -201,14 +214,15 @@ export class Floors {
     };
   }
 
-  /** The floor of this replica in a keyspace. */
+  /** The stamp up to which this replica has every write to its keys in a keyspace; 0 while it is recovering. */
   localFloorOf(keyspace: string): Stamp {
     return this.#options.isRecovering() ? 0 : this.#options.keptFloors.of(keyspace).localFloor;
   }
 
   /**
-   * The view and the stamp up to which a pass that begins now can close gaps. The pass lowers the stamp to
-   * the peer's lowest position if that is lower.
+   * What an anti-entropy pass that begins now proves if it succeeds: up to the stamp `until`, neither replica lacks a
+   * write that the other has. The proof holds only for the members, data directories and placement that `view`
+   * identifies. The pass lowers `until` to the peer's value if that is lower.
    */
   get closableGaps(): ClosableGaps {
     return { view: this.#view, until: this.#options.isRecovering() ? 0 : this.#options.keptFloors.lowest };
@@ -221,14 +235,15 @@ export class Floors {
     this.#hasNews = true;
   }
 
-  /** Whether `epoch` names the data directory that the peer has in the current view. */
+  /** Whether `epoch` names the data directory from which the peer's last heartbeat came. */
   isCurrent(peer: ReplicaId, epoch: string): boolean {
     return this.#heard.get(peer)?.heartbeat.epoch === epoch;
   }
 
   /**
-   * The members that keep the floors of a keyspace from rising even if they are live: members that are
-   * recovering, report no floors, still have keys that have moved away, or have another view.
+   * The members that keep the tombstones of a keyspace from becoming removable even if they are live. Such a member is
+   * recovering, sends no `FloorReport`, still has keys that have moved away, or has another *view*: it disagrees with
+   * this replica about the members, their data directories or the placement of keys.
    */
   heldBackBy(keyspace: string): readonly ReplicaId[] {
     const { peerIds, selfId, isRecovering } = this.#options;
@@ -267,7 +282,10 @@ export class Floors {
     return [self, ...peers];
   }
 
-  /** Raises the lowest position and the floors, if any member waits for them. */
+  /**
+   * Advances the stamps up to which tombstones can be removed: first the lowest position (`#raiseLowest`), and then the
+   * floors of each keyspace. Does so only while some member has tombstones to remove, or knows of missed writes.
+   */
   tick(): void {
     const { queue, config, keptFloors, spaces, peerIds, isAlive, isRecovering } = this.#options;
     const nowMs = queue.now.monotonicMs;
@@ -300,8 +318,9 @@ export class Floors {
   }
 
   /**
-   * Whether the common floor of a keyspace with tombstones has reached the lowest position of some member.
-   * The floor can then rise further only if the lowest positions rise.
+   * Whether, in some keyspace with tombstones, the stamp up to which all members have every write (`commonFloor`) has
+   * reached its limit: the least of the stamps that the members have stored with `#raiseLowest`. More tombstones can
+   * then become removable only if these stamps rise.
    */
   #hasCaughtUp(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
     const { keptFloors, withTombstones } = this.#options;
@@ -315,8 +334,9 @@ export class Floors {
   /**
    * Whether this directory still has keys that have moved to other replicas, in a keyspace in which peers have removed
    * tombstones that it never received. Those keys may have been deleted meanwhile, and must not be handed over as live.
-   * The only evidence is that the lowest position is below the stamp up to which a peer has removed tombstones
-   * (`Collecting.missedUntil`). So the position must not rise until the keys are gone.
+   * The only evidence is that the stamp up to which this replica has received writes (its lowest position) is below the
+   * stamp up to which a peer has removed tombstones (`Collecting.missedUntil`). So the position must not rise until the
+   * keys are gone.
    */
   #hasOutdatedKeys(reports: ReadonlyMap<ReplicaId, FloorReport>): boolean {
     const { lowest } = this.#options.keptFloors;
@@ -326,9 +346,9 @@ export class Floors {
   }
 
   /**
-   * Whether the floors must not rise yet, because a member was removed from the cluster while it was unreachable. For
-   * `hintAgeMaxMs`, that member may still come back with writes that no other replica has, and higher floors would
-   * reject these writes as too old.
+   * Whether no more tombstones may become removable yet, because a member was removed from the cluster while it was
+   * unreachable. For `hintAgeMaxMs`, that member may still come back with writes that no other replica has, and a
+   * replica rejects writes that are older than the tombstones it has removed.
    */
   awaitsAbsent(): boolean {
     const { config: { agreement, settings }, queue } = this.#options;
@@ -336,7 +356,8 @@ export class Floors {
   }
 
   /**
-   * The reports of all peers; undefined unless all peers have this replica's view and count towards levels.
+   * The reports in the last heartbeats of all peers. Undefined if any peer is recovering, has sent no report, or
+   * disagrees with this replica about the members, their data directories or the placement of keys.
    */
   #reportsInView(): ReadonlyMap<ReplicaId, FloorReport> | undefined {
     const reports = new Map<ReplicaId, FloorReport>();
@@ -349,14 +370,16 @@ export class Floors {
   }
 
   /**
-   * Raises and stores the lowest position. It stays at least the grace period (`tombstoneGraceMs`) behind the
-   * slowest wall clock of all members.
+   * Raises and stores the lowest position: the stamp up to which this replica has received the writes of all
+   * coordinators, apart from ranges that only anti-entropy can fill. From then on it refuses client writes up to that
+   * stamp. The stamp stays at least the grace period (`tombstoneGraceMs`) behind the slowest wall clock of all members.
    */
   #raiseLowest(): void {
     const { config, clock, positions, keptFloors, onObserved } = this.#options;
     const limit = Math.max(0, stampOf(Math.floor(this.#slowestWallMs - config.settings.tombstoneGraceMs)));
-    // Advance the clock even without writes. Positions in this replica's feed cannot pass the clock's bound on disk,
-    // which `onObserved` raises. So on an idle replica they would otherwise never reach the stamps of the tombstones.
+    // Advance the clock even without writes. A tombstone is removed only after each member has told the others that
+    // they have its writes up to the tombstone's stamp. A member tells no stamp above its clock's bound on disk, which
+    // `onObserved` raises. So an idle member would otherwise keep the tombstones from being removed.
     clock.observe(limit);
     onObserved();
     keptFloors.raiseLowest(Math.min(limit, positions.lowest), () => this.#hasNews = true);
@@ -386,9 +409,9 @@ export class Floors {
       if (reach > localFloor) mark("floors: floor follows the feeds");
       localFloor = Math.max(localFloor, reach);
     }
-    // Include the members that store no keys of the keyspace. A move may give them keys later, and if tombstones had
-    // been removed above their lowest position, they would be barred from reads and anti-entropy
-    // (`replica/tombstones/collecting.ts`).
+    // Include the members that store no keys of the keyspace. A move may give them keys later. If tombstones had been
+    // removed beyond the stamp up to which such a member has received writes, it would then be barred from reads and
+    // anti-entropy (`replica/tombstones/collecting.ts`).
     const commonFloor = Math.min(
       localFloor,
       ...Array.from(reports.values(), (report) => floorIn(report.own, name)),
@@ -397,11 +420,14 @@ export class Floors {
     keptFloors.raise(keyspace, { localFloor, commonFloor, isRemoving });
   }
 
-  /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
+  /**
+   * Whether this replica needs the floors (the stamps up to which the members have every write) to rise, either to
+   * remove tombstones or to get past a gap: a range of stamps in which a member may have missed writes.
+   */
   #wants(): boolean {
     const { spaces, withTombstones, keptFloors, positions: { gapsUntil } } = this.#options;
-    // Ignore tombstones and gaps whose stamps are ahead of the slowest wall clock, as happens after a clock
-    // was set back. No floor can reach these stamps before that clock does.
+    // Ignore tombstones and gaps whose stamps are ahead of the slowest wall clock, as happens after a clock was set
+    // back. The floors stay behind that clock (`#raiseLowest`), so they cannot reach these stamps yet.
     const reachable = stampOf(Math.max(0, Math.floor(this.#slowestWallMs)) + 1);
     const isWaiting = (space: FloorSpace): boolean =>
       !this.#hasForeign(space.name) && space.hasTombstone(reachable);

@@ -32,14 +32,19 @@ export type Sifted =
   | { readonly kind: "known" }
   | { readonly kind: "refused"; readonly failure: Failure };
 
-/** Whether the floors are on disk (`kept`), or the attempt must be repeated (`open`). */
+/**
+ * The outcome of storing a `FloorRecord`: nothing is left to store (`kept`), or the attempt must be repeated (`open`).
+ */
 export type Begun = "kept" | "open";
 
 type ByKeyspace = ReadonlyMap<string, KeyspaceFloors & StoredFloors>;
 
 const NONE: KeyspaceFloors = { localFloor: 0, commonFloor: 0, keptFloor: 0, highestKeptFloor: 0 };
 
-/** The lowest position and the floors of one data directory. */
+/**
+ * Stores the stamps up to which one data directory refuses client writes (its lowest position), has every write and
+ * removes tombstones (its floors). Uses them to reject versions that are too old.
+ */
 export class KeptFloors {
   readonly #queue: EffectQueue;
   readonly #stored: StoreReader;
@@ -51,9 +56,9 @@ export class KeptFloors {
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /** The lowest position, which may not be on disk yet. Write batches up to this stamp are refused. */
   #lowest: Stamp = 0;
-  /** The lowest position on disk. Invariant: all accepted write batches up to this stamp are on disk too. */
+  /** The value of `#lowest` on disk. Invariant: all accepted write batches up to this stamp are on disk too. */
   #storedLowest: Stamp = 0;
-  /** Whether the directory is new and has not adopted the floors of its peers yet. */
+  /** Whether the directory is new, and has yet to learn up to which stamps its peers have removed tombstones. */
   #isNew = false;
   #floors = new Map<string, KeyspaceFloors & StoredFloors>();
   #changeCount = 0;
@@ -87,7 +92,7 @@ export class KeptFloors {
     this.#keyspaces = options.keyspaces;
   }
 
-  /** Reads the floors from disk. In an old directory without stored floors, all floors are 0. */
+  /** Reads the `FloorRecord` from disk. In an old directory without that record, all its stamps are 0. */
   recover(): void {
     const bytes = this.#stored.get(FLOORS_KEY);
     this.#isNew = bytes === undefined && this.#stored.get(FILLED_KEY) === undefined;
@@ -106,8 +111,8 @@ export class KeptFloors {
   }
 
   /**
-   * Applies a new configuration. Resets the floors that are no longer valid because the members or the placement of
-   * keys have changed.
+   * Applies a new configuration. Resets the stamps up to which replicas are known to have every write (the floors), as
+   * far as a change of the members or of the placement of keys has made them invalid.
    */
   configure(): void {
     const layout = this.#layout();
@@ -120,8 +125,8 @@ export class KeptFloors {
         [...floors].filter(([name]) => !purged.has(name)).map(([name, kept]) => {
           const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
           const isSame = holding === kept.holding;
-          // Reset the kept floor if this replica now stores other keys. For its new keys, the old floor would
-          // reject versions that this replica has never had.
+          // Reset the stamp up to which tombstones are removed if this replica now stores other keys. A replica rejects
+          // older versions as possibly deleted, so it could otherwise not copy the old versions of its new keys.
           const keptFloor = isSame ? kept.keptFloor : 0;
           const { highestKeptFloor } = kept;
           const { commonFloor = 0, localFloor = commonFloor } = layout === kept.layout ? kept : NONE;
@@ -131,14 +136,14 @@ export class KeptFloors {
       );
     this.#reset(follow(this.#floors), follow(this.#storedFloors));
     this.#generation++;
-    // Store the reset floors at once. The keys that this replica no longer stores will be deleted, and if a
-    // later move brings them back, the old floor must not apply to them.
+    // Store the reset at once. The keys that this replica no longer stores will be deleted. If a later move brings them
+    // back, the old `keptFloor` must not make this replica reject their versions.
     if (isMoved) this.#store(() => {});
   }
 
   /**
-   * Discards the floors of a directory without data, which must then adopt the floors of its peers again.
-   * Returns the write that deletes the stored floors, for the caller to apply.
+   * Makes a directory without data count as new, so that it must learn again up to which stamps its peers have removed
+   * tombstones. Returns the write that deletes the stored `FloorRecord`, for the caller to apply.
    */
   forget(): StoreWrite {
     this.#isNew = true;
@@ -164,12 +169,18 @@ export class KeptFloors {
     }
   }
 
-  /** Whether the floors are known, so that writes can be accepted. */
+  /**
+   * False while a new directory has yet to learn up to which stamps its peers have removed tombstones. Until then it
+   * refuses writes to keyspaces that collect tombstones, because an old write could bring back a deleted key.
+   */
   get isKnown(): boolean {
     return !this.#isNew;
   }
 
-  /** The lowest position on disk, which may be reported to peers. */
+  /**
+   * The lowest position: the stamp up to which this replica refuses client writes. This is the value on disk, so it may
+   * be reported to peers.
+   */
   get lowest(): Stamp {
     return this.#storedLowest;
   }
@@ -196,8 +207,8 @@ export class KeptFloors {
   }
 
   /**
-   * Raises the lowest position. `onKept` runs once the position is on disk; all write batches that were
-   * accepted before are then on disk too.
+   * Raises the stamp up to which this replica refuses client writes. `onKept` runs once the stamp is on disk; all write
+   * batches that were accepted before are then on disk too.
    */
   raiseLowest(stamp: Stamp, onKept: () => void): void {
     if (stamp <= this.#lowest && this.#lowest === this.#storedLowest) return;
@@ -207,7 +218,10 @@ export class KeptFloors {
     });
   }
 
-  /** Raises the floors of a keyspace. With `isRemoving`, the common floor becomes the kept floor. */
+  /**
+   * Raises the stamps up to which this replica (`localFloor`) and all members (`commonFloor`) have every write of a
+   * keyspace. With `isRemoving`, also allows this replica to remove the tombstones up to `commonFloor`.
+   */
   raise(
     keyspace: Keyspace,
     raised: Pick<KeyspaceFloors, "localFloor" | "commonFloor"> & { readonly isRemoving: boolean },
@@ -228,14 +242,14 @@ export class KeptFloors {
   }
 
   /**
-   * Adopts the kept floor of a peer, so that hints and read repairs up to that stamp are not stored here either. This
-   * replica may later be assigned keys whose tombstones only the peer has removed, and an old hint could bring such a
-   * key back.
+   * Adopts the stamp up to which a peer has removed tombstones, so that hints and read repairs up to that stamp are not
+   * stored here either. This replica may later be assigned keys whose tombstones only the peer has removed, and an old
+   * hint could bring such a key back.
    */
   hear(keyspace: Keyspace, highestKeptFloor: Stamp): void {
     const floors = this.of(keyspace.name);
-    // Do not adopt a floor above the lowest position. No floor passes the lowest position of a member, so the peers
-    // reached that floor while this replica was not a member. `Collecting` handles that case.
+    // Do not adopt a stamp above `#lowest`. Peers remove tombstones only up to the `#lowest` of every member, so they
+    // reached that stamp while this replica was not a member. `Collecting` handles that case.
     if (highestKeptFloor > floors.highestKeptFloor && highestKeptFloor <= this.#lowest) {
       this.#set(keyspace, { ...floors, highestKeptFloor });
     }
@@ -246,7 +260,10 @@ export class KeptFloors {
     if (this.#isChanged && !this.#isNew && !this.#queue.isDiskFull) this.#store(() => {});
   }
 
-  /** Gives a new data directory the greatest `lowest` position and the greatest kept floors of its peers. */
+  /**
+   * Initializes a new data directory with the greatest stamps that its peers have reported: up to `lowest` it will
+   * refuse client writes, and up to `highestKeptFloors` the tombstones of each keyspace may have been removed.
+   */
   adopt(lowest: Stamp, highestKeptFloors: ReadonlyMap<string, Stamp>, done: (begun: Begun) => void): void {
     if (this.isKnown) return done("kept");
     this.#lowest = Math.max(this.#lowest, lowest);
@@ -261,7 +278,7 @@ export class KeptFloors {
     });
   }
 
-  /** Notes that no peer has floors. There is nothing to store. */
+  /** Like `adopt`, for the case that no peer has reported a stamp above 0. There is nothing to store. */
   adoptNone(): void {
     this.#isNew = false;
   }
@@ -287,8 +304,9 @@ export class KeptFloors {
     if (fresh.length > 0) return { kind: "store", versions: fresh };
     // All versions are too old to be stored. A hint is acknowledged anyway, and a put is always refused. The
     // acknowledgement of a read repair counts towards a consistency level, so this replica may send it only if it has
-    // received the version or a newer one. That is certain up to its own local or kept floor. It is not certain up to
-    // `limit`, which may come from a peer, because this replica may still have to fetch newly assigned keys.
+    // received the version or a newer one. That is certain up to `localFloor` or `keptFloor`, as it has had every write
+    // up to these stamps. It is not certain up to `limit`, which may come from a peer, because this replica may still
+    // have to fetch newly assigned keys.
     const { localFloor, keptFloor } = this.of(keyspace.name);
     const floor = collectsTombstones(keyspace.config) ? Math.max(localFloor, keptFloor) : limit;
     if (cause === "hint" || cause === "repair" && versions.every(({ stamp }) => stamp <= floor)) {
@@ -303,15 +321,15 @@ export class KeptFloors {
   }
 
   /**
-   * Filters the versions received in an anti-entropy pass. `theirs` is the sender's local floor at the time
+   * Filters the versions received in an anti-entropy pass. `theirs` is the stamp up to which the sender had every write
    * when it read them.
    *
-   * A version up to the kept floor is normally dropped, because it may have been deleted by a tombstone that is
-   * gone. The exception is a live value from a sender whose floor has reached the kept floor. That sender has every
-   * delete up to the kept floor and still has the value. So the value was not deleted, and is accepted in case this
-   * replica lacks it.
+   * This replica removes tombstones up to the stamp `keptFloor`. A version up to that stamp is normally dropped,
+   * because it may have been deleted by a tombstone that is gone. The exception is a live value if `theirs` has reached
+   * `keptFloor`. The sender then has every delete up to `keptFloor`, and still has the value. So the value was not
+   * deleted, and is accepted in case this replica lacks it.
    *
-   * From such a sender, the tombstone of a value that has expired above the kept floor is accepted too. This replica
+   * From such a sender, the tombstone of a value that has expired above `keptFloor` is accepted too. This replica
    * cannot have removed that tombstone yet, and may still have the value, with a later expiry time
    * (`versions/expiry.ts`). Without the tombstone, the value would return to the peers once they have removed theirs.
    */
@@ -327,8 +345,8 @@ export class KeptFloors {
 
   /** The stamp up to which `sift` stores no versions. */
   #limitOf({ name, config }: Keyspace, cause: WriteMessage["cause"]): Stamp {
-    // A keyspace that collects no tombstones may have done so before anti-entropy was turned off. Keep the
-    // floor from that time as the limit, so that deleted values do not return.
+    // A keyspace that collects no tombstones may have done so before anti-entropy was turned off. Keep the stamp up to
+    // which tombstones were removed then as the limit, so that deleted values do not return.
     if (!collectsTombstones(config)) return this.of(name).highestKeptFloor;
     if (this.#isNew) return Infinity;
     return cause === "put" ? this.#lowest : this.of(name).highestKeptFloor;

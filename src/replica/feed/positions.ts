@@ -36,28 +36,37 @@ import type { EffectQueue } from "../core/effect_queue.ts";
 import type { FeedLog } from "./feed_log.ts";
 import { Spans, type StampRange } from "./spans.ts";
 
-/** The shortest time between two writes of the spans and cursors to disk. */
+/** `tick` saves to disk which writes this replica and its peers have received, at most once in this time. */
 const STORE_INTERVAL_MS = 500;
 
 /**
- * `tick` keeps writing the spans to disk for this long after the last write to the local store. By then the heartbeats
- * of the other replicas have usually reported their last writes, so the stored spans include them.
+ * For this long after the last write to the local store, `tick` keeps saving the ranges of stamps in which this replica
+ * has all writes (`Spans`). By then the heartbeats of the other replicas have usually reported their last writes, so
+ * the saved ranges include them.
  */
 const SETTLE_MS = 1000;
 
-/** The state of one member, both as a reader of the local feed and as the writer of its own feed. */
+/** How far one member has received the writes that this replica coordinates, and the other way round. */
 interface Member {
   /** The epoch of the member's data directory; undefined before its first heartbeat. */
   epoch: string | undefined;
   /** Whether the member has acknowledged writes of this process, with any data directory. */
   hasAcked: boolean;
-  /** The member's cursor in the local feed. */
+  /**
+   * The stamp up to which the member has the writes that this replica has coordinated, apart from gaps (`gapUntil`).
+   */
   cursor: Stamp;
-  /** The last cursor that was reported to the member. */
+  /** The last value of `cursor` that was reported to the member. */
   told: Stamp;
-  /** The end of the member's last gap in the local feed. */
+  /**
+   * The end of the member's last gap: a range of stamps in which it may have missed writes that this replica can no
+   * longer send.
+   */
   gapUntil: Stamp;
-  /** The position of this replica in the feed of the member's current data directory. */
+  /**
+   * The last `cursor` in the other direction: the stamp up to which this replica has the writes that the member's
+   * current data directory has coordinated, apart from gaps.
+   */
   position: Stamp;
 }
 
@@ -76,7 +85,10 @@ interface PositionsOptions {
   readonly oldestMissing: (id: ReplicaId) => Stamp;
 }
 
-/** The cursors and positions of one replica. */
+/**
+ * Tracks up to which stamp each member has received the writes of this replica (the member's cursor), and this replica
+ * has received the writes of each member (its position).
+ */
 export class Positions {
   readonly #options: PositionsOptions;
   readonly #origin: Origin;
@@ -123,8 +135,9 @@ export class Positions {
     assert(this.#members.size === peerIds.length + 1, "the feed has other readers than the members");
     for (const [id, { cursor, told, gapUntil }] of this.#members) {
       assert(told <= cursor, () => `${id} was told a position beyond its cursor`);
-      // A cursor may be past a missing write batch only if the batch lies in the reader's gap. That happens
-      // when the reader has a new directory, which lacks batches that the earlier directory had.
+      // A member may lack a write batch below its `cursor` only if the batch lies in a range that is known to be missed
+      // (up to `gapUntil`). That happens when the member has a new directory, which lacks batches that the earlier
+      // directory had.
       const missing = oldestMissing(id);
       assert(
         cursor < missing || missing <= gapUntil,
@@ -135,7 +148,10 @@ export class Positions {
     }
   }
 
-  /** Reads the spans, the cursors and the log. Requires: called once, after the clock has recovered. */
+  /**
+   * Reads from disk which writes this replica and its peers have received, and the hints for the peers. Requires:
+   * called once, after the clock has recovered.
+   */
   recover(): void {
     const { store, clock, log } = this.#options;
     const spans = store.get(SPANS_KEY);
@@ -154,8 +170,8 @@ export class Positions {
   }
 
   /**
-   * Periodically stores the spans and cursors while they change. A crash in between is harmless, because
-   * older spans and cursors remain valid.
+   * Periodically stores which writes this replica (`#spans`) and its peers (`Member.cursor`) have received. A crash in
+   * between is harmless, because the older values remain true.
    */
   tick(): void {
     const { queue, log, isShared } = this.#options;
@@ -163,8 +179,8 @@ export class Positions {
     if (writeCount !== this.#writeCount) this.#writtenMs = now.monotonicMs;
     this.#writeCount = writeCount;
     if (now.monotonicMs - this.#storedMs < STORE_INTERVAL_MS || !isShared() || isDiskFull) return;
-    // The cursors need storing only while a reader has a backlog. After a restart they serve to skip log
-    // records that were delivered, and without a backlog the log has only unfinished write batches.
+    // Store how far the peers have got (their cursors) only while some peer has hints. After a restart the cursors
+    // serve to skip hints that were delivered, and without hints the log has only unfinished write batches.
     const hasMoved = log.hasBacklog && log.changeCount !== this.#storedChangeCount;
     if (!hasMoved && this.#writtenMs < this.#storedMs - SETTLE_MS) return;
     this.#storedMs = now.monotonicMs;
@@ -185,24 +201,30 @@ export class Positions {
     return this.#run;
   }
 
-  /** The end of the last known gap, in any feed and for any reader. */
+  /**
+   * The end of the last known range of stamps in which this replica may have missed a peer's writes, or a member may
+   * have missed this replica's writes.
+   */
   get gapsUntil(): Stamp {
     return this.#gapsUntil;
   }
 
-  /** The stamp up to which no write of the local feed is still waiting for the local disk. */
+  /** The stamp up to which no write that this replica has coordinated is still waiting for the local disk. */
   get ownUntil(): Stamp {
     const { clock, oldestMissing, selfId } = this.#options;
     return Math.min(clock.latest(0), oldestMissing(selfId) - 1);
   }
 
-  /** The lowest position of this replica in the feeds of all members. */
+  /** The lowest `positionIn` over all members, including this replica. */
   get lowest(): Stamp {
     this.#readOwnFeed();
     return Math.min(...Array.from(this.#members.values(), ({ position }) => position));
   }
 
-  /** The position of this replica in the feed of a member. */
+  /**
+   * The stamp up to which this replica has received the writes that a member coordinates, apart from ranges that only
+   * anti-entropy can fill.
+   */
   positionIn(id: ReplicaId): Stamp {
     return this.#members.get(id)?.position ?? 0;
   }
@@ -210,22 +232,25 @@ export class Positions {
   /** Opens a gap for a peer, or for the local disk, that missed a write and will not get it from the log. */
   onGap(id: ReplicaId): void {
     mark("positions: gap after a missed write");
-    // If this replica has missed its own write, first record the span of its own feed that it has so far. The new gap
-    // ends that span, and no heartbeat reports a replica's own span to it.
+    // If this replica has missed its own write, first record the range of its own writes that it has so far. The new
+    // gap ends that range, and no heartbeat tells a replica which of its own writes it has.
     if (id === this.#options.selfId) this.#readOwnFeed();
     if (this.#members.has(id)) this.#openGap(this.#members.get(id)!);
   }
 
   /**
-   * Opens a gap up to `until` for all readers. Called when this directory turns out to be an old copy of
-   * itself, which has forgotten writes up to that stamp.
+   * Notes that every member may lack writes of this replica up to `until`. Called when this directory turns out to be
+   * an old copy of itself, which has forgotten writes up to that stamp and so cannot send them.
    */
   onWentBack(until: Stamp): void {
     for (const member of this.#members.values()) member.gapUntil = Math.max(member.gapUntil, until);
     this.#gapsUntil = Math.max(this.#gapsUntil, until);
   }
 
-  /** Moves a reader's cursor as far as possible before the reader gets a backlog, which stops the cursor. */
+  /**
+   * Called before hints are added for a peer. Advances the peer's `cursor` (the stamp up to which it has this replica's
+   * writes) as far as possible now, because the cursor stands still while the peer has hints.
+   */
   onMissed(id: ReplicaId): void {
     this.#advance(id);
   }
@@ -241,7 +266,10 @@ export class Positions {
     this.#spans.add(origin, span);
   }
 
-  /** The fields of a heartbeat that tell a peer its position. Requires: `recover` has run. */
+  /**
+   * The fields of a heartbeat that tell a peer in which range of stamps it has all writes of this replica. Requires:
+   * `recover` has run.
+   */
   reportFor(id: ReplicaId): CompleteFields {
     const { epoch } = this.#members.get(id)!;
     return {
@@ -250,7 +278,10 @@ export class Positions {
     };
   }
 
-  /** Whether a peer has been told a position at or above this stamp. */
+  /**
+   * Whether a peer has been told that it has this replica's writes up to this stamp, apart from ranges that only
+   * anti-entropy can fill.
+   */
   isTold(id: ReplicaId, until: Stamp): boolean {
     return this.#members.get(id)!.told >= until;
   }
@@ -320,7 +351,8 @@ export class Positions {
   }
 
   /**
-   * The span from a reader's last gap to its cursor. The span is empty until the cursor has passed the gap.
+   * The latest range of stamps in which a member has all writes of this replica: from `gapUntil` to `cursor`. The range
+   * is empty until `cursor` has passed `gapUntil`.
    */
   #tell(id: ReplicaId): StampRange {
     const member = this.#advance(id);

@@ -22,7 +22,7 @@ interface OwnSpan extends StampRange {
   until: Stamp;
 }
 
-/** The spans of one origin. */
+/** The ranges of stamps (spans) in which this replica has all writes of one origin. */
 interface OriginRanges {
   /** Invariant: the spans are sorted, and neither overlap nor touch. */
   readonly spans: readonly OwnSpan[];
@@ -35,10 +35,10 @@ interface OriginRanges {
 
 const UNKNOWN: OriginRanges = { spans: [], runs: [] };
 
-/** The maximum number of spans, and of runs, that are remembered for each origin. */
+/** The maximum number of stamp ranges, and of process starts (`runs`), that are remembered for each origin. */
 const SPANS_MAX = 8;
 
-/** The maximum number of origins that are stored on disk, and of spans and runs per origin. */
+/** The maximum number of origins that are stored on disk, and of stamp ranges and process starts per origin. */
 const STORED_ORIGINS_MAX = 64;
 const STORED_SPANS_MAX = 6;
 
@@ -85,7 +85,7 @@ export class Spans {
     this.#set(origin, { ...before, spans: spans.slice(-SPANS_MAX) });
   }
 
-  /** Records the stamp at which a new run of the origin began. */
+  /** Records the stamp at which a process of the origin started. */
   addRun(origin: Origin, run: Stamp): void {
     const before = this.#known.get(origin) ?? UNKNOWN;
     if (before.runs.includes(run)) return;
@@ -117,7 +117,7 @@ export class Spans {
     return spans.find((span) => span.after <= after && after <= span.until)?.until ?? -1;
   }
 
-  /** The stamp at which the origin's last known run before `stamp` began; 0 if there is no such run. */
+  /** The stamp at which the origin's process last started before `stamp`; 0 if no such start is known. */
   runOf(origin: Origin, stamp: Stamp): Stamp {
     return this.#known.get(origin)?.runs.findLast((run) => run < stamp) ?? 0;
   }
