@@ -52,8 +52,8 @@ interface PeerDirectory {
   readonly epoch: string;
   readonly lowest: Stamp;
   /**
-   * Whether the peer knows its own floors. False while it has a new directory that has not adopted any floors
-   * yet.
+   * False while the peer has a new directory, and has yet to learn from the other members up to which stamps they have
+   * removed tombstones.
    */
   readonly isKnowing: boolean;
   /**
@@ -63,7 +63,7 @@ interface PeerDirectory {
   readonly hasMetUs: boolean;
 }
 
-/** `Core` for the parts of a replica that depend on floors and tombstone collection. */
+/** `Core` for the parts of a replica that must know which tombstones may have been removed. */
 export interface CollectingCore extends Core {
   readonly keptFloors: KeptFloors;
   readonly floors: Floors;
@@ -99,7 +99,8 @@ export class Collecting {
   readonly #options: CollectingOptions;
   readonly #heard = new Map<ReplicaId, PeerDirectory>();
   /**
-   * By keyspace: the greatest kept floor that any peer has reported, or that this replica knew at the last `configure`.
+   * By keyspace: the stamp up to which tombstones may have been removed. It is the greatest that any peer has reported,
+   * or that this replica knew at the last `configure`.
    */
   readonly #highestKeptFloors = new Map<string, Stamp>();
   /**
@@ -112,7 +113,7 @@ export class Collecting {
    * unchanged floors are decoded to the same object, so they are merged only once.
    */
   #merged = new WeakSet<object>();
-  /** Whether `#highestKeptFloors` may have floors that `KeptFloors` has not adopted yet. */
+  /** Whether `#highestKeptFloors` may have stamps that `KeptFloors.hear` has not adopted yet. */
   #hasNews = true;
   #isAdopting = false;
   readonly #sweeper: Sweeper;
@@ -196,8 +197,8 @@ export class Collecting {
     const isSame = before?.epoch === epoch;
     this.#heard.set(peer, {
       epoch,
-      // Keep the greatest position that this directory of the peer has reported, because heartbeats may arrive out
-      // of order.
+      // Keep the greatest `lowest` that this directory of the peer has reported, because heartbeats may arrive out of
+      // order.
       lowest: isSame ? Math.max(lowest, before.lowest) : lowest,
       isKnowing: collection !== undefined || !recovering,
       hasMetUs: known_epochs.includes(this.#options.epoch) || isSame && before.hasMetUs,
@@ -213,8 +214,8 @@ export class Collecting {
       for (const { keyspace, name } of spaces) {
         keptFloors.hear(keyspace, this.#highestKeptFloors.get(name) ?? 0);
       }
-      // `hear` skips a floor above the local lowest position. If there is such a floor, try again at the next
-      // heartbeat, when the position may have risen.
+      // `hear` skips a stamp above `keptFloors.lowest`. If there is such a stamp, try again at the next heartbeat, when
+      // `lowest` may have risen.
       this.#hasNews = this.#greatest > keptFloors.lowest;
     }
     if (keptFloors.isKnown) return;
@@ -223,9 +224,10 @@ export class Collecting {
   }
 
   /**
-   * Lets a new directory adopt the lowest position of its peers while no keyspace collects tombstones.
-   * Otherwise, when anti-entropy is turned on again or a dropped keyspace returns, the directory's position
-   * would be below the peers' old floors, and it would be left out.
+   * Lets a new directory adopt its peers' lowest position (the stamp up to which they have received writes) while no
+   * keyspace collects tombstones. Otherwise, when anti-entropy is turned on again or a dropped keyspace returns, the
+   * directory would seem to have missed the tombstones that were removed earlier, and would be barred from reads and
+   * anti-entropy.
    */
   #adoptWithoutSpaces(lowest: Stamp): void {
     const { keptFloors, peerIds } = this.#options;
@@ -242,9 +244,9 @@ export class Collecting {
   }
 
   /**
-   * Adopts the floors of the peers if this data directory has none yet. Only then do the replica's answers count
-   * towards consistency levels. If the directory has fetched its keys from peers (`isFilled`), it first waits until all
-   * other replicas of its keyspaces have reported their floors.
+   * If this data directory is new, adopts the stamps up to which the peers have removed tombstones (their floors). Only
+   * then do the replica's answers count towards consistency levels. If the directory has fetched its keys from peers
+   * (`isFilled`), it first waits until all other replicas of its keyspaces have reported their floors.
    */
   adoptFloors({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
     if (this.#options.spaces.length === 0 || this.#options.keptFloors.isKnown) return done("kept");
@@ -265,9 +267,9 @@ export class Collecting {
   }
 
   /**
-   * The members to name in the warning about too many tombstones: the peers that are down or left out. If
-   * there are none, the live members that have delayed the removal for `WARNING_MS` in the keyspace with the
-   * most tombstones.
+   * The members to name in the warning about too many tombstones: the peers that are down, or may have missed a
+   * tombstone collection. If there are none, the live members that have delayed the removal for `WARNING_MS` in the
+   * keyspace with the most tombstones.
    */
   #awaited(spaces: readonly CollectedSpace[]): readonly ReplicaId[] {
     const absent = this.#absent();
@@ -333,9 +335,10 @@ export class Collecting {
 
   get #hasHeardHolders(): boolean {
     const hasMetUs = (id: ReplicaId): boolean => this.#heard.get(id)?.hasMetUs === true;
-    // Even for a keyspace of which this replica stores nothing, wait for the floors of one replica that stores it. A
-    // move may later give keys to this replica, which would then be left out if it had adopted a lowest position below
-    // the keyspace's kept floor.
+    // Even for a keyspace of which this replica stores nothing, wait for the report of one replica that stores it.
+    // Otherwise this replica could adopt a stamp below the one up to which that keyspace's tombstones were removed. If
+    // a move later gave it keys, it would seem to have missed these tombstones, and be barred from reads and
+    // anti-entropy.
     return this.#options.spaces.every(({ holders, isHeld }) =>
       isHeld ? holders.every(hasMetUs) : holders.some((id) => hasMetUs(id) && this.#heard.get(id)!.isKnowing)
     );

@@ -16,7 +16,7 @@ import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { MemberProgress } from "../feed/floors.ts";
 
 /**
- * The time allowed for heartbeats to carry positions and floors to all members. It is generous because
+ * The time allowed for heartbeats to tell all members which writes the others have received. It is generous because
  * members that use gossip send few heartbeats.
  */
 const SPREAD_MS = 5000;
@@ -56,16 +56,16 @@ export function laggardsOf(stamp: Stamp, members: readonly MemberProgress[], { s
   const withGaps = idsWhere(({ localFloor }) => localFloor < stamp);
   const lagging = behind.length > 0 ? behind : withGaps;
   if (isFull && lagging.includes(selfId)) return { kind: "room", replicas: [selfId] };
-  // If the lowest positions of all members are behind, blame the members whose own writes this replica has not received
-  // up to the stamp (`fed`). A lowest position is a minimum over all coordinators, so a single member that can store
-  // nothing holds back that of every member.
+  // If no member has received the writes of all coordinators up to the stamp, blame the coordinators whose writes this
+  // replica has not received that far (`fed`). A member's `lowest` is a minimum over all coordinators, so a single
+  // member that can store nothing holds back that of every member.
   const stopped = behind.length === members.length ? idsWhere(({ fed }) => fed < stamp) : [];
   if (stopped.length > 0) return { kind: "writes", replicas: stopped };
   if (behind.length > 0) return { kind: "writes", replicas: behind };
   if (withGaps.length === 0) return { kind: "removal", replicas: [] };
-  // If this replica has gaps, blame the members with which it has had no successful anti-entropy pass. A member closes
-  // its gaps only after a pass with every member that shares its keys. So one member with which no pass succeeds leaves
-  // gaps on all those members, which are not to blame.
+  // If this replica may have missed writes (it has gaps), blame the members with which it has had no successful
+  // anti-entropy pass. A member closes its gaps only after a pass with every member that shares its keys. So one member
+  // with which no pass succeeds leaves gaps on all those members, which are not to blame.
   const uncompared = withGaps.includes(selfId) ? idsWhere(({ compared }) => compared < stamp) : [];
   return { kind: "repair", replicas: uncompared.length > 0 ? uncompared : withGaps };
 }
