@@ -54,7 +54,8 @@ export class NewVersions {
 
   /**
    * The expiry time of a value. If the client's session has seen a value expire at some time, the TTL starts no earlier
-   * than that time.
+   * than that time. The session's reads hide all values that expire up to that time, so they could otherwise hide the
+   * new value at once.
    */
   #deadlineOf(ttlMs: number, { session }: CausalTokens, stamp: Stamp): Pick<Version, "expires" | "extra"> {
     const { wallMs, isCertain } = this.#core.peers.clocks.ttlStart();

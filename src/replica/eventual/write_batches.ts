@@ -50,7 +50,7 @@ export class WriteBatches {
   #open: WriteBatch[] = [];
   /** Batches that were sent, and that wait for room on the local disk. */
   #delayed: WriteBatch[] = [];
-  /** The greatest stamp in a closed batch. */
+  /** The greatest stamp in any batch that `close` has passed on to be sent and stored. */
   #closedUntil: Stamp = 0;
   readonly #window = new PutWindow();
   #unansweredCount = 0;
@@ -173,7 +173,10 @@ export class WriteBatches {
     this.#unansweredBytes += value?.length ?? 0;
   }
 
-  /** Sends and stores the open batches. Called after each commit, and at the end of a turn if the disk is idle. */
+  /**
+   * Sends and stores the batches that still take writes. Called after each commit, and, if the disk is idle, after the
+   * events that arrived together have been handled.
+   */
   close(): void {
     if (this.#open.length === 0) return;
     const batches = this.#open;

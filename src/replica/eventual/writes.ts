@@ -43,7 +43,10 @@ export class Writes {
   readonly #versions: NewVersions;
   readonly #writeBatches: WriteBatches;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
-  /** Requests that wait for a higher clock ceiling. Invariant: none of them is in a write batch. */
+  /**
+   * Requests that wait for a stamp, because the clock has reached its ceiling (the upper bound for its stamps that is
+   * stored on disk). Invariant: none of them is in a write batch.
+   */
   #parked: { readonly request: WriteRequest; readonly deadlineMs: number }[] = [];
   #parkedBytes = 0;
   /**
@@ -53,7 +56,7 @@ export class Writes {
    */
   readonly #outdated: RequestId[] = [];
   #hasWritten = false;
-  /** Whether `tick` has already handled the first clock ceiling since startup. */
+  /** Whether `tick` has already taken its one chance after startup to store a ceiling (an upper bound for stamps). */
   #isPrepared = false;
 
   constructor(options: {
@@ -92,8 +95,8 @@ export class Writes {
   }
 
   /**
-   * Starts a write, unless it is an outdated renewal or the key would exceed its sibling limits. Parked requests
-   * are checked again on resuming.
+   * Starts a write, unless it is an outdated renewal or the key would exceed its sibling limits. A request that has had
+   * to wait for a stamp (`#parked`) is checked again when it resumes.
    */
   #admit(given: WriteRequest, parkedUntilMs: number): void {
     // Look up the keyspace again, because the configuration may have changed while the request was parked.
@@ -108,8 +111,8 @@ export class Writes {
   }
 
   /**
-   * Starts a write. `parkedUntilMs` is the deadline that applies if the request must wait for a higher clock
-   * ceiling. Requires: the write has passed the sibling check.
+   * Starts a write. `parkedUntilMs` is the deadline that applies if the request must wait for a stamp (`#parked`).
+   * Requires: the write has passed the sibling check.
    */
   #start(request: WriteRequest, parkedUntilMs: number): void {
     const plan = this.#planOf(request, request.value?.length ?? 0);
@@ -276,8 +279,8 @@ export class Writes {
   }
 
   /**
-   * Refuses outdated renewals, and requests that have waited too long for a higher clock ceiling. Also stores
-   * the first ceiling after startup, so that the first write need not wait for it.
+   * Refuses outdated renewals, and requests that have waited too long for a stamp. After startup, also stores a new
+   * ceiling (the upper bound for the clock's stamps), so that the first write need not wait for it.
    */
   tick(): void {
     for (const id of this.#outdated.splice(0)) this.#core.queue.refuse(id, failures.OUTDATED_RENEWAL);
@@ -303,8 +306,9 @@ export class Writes {
   }
 
   /**
-   * Whether a higher ceiling may be stored. False while some peer is live but the local wall clock has not been checked
-   * yet (`isTimeConfirmed`). A clock that is ahead would give a ceiling that is too high, and stamps never decrease.
+   * Whether a higher ceiling (the upper bound for the clock's stamps) may be stored. False while some peer is live but
+   * the local wall clock has not been checked yet (`isTimeConfirmed`). A clock that is ahead would give a ceiling that
+   * is too high, and stamps never decrease.
    */
   get #mayRenew(): boolean {
     const { peers } = this.#core;
@@ -312,9 +316,9 @@ export class Writes {
   }
 
   /**
-   * Stores a higher clock ceiling when due, and then resumes the parked requests. Requires: `#clockProblem` returns
-   * undefined, or `isSeen` is set, which raises the ceiling only above the stamps that the clock has observed, whatever
-   * the wall clock says.
+   * Stores a higher ceiling (the upper bound for the clock's stamps) when due, and then resumes the requests that wait
+   * for a stamp. Requires: `#clockProblem` returns undefined, or `isSeen` is set, which raises the ceiling only above
+   * the stamps that the clock has observed, whatever the wall clock says.
    */
   renewCeiling(due: { readonly isSeen?: boolean } = {}): void {
     const { queue } = this.#core;
