@@ -74,16 +74,19 @@ export function pageAfter(keyspace: Keyspace, page: KeyPage, cellKey: CellKey): 
   };
 }
 
-/** The number of shared cells in a page, up to and including the cell of the key `last`. */
+/**
+ * The number of cells in a page that both this replica and the peer store, up to and including the cell of the key
+ * `last`.
+ */
 export function cellCountOf({ keyspace, tree }: KeySource, page: KeyPage, last = page.until): number {
   const end = last === undefined ? Infinity : keyspace.cellOf(last) + 1;
   return spansWithin(page.spans, 0, end).reduce((count, span) => count + tree.cellsOf(span).length, 0);
 }
 
 /**
- * Splits a page in two after `cellCount` shared cells. Returns only the page itself if it has no more cells
- * than that. Each key belongs to exactly one of the two parts, because the parts have disjoint spans and keep
- * the page's `after` and `until`. Requires: `cellCount` > 0.
+ * Splits a page in two after `cellCount` of the cells that both this replica and the peer store. Returns only the page
+ * itself if it has no more such cells than that. Each key belongs to exactly one of the two parts, because the parts
+ * have disjoint spans and keep the page's `after` and `until`. Requires: `cellCount` > 0.
  */
 export function splitPage(
   { keyspace, tree }: KeySource,

@@ -30,7 +30,10 @@ const LOOKS_MIN = 64;
 /** Once the sample has more keys than this, the weight of the older samples is halved. */
 const SAMPLED_KEYS_MAX = 4096;
 
-/** With fewer empty cells than this, linear counting is unreliable. */
+/**
+ * With fewer empty cells than this, their fraction no longer shows the number of keys reliably, so the number is
+ * estimated from the sampled cells instead.
+ */
 const EMPTY_CELLS_MIN = 64;
 
 /**
