@@ -68,8 +68,8 @@ export class Coverage {
     let index = 0;
     for (const name in vector) {
       // While keys are being fetched, count only the writes that this process has coordinated, because it has stored
-      // each of them itself. Other spans cannot be trusted: they say nothing about keys that were lost, or assigned to
-      // this replica, after the spans were reported.
+      // each of them itself. Other coordinators may have reported that this replica has their writes, but such a report
+      // says nothing about keys that were lost, or assigned to this replica, afterwards.
       const isTrue = !lacksKeys || this.#isFromThisRun(name);
       if (isTrue && this.#covers(name, vector[name]!, floor)) covered.push(index);
       index++;
@@ -113,8 +113,9 @@ export class Coverage {
   #covers(name: string, until: Stamp, floor: Stamp): boolean {
     const { origin, after } = partsOf(name);
     if (floor === Infinity || this.#positions.has(origin, { after, until })) return true;
-    // Use the floor only if the origin is the current data directory of a member. A write that was lost with its
-    // origin's disk may be on no replica, and the floor does not account for such a write.
+    // This replica has every write up to the stamp `floor`. Rely on that only if the origin is the current data
+    // directory of a member. A write that was lost with its origin's disk may be on no replica, and `floor` does not
+    // account for such a write.
     if (floor <= after || !this.#isCurrent(origin)) return false;
     return until <= floor || this.#positions.has(origin, { after: floor, until });
   }

@@ -122,7 +122,10 @@ function isSeenBy({ origin, seen }: Version, stamp: Stamp | undefined): boolean 
   return stamp === undefined || covers(seen, origin, stamp);
 }
 
-/** The tokens for the answer to a get. The session's stamp always increases, even if nothing new was read. */
+/**
+ * The tokens for the answer to a get. The session's stamp increases even if nothing new was read, so that later tokens
+ * of a session are greater as strings (`protocol/tokens.ts`).
+ */
 export function afterRead(
   causal: CausalTokens,
   keyspace: string,
