@@ -21,23 +21,30 @@ const SPARE_DIALS_UNANSWERED = 1;
 /** A link is never closed for being silent for less than this time, even with a shorter failure timeout. */
 const SILENCE_MIN_MS = 500;
 
-/** A spare dial begins after `redial_cap_ms` divided by this number, but not before `PATIENCE_MS_MIN`. */
+/**
+ * A spare dial (an extra connection attempt, before the previous one has timed out) begins after `redial_cap_ms`
+ * divided by this number, but not before `PATIENCE_MS_MIN`.
+ */
 const CAP_PARTS = 12;
 const PATIENCE_MS_MIN = 80;
 
 /**
- * With more peers than this, the wait before a spare dial grows in proportion, so that the total rate of dials
- * stays the same.
+ * With more peers than this, the wait before an extra connection attempt grows in proportion, so that the total rate of
+ * attempts stays the same.
  */
 const PEERS_MAX = 4;
 
 /**
- * A dial that waits for its welcome is presumed to have lost a packet once it has waited this many times as long as a
- * later dial took to get its hello. The later dial then replaces it.
+ * In a handshake, the peer sends a hello and then a welcome. A dial that waits for its welcome is presumed to have lost
+ * a packet once it has waited this many times as long as a later dial took to get its hello. The later dial then
+ * replaces it.
  */
 const HELLOS_PER_WELCOME = 3;
 
-/** The values that determine when a spare dial begins. Both may change at run time. */
+/**
+ * The values that determine when a link dials again although its last dial has not timed out. Both may change at run
+ * time.
+ */
 export interface DialTerms {
   readonly redialCapMs: number;
   readonly peerCount: number;
@@ -56,7 +63,7 @@ export function silenceMsMax(failureTimeoutMs: number): number {
   return Math.max(SILENCE_MIN_MS, 2 * failureTimeoutMs);
 }
 
-/** The spare dials of one link. */
+/** Decides when one link starts a spare dial: an extra connection attempt, before the previous one has timed out. */
 export class DialPace {
   #usedCount = 0;
   #allowedCount = SPARE_DIALS;
@@ -71,14 +78,17 @@ export class DialPace {
     return pace;
   }
 
-  /** How long a dial waits for its welcome before a spare dial that has a hello replaces it. */
+  /**
+   * How long a dial waits for the peer's second handshake line (the welcome) before a later dial that has got the first
+   * line (the hello) replaces it.
+   */
   get takeoverMs(): number {
     return HELLOS_PER_WELCOME * (this.#helloMs ?? 0);
   }
 
   /**
-   * How long a dial waits for the line `awaited` before a spare dial begins; undefined if no spare dial begins
-   * before the timeout.
+   * How long a dial waits for the handshake line `awaited` before another dial begins beside it; undefined if none
+   * begins before the timeout.
    */
   patienceMs({ redialCapMs, peerCount }: DialTerms, awaited: HandshakeLine = "hello"): number | undefined {
     const leastMs = Math.max(PATIENCE_MS_MIN, redialCapMs / CAP_PARTS) * Math.max(1, peerCount / PEERS_MAX);
@@ -92,8 +102,9 @@ export class DialPace {
   }
 
   /**
-   * Records how long the peer took to answer a dial with its hello, and allows the link all `SPARE_DIALS`. At the first
-   * hello, at most `SPARE_DIALS_UNANSWERED` of the spare dials so far keep counting towards that limit.
+   * Records how long the peer took to answer a dial with its first line (the hello). The peer is evidently running, so
+   * the link may now make up to `SPARE_DIALS` extra dials. At the first hello, at most `SPARE_DIALS_UNANSWERED` of the
+   * extra dials so far keep counting towards that limit.
    */
   onAnswer(tookMs: number): void {
     if (this.#helloMs === undefined) this.#usedCount = Math.min(this.#usedCount, SPARE_DIALS_UNANSWERED);
