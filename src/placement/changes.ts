@@ -158,7 +158,10 @@ export function afterReturn(agreed: Agreed, member: ClusterTable): Agreed {
   };
 }
 
-/** The configuration with which a move goes back from its joint step to copying. */
+/**
+ * The configuration with which a move goes back from the step `joint`, in which requests need both the old and the new
+ * replicas, to the step `copy`, in which they need only the old ones.
+ */
 export function beforeJoint({ joint: _joint, ...agreed }: Agreed): Agreed {
   return agreed;
 }

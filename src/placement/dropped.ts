@@ -18,7 +18,11 @@ import { Keyspace, keyspacesOf } from "./keyspace.ts";
 
 type AllDropped = Readonly<Record<string, Dropped>>;
 
-/** The dropped keyspaces after a change, including those that the change recreates. */
+/**
+ * The records of the dropped keyspaces after a change, which say where the data of each lies. A keyspace that the
+ * change creates again keeps its record for now, because its keys may first have to move from those replicas.
+ * `stillDropped` removes the record once no move is in progress.
+ */
 export function droppedAfter(agreed: Agreed, next: ClusterConfig, purge: readonly string[]): AllDropped {
   const running = configOf(agreed);
   if (!running.ok) return agreed.dropped ?? {};

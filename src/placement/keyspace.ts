@@ -71,7 +71,10 @@ export class Keyspace {
   readonly #placement: Placement;
   /** The replicas that store data. During a move, some of them do not count towards consistency levels. */
   readonly #stored: Placement;
-  /** The next replicas of an eventual keyspace, during the joint step of a move. */
+  /**
+   * The replicas to which the keys of an eventual keyspace are moving. Set only during the step `joint` of a move, in
+   * which requests need a quorum of these replicas too.
+   */
   readonly #next: Placement | undefined;
   /** The former replicas of an eventual keyspace, during the last step of a move. */
   readonly #former: Placement | undefined;
@@ -292,7 +295,10 @@ export class Keyspace {
       : this.#listsIn(this.#next, bounds).map((list) => quorumIn(list, level));
   }
 
-  /** Whether a move is in its joint step, and the replica is among the next replicas of any key. */
+  /**
+   * Whether the replica will hold any key after the move, and requests already need a quorum of the future replicas too
+   * (the step `joint`).
+   */
   isNextHolder(id: ReplicaId): boolean {
     return this.#next?.replicas.some((list) => list.includes(id)) ?? false;
   }

@@ -96,8 +96,8 @@ export function plannedCopies(
   if (!isKnown) return undefined;
   const joining = after.members.filter(({ id }) => !before.members.some((member) => member.id === id));
   return [...volumes].map(([replica, { keys, bytes, ...rest }]) => {
-    // The rate limit does not apply to a new member. A new member's answers do not count towards any
-    // consistency level until the member has copied its keys.
+    // Apply the rate limit of anti-entropy only to existing members. A new member fetches its keys without that limit,
+    // because its answers do not count towards any consistency level until it has them.
     const isLimited = !joining.some(({ id }) => id === replica);
     const leastMs = isLimited ? 1000 * keys / after.settings.antiEntropyKeysPerSecond : 0;
     const takesMs = Math.max(1, leastMs, keys * COPY_MS.perKey + bytes * COPY_MS.perByte);

@@ -26,8 +26,8 @@ import type { Stamp } from "../versions/stamp.ts";
 export const CEILING_KEY = "cceiling" as ByteString;
 
 /**
- * The layout for which this directory has all its data (`layout.ts`); absent until the directory first has
- * all data.
+ * The members and the placement of keys for which this directory has all its data (`layout.ts`); absent until the
+ * directory first has all data.
  */
 export const FILLED_KEY = "cfilled" as ByteString;
 
@@ -260,7 +260,7 @@ function stampAt(text: ByteString, begin: number): Stamp {
 /** The range of all store keys made by `feedLogKey`. */
 export const FEED_LOG_RANGE: KeyRange = rangeOf("o");
 
-/** The store key of a member's known epochs. */
+/** The store key of the ids (epochs) of the data directories that a member is known to have had. */
 export function memberKey(id: ReplicaId): ByteString {
   return `m${id}` as ByteString;
 }
