@@ -11,15 +11,15 @@ import { mark } from "../../base/mark.ts";
 import { type Stamp, STAMP_MAX, stampOf } from "../../versions/stamp.ts";
 
 /**
- * How far a new ceiling is above the stamps to be covered. The ceiling is raised when half of this headroom
- * is used. A restart skips the unused stamps.
+ * The headroom of the ceiling (a stored upper bound on this replica's stamps): a new ceiling is this far above the
+ * current stamps. The ceiling is raised again when half of the headroom is used. A restart skips the unused stamps.
  */
 const LEAD = stampOf(1000);
 
 /**
- * The smaller headroom that applies while stamps are more than `LEAD` ahead of the wall clock. Why:
- * otherwise, in a series of quick restarts, each restart would push the stamps of this replica and its peers
- * another second into the future.
+ * Replaces `LEAD` as the headroom while stamps are more than `LEAD` ahead of the wall clock. A restart moves the clock
+ * to its stored upper bound, and so skips the unused headroom. With the full `LEAD`, each of several quick restarts
+ * would push the stamps of this replica and its peers another second into the future.
  */
 const LEAD_AHEAD = stampOf(100);
 
@@ -30,7 +30,10 @@ const LEAD_AHEAD = stampOf(100);
  */
 const HEARTBEAT_MARGIN = stampOf(50);
 
-/** While writes arrive, the ceiling is raised at least this often, even if it still has enough headroom. */
+/**
+ * While writes arrive, the ceiling (a stored upper bound on this replica's stamps) is raised at least this often, even
+ * if it is still high enough. An old copy of the data directory can then be detected by its lower ceiling.
+ */
 const PROGRESS_MS = 1000;
 
 /** The clock of one replica. */
@@ -42,12 +45,14 @@ export class Clock {
   /** The greatest stamp up to which another replica has reported its own writes. */
   #heard: Stamp = 0;
   /**
-   * The ceiling on disk; after a restart at most `STAMP_MAX - 1`. Invariant: greater than every stamp that
-   * was issued.
+   * The upper bound on stamps that is stored on disk; after a restart at most `STAMP_MAX - 1`. Invariant: greater than
+   * every stamp that was issued.
    */
   #ceiling: Stamp = 0;
   #isRenewing = false;
-  /** The wall-clock time at which the ceiling was last raised, and the value of `#seen` at that time. */
+  /**
+   * The wall-clock time at which `dueCeiling` last asked to raise `#ceiling`, and the value of `#seen` at that time.
+   */
   #renewed = { wallMs: 0, seen: 0 };
 
   /**
@@ -90,20 +95,22 @@ export class Clock {
   }
 
   /**
-   * Returns the last stamp, or the stamp just below the wall clock if that stamp is greater, capped at the
-   * ceiling. From now on this replica issues only greater stamps, even after a restart.
+   * Returns a stamp that all later stamps of this replica will exceed, even after a restart. It is the last stamp, or
+   * the stamp just below the wall clock if that is greater. It is capped at the stored upper bound on stamps (the
+   * ceiling), because a restart resumes from that bound.
    */
   latest(wallMs: number): Stamp {
     const latest = Math.min(Math.max(this.#last, stampOf(wallMs) - 1), this.#ceiling);
-    // The wall clock does not move this clock above the ceiling. Why: the wall clock may be wrong for a
-    // moment, and stamps never go back.
+    // Advance the clock only to the capped value, not to the wall clock. The wall clock may be far ahead for a moment,
+    // and stamps never go back.
     this.#last = Math.max(this.#last, latest);
     return latest;
   }
 
   /**
-   * Remembers a stamp up to which another replica has reported its own writes. Unlike `observe`, this method
-   * does not advance the clock. Why: the local clock need not advance before data with such a stamp arrives.
+   * Remembers a stamp up to which another replica has reported its own writes, so that `known` and `furthest` cover
+   * that replica's stamps. Unlike `observe`, this method does not advance the clock, which is not needed before data
+   * with such a stamp arrives.
    */
   hear(stamp: Stamp): void {
     if (stamp > this.#heard) this.#heard = stamp;
@@ -118,16 +125,16 @@ export class Clock {
   }
 
   /**
-   * Whether enough valid stamps are left for another ceiling. Stamps run out in the year 2105, or earlier if
-   * a faulty clock or stamp has pushed this clock ahead.
+   * Whether enough valid stamps are left to raise the stored upper bound on stamps (the ceiling) once more. Stamps run
+   * out in the year 2105, or earlier if a faulty clock or stamp has pushed this clock ahead.
    */
   hasRoom(wallMs: number): boolean {
     return Math.max(this.#last, stampOf(wallMs)) + LEAD < STAMP_MAX;
   }
 
   /**
-   * Issues a stamp greater than every stamp ever issued and every stamp observed since startup. Returns
-   * undefined while the ceiling is too low.
+   * Issues a stamp greater than every stamp ever issued and every stamp observed since startup. Returns undefined if
+   * that stamp would reach the stored upper bound on stamps (the ceiling), which must then be raised first.
    */
   next(wallMs: number): Stamp | undefined {
     const stamp = Math.max(this.#last + 1, stampOf(wallMs));
@@ -140,9 +147,9 @@ export class Clock {
   }
 
   /**
-   * The ceiling to write now; undefined while the ceiling on disk is high enough or a write is in progress.
-   * With `isSeen` the new ceiling only has to cover observed stamps, not the wall clock. Why: the wall clock
-   * may be wrong for a moment.
+   * The new ceiling (upper bound on this replica's stamps) that the caller must store now; undefined if none is due, or
+   * one is being stored. With `isSeen` the new ceiling only has to cover observed stamps, not the wall clock, which may
+   * be wrong for a moment.
    */
   dueCeiling(wallMs: number, { isSeen = false }: { readonly isSeen?: boolean } = {}): Stamp | undefined {
     const wall = stampOf(wallMs);
@@ -163,7 +170,7 @@ export class Clock {
     return present + lead;
   }
 
-  /** Handles the end of a ceiling write; `ceiling` is undefined if the write failed. */
+  /** Called when the write of a bound from `dueCeiling` has finished; `ceiling` is undefined if the write failed. */
   onCeilingStored(ceiling: Stamp | undefined): void {
     this.#isRenewing = false;
     if (ceiling === undefined) return mark("clock: ceiling could not be written");

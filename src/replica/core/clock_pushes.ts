@@ -32,13 +32,16 @@ import type { Peers } from "./peers.ts";
 
 const RESERVE = stampOf(PUSH_RESERVE_MS);
 
-/** How fast the limit advances, as a fraction of real time. */
+/**
+ * How fast the limit on clients' stamps advances, as a fraction of real time. It is slower than the wall clocks, so
+ * that they catch up with stamps that have run ahead.
+ */
 const LIMIT_SPEED = 1 / 2;
 
 /**
- * The limit on pushes applies only while the greatest known stamp (the front) is more than this far ahead of the wall
- * clock. A smaller lead is normal after a restart, because the hybrid clock restarts at a stored upper bound on its
- * stamps.
+ * The limit on how far clients may advance the hybrid clock (`#limit`) applies only while the greatest known stamp is
+ * more than this far ahead of the wall clock. A smaller lead is normal after a restart, because the hybrid clock
+ * restarts at a stored upper bound on its stamps.
  */
 const AHEAD = stampOf(1000);
 
@@ -71,7 +74,11 @@ interface ClockPushesOptions {
 
 export class ClockPushes {
   readonly #options: ClockPushesOptions;
-  /** The limit for pushes. Undefined until it is first needed, which stands for a full bucket. */
+  /**
+   * The stamp up to which clients may advance (push) the hybrid clock while stamps are ahead of the wall clocks.
+   * Undefined until a peer reports a limit, or one is first needed. In the latter case it starts at its maximum,
+   * `RESERVE` above the greatest known stamp.
+   */
   #limit: Dated | undefined;
   /**
    * The latest time that a majority of the wall clocks have reached. Clients may hold deadlines near this time, even
@@ -133,8 +140,9 @@ export class ClockPushes {
   }
 
   /**
-   * The heartbeat fields about pushes: the limit, and the greatest deadline of a forwarded write that a replica has
-   * given up on. Each is omitted unless the stamps, or that deadline, are ahead of the wall clock.
+   * The heartbeat fields that tell how far clients may advance the hybrid clock (`push_limit`), and the greatest
+   * deadline of a forwarded write that a replica has given up on (`abandoned`). The first is sent only while stamps are
+   * ahead of the wall clock, and the second only while that deadline is.
    */
   report(): Pick<Heartbeat, "push_limit" | "abandoned"> {
     const isPending = this.#abandoned > 0 && this.#abandoned > stampOf(this.#wallMs);
@@ -149,8 +157,9 @@ export class ClockPushes {
       const own = this.#limit === undefined ? 0 : this.#advanceLimit();
       this.#limit = { stamp: Math.max(own, push_limit), atMs: this.#options.queue.now.monotonicMs };
     }
-    // Create the limit before the first push, so that heartbeats spread it. Otherwise each replica would start with a
-    // full bucket of its own, and grant the whole reserve again.
+    // Set the limit on clients' stamps before a client has advanced the clock, so that heartbeats give all replicas the
+    // same limit. Otherwise each replica would set its own later, `RESERVE` above the stamps of that time, and clients
+    // could advance the clock by `RESERVE` once through each replica.
     if (this.#limit === undefined && this.isAhead) this.#advanceLimit();
     if (abandoned !== undefined) this.#pass(abandoned);
   }
@@ -203,7 +212,10 @@ export class ClockPushes {
     return Math.max(this.#options.clock.known, this.#peak.stamp);
   }
 
-  /** Brings the limit up to date, and returns it. */
+  /**
+   * Raises the limit on clients' stamps for the time that has passed, and returns it. The limit stays between the
+   * greatest known stamp and `RESERVE` above that stamp.
+   */
   #advanceLimit(): Stamp {
     const { monotonicMs } = this.#options.queue.now;
     const front = this.#front;

@@ -40,6 +40,9 @@ export interface Core {
   readonly counted: (replicas: readonly ReplicaId[]) => ReplicaId[];
   /** The live replicas in `replicas` whose answers do not count towards levels yet, in the same order. */
   readonly uncounted: (replicas: readonly ReplicaId[]) => Uncounted[];
-  /** Why a live replica does not count or vote, with advice; undefined if nothing is wrong, or it gives no reason. */
+  /**
+   * Why a live replica does not count towards consistency levels or does not vote, with advice; undefined if nothing is
+   * wrong, or it gives no reason.
+   */
   readonly reasonOf: (id: ReplicaId) => Reason | undefined;
 }

@@ -82,8 +82,9 @@ export class DiskGuard {
   }
 
   /**
-   * Whether there is no room for tombstones under these store keys. A tombstone can be larger than the value
-   * that it replaces, so beyond the margin only deletes that free space are accepted.
+   * Whether there is no room for tombstones under these store keys. A tombstone can be larger than the value that it
+   * replaces. So once the space that is kept for a full disk (`marginBytes`) is used up too, deletes are accepted only
+   * if together they free at least as much as they take.
    */
   refusesDeletes(keys: readonly ByteString[]): boolean {
     if (this.takesTombstones) return false;

@@ -19,7 +19,7 @@ interface Standing {
   readonly uncounted: readonly Uncounted[];
 }
 
-/** Why a replica does not count or vote. */
+/** Why a replica's answers do not count towards consistency levels, or why it does not vote. */
 export interface Reason {
   readonly text: string;
   /** Whether an operator must restart the replica with a flag, such as `--rebuild`, before it counts or votes again. */
@@ -28,7 +28,7 @@ export interface Reason {
   readonly isNoMember?: true;
 }
 
-/** A live replica whose answers do not count, and the reason that it gives. */
+/** A live replica whose answers do not count towards consistency levels, and the reason that it gives. */
 export interface Uncounted {
   readonly id: ReplicaId;
   readonly reason: Reason | undefined;

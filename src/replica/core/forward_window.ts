@@ -8,12 +8,13 @@
  */
 
 /**
- * The maximum number of `life` values remembered per peer. A peer chooses two values at each start, one for eventual
- * and one for strong keyspaces, and messages may arrive after their sender has restarted.
+ * The maximum number of `life` values remembered per peer. A `life` tells the requests of one run of the sender from
+ * those of its other runs. A peer chooses two values at each start, one for eventual and one for strong keyspaces, and
+ * messages may arrive after their sender has restarted.
  */
 const INCARNATIONS_MAX = 4;
 
-/** The request numbers (`round`) that a peer has sent under one value of `life`. */
+/** The request numbers (`round`) that a peer has sent with the same `life`, a number that changes at each start. */
 interface Incarnation {
   /** The request numbers received so far, in order of arrival. */
   readonly seen: Set<number>;
@@ -24,20 +25,22 @@ interface Incarnation {
 /** Remembers the numbers of the forwarded requests that one replica has received. */
 export class ForwardWindow {
   readonly #roundsMax: number;
-  /** By peer, then by `life`; the latest `life` comes last. */
+  /**
+   * By peer, then by `life`, which identifies a run of the peer's process. The `life` that was added last comes last.
+   */
   readonly #peers = new Map<string, Map<number, Incarnation>>();
 
   /**
-   * `roundsMax` is how many request numbers are remembered per `life`. A request is ignored if more than
-   * `roundsMax` later requests have arrived before it.
+   * `roundsMax` is how many request numbers are remembered for each run (`life`) of a sender. A request is ignored if
+   * more than `roundsMax` later requests have arrived before it.
    */
   constructor({ roundsMax }: { readonly roundsMax: number }) {
     this.#roundsMax = roundsMax;
   }
 
   /**
-   * Marks a request as seen, and returns whether the request is new. Returns false if the request is too old
-   * to tell. A request whose `life` has been evicted counts as new.
+   * Marks a request as seen, and returns whether the request is new. Returns false if the request is too old to tell. A
+   * request counts as new if it is from a run of the sender (`life`) that is no longer remembered.
    */
   isFirst(peer: string, { life: number, round }: { readonly life: number; readonly round: number }): boolean {
     const incarnation = this.#incarnationOf(peer, number);

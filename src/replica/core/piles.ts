@@ -6,7 +6,10 @@ import type { Warnings } from "../../base/warnings.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { PILE_COUNT_MIN } from "../../protocol/limits.ts";
 
-/** Sets or clears the warning about `count` tombstones. `awaited` lists the members that they wait for. */
+/**
+ * Sets or clears the warning that `count` tombstones have piled up. `awaited` lists the members that hold up their
+ * removal, for example because they are down.
+ */
 export function noteTombstones(
   warnings: Warnings,
   count: number,
