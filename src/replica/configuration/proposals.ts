@@ -24,11 +24,17 @@ const PROPOSE_MS = 1500;
 const REPEAT_MS = 200;
 const POLL_MS = 1000;
 
-/** A poll is extended by up to this time while a live voter has not answered, because that voter's disk may be slow. */
+/**
+ * A round of questions to the voters (a poll) is extended by up to this time while a live voter has not answered,
+ * because that voter's disk may be slow.
+ */
 const SLOW_VOTE_MS = 4000;
 const PAUSE_MS_MAX = 100;
 
-/** How long the recovery of a vote pauses when a voter has a newer configuration that this replica does not adopt. */
+/**
+ * A replica that may have forgotten its votes must query the other voters before it votes again. It waits this long
+ * before it retries, if a voter has answered with a newer configuration that this replica does not adopt.
+ */
 const OUTDATED_MS = 10_000;
 
 interface Proposed {
@@ -58,7 +64,10 @@ export class Proposals {
   /** The greatest round of a ballot for the next change that this replica has heard of. */
   #round = 0;
   #pauseUntilMs = 0;
-  /** While `base` is the newest configuration here, the recovery of the vote is not retried before `untilMs`. */
+  /**
+   * Set when a voter has answered with a newer configuration than `base`. While this replica still has `base`, it does
+   * not try to regain its right to vote (`#recover`) before `untilMs`.
+   */
   #outdated: { readonly base: Known; readonly untilMs: number } | undefined;
   /** The proposal that this replica has accepted for the next change, and the time since which it has been waiting. */
   #accepted: { readonly proposal?: Proposal<Agreed> | undefined; sinceMs: number } = { sinceMs: 0 };
@@ -86,8 +95,8 @@ export class Proposals {
   }
 
   /**
-   * Discards the open poll, so that it starts again. Called when it turns out that the data directory may have
-   * forgotten votes, which makes this replica's own answer in the poll invalid.
+   * Discards the current round of questions to the voters, so that it starts again. Called when it turns out that the
+   * data directory may have forgotten votes, which makes this replica's own answer in that round invalid.
    */
   pollAgain(): void {
     this.#open = undefined;

@@ -60,8 +60,8 @@ export class Reports {
     const { number, value: { settled = 0, purged = {} } } = running;
     const report = this.#heard.get(id)?.report;
     if (report === undefined) return true;
-    // Refuse if either side has missed a move, because that side would count copies on former replicas towards
-    // levels.
+    // Exchange no data if either side has missed a move of keys. That side still takes the former replicas for the
+    // current ones, and would count their copies towards consistency levels.
     const hasMissedMove = report.running < settled || number < (report.settled ?? 0);
     // Refuse a peer that has missed a purge, because it would send deleted data into a new keyspace of the same name.
     const hasMissedPurge = Object.values(purged).some((at) => report.running < at);

@@ -221,9 +221,10 @@ function withFile(stored: StoredConfiguration, content: ClusterTable): StoredCon
 }
 
 /**
- * Adds to the baseline the edits that only repeat an agreed change, so that they have no effect. For example, a
- * command drops a keyspace, an operator deletes it from the file, and another command creates it again. The next
- * start is the first to see the edit, and must not drop the keyspace a second time.
+ * Cancels the edits of the cluster file that only repeat an agreed change, by applying them to `stored.file`, the
+ * baseline with which the file is compared. For example, a command drops a keyspace, an operator deletes it from the
+ * file, and another command creates it again. The next start is the first to see the edit, and must not drop the
+ * keyspace a second time.
  */
 function withoutOutdated(stored: StoredConfiguration, file: ClusterTable): StoredConfiguration {
   const wasAgreed = (edit: Edit): boolean => stored.pastEdits?.includes(editHash(edit)) === true;
@@ -291,11 +292,11 @@ function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredC
 }
 
 /**
- * The edits of the cluster file that are not agreed yet.
+ * The edits of the cluster file that are not agreed yet: its differences from the stored baseline, `stored.file`.
  *
  * A cluster on loopback may have chosen other ports for itself (`config/local.ts`). These ports are compared with the
- * agreed ports instead of the stored baseline. The baseline of a new directory already has the chosen ports, so the
- * difference would otherwise go unnoticed.
+ * agreed ports instead of the baseline. The baseline of a new directory already has the chosen ports, so their
+ * difference from the agreed ones would otherwise go unnoticed.
  */
 export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
   const { content } = stored.vote.chosen.value;

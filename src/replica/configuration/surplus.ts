@@ -192,8 +192,8 @@ export class Surplus {
   }
 
   /**
-   * Goes on with the purge, and returns a keyspace that has not disappeared yet. Requires: nothing writes to these
-   * keyspaces any more.
+   * Continues to delete the purged keyspaces, and returns one that is not completely deleted yet; undefined if there is
+   * none. Requires: nothing writes to these keyspaces any more.
    */
   unpurged(): string | undefined {
     const kinds = this.#store.get(KEYS_KEY);
