@@ -40,8 +40,9 @@ export async function saveHistories(disk: Disk, histories: readonly SavedHistory
 }
 
 /**
- * Returns the saved histories by name. The file stays until `removeHistories`, so that the next start can read it if
- * this start fails. It is deleted at once only if it is unreadable, or the disk is almost full.
+ * Returns the recent changes that the last clean stop has saved for watches, by name. The file stays until
+ * `removeHistories`, so that the next start can read it if this start fails. It is deleted at once only if it is
+ * unreadable, or the disk is almost full.
  */
 export async function readHistories(disk: Disk, log: Log): Promise<Map<string, SavedHistory>> {
   let histories: readonly SavedHistory[] = [];

@@ -182,7 +182,8 @@ export class Parts extends Services {
 
   readonly #all = { ...this.#base, core: this.#newCore(), positions: this.positions };
 
-  // The parts that decide whether this data directory counts, and that bring copies up to date.
+  // The parts that decide whether this replica's data counts towards consistency levels, and that bring copies up to
+  // date.
 
   readonly filling = new Filling(this.#all);
   readonly directory: Directory = new Directory({

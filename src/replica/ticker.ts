@@ -18,7 +18,7 @@ export interface TickerOptions {
   after(delayMs: number, run: () => void): () => void;
   /**
    * Feeds one tick to the replica. `count` is the number of tick intervals that have passed, which may be more than 1
-   * after a rest. The store measures time in ticks, so it must get `count` ticks.
+   * if the replica was idle. The store measures time in ticks, so it must get `count` ticks.
    */
   tick(count: number): void;
   /** How long the replica can go without a tick; see `Replica.restMs`. */
@@ -48,7 +48,10 @@ export class Ticker {
     tick(Math.round(restedMs / tickMs));
   };
 
-  /** Ends a turn: ticks a resting replica, calls `flush`, and puts off the next tick if the replica is idle. */
+  /**
+   * Ends a turn of the event loop: ticks the replica if its tick was put off, calls `flush`, and puts off the next tick
+   * if the replica is idle.
+   */
   endTurn(flush: () => void): void {
     if (this.#isResting) this.tick();
     flush();
