@@ -19,8 +19,8 @@ export const BEAT = record({
 });
 
 /**
- * The answer to a beat. The sender still follows this leader in the groups in `slots`, and needs an ordinary heartbeat
- * for the groups in `refused`.
+ * The answer to a `beat`, a leader's joint heartbeat for its idle Raft groups. The sender still follows this leader in
+ * the groups in `slots`, and needs an ordinary heartbeat for the groups in `refused`.
  */
 export type BeatAck = TypeOf<typeof BEAT_ACK>;
 export const BEAT_ACK = record({

@@ -111,7 +111,10 @@ export interface ReadManyMessage {
   readonly keys: readonly WireKey[];
   /** For each key, the digest of the sender's record; see `replica/eventual/read_digest.ts`. */
   readonly digests: readonly number[];
-  /** For each key, the digest of its Merkle leaf at the sender; 0 if the sender has no record. Older replicas ignore it. */
+  /**
+   * For each key, the digest of the sender's Merkle leaf that covers the key; 0 if the sender has no record of the key.
+   * A receiver with an equal leaf has the same record, and need not read it. Older replicas ignore this field.
+   */
   readonly leaves?: readonly number[];
 }
 
@@ -186,7 +189,10 @@ export const FILLED = record({
   ...head("filled"),
   entries: entries(PAGE_COUNT_MAX),
   more: flag(),
-  /** The keyspace may be new: the sender's disk had no complete copy of it when the process started. */
+  /**
+   * The sender's disk had no complete copy of the keyspace when the process started, for example because the keyspace
+   * is new. Unless `whole` is set too, the receiver assumes that the sender has yet to fetch the keys itself.
+   */
   "unknown?": marker,
   /** The sender has all keys that the current configuration assigns to it. */
   "whole?": marker,

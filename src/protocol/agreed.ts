@@ -55,11 +55,15 @@ const AGREED_FIELDS = {
   "former?": object,
   "step?": oneOf(["copy", "hand over"]),
   /**
-   * Set during the step `joint`, in which `step` still says `copy`. This is a flag and not a third value of `step`,
-   * because clients of earlier releases would reject an unknown step.
+   * Set during the step `joint` of a move, in which requests need their consistency level among both the old and the
+   * new replicas of a key. `step` then still says `copy`: this is a flag and not a third value of `step`, because
+   * clients of earlier releases would reject an unknown step.
    */
   "joint?": marker,
-  /** The `[[replica]]` tables of the members that an interrupted move has not removed yet. */
+  /**
+   * The `[[replica]]` entries of the members from before an earlier move of keys, if another change has interrupted
+   * that move in its last step. Those that the earlier move was to remove stay members until the current move ends.
+   */
   "leaving?": list(object),
   /**
    * Replicas that an operator has declared permanently lost. The move does not wait for them, and they are not members,
@@ -88,8 +92,9 @@ const AGREED_FIELDS = {
    */
   "purged?": table(count()),
   /**
-   * The number of the last configuration in which a move completed its step `joint`. A replica that runs a lower number
-   * would still count copies on former replicas, so up-to-date replicas exchange no data with it.
+   * The number of the last configuration with which a move of keys entered `hand over`, from when on only the new
+   * replicas of a key count towards a consistency level. A replica that runs a lower number would still count the
+   * answers of former replicas, so up-to-date replicas exchange no data with it.
    */
   "settled?": count(),
   /** The last change that was made without a majority, and the number of the configuration on which it was based. */

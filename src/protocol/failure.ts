@@ -24,7 +24,9 @@ export interface Failure {
    * while it recovers lost data.
    */
   readonly live?: number;
-  /** Replicas that counted towards the level when the request failed. */
+  /**
+   * Replicas that had stored the write or answered the read when the request failed, and counted towards `required`.
+   */
   readonly acked?: readonly string[];
   /** The replica that coordinated the request. Often absent if the request was rejected before execution. */
   readonly coordinator?: string;

@@ -13,7 +13,9 @@ export const TOO_LATE = "no hello or welcome in time";
 export interface Dialler extends Greeter {
   connect(): Promise<Socket>;
   nowMs(): number;
-  /** Calls `dial` when a spare dial is due, if ever. The returned function cancels the call. */
+  /**
+   * Calls `dial` to start an extra dial if the peer takes too long to answer. The returned function cancels the call.
+   */
   whenSpare(dial: () => void): () => void;
   /** Called when a dial has connected. */
   onConnected(): void;

@@ -51,8 +51,8 @@ const HEARD_INTERVAL_MS = 20;
 /** Pause after an accept has failed for a lack of file descriptors. */
 const ACCEPT_PAUSE_MS = 50;
 /**
- * After other errors, accepting pauses once per this many failures in a row, so that a lasting error cannot use a
- * whole core.
+ * If accepts fail for another reason than a lack of file descriptors, the listener pauses once per this many failures
+ * in a row, so that a lasting error cannot use a whole core.
  */
 const FAILURES_PER_PAUSE = 256;
 
@@ -145,7 +145,8 @@ export class TcpTransport {
       if (member.id === selfId || this.#links.has(member.id)) continue;
       const link = new PeerLink(member, this.#context);
       this.#links.set(member.id, link);
-      // Count a connection that already exists, because a new member may connect before this replica learns of it.
+      // Record for `wasDialledBy` that the member has dialled this replica, if it is connected already. A new member
+      // may connect before this replica learns that it is a member.
       if (this.#inboundPeers.has(member.id)) this.#dialledBy.add(member.id);
       link.encryptFrom(this.#encryptionMs(member.id));
       this.#track(link.run());

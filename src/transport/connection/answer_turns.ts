@@ -201,8 +201,9 @@ export class AnswerTurns {
 }
 
 /**
- * Updates the expected answer size after an answer or a failure. After a large answer, the estimate falls
- * gradually. A client that was refused as `overloaded` is expected to need large answers.
+ * Updates the expected answer size after an answer or a failure. After a large answer, the estimate falls gradually.
+ * After `overloaded`, the client is expected to need large answers, because most byte limits that cause this error
+ * exempt small values.
  */
 export function expectedAfter(expected: Expected, answerBytes: number, failure?: ErrorCode): Expected {
   if (failure === "overloaded") return Math.max(SMALL_VALUE_BYTES + 1, expected ?? 0);

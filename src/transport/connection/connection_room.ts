@@ -46,7 +46,7 @@ export class ConnectionRoom {
   constructor(parts: {
     readonly options: () => TransportOptions;
     readonly connections: Set<InboundConnection>;
-    /** Connections beyond the limit. */
+    /** Connections that were accepted although the connection limit was reached, in case they come from peers. */
     readonly beyond: ReadonlySet<InboundConnection>;
     readonly counters: TransportCounters;
     readonly warningLog: WarningLog;
