@@ -34,8 +34,9 @@ export const AHEAD_BYTES_MAX = 16 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 32;
 
 /**
- * A listing looks up its first `Bound` after `PAGES_BEFORE_BOUND` pages, and a further one every `PAGES_PER_BOUND`
- * pages. Bounds are rare because each look-up costs dozens of short scans.
+ * A listing looks up its first `Bound` (the greatest key with a prefix, at which the listing of that prefix stops)
+ * after `PAGES_BEFORE_BOUND` pages, and a further one every `PAGES_PER_BOUND` pages. Bounds are rare because each
+ * look-up costs dozens of short scans.
  */
 const PAGES_BEFORE_BOUND = 16;
 const PAGES_PER_BOUND = 256;
@@ -71,7 +72,7 @@ function earlierEnd(one: WireKey | undefined, other: WireKey | undefined): WireK
 }
 
 async function* boundedPages(read: ReadPage, prefix: string, first: RangePage): AsyncGenerator<RangePage> {
-  // A stack of nested bounds: each has a longer prefix than the bound before it.
+  // A stack of the keys at which the listing of a prefix stops. Each entry has a longer prefix than the one before it.
   const bounds: Bound[] = [];
   let page = first;
   for (let count = 1;; count++) {

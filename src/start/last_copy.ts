@@ -76,8 +76,8 @@ export async function lastCopyProblem(
   const remedy = giveUpLastCopy(id, names, acceptLoss);
   const absent = peers.map((peer) => peer.id).filter((peer) => !statuses.some((each) => each.id === peer));
   // An operator may be rebuilding because the replica has missed deletes, so say how to keep its keys in that case.
-  // Only a running replica finds out that it has missed deletes. So the advice applies only if the replica has a
-  // peer, and a directory with which it can start.
+  // This check cannot tell whether that is so, because only a running replica finds it out. So give the advice whenever
+  // it could apply: if the replica has a peer, and a directory with which it can start.
   const keeping = peers.length > 0 && await isIntact(site)
     ? `If ${id} has missed deletes, and you want to keep these keys, ${keepingAdvice(absent)}. `
     : "";
@@ -114,8 +114,8 @@ function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]):
   const whole = statuses.filter((status) => hasCopy(keyspace, status)).map((status) => status.id);
   for (let place = 0; place < keyspace.placeCount; place++) {
     const counting = keyspace.replicasOfPlace(place);
-    // While keys move, `id` may store keys for which requests do not count it, for example as their former replica.
-    // Check those keys too, because `id` may still have their only copy.
+    // While keys move, `id` may store keys although it is not among the replicas whose answers count towards a level,
+    // for example as their former replica. Check those keys too, because `id` may still have their only copy.
     const mayBeFormer = keyspace.config.former !== undefined && !counting.includes(id);
     const replicas = mayBeFormer ? [...keyspace.holdersOfPlace(place), ...keyspace.formerReplicas] : counting;
     if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;

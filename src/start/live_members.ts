@@ -32,7 +32,7 @@ type Changed = Result<ChangedView, Failure>;
 export interface ViewOptions {
   /** The HTTP address of this server. */
   readonly self: string;
-  /** The value of `K`. */
+  /** The replication factor, from the variable `K`; undefined if `K` is not set. */
   readonly copies: number | undefined;
   readonly clock: Clock;
   readonly requests: ViewRequests;
@@ -92,7 +92,8 @@ export class LiveMembers implements LiveView {
         : await this.#admit(server);
       const isFinal = result.ok || !joins && !isFree && result.failure.code === "conflict";
       if (isFinal || this.#clock.nowMs() > endMs) return result;
-      // Retry, because the other server may be about to join a third server.
+      // Retry, because the failure may pass. For example, the other server may be about to join a third server, and the
+      // next round then decides anew which server joins.
       await pause(this.#clock, RETRY_MS);
     }
   }

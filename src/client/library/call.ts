@@ -117,8 +117,9 @@ export interface Execution {
   readonly timeoutMs: number;
   readonly deadline: Deadline | undefined;
   /**
-   * Whether the client knows if the write has happened. Set after a definite failure, or after the success of a
-   * request for a single call, even if the call was aborted before.
+   * Whether the client knows if the write has happened. Set after a definite failure, or after the success of a request
+   * for a single call, even if the call was aborted before. The success of a batch does not set it, because some writes
+   * of the batch may still have failed.
    */
   readonly outcome: { isKnown: boolean };
 }
@@ -200,7 +201,10 @@ export class Call {
   answeredMs = -Infinity;
   /** When the call was last admitted to the window of calls in flight; infinite if it never was. */
   enteredMs = Infinity;
-  /** The length of the call's values, as counted in the window; undefined while the call is not in the window. */
+  /**
+   * The length of the call's values, as counted towards the limit on data in flight (`window.ts`); undefined while the
+   * call does not count towards that limit.
+   */
   windowChars: number | undefined;
   /** The call's node in the list of writes of each of its keys; see `key_order.ts`. */
   positions: readonly KeyPosition[] | undefined;

@@ -31,7 +31,7 @@ export type OnExecuted = (nowMs: number, outcome: Outcome, answered: Request) =>
 
 type OnHedgeFailed = (hedged: Request, failure: Failure) => void;
 
-/** An execution (one attempt of a batch of calls) that may be hedged. */
+/** An execution (one attempt of a batch of calls) that may be hedged: also sent to a second replica if it is slow. */
 interface InFlight {
   readonly execution: Execution;
   readonly done: OnExecuted;
@@ -71,10 +71,11 @@ export class Executions {
   readonly #own: OwnWrites;
   readonly #onHedgeFailed: OnHedgeFailed;
   readonly #policy = new HedgePolicy();
-  /** The executions that may be hedged, in the order in which they were sent. */
+  /** The executions that may be hedged (also sent to a second replica), in the order in which they were sent. */
   readonly #inFlight = new PassingMap<InFlight, InFlight>();
   /**
-   * `#hedging` has the replicas with a hedged request in flight. `#lastHedged` is the last replica that was sent one.
+   * `#hedging` has the replicas that have yet to answer a hedged request: one that they got because the coordinator was
+   * slow. `#lastHedged` is the last replica that was sent one, so that the replicas take turns.
    */
   readonly #hedging = new Set<string>();
   #lastHedged = "";
@@ -143,8 +144,9 @@ export class Executions {
   }
 
   /**
-   * Marks the requests in flight to this replica as stranded. Called when the client leaves a replica because it is
-   * slow or silent, or to follow the leader.
+   * Marks the requests in flight to this replica as stranded: those that may be repeated are also sent to the new
+   * coordinator once they are late. Called when the client leaves a replica because it is slow or silent, or to follow
+   * the leader.
    */
   strand(replica: string): void {
     for (const [entry] of this.#inFlight) entry.isStranded ||= entry.execution.route.replica === replica;
@@ -183,7 +185,10 @@ export class Executions {
     }, { isIdle: true });
   }
 
-  /** Sends at most one hedged request. */
+  /**
+   * Hedges the oldest suitable request that has waited too long for the coordinator: sends it, or a status request in
+   * its place, to a second replica. Hedges at most one request.
+   */
   #hedgeOldest(nowMs: number): void {
     const [coordinator = "", ...others] = this.#caller.candidates;
     const silentMs = nowMs - Math.max(this.#stalledMs, this.#caller.flowedMs(coordinator));
@@ -268,7 +273,10 @@ export class Executions {
     this.strand(route.replica);
   }
 
-  /** Sends stranded requests to the present coordinator once they are late. Writes keep their order. */
+  /**
+   * Sends the requests that are still in flight at a replica that the client has left to the present coordinator too,
+   * once they are late, and if they may be repeated. Writes keep their order.
+   */
   #resendStranded(nowMs: number): void {
     const { coordinator } = this.#caller;
     let hasEarlierWrite = false;
@@ -284,9 +292,9 @@ export class Executions {
   }
 
   /**
-   * Sends a stranded request to the new coordinator. If the request reads a key that this client has recently written,
-   * and no majority has acknowledged that write, fails the attempt instead, because the new coordinator may lack the
-   * write. The retry then asks the replica that has the write.
+   * Sends a request that is still in flight at a former coordinator to the new coordinator too. If the request reads a
+   * key that this client has recently written, and no majority has acknowledged that write, fails the attempt instead,
+   * because the new coordinator may lack the write. The retry then asks the replica that has the write.
    */
   #resend(nowMs: number, entry: InFlight, coordinator: string): void {
     const { calls, request, route: { replica } } = entry.execution;
@@ -307,8 +315,8 @@ function isAwaited(execution: Execution): boolean {
 }
 
 /**
- * Whether an execution is still awaited, and no earlier write of its keys is open. Otherwise a hedged write could
- * overtake the earlier write.
+ * Whether an execution is still awaited, and no earlier write of its keys is open. Otherwise a write that is also sent
+ * to a second replica could overtake the earlier write.
  */
 function isFirstOfItsKeys(execution: Execution): boolean {
   return isAwaited(execution) && (!execution.isWrite ||
@@ -317,7 +325,7 @@ function isFirstOfItsKeys(execution: Execution): boolean {
     ));
 }
 
-/** Whether the answer to a hedged request is as good as any that the coordinator may give. */
+/** Whether a second replica's answer to a hedged request is as good as any that the coordinator may give. */
 function isGood({ op }: Request, { result }: Outcome): boolean {
   if (!result.ok) {
     // `malformed_request` is a valid answer to `register`: it means that the keyspace is eventual.

@@ -5,7 +5,10 @@
  * @module
  */
 
-/** The minimum delay before hedging. Pauses of a healthy process, such as for garbage collection, are shorter. */
+/**
+ * How long a request waits at least before it is hedged (also sent to a second replica). Pauses of a healthy process,
+ * such as for garbage collection, are shorter.
+ */
 export const HEDGE_MS_MIN = 30;
 /**
  * The minimum delay before hedging at more than `BUSY_CALLS_PER_SECOND`. It is longer because load causes longer
@@ -18,7 +21,10 @@ const LATE_FACTOR = 4;
 /** The weight of one answer in the moving average of the latency. */
 const WEIGHT = 1 / 16;
 
-/** Each answer adds this many tokens to each of the two budgets, `#lateTokens` and `#exploreTokens`. */
+/**
+ * Sending a request to a second replica costs one token from `#lateTokens` or `#exploreTokens`. Each answer adds this
+ * many tokens to each of these two budgets, unless that budget is full.
+ */
 const TOKENS_PER_ANSWER = 1 / 70;
 const LATE_TOKENS_MAX = 6;
 /**
@@ -84,12 +90,12 @@ export class HedgePolicy {
   }
 
   /**
-   * Takes a token from a budget for hedging a request that has waited `waitedMs`, and returns whether it got one.
-   * Requires: the request has waited at least `delayMsMin`.
+   * Takes the token that it costs to send a request to a second replica, and returns whether the request got one.
+   * Requires: `waitedMs`, the time that the request has waited, is at least `delayMsMin`.
    */
   takeToken(op: string, waitedMs: number): boolean {
-    // Explore only with a request that was sent recently. An older request has such a head start that its answer would
-    // come first even if the other replica is faster.
+    // Use a request that is not late to look for a faster replica only if it was sent recently. An older request has
+    // such a head start that its answer would come first even if the other replica is faster.
     const isFresh = waitedMs < this.delayMsMin + HEDGE_MS_MIN;
     const isUsuallySlow = (this.#usualMs.get(op) ?? 0) >= this.delayMsMin / 2;
     if (this.#lateTokens >= 1 && this.isLate(op, waitedMs)) this.#lateTokens--;
@@ -99,12 +105,11 @@ export class HedgePolicy {
   }
 
   /**
-   * Whether to switch replicas after a hedged request has won. The hedged request took `hedgeMs`, and the original
-   * request has waited `waitedMs` so far.
+   * Whether to switch to a second replica that has answered before the coordinator. The second replica took `hedgeMs`,
+   * and the original request has waited `waitedMs` so far.
    *
    * The other replica is clearly faster if it took less than half of that wait. The original request is still in
-   * flight, so `waitedMs` understates its latency. So it is also enough to be a third faster than usual for this
-   * `op`.
+   * flight, so `waitedMs` understates its latency. So it is also enough to be a third faster than usual for this `op`.
    */
   isClearlyFaster(op: string | undefined, hedgeMs: number, waitedMs: number): boolean {
     const usualMs = op === undefined ? 0 : this.#usualMs.get(op) ?? 0;
@@ -112,9 +117,9 @@ export class HedgePolicy {
   }
 
   /**
-   * Notes the leader of a keyspace. After a change of the leader, another replica may be the fastest, so this forgets
-   * the avoided replicas and refills the budget for exploring. One token would be too few, because a new leader may
-   * answer slowly at first.
+   * Notes the leader of a keyspace. After a change of the leader, another replica may be the fastest. So this forgets
+   * which replicas were slow, and refills `#exploreTokens`, the budget for trying other replicas. One try would be too
+   * few, because a new leader may answer slowly at first.
    */
   onLeader(keyspace: string, leader: string): void {
     if ((this.#leaders.get(keyspace) ?? leader) !== leader) {
@@ -142,9 +147,10 @@ export class HedgePolicy {
   }
 
   /**
-   * The replica to hedge to, for a request that has waited `waitedMs`. Picks the one with the shortest recorded wait
-   * (`onStranded`), and the first among equals. A replica that the client avoids qualifies only if that wait was much
-   * shorter than this request is expected to take.
+   * The second replica to ask, for a request that has waited `waitedMs` at the coordinator. Picks the one at which
+   * requests had to wait least when the client last left it (`onStranded`), and the first among equals. A replica that
+   * the client has recently left as slow qualifies only if that wait was less than half of what this request is
+   * expected to take.
    */
   pickReplica(replicas: readonly string[], nowMs: number, op: string, waitedMs: number): string | undefined {
     const expectedMs = Math.max(waitedMs, this.#usualMs.get(op) ?? 0);

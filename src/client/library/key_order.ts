@@ -19,16 +19,17 @@ import type { Route } from "./coordinator.ts";
 import type { KnownKeyspace } from "./keyspaces.ts";
 import type { Deadline } from "./write_stamps.ts";
 
+/** A barrier that a write with an unknown outcome leaves on its key. It holds back the later writes of that key. */
 interface Fence {
   readonly keyspace: KnownKeyspace;
   isOver(nowMs: number): boolean;
-  /** From this time on, a write that is running out of time may pass the fence before the fence is over. */
+  /** From this time on, a later write of the key that has used half of its time limit no longer waits for `isOver`. */
   readonly passableMs: number;
   /** The stamp that later writes must exceed; undefined if the outcome has become known, and in a strong keyspace. */
   stamp(): Stamp | undefined;
 }
 
-/** How often fences that no write waits for are removed. */
+/** The minimum time between two searches of all keys for a `Fence` that is over, and can be removed. */
 const PRUNE_MS = 1000;
 
 const NO_CALLS: readonly Call[] = [];
@@ -41,8 +42,8 @@ export class KeyOrder {
   #prunedMs = 0;
 
   /**
-   * `onLifted` is called with the stamp of each fence that is lifted. It must make all later writes win over that
-   * stamp.
+   * `onLifted` is called when an eventual write with an unknown outcome stops holding back the later writes of its key.
+   * It gets the greatest stamp that this write can have, and must make all later writes win over that stamp.
    */
   constructor(onLifted: (stamp: Stamp) => void) {
     this.#onLifted = onLifted;
@@ -91,8 +92,9 @@ export class KeyOrder {
   }
 
   /**
-   * Notes the answer to a write. If the write may have happened, and the last write wins in its keyspace, earlier
-   * writes of its key count as overtaken. If the outcome is unknown, the write leaves a fence; see `fenceAfter`.
+   * Notes the answer to a write. If the write may have happened, and the last write wins in its keyspace, marks the
+   * earlier writes of its key as overtaken, so that no retry of theirs can undo it. If the outcome is unknown, the
+   * write leaves a fence, which holds back later writes of the key; see `fenceAfter`.
    */
   onAnswer(nowMs: number, call: Call, answer: Answer): void {
     if (!answer.ok && isDefinite(answer.failure)) return;
@@ -128,12 +130,13 @@ export class KeyOrder {
   }
 
   /**
-   * Whether a fence holds back the write at this position. Once the write has used half of its time limit, it may pass
-   * the fence early, from `passableMs` on.
+   * Whether a fence, left by an earlier write with an unknown outcome, holds back the write at this position. Once the
+   * waiting write has used half of its time limit, it may pass the fence early, from `passableMs` on.
    *
-   * In an eventual keyspace, that still keeps the order of this client's writes, because the write gets a stamp above
-   * the deadline of the uncertain write. But that stamp is ahead of the clocks, and so might win over a write that
-   * another client makes just afterwards. In a strong keyspace, the uncertain write may still be applied later.
+   * In an eventual keyspace, that still keeps the order of this client's writes, because the waiting write gets a stamp
+   * above any that the uncertain write can have. But that stamp is ahead of the clocks, and so might win over a write
+   * that another client makes just afterwards. In a strong keyspace, the order is not kept: the uncertain write may
+   * still be applied after the write that has passed.
    */
   #isFenced(nowMs: number, { call, key, keyspace }: KeyPosition): boolean {
     if (!this.#fences.has(key)) return false;
@@ -170,15 +173,15 @@ export class KeyOrder {
 }
 
 /**
- * The fence for a write with an unknown outcome; undefined if the write has neither a sequence number nor a deadline
- * to wait for.
+ * The fence that holds back later writes of the key until this write, whose outcome is unknown, can no longer undo
+ * them. Undefined if the write has neither a sequence number nor a deadline to wait for.
  */
 function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): Fence | undefined {
   mark("key order: a write with an unknown outcome left a fence");
   if (numbered !== undefined) {
     // Each write to a strong keyspace carries `acked_below`: the client no longer waits for any sequence number below
-    // that one. The fence is over once `acked_below` has passed this write's number, because the next write then makes
-    // the keyspace refuse this write if it still arrives.
+    // that one. Later writes of the key may be sent once `acked_below` has passed this write's number, because the next
+    // write then makes the keyspace refuse this write if it still arrives.
     const { window, sequence } = numbered;
     return {
       keyspace,

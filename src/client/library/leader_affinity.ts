@@ -47,11 +47,17 @@ interface Tally {
 export class LeaderAffinity {
   readonly #caller: Caller;
   readonly #steering: Steering;
-  /** The calls of this round, counted by their leader, or by their keyspace if the answer does not name the leader. */
+  /**
+   * The calls since the client last decided whether to move to a leader. They are counted by their leader, or by their
+   * keyspace if the answer does not name the leader.
+   */
   readonly #tallies = new Map<string | KnownKeyspace, Tally>();
   #total = 0;
   #roundEndMs = -Infinity;
-  /** The minimum length of a round. It doubles while the leader is far away or out of reach. */
+  /**
+   * The minimum length of a round: the time between two decisions whether to move to a leader. It doubles while the
+   * leader is far away or out of reach.
+   */
   #roundMs = AVOID_MS;
   /** The keyspace whose leader the client follows, and when a round last ended with that leader as the coordinator. */
   #followed: KnownKeyspace | undefined;

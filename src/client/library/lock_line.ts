@@ -39,7 +39,10 @@ export class LockLine {
     return encodeText(full).length <= TEXT_KEY_BYTES_MAX ? full : plain;
   }
 
-  /** The key of a contender with an earlier ticket, usually the nearest; undefined if there is none. */
+  /**
+   * The key of a contender that is ahead in the line, because its ticket (the stamp of its arrival) is earlier. Usually
+   * that is the nearest such contender. Undefined if there is none.
+   */
   async ahead(ticket: number, read: ReadPage): Promise<string | undefined> {
     const own = this.keyOf(ticket);
     let found = this.#aheadIn(await read(own, 1), ticket);
@@ -49,7 +52,8 @@ export class LockLine {
       found = this.#aheadIn(page, ticket);
       if (!page.more) break;
       after = String(page.last);
-      // Skip the sorted keys up to this contender's own key, because they have later tickets.
+      // Once the scan has reached the keys that are sorted by arrival, skip to this contender's own key. The latest
+      // arrival sorts first, so the skipped contenders are all behind this one.
       if (after.startsWith(this.prefix + SORTED) && after < own) after = own;
     }
     return found;

@@ -40,7 +40,7 @@ class Evidence {
   /** By replica: `asked` has the probe that is in flight, and `failed` has the last probe that has failed. */
   readonly asked = new Map<string, Probe>();
   readonly failed = new Map<string, Probe & { readonly failure: Failure }>();
-  /** The replicas that also have a patient probe in flight; see `#awaitRefusal`. */
+  /** The replicas that also have a probe with a long time limit in flight; see `#awaitRefusal`. */
   readonly awaited = new Set<string>();
   failedCount = 0;
   cause: Failure | undefined;
@@ -216,9 +216,9 @@ function lacksMajority(failure: Failure): boolean {
 }
 
 /**
- * The request that probes a scope. A keyspace is probed at `LINEARIZABLE`, because its default level may be `ONE`,
- * which needs no majority. While the default level is unknown, the probe names no level, so that its answer reveals
- * the default.
+ * The request that tests whether the outage of the cluster or of a keyspace goes on. A keyspace is probed at
+ * `LINEARIZABLE`, because its default level may be `ONE`, which needs no majority. While the default level is unknown,
+ * the probe names no level, so that its answer reveals the default.
  */
 function probeOf(scope: Scope): Request {
   if (scope === "cluster") return STATUS;

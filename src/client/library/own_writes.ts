@@ -20,13 +20,19 @@ import type { Keyspaces, KnownKeyspace } from "./keyspaces.ts";
  */
 export const SPREAD_MS = 12_000;
 
-/** The client remembers at least this many keys of its latest weak writes in each keyspace, and at most twice as many. */
+/**
+ * In each keyspace, the client remembers the keys of its latest weak writes (those that no majority has acknowledged):
+ * at least this many, and at most twice as many.
+ */
 const WEAK_KEYS_MIN = 16_384;
 
 /** The recent writes to one keyspace. */
 interface Written {
   lastMs: number;
-  /** For each key whose last write was weak, the connection over which that write was sent. */
+  /**
+   * For each key whose last write no majority has acknowledged, the connection over which that write was sent. When
+   * `weak` reaches `WEAK_KEYS_MIN` keys, it replaces `olderWeak` and starts empty.
+   */
   weak: Map<string, Route>;
   olderWeak: Map<string, Route>;
 }
@@ -42,7 +48,11 @@ export class OwnWrites {
     this.#keyspaces = keyspaces;
   }
 
-  /** Called at each switch, and whenever a write ends that has not gone through the present coordinator. */
+  /**
+   * Notes that the coordinator may lack a write of this client, so that reads in the next `SPREAD_MS` take extra steps
+   * to see the client's recent writes. Called at each switch of the coordinator, when a write that went through another
+   * replica or connection succeeds, and when the client stops waiting for an eventual write with an unknown outcome.
+   */
   onSwitch(nowMs: number): void {
     this.#switchedMs = nowMs;
   }
@@ -61,8 +71,8 @@ export class OwnWrites {
   }
 
   /**
-   * Called at each heartbeat while the coordinator cannot reach a peer. Recent writes cannot spread to that peer, so
-   * they count as recent for another `SPREAD_MS`.
+   * Called at each heartbeat while the coordinator cannot reach a peer. The client's recent writes cannot spread to
+   * that peer, so reads through it could miss them. They therefore count as recent for another `SPREAD_MS`.
    */
   onPeerDown(nowMs: number): void {
     if (!this.mayLeave(nowMs)) this.#weakMs = nowMs;
@@ -71,7 +81,10 @@ export class OwnWrites {
     }
   }
 
-  /** Whether a write to an eventual keyspace may turn out weak, because its level is unknown or below a majority. */
+  /**
+   * Whether a write to an eventual keyspace may succeed without a majority of the copies acknowledging it, because its
+   * level is unknown or below a majority.
+   */
   mayBeWeak(request: Request): boolean {
     const { keyspace, level: given } = request as KeyRequest;
     const { readLevel, copies } = this.#keyspaces.of(keyspace);
@@ -98,7 +111,10 @@ export class OwnWrites {
     }
   }
 
-  /** The route of the client's weak write of the key, if a get on another route might miss that write. */
+  /**
+   * For a get, the connection over which the client last wrote the key, if no majority has acknowledged that write, and
+   * a get through another replica might miss it. Otherwise undefined.
+   */
   weakRouteOf(nowMs: number, request: Request): Route | undefined {
     if (request.op !== "get" || this.overlapping(nowMs, request) === request) return undefined;
     const written = this.#written.get(this.#writtenKeyspaceOf(request)!)!;

@@ -54,8 +54,8 @@ export function copyExpectation<T>(given: T): T {
 
 /**
  * Prepares an operation for `batch`, which reads the fields itself, and so needs a copy only of an operation with
- * `toJSON`. If the copy has a different value than the operation, this returns the original, which `batch` then
- * refuses for its unknown field.
+ * `toJSON`. If `toJSON` has hidden or changed the value in the copy, this returns the original. `batch` then checks the
+ * original's fields, and refuses an unknown one, instead of writing the wrong value.
  */
 export function forBatch<T>(given: T): T {
   if (!hasToJson(given) || functionIn(given) !== undefined) return given;

@@ -27,7 +27,10 @@ export interface Duration {
 /** What a limit needs to know of the client. */
 export interface Circumstances {
   readonly freezes: Freezes;
-  /** Whether a replica has failed since the last answer. If so, the limit is extended by only one freeze. */
+  /**
+   * Whether a replica has failed since the last answer. If so, the limit is extended by only one freeze of the process,
+   * because the allowance for several is meant to keep calls from failing in a healthy cluster.
+   */
   readonly isOutage: boolean;
 }
 

@@ -74,8 +74,9 @@ export class WatchBuffer {
    */
   readonly #waiting = new Map<WireKey, { readonly changes: Change[]; readonly at: number }>();
   /**
-   * The size of each item as a fraction of the buffer. `hasRoomForPage` compares their sum with `PAGES_SHARE`. Items
-   * that arrive while the next page of the state waits for room are left out.
+   * The size of each buffered item as a fraction of the buffer. While the watch lists the current state of its keys, it
+   * reads the next page only if the sum is below `PAGES_SHARE`. Items that arrive while that page waits are left out,
+   * because they could keep it waiting for ever.
    */
   readonly #pageShares = new Map<Buffered, number>();
   readonly #waiters: (() => void)[] = [];
@@ -87,7 +88,10 @@ export class WatchBuffer {
   #chars = 0;
   /** The fraction of a buffer that this watch may use, however much the other watches hold. */
   #ownShare = 0;
-  /** Beyond its own share, the watch keeps reading until the client's watches have used this much of the budget. */
+  /**
+   * Once the watch has used up the fraction of a buffer that it is sure to get, it reads on only while all watches of
+   * the client together hold less than this, measured in full buffers.
+   */
   #budgetLimit = BUDGET / 2;
   /**
    * The last batch that starts a new listing of the state, if older changes are still buffered before it. `key` is the
@@ -256,7 +260,10 @@ export class WatchBuffer {
     this.#wake();
   }
 
-  /** Ends the pause, and waits for the values that have changed during it, unless the buffer has no room for them. */
+  /**
+   * Ends the watch's pause in reading (see `#pace`), and waits for the values that have changed during the pause,
+   * unless the buffer has no room for them.
+   */
   async #refresh(): Promise<void> {
     this.#endPause();
     await this.#until(() => !this.isRefreshing);
