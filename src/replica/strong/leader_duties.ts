@@ -10,7 +10,7 @@ import type { Command } from "../../messages/command.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isMuchSlower, medianOf } from "../core/slowness.ts";
 import { CatchUpCheck } from "./catch_up_check.ts";
-import { nextMembership, wantedReplicas } from "./membership_changes.ts";
+import { type MemberHealth, nextMembership, wantedReplicas } from "./membership_changes.ts";
 import { replicaOf } from "./member_names.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
 import type { Member } from "./member.ts";
@@ -100,19 +100,34 @@ export class LeaderDuties {
   #changeMembers(raft: Raft<Command>): void {
     const { copies, replicas, identity, logger } = this.#member;
     const present = raft.log.membership;
-    const isCaughtUp = (name: MemberName): boolean =>
-      this.#catchUp.isCaughtUp(raft.leading?.progressOf(name)?.match ?? 0);
+    const health = this.#healthIn(raft);
     const wanted = wantedReplicas(replicas, present, (id) => directoryOf(this.#options, id));
-    const membership = copies.nextMembership(present) ?? nextMembership(present, wanted, isCaughtUp);
+    const membership = copies.nextMembership(present) ?? nextMembership(present, wanted, health);
     if (membership === undefined) return;
     // A leader that leaves hands over first, so that no request waits for an election.
     const successor = membership.voters.find((name) =>
-      replicas.includes(replicaOf(name)) && isCaughtUp(name)
+      replicas.includes(replicaOf(name)) && health.isCaughtUp(name)
     );
     const isLeaving = !membership.voters.includes(identity.self) && raft.leading!.mayHandOver;
     if (isLeaving && successor !== undefined && this.#member.transfer(replicaOf(successor))) return;
     if (!raft.changeMembership(membership)) return;
     mark("group: a membership change proposed");
     logger.onMembers(membership);
+  }
+
+  #healthIn(raft: Raft<Command>): MemberHealth {
+    const { nowMs, identity: { self } } = this.#member;
+    const { peers, config: { settings: { electionTimeoutMs } } } = this.#options.core;
+    const matchOf = (name: MemberName): number =>
+      name === self ? raft.log.lastIndex : raft.leading!.progressOf(name)?.match ?? 0;
+    const heardMs = (name: MemberName): number =>
+      name === self ? Infinity : raft.leading!.progressOf(name)?.heardMs ?? -Infinity;
+    // Require an acknowledged entry, because a new leader counts every member as just heard.
+    const isLive = (name: MemberName): boolean =>
+      name === self ||
+      matchOf(name) > 0 && nowMs - heardMs(name) < electionTimeoutMs && peers.isAlive(replicaOf(name));
+    // Require a live member, because the log of a dead member stays complete while nothing is written.
+    const isCaughtUp = (name: MemberName): boolean => isLive(name) && this.#catchUp.isCaughtUp(matchOf(name));
+    return { isLive, isCaughtUp, heardMs };
   }
 }

@@ -1,5 +1,6 @@
 /** Changes the members of a group one step at a time, until the members match the configuration. @module */
 import type { MemberName, Membership } from "../../consensus/messages.ts";
+import { isMajority } from "../../consensus/quorum.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { memberName, replacementCountOf, replicaOf } from "./member_names.ts";
 
@@ -7,6 +8,16 @@ import { memberName, replacementCountOf, replicaOf } from "./member_names.ts";
 export interface WantedReplica {
   readonly id: ReplicaId;
   readonly name: MemberName | undefined;
+}
+
+/** What the leader knows about the members, including itself. */
+export interface MemberHealth {
+  /** Whether the member answers the leader. */
+  readonly isLive: (name: MemberName) => boolean;
+  /** Whether the member is live and keeps up with the log. */
+  readonly isCaughtUp: (name: MemberName) => boolean;
+  /** The time of the member's last answer. */
+  readonly heardMs: (name: MemberName) => number;
 }
 
 /**
@@ -18,7 +29,7 @@ export interface WantedReplica {
 export function nextMembership(
   { voters, learners }: Membership,
   wanted: readonly WantedReplica[],
-  isCaughtUp: (name: MemberName) => boolean,
+  health: MemberHealth,
 ): Membership | undefined {
   const names = wanted.flatMap(({ name }) => name ?? []);
   const isNeeded = (name: MemberName): boolean => names.includes(name) && !voters.includes(name);
@@ -29,17 +40,31 @@ export function nextMembership(
   if (wantedLearners.length !== learners.length || wantedLearners.some((name, at) => name !== learners[at])) {
     return { voters, learners: wantedLearners };
   }
-  const ready = learners.find(isCaughtUp);
-  const isFormer = (voter: MemberName): boolean => !wanted.some(({ id }) => id === replicaOf(voter));
-  // Keep a former replica until a new replica has replaced it, because the group may need its vote and its
-  // log. Among former replicas, remove a lagging one first. It may be lost for good, and removing a healthy
-  // voter instead could leave the group without a majority.
-  const former = voters.filter(isFormer);
-  const leaver = voters.length > wanted.length && (former.find((voter) => !isCaughtUp(voter)) ?? former[0]) ||
+  const ready = learners.find(health.isCaughtUp);
+  const leaver = removableVoter(voters, wanted, health) ??
     voters.find((voter) => ready !== undefined && replicaOf(voter) === replicaOf(ready));
   if (leaver !== undefined) return { voters: voters.filter((voter) => voter !== leaver), learners };
   if (ready === undefined) return undefined;
   return { voters: [...voters, ready], learners: learners.filter((name) => name !== ready) };
+}
+
+/** The voter of a former replica that the group can do without now, if any. */
+function removableVoter(
+  voters: readonly MemberName[],
+  wanted: readonly WantedReplica[],
+  { isLive, isCaughtUp, heardMs }: MemberHealth,
+): MemberName | undefined {
+  // Keep a former replica until a new replica has replaced it, because the group may need its vote and its log.
+  if (voters.length <= wanted.length) return undefined;
+  // Remove dead voters first, and then lagging ones, because they may be lost for good. Among equals, remove the voter
+  // that has been silent for longest, which may have died unnoticed.
+  const fitnessOf = (voter: MemberName): number => isCaughtUp(voter) ? 2 : isLive(voter) ? 1 : 0;
+  const [leaver] = voters.filter((voter) => !wanted.some(({ id }) => id === replicaOf(voter)))
+    .sort((a, b) => fitnessOf(a) - fitnessOf(b) || heardMs(a) - heardMs(b));
+  // Wait until the other voters have a live majority. A removal takes effect before it is committed, so without that
+  // majority the group could neither commit the removal nor undo it.
+  const rest = { voters: voters.filter((voter) => voter !== leaver), learners: [] };
+  return isMajority(rest, isLive) ? leaver : undefined;
 }
 
 /** The replicas whose voting member was lost together with its data directory. */

@@ -5,6 +5,7 @@ import type { Membership } from "../../../src/consensus/messages.ts";
 import { isOneStep } from "../../../src/consensus/quorum.ts";
 import { memberName, replacementCountOf, replicaOf } from "../../../src/replica/strong/member_names.ts";
 import {
+  type MemberHealth,
   nextMembership,
   type WantedReplica,
   wantedReplicas,
@@ -16,11 +17,21 @@ function wantedOf(...names: readonly string[]): WantedReplica[] {
   );
 }
 
+/** Members that are all live and were just heard, and of which only these have caught up. */
+function healthOf(caughtUp: readonly string[]): MemberHealth {
+  return { isLive: () => true, isCaughtUp: (name) => caughtUp.includes(name), heardMs: () => 0 };
+}
+
 /** All following memberships, as voters|learners. */
-function stepsOf(from: Membership, wanted: readonly WantedReplica[], caughtUp: readonly string[]): string[] {
+function stepsOf(
+  from: Membership,
+  wanted: readonly WantedReplica[],
+  caughtUp: readonly string[],
+  health: Partial<MemberHealth> = {},
+): string[] {
   const steps: string[] = [];
   for (let at: Membership | undefined = from; steps.length < 20;) {
-    at = nextMembership(at, wanted, (name) => caughtUp.includes(name));
+    at = nextMembership(at, wanted, { ...healthOf(caughtUp), ...health });
     if (at === undefined) return steps;
     steps.push(`${at.voters}|${at.learners}`);
   }
@@ -67,7 +78,7 @@ function checkSteps(seed: number): void {
   const step = (isKnown: () => boolean, isCaughtUp: () => boolean): boolean => {
     const wanted = ids.map((id) => ({ id, name: id === "r1" || isKnown() ? nameOf(id) : undefined }));
     const caughtUp = new Set(members.learners.filter(isCaughtUp));
-    const next = nextMembership(members, wanted, (name) => caughtUp.has(name));
+    const next = nextMembership(members, wanted, healthOf([...caughtUp]));
     if (next === undefined) return false;
     const about = `seed ${seed}: ${JSON.stringify([members, next, [...caughtUp]])}`;
     assert(isOneStep(members, next), about);
@@ -113,4 +124,21 @@ Deno.test("H29: a member that was replaced in its directory keeps its new name u
 Deno.test("Of two former replicas the one that lags leaves first, so that the rest keeps its majority", () => {
   assertEquals(stepsOf(WHOLE, wantedOf("r1.a"), ["r1.a", "r2.a"]), ["r1.a,r2.a|", "r1.a|"]);
   assertEquals(stepsOf(WHOLE, wantedOf("r1.a"), ["r1.a", "r3.a"]), ["r1.a,r3.a|", "r1.a|"]);
+});
+
+Deno.test("A dead former replica leaves before one that lags, and of two healthy ones the longer silent leaves", () => {
+  const steps = ["r1.a,r2.a|", "r1.a|"];
+  assertEquals(stepsOf(WHOLE, wantedOf("r1.a"), ["r1.a"], { isLive: (name) => name !== "r3.a" }), steps);
+  const heardMs = (name: string): number => name === "r3.a" ? 0 : 100;
+  assertEquals(stepsOf(WHOLE, wantedOf("r1.a"), WHOLE.voters, { heardMs }), steps);
+});
+
+Deno.test("H17: a former replica stays until a wiped replica, whose old voter is dead, has its vote again", () => {
+  const health = { isLive: (name: string) => name !== "r3.a" };
+  assertEquals(stepsOf(WHOLE, wantedOf("r1.a", "r3.b"), ["r1.a", "r2.a", "r3.b"], health), [
+    "r1.a,r2.a,r3.a|r3.b",
+    "r1.a,r2.a|r3.b",
+    "r1.a,r2.a,r3.b|",
+    "r1.a,r3.b|",
+  ]);
 });
