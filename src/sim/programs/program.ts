@@ -51,7 +51,7 @@ export class Program {
   #busyUntilMs: number | undefined;
   #kv: KvClient | undefined;
   /** The members at the time when the program connected. */
-  #given: readonly string[] = [];
+  #given: Membership = { atMs: 0, ids: [] };
   /** The steps that are due. They begin together, so that the library can batch them. */
   #due: Step[] = [];
   /** Steps that wait for the step before them. */
@@ -85,9 +85,8 @@ export class Program {
       memberships,
       given: this.#given,
       isMixed: world.releaseOf !== undefined,
-      wasHindered: (atMs, leaving) =>
-        this.#standstills.some(({ beginMs, endMs }) => beginMs <= atMs && atMs <= endMs) ||
-        leaving.some((id) => disturbances.wasAway(id, atMs, atMs)),
+      stoodStill: (atMs) => this.#standstills.some(({ beginMs, endMs }) => beginMs <= atMs && atMs <= endMs),
+      wasAway: (id, atMs) => disturbances.wasAway(id, atMs, atMs),
     });
   }
 
@@ -182,9 +181,9 @@ export class Program {
   }
 
   #connect(first: string): void {
-    const { profile, balancer, config } = this.#options;
+    const { world, profile, balancer, config } = this.#options;
     const { members } = config();
-    this.#given = members.map(({ id }) => id);
+    this.#given = { atMs: world.queue.nowMs, ids: members.map(({ id }) => id) };
     const addresses = balancer ? [{ id: BALANCER, host: BALANCER, port: 1 }] : members;
     const timeout_ms = profile.defaultLimits ? undefined : profile.timeoutMs;
     const defaults = { timeout_ms, discover: !balancer, fail_fast: profile.failFast };
@@ -193,7 +192,7 @@ export class Program {
       this.#kv = profile.sessions ? kv.session() : kv;
       this.#takeDue();
     }, (error) => {
-      this.#options.world.trace(`client ${this.#options.program} cannot connect: ${failureOf(error).code}`);
+      world.trace(`client ${this.#options.program} cannot connect: ${failureOf(error).code}`);
       this.#application.after(RECONNECT_MS, () => this.#connect(""));
     }));
   }

@@ -12,13 +12,12 @@ export interface Membership {
 export interface Discovery {
   /** The memberships of the run, oldest first. */
   readonly memberships: readonly Membership[];
-  /** The members that the program was given when it connected. */
-  readonly given: readonly string[];
-  /**
-   * Whether, at about this time, the program was paused, or one of the `leaving` members was down, starting or
-   * paused. The program may then have been unable to learn of new members.
-   */
-  readonly wasHindered: (atMs: number, leaving: readonly string[]) => boolean;
+  /** When the program connected, and the members that it was given. */
+  readonly given: Membership;
+  /** Whether the program was paused at this time. */
+  readonly stoodStill: (atMs: number) => boolean;
+  /** Whether a replica was down, starting or paused at about this time. */
+  readonly wasAway: (id: string, atMs: number) => boolean;
   /** Whether replicas may run an earlier release, which leaves without waiting for clients. */
   readonly isMixed: boolean;
 }
@@ -26,27 +25,35 @@ export interface Discovery {
 /** Whether the program may know no current member, through no fault of the library or the replicas. */
 export function mayBeStranded(discovery: Discovery): boolean {
   const { memberships, given } = discovery;
-  if (memberships.at(-1)!.ids.some((id) => given.includes(id))) return false;
+  if (memberships.at(-1)!.ids.some((id) => given.ids.includes(id))) return false;
   return memberships.some((_, index) => index > 0 && mayHaveMissed(discovery, index));
 }
 
 /**
  * Whether the program may have lost track of the cluster when members left at `memberships[index]`. That is so if
- * every remaining member has joined during the run, and the program never had `DISCOVERY_MS` without interruption to
- * learn of one. Unless `isMixed` is set, a lack of time counts only if the program was hindered (`wasHindered`).
+ * every remaining member has joined since the program connected, and the program never had `DISCOVERY_MS` without
+ * interruption to learn of one. Unless `isMixed` is set, a lack of time counts only if a leaving member was away, or
+ * if the program was paused.
  */
-function mayHaveMissed({ memberships, wasHindered, isMixed }: Discovery, index: number): boolean {
+function mayHaveMissed(
+  { memberships, given, stoodStill, wasAway, isMixed }: Discovery,
+  index: number,
+): boolean {
   const { atMs: leftMs, ids: staying } = memberships[index]!;
+  if (leftMs <= given.atMs || staying.some((id) => given.ids.includes(id))) return false;
   const leaving = memberships[index - 1]!.ids.filter((id) => !staying.includes(id));
   const joinIndex = Math.min(...staying.map((id) => joinIndexOf(memberships.slice(0, index + 1), id)));
   if (leaving.length === 0 || joinIndex === 0) return false;
   let freeFromMs = memberships[joinIndex]!.atMs;
+  // Count a pause only if the members served for about `DISCOVERY_MS`. Otherwise the pause would hide their early exit.
+  const hasServed = leftMs - freeFromMs >= DISCOVERY_MS - SLOT_MS;
   let hasExcuse = isMixed;
-  // Stop shortly before the members leave. Otherwise their regular exit would make `wasHindered` true.
+  // Stop shortly before the members leave. Otherwise their regular exit would make `wasAway` true.
   for (let atMs = freeFromMs; atMs < leftMs - 2 * SLOT_MS; atMs += SLOT_MS) {
-    if (wasHindered(atMs, leaving)) {
+    const isAway = leaving.some((id) => wasAway(id, atMs));
+    if (isAway || stoodStill(atMs)) {
       freeFromMs = atMs;
-      hasExcuse = true;
+      hasExcuse ||= isAway || hasServed;
     } else if (atMs - freeFromMs >= DISCOVERY_MS) return false;
   }
   return hasExcuse;

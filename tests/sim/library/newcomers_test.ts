@@ -1,6 +1,6 @@
 /** Whether clients find the cluster after all members that they were given have been replaced. @module */
 import { assert, assertEquals } from "@std/assert";
-import { mayBeStranded } from "../../../src/sim/programs/stranded.ts";
+import { type Discovery, mayBeStranded } from "../../../src/sim/programs/stranded.ts";
 import { parseScenario } from "../../../src/sim/scenario/document.ts";
 import { runScenario } from "../../../src/sim/simulation.ts";
 
@@ -78,20 +78,45 @@ Deno.test("A client that is frozen while all members are replaced loses the clus
   assertEquals({ sentences, failedCount }, { sentences: [], failedCount: 2 });
 });
 
+/** Whether a program that was given r1 is excused, if r2 joins at 1000 ms and r1 leaves at `leftMs`. */
+function isExcused(leftMs: number, discovery: Partial<Discovery>): boolean {
+  return mayBeStranded({
+    memberships: [{ atMs: 0, ids: ["r1"] }, { atMs: 1000, ids: ["r1", "r2"] }, { atMs: leftMs, ids: ["r2"] }],
+    given: { atMs: 0, ids: ["r1"] },
+    stoodStill: () => false,
+    wasAway: () => false,
+    isMixed: false,
+    ...discovery,
+  });
+}
+
 Deno.test("A program is excused only if it was hindered, and never had three seconds to learn of a newcomer", () => {
-  const isExcused = ({ leftMs = 5000, untilMs = 4000, given = ["r1"], isMixed = false }): boolean =>
-    mayBeStranded({
-      memberships: [{ atMs: 0, ids: ["r1"] }, { atMs: 1000, ids: ["r1", "r2"] }, {
-        atMs: leftMs,
-        ids: ["r2"],
-      }],
-      wasHindered: (atMs) => atMs < untilMs,
-      given,
-      isMixed,
-    });
-  assert(isExcused({}), "hindered until a second before the end");
-  assert(!isExcused({ leftMs: 8000 }), "hindered until four seconds before the end");
-  assert(!isExcused({ given: ["r1", "r2"] }), "given the newcomer");
-  assert(!isExcused({ leftMs: 2000, untilMs: 0 }), "the replica left too soon");
-  assert(isExcused({ leftMs: 2000, untilMs: 0, isMixed: true }), "an earlier release left too soon");
+  const stoodStill = (atMs: number): boolean => atMs < 4000;
+  assert(isExcused(5000, { stoodStill }), "hindered until a second before the end");
+  assert(!isExcused(8000, { stoodStill }), "hindered until four seconds before the end");
+  assert(!isExcused(5000, { stoodStill, given: { atMs: 1500, ids: ["r1", "r2"] } }), "given the newcomer");
+});
+
+Deno.test("A replica that leaves too soon excuses a program only if it was away, or may be an earlier release", () => {
+  assert(!isExcused(2000, {}), "nothing hindered the program");
+  assert(!isExcused(2000, { stoodStill: (atMs) => atMs === 1300 }), "the program stood still");
+  assert(!isExcused(2000, { wasAway: (id) => id === "r2" }), "the newcomer was away");
+  assert(isExcused(2000, { wasAway: (id) => id === "r1" }), "the leaving replica was away");
+  assert(isExcused(2000, { isMixed: true }), "an earlier release");
+});
+
+Deno.test("A removal excuses no program that connected later, or that was given a member that stayed", () => {
+  const memberships = Object.entries({
+    0: "r1",
+    1000: "r1,r2",
+    4100: "r2",
+    20_000: "r2,r3",
+    30_000: "r3",
+    40_000: "r3,r4",
+    50_000: "r4",
+  })
+    .map(([atMs, ids]) => ({ atMs: Number(atMs), ids: ids.split(",") }));
+  const excused = memberships.slice(0, -1)
+    .filter((given) => isExcused(0, { memberships, given, stoodStill: (atMs) => atMs === 2000 }));
+  assertEquals(excused.map(({ atMs }) => atMs), [0]);
 });
