@@ -92,9 +92,9 @@ const AGREED_FIELDS = {
    */
   "purged?": table(count()),
   /**
-   * The number of the last configuration with which a move of keys entered `hand over`, from when on only the new
-   * replicas of a key count towards a consistency level. A replica that runs a lower number would still count the
-   * answers of former replicas, so up-to-date replicas exchange no data with it.
+   * The number of the last `joint` configuration whose step was completed, so that its move went on to `hand over`.
+   * A replica that runs a lower number may meet a consistency level with the former replicas of a key alone, so
+   * up-to-date replicas exchange no data with it.
    */
   "settled?": count(),
   /** The last change that was made without a majority, and the number of the configuration on which it was based. */
