@@ -219,7 +219,10 @@ export const SCAN = record({
   /** Asks for the keys in descending order, starting below `before`. `last` is then the least key of the page. */
   "reverse?": marker,
   "before?": key,
-  /** Asks for up to `SCAN_COUNT_MAX` keys, which is more than `limit` can express. Used when most keys are deleted. */
+  /**
+   * Asks for up to `SCAN_COUNT_MAX` keys, which is more than `limit` can express. Set, for example, if the client
+   * gave no limit, or if the coordinator has enlarged the page to get past deleted keys.
+   */
   "wide?": marker,
   /** The digest of the sender's records that both replicas should have; see `replica/eventual/scan_digest.ts`. */
   "digest?": count(),

@@ -79,8 +79,8 @@ export class Keyspace {
   /** The former replicas of an eventual keyspace, during the last step of a move. */
   readonly #former: Placement | undefined;
   /**
-   * The replica lists to which the keys of an eventual keyspace are moving; empty except in the step `copy` of a
-   * move.
+   * The replica lists to which the keys of an eventual keyspace are moving; empty except in the steps `copy` and
+   * `joint` of a move.
    */
   readonly nextLists: readonly (readonly ReplicaId[])[];
   /**

@@ -2,10 +2,12 @@
  * Stores the lowest position and the floors of this replica (`floors.ts`), and decides which
  * received versions are too old to be stored (HAZARD H14).
  *
- * The *lowest position* is a stamp up to which this replica accepts no more client writes; it is stored on disk before
- * it is reported to peers. The *floors* are stamps for each keyspace (`KeyspaceFloors`). One of them, the *kept floor*,
- * is the stamp up to which this replica removes tombstones; it is stored before any of them is removed. A version up to
- * that stamp may have been deleted by a tombstone that is gone, so storing it could undo a delete.
+ * The *lowest position* is a stamp up to which this replica accepts no more client writes in keyspaces that collect
+ * tombstones; it is stored on disk before it is reported to peers.
+ *
+ * The *floors* are stamps for each keyspace (`KeyspaceFloors`). One of them, the *kept floor*, is the stamp up to which
+ * this replica removes tombstones; it is stored before any of them is removed. A version up to that stamp may have been
+ * deleted by a tombstone that is gone, so storing it could undo a delete.
  * @module
  */
 import { assert } from "../../base/assert.ts";
