@@ -175,7 +175,7 @@ class Records {
   }
 }
 
-/** Text stays as it is, and any other value becomes its JSON. */
+/** Text stays as it is, and any other value becomes its JSON. Throws for null. */
 function valueText(value: unknown, line: number): string {
   if (value === null) throw lineError(line, NULL_VALUE);
   return typeof value === "string" ? value : JSON.stringify(value);

@@ -53,7 +53,10 @@ export interface MemberRecord extends HardState {
   /** Identifies the last forced recovery, if there was one. A later recovery has a greater generation. */
   readonly generation?: number;
   readonly bases?: Bases;
-  /** The number of times that this data directory's member was replaced; absent if the number is 0. */
+  /**
+   * How often the replica has rejoined the group under a new member name, although it kept its data directory (see
+   * `member_names.ts`); absent if never.
+   */
   readonly life?: number;
   /** Set if the member's data is corrupt or lacks acknowledged entries. Such a member is excluded. */
   readonly isDamaged?: true;
