@@ -118,8 +118,7 @@ export class LeaderDuties {
   #healthIn(raft: Raft<Command>): MemberHealth {
     const { nowMs, identity: { self } } = this.#member;
     const { peers, config: { settings: { electionTimeoutMs } } } = this.#options.core;
-    const matchOf = (name: MemberName): number =>
-      name === self ? raft.log.lastIndex : raft.leading!.progressOf(name)?.match ?? 0;
+    const matchOf = (name: MemberName): number => raft.leading!.progressOf(name)?.match ?? 0;
     const heardMs = (name: MemberName): number =>
       name === self ? Infinity : raft.leading!.progressOf(name)?.heardMs ?? -Infinity;
     // Require an acknowledged entry, because a new leader counts every member as just heard.
@@ -127,7 +126,9 @@ export class LeaderDuties {
       name === self ||
       matchOf(name) > 0 && nowMs - heardMs(name) < electionTimeoutMs && peers.isAlive(replicaOf(name));
     // Require a live member, because the log of a dead member stays complete while nothing is written.
-    const isCaughtUp = (name: MemberName): boolean => isLive(name) && this.#catchUp.isCaughtUp(matchOf(name));
+    // Count the leader as lagging, so that it leaves before healthy voters do: it may be leaving for a bad disk.
+    const isCaughtUp = (name: MemberName): boolean =>
+      name !== self && isLive(name) && this.#catchUp.isCaughtUp(matchOf(name));
     return { isLive, isCaughtUp, heardMs };
   }
 }

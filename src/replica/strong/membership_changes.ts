@@ -14,7 +14,7 @@ export interface WantedReplica {
 export interface MemberHealth {
   /** Whether the member answers the leader. */
   readonly isLive: (name: MemberName) => boolean;
-  /** Whether the member is live and keeps up with the log. */
+  /** Whether the member is a live follower or learner that keeps up with the log. */
   readonly isCaughtUp: (name: MemberName) => boolean;
   /** The time of the member's last answer. */
   readonly heardMs: (name: MemberName) => number;

@@ -55,3 +55,15 @@ Deno.test("A leaving voter keeps its vote while the voters that stay have no maj
   changing.end();
   assertWrites(changing, "r3");
 });
+
+Deno.test("A leaving leader is removed before a healthy voter, so that its full disk stops no write", () => {
+  const changing = started();
+  assertEquals(changing.begin(fileOf("r3", "r4")), undefined);
+  changing.advance("joint");
+  changing.release();
+  const leader = changing.cluster.stage("r1");
+  while (leader.stored?.vote.chosen.value.step !== "hand over") changing.cluster.tick(50);
+  leader.disk.roomBytes = 0;
+  changing.cluster.tick(5000);
+  assertWrites(changing, "r3");
+});
