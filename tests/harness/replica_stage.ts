@@ -305,6 +305,11 @@ export class ReplicaStage {
     return this.#replica.metrics();
   }
 
+  /** Throws if the replica's state is inconsistent. */
+  invariants(): void {
+    this.#replica.invariants();
+  }
+
   /** The number of hints for each peer. */
   hints(): number[] {
     return this.status().peers.map(({ hints }) => hints);
