@@ -84,6 +84,51 @@ Deno.test("A replica that is down, paused or cut off does not count as live, nor
   }
 });
 
+/**
+ * A cluster without a file adds r4 to the replicas r1, r2 and r3 of its keys at 3 s. `id` is cut off from `cutMs` until
+ * 11 s, and then reaches only r5, which has no keys, until 16 s. Returns the outcome and `live` of gets through `id`
+ * at 10 s, 15 s and 21 s.
+ */
+async function getsAfterMove(
+  id: string,
+  cutMs: number,
+  more: readonly Record<string, unknown>[] = [],
+): Promise<string[]> {
+  const { result, operations } = await story([
+    { kind: "move", at_ms: 3000, change: 1 },
+    { kind: "partition", at_ms: cutMs, for_ms: 11_000 - cutMs, replicas: [id] },
+    { kind: "partition", at_ms: 10_500, for_ms: 5500, replicas: [id, "r5"] },
+    ...more,
+  ], {
+    phases: { faults_ms: 22_000, ok_per_mille_min: 0 },
+    cluster: { replicas: 5, without_file: true, keyspace: { main: { replication: 3 } } },
+    change: [{ keyspace: { main: { replication: 4 } } }],
+    step: [10_000, 15_000, 21_000].map((at_ms) => (
+      { at_ms, client: 1, op: "get", key: 7, level: "ONE", coordinator: id }
+    )),
+  });
+  assertEquals(result.findings, []);
+  return operations.map(({ outcome, live }) => `${outcome} ${live}`);
+}
+
+Deno.test("A member that has missed a move counts as live only when it has fetched its keys", async () => {
+  assertEquals(await getsAfterMove("r1", 1500), ["ok 0", "fail 0", "ok 4"]);
+});
+
+Deno.test("A member that does not know that a move gave it keys does not count as live", async () => {
+  assertEquals(await getsAfterMove("r4", 3100), ["fail 0", "fail 0", "ok 4"]);
+});
+
+Deno.test("A member whose configuration was undone counts as live only when it has fetched its keys", async () => {
+  // r2 is cut off in the last step, and ends the move alone. Its configuration then replaces that of the others.
+  const split = { kind: "partition", at_ms: 3450, for_ms: 4550, replicas: ["r2"] };
+  assertEquals(await getsAfterMove("r3", 7000, [split]), ["ok 0", "fail 0", "ok 4"]);
+});
+
+Deno.test("A member that is cut off after a move counts as live for its own requests", async () => {
+  assertEquals(await getsAfterMove("r4", 6000), ["ok 1", "ok 1", "ok 4"]);
+});
+
 Deno.test("A failed request that live replicas could have served is a violation", async () => {
   // Heartbeats are rarer than the failure detector expects: replicas take each other for dead, without a
   // fault.
