@@ -131,9 +131,15 @@ export class Restore {
         `Start ${selfId} once with --rebuild to give its copy up`;
       return { reason, remedy: rebuild(selfId) };
     }
+    // Say so if an earlier restore left the entries out. `--accept-loss` then also loses the writes between the
+    // restores, which the operator has just brought back.
+    const isEarlier = bases?.some(({ generation }) => generation > rank.generation);
+    const loss = isEarlier
+      ? "all writes since the earlier restore that left these entries out, not only since the last restore"
+      : "the writes since the restore";
     const reason =
       `${name} was restored without the copy of ${selfId}, which has later entries, up to ${log.lastIndex}. ` +
-      `Start ${selfId} once with --accept-loss ${name} to go on from its copy and lose the writes since the restore, ` +
+      `Start ${selfId} once with --accept-loss ${name} to go on from its copy and lose ${loss}, ` +
       "or with --rebuild to give its copy up";
     return { reason, remedy: acceptLoss(selfId, name) };
   }

@@ -501,6 +501,23 @@ Deno.test("H32: a restore that an alarm and a crash have interrupted does not ma
   assertMatch(story.cluster.stage("r3").status().reason ?? "", /has later entries/);
 });
 
+Deno.test("H32: a copy that an earlier restore went on without warns of the loss of all writes since that one", () => {
+  const story = storyWithValue();
+  const copies = ALL.map((id) => story.cluster.stage(id).copyDirectory());
+  story.put("given up");
+  story.cluster.tick(1000);
+  const putBackLonger = story.cluster.stage("r3").copyDirectory();
+  for (const id of ALL) story.cluster.crash(id);
+  for (const putBack of copies) putBack();
+  story.restart(ALL, { isRestored: true });
+  story.put("between the restores");
+  for (const id of ALL) story.cluster.crash(id);
+  putBackLonger();
+  story.restart(ALL, { isRestored: true });
+  assertMatch(story.get(), /^value between the restores/);
+  assertMatch(story.cluster.stage("r3").status().reason ?? "", /lose all writes since the earlier restore/);
+});
+
 Deno.test("H32: a restore ends although an alarm comes during its write, which the disk refuses", () => {
   const story = storyWithValue();
   story.start(ALL, { isRestored: true });
