@@ -51,3 +51,9 @@ story("The advice uses an old copy of a keyspace that has moved away if the last
   "setting tombstone_grace_ms 1000", "write", "snapshot r3", "delete", "wait", "replication 1", "wait", "wait",
   "put back r3", "start r3", "wipe r1", "start r1",
 ]);
+
+// deno-fmt-ignore
+story("The advice may keep a copy whose only write that a restore gave up is a delete", [
+  "write", "wait", "snapshot r2 r3", "delete", "wait", "snapshot r1", "put back all", "wipe r1",
+  "start all --restore", "write", "wait", "snapshot r2 r3", "put back all", "start all --restore",
+]);
