@@ -5,14 +5,13 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import { configOf, isWithout } from "../../config/agreed.ts";
+import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { needsRestart } from "../../config/live.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Known } from "../../messages/configuration.ts";
 import type { ConfigurationReport } from "../../messages/heartbeat.ts";
 import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
-import { keyspacesOf } from "../../placement/keyspace.ts";
 import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Log } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
@@ -226,26 +225,8 @@ export class Adoption {
   #restartInTurn({ earlier, endMs }: Extract<State, { readonly kind: "awaiting turn" }>): void {
     const { peers, queue } = this.#core;
     const isBack = (id: ReplicaId): boolean =>
-      peers.isAlive(id) && (this.#reports.of(id)?.running ?? 0) > this.#running.number;
-    // Also wait until those members count towards levels, unless they cannot recover before this replica restarts.
-    const isTurn = earlier.every(isBack) &&
-      (earlier.every((id) => peers.isCounted(id)) || this.#blocksRecovery());
-    if (isTurn || queue.now.monotonicMs >= endMs) this.#restart();
-  }
-
-  /**
-   * Whether this replica refuses its keys to a member that recovers with the newest configuration. It does so if it has
-   * missed a move or a purge, lacks an eventual keyspace of that configuration, or places its keys differently.
-   */
-  #blocksRecovery(): boolean {
-    const { value, value: { settled = 0, purged = {} } } = this.#voter.durable.stored.vote.chosen;
-    if (this.#running.number < Math.max(settled, ...Object.values(purged))) return true;
-    const next = configOf(value);
-    const own = keyspacesOf(this.#core.config);
-    return next.ok &&
-      [...keyspacesOf(next.value).values()].some(({ name, config, placementHash }) =>
-        config.mode === "eventual" && own.get(name)?.placementHash !== placementHash
-      );
+      peers.isCounted(id) && (this.#reports.of(id)?.running ?? 0) > this.#running.number;
+    if (earlier.every(isBack) || queue.now.monotonicMs >= endMs) this.#restart();
   }
 
   #restart(): void {

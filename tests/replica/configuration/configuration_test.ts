@@ -202,15 +202,6 @@ Deno.test("A running replica takes no newer format, no move of an earlier releas
   assert(startProblem({ content: table(), former: OTHERS, step: "copy" }, "r1"));
 });
 
-Deno.test("A replica that has missed a move or a purge restarts without waiting for a member to recover", () => {
-  const content = { ...table(), settings: { bloom_bits_per_key: 12 } };
-  const endings = [{}, { settled: 3 }, { purged: { locks: 3 } }].map((more) => {
-    const r2 = founder(table(), { id: "r2", epoch: "e2" }).learn(known(1, content), "r1");
-    return r2.learn(known(5, content, more), "r1").hear("r1", { recovering: true }).after(100).ending;
-  });
-  assertEquals(endings, [undefined, "restart", "restart"]);
-});
-
 Deno.test("A removed replica leaves only on the word of a member that knows of the removal", () => {
   const r1 = founder().learn(known(2, OTHERS));
   const endings = ([["r9", known(2, OTHERS)], ["r2", known(1)], ["r2", known(2, OTHERS)]] as const).map(
