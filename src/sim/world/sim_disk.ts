@@ -70,6 +70,8 @@ export class SimDisk implements Disk {
   #isLocked = false;
   /** Incremented when the process dies, which cancels its pending syncs and disables its writes. */
   #incarnation = 0;
+  /** The number of slow syncs in progress. A sync keeps its duration when `syncMs` changes. */
+  #slowSyncCount = 0;
 
   /** Knob: the duration of a sync. */
   syncMs: { readonly first: number; readonly last: number } = { first: 1, last: 3 };
@@ -199,6 +201,7 @@ export class SimDisk implements Disk {
    */
   kill(): void {
     this.#incarnation++;
+    this.#slowSyncCount = 0;
     this.#isLocked = false;
     for (const inode of this.#names.values()) inode.forgetSyncs();
   }
@@ -268,10 +271,10 @@ export class SimDisk implements Disk {
     return [...this.#names.keys()].sort();
   }
 
-  /** Whether the disk has free space, and its syncs are fast and do not fail. */
+  /** Whether the disk has free space, and its syncs, including those in progress, are fast and do not fail. */
   get isAtBest(): boolean {
     return this.bytesMax === Infinity && this.writableBytes === Infinity && this.failingSyncs === 0 &&
-      this.syncMs.last + (this.#wander?.maxMs ?? 0) <= GOOD_SYNC_MS_MAX;
+      this.#slowSyncCount === 0 && this.syncMs.last + (this.#wander?.maxMs ?? 0) <= GOOD_SYNC_MS_MAX;
   }
 
   /** The total size of all files. */
@@ -351,8 +354,12 @@ export class SimDisk implements Disk {
   #later(fn: () => void): void {
     const incarnation = this.#incarnation;
     const syncMs = this.#random.between(this.syncMs.first, this.syncMs.last) + (this.#wander?.ms() ?? 0);
+    const isSlow = syncMs > GOOD_SYNC_MS_MAX;
+    if (isSlow) this.#slowSyncCount++;
     this.#after(syncMs, () => {
-      if (incarnation === this.#incarnation) fn();
+      if (incarnation !== this.#incarnation) return;
+      if (isSlow) this.#slowSyncCount--;
+      fn();
     });
   }
 

@@ -84,6 +84,24 @@ Deno.test("A replica that is down, paused or cut off does not count as live, nor
   }
 });
 
+Deno.test("A replica does not count as live until its last slow sync has ended, or its process has died", async () => {
+  // The put at 2 s begins a sync that lasts until 7 s, although the fault ends at 2.4 s.
+  const slow = {
+    kind: "slow_disk",
+    at_ms: 1900,
+    for_ms: 500,
+    first_ms: 5000,
+    last_ms: 5000,
+    replicas: ["r4"],
+  };
+  const liveWith = async (faults: readonly Record<string, unknown>[]): Promise<unknown[]> => {
+    const { operations } = await story(faults);
+    return [6800, 10_800].map((ms) => operations.findLast(({ invokedMs }) => invokedMs <= ms)?.live);
+  };
+  assertEquals(await liveWith([slow]), [3, 4]);
+  assertEquals(await liveWith([slow, { kind: "kill", at_ms: 2500, for_ms: 100, replicas: ["r4"] }]), [4, 4]);
+});
+
 /**
  * A cluster without a file adds r4 to the replicas r1, r2 and r3 of its keys at 3 s. `id` is cut off from `cutMs` until
  * 11 s, and then reaches only r5, which has no keys, until 16 s. Returns the outcome and `live` of gets through `id`
