@@ -25,7 +25,7 @@ import type { Voter } from "./voter.ts";
 import { type PendingEdit, pendingEditOf } from "./pending_edit.ts";
 
 /** In a rolling restart, the longest time that a replica waits for the members with lower ids to restart first. */
-const TURN_MS = 15_000;
+export const TURN_MS = 15_000;
 
 export interface Taking {
   /**

@@ -172,6 +172,8 @@ export class SimReplica implements SimEndpoint {
   file: ClusterConfig;
   /** The configuration that the process runs, or ran last. */
   config: ClusterConfig;
+  /** When the replica last restarted itself for a new configuration. */
+  restartedMs = -Infinity;
   #usedNumber: number | undefined;
   readonly #options: SimReplicaOptions;
   readonly #world: SimWorld;
@@ -882,6 +884,7 @@ export class SimReplica implements SimEndpoint {
   #onNews(news: HostNews): void {
     if (news === "configured") return this.#options.network.onConfigured(this.id);
     this.#world.trace(`${this.id} ${news === "leave" ? "leaves" : "restarts for a new configuration"}`);
+    if (news === "restart") this.restartedMs = this.#world.queue.nowMs;
     const { pendingFlags } = this.#machine!;
     const { supervisor } = this.#options;
     this.#endCleanly(() => supervisor === undefined ? this.start() : supervisor.onExit(news, pendingFlags));

@@ -336,3 +336,27 @@ Deno.test("A strong write that was answered counts as available, although a rest
   assertEquals(put!.outcome, "info");
   assertEquals(result.findings, []);
 });
+
+Deno.test("A cluster gets more time to heal while a rolling restart and a recovery wait for each other", async () => {
+  const main = { keys: "text", partitioner: "consistent-hash", replication: 3 };
+  // The values fill several pages, so the wiped r1 needs anti-entropy with r4 to recover.
+  const step = STEPS.map(({ at_ms }, index) => ({
+    at_ms: at_ms / 2,
+    client: 1,
+    op: "put",
+    key: `k${index}`,
+    value: `v${index}`,
+    value_chars: 100_000,
+  }));
+  const { result, lines } = await story([
+    { kind: "partition", at_ms: 8000, for_ms: 4000, replicas: ["r4"] },
+    { kind: "wipe", at_ms: 8000, for_ms: 100, replicas: ["r1"] },
+    { kind: "move", at_ms: 11_000, change: 1 },
+  ], {
+    cluster: { replicas: 4, keyspace: { main } },
+    change: [{ keyspace: { main: { replication: 4 } }, settings: { bloom_bits_per_key: 12 } }],
+    step,
+  });
+  assertEquals(result.findings, []);
+  assert(lines.includes("r4 restarts for a new configuration"));
+});
