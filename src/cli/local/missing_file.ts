@@ -62,12 +62,14 @@ export async function canRewrite(cluster: OwnPaths): Promise<boolean> {
 }
 
 /**
- * Recreates the cluster file from the configuration on which the replicas have agreed. A file with the defaults
- * would not do: the replicas would treat it as an edit, and change their members and remove keyspaces to match
- * it. Does nothing if no configuration is stored, or if the user asks for a different number of replicas.
+ * Recreates the cluster file from the copy that the replicas keep for detecting edits (`StoredConfiguration.file`).
+ * They would treat a file with the defaults as an edit, and change their members and keyspaces to match it. The agreed
+ * configuration would not do either: it includes the changes that commands have made, so the original file would undo
+ * them when the user restores it. Does nothing if no configuration is stored, or if the user asks for a different
+ * number of replicas.
  */
 export async function rewriteFile(cluster: OwnPaths, replicaCount: number | undefined): Promise<void> {
-  const content = (await storedFor(cluster))?.vote.chosen.value.content;
+  const content = (await storedFor(cluster))?.file;
   if (content === undefined) return;
   if (replicaCount !== undefined && replicaCount !== memberTables(content).length) return;
   const header =

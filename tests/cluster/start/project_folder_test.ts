@@ -96,6 +96,27 @@ Deno.test({
 });
 
 Deno.test({
+  ...unless(WHY_NOT, "Restoring the original file after it was written again undoes no command"),
+  async fn(): Promise<void> {
+    await using machine = await LoneMachine.make();
+    const app = machine.folder("app");
+    const path = join(app, FILE);
+    await succeed(machine, app, "replica --local 1 -d");
+    await succeed(machine, app, "client keyspace create mine keys=text replication=1 --yes");
+    await succeed(machine, app, "client put k kept --keyspace mine");
+    const original = Deno.readTextFileSync(path);
+    for (const change of [() => Deno.removeSync(path), () => Deno.writeTextFileSync(path, original)]) {
+      await succeed(machine, app, "replica --local stop");
+      change();
+      await succeed(machine, app, "replica --local -d");
+    }
+    const log = Deno.readTextFileSync(join(app, "quartet-local/data/r1.log"));
+    assert(!log.includes("was edited"), log);
+    assertEquals(await succeed(machine, app, "client get k --keyspace mine"), "kept\n");
+  },
+});
+
+Deno.test({
   ...unless(WHY_NOT, "A cluster whose file and data were removed can be stopped"),
   async fn(): Promise<void> {
     await using machine = await LoneMachine.make();
