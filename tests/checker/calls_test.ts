@@ -285,6 +285,7 @@ Deno.test("A get shows the write of its program or a later one, unless it has an
       mayForward: false,
       diskLosses: [],
       wasAway: () => false,
+      wasCutOff: () => false,
       wasHealthy: () => false,
       ...given,
     };
@@ -300,6 +301,11 @@ Deno.test("A get shows the write of its program or a later one, unless it has an
     "",
     "stale",
   ]);
+  const [marked, cut] = [{ ...old, required: 1, maybeStale: true } as const, { wasCutOff: () => true }];
+  assertEquals(judge(marked, { required: 1 }, cut), "");
+  assertEquals(judge(marked, { required: 1 }), "stale");
+  assertEquals(judge(marked, { required: 2 }, cut), "stale");
+  assertEquals(judge({ ...old, required: 1 }, { required: 1 }, cut), "stale");
   assertEquals(judge(old, {}, { diskLosses: [{ replica: "r1", atMs: 9 }] }), "");
   const through = (id: string, required: number): Fields => ({ sentTo: [id], required });
   const forwarded = (get: Fields, { isHealthy }: { isHealthy: boolean }): string =>
