@@ -681,10 +681,13 @@ export class SimReplica implements SimEndpoint {
 
   onMessages(from: ReplicaId, messages: readonly Arrival[], line: string): void {
     this.#world.trace(`${from}>${this.id} `, line);
-    this.#isUnaware &&= this.#alsoOld.includes(from) ||
-      !messages.some(({ type, heartbeat }) =>
-        heartbeat ?? (type === "heartbeat" || type === "heartbeat_ack")
-      );
+    // A paused process learns nothing from a heartbeat until it resumes.
+    this.whenAwake(() => {
+      this.#isUnaware &&= this.#alsoOld.includes(from) ||
+        !messages.some(({ type, heartbeat }) =>
+          heartbeat ?? (type === "heartbeat" || type === "heartbeat_ack")
+        );
+    });
     this.#feed({ kind: "link", peer: from, state: "heard" });
     this.#feed({ kind: "messages", from, messages });
   }

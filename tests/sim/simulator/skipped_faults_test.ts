@@ -61,3 +61,22 @@ Deno.test("The nemesis records what each fault of a scenario skipped, and why", 
     assertEquals(texts.join(), expected, JSON.stringify(each));
   }
 });
+
+Deno.test("No disk is lost while a paused replica has yet to learn that its directory is an old copy", async () => {
+  const fault = [
+    { kind: "copy", at_ms: 2000, replicas: ["r3"] },
+    { kind: "kill", at_ms: 5000, for_ms: 100, replicas: ["r3"] },
+    { kind: "restore", at_ms: 8000, for_ms: 100, replicas: ["r3"] },
+    // The partition keeps heartbeats away from r3 until it is paused.
+    { kind: "partition", at_ms: 8050, for_ms: 600, replicas: ["r3"] },
+    { kind: "pause", at_ms: 8600, for_ms: 5000, replicas: ["r3"] },
+    { kind: "wipe", at_ms: 13_000, replicas: ["r1"] },
+  ];
+  const scenario = parseScenario({ name: "old copy", cluster: { replicas: 3 }, fault });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const { nemesis, replicas, world } = new SimRun(scenario.value);
+  for (const replica of replicas) replica.start();
+  nemesis.start(scenario.value.faults);
+  await world.runUntil(13_100);
+  assertEquals(nemesis.skipped.map(({ index, reason }) => [index, reason]), [[5, "r3 was recovering"]]);
+});
