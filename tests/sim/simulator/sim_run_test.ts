@@ -360,3 +360,22 @@ Deno.test("A cluster gets more time to heal while a rolling restart and a recove
   assertEquals(result.findings, []);
   assert(lines.includes("r4 restarts for a new configuration"));
 });
+
+Deno.test("A dropped keyspace may lose a write whose copies were on a removed replica and on a lost disk", async () => {
+  const carts = { keys: "text", partitioner: "all", replication: 2 };
+  const put = { at_ms: 1200, client: 2, op: "put", keyspace: "carts", key: "k", value: "v" };
+  const { result } = await story([
+    { kind: "move", at_ms: 2000, change: 1 },
+    { kind: "wipe", at_ms: 7000, for_ms: 100, replicas: ["r2"] },
+    { kind: "move", at_ms: 11_000, change: 2 },
+  ], {
+    phases: { faults_ms: 12_000, ok_per_mille_min: 0 },
+    cluster: { replicas: 4, keyspace: { main: { replication: 3 }, carts } },
+    change: [{ members: ["r2", "r3", "r4"], keyspace: { carts: false } }, { keyspace: { carts } }],
+    step: [...STEPS, { ...put, level: "ONE", coordinator: "r1" }],
+  });
+  assertEquals(result.findings, []);
+  const lostIn = (keyspace: string): string[] =>
+    result.histories.get(keyspace)!.diskLosses.map(({ replica }) => replica).sort();
+  assertEquals([lostIn("carts"), lostIn("main")], [["r1", "r2"], ["r2"]]);
+});
