@@ -93,15 +93,6 @@ Deno.test("In a healthy cluster a call fails only if its program has hurried it"
   assertEquals([timedOut(), timedOut({ limitMs: 5 }), timedOut({ abortedMs: 9 })], ["failed", "", ""]);
 });
 
-Deno.test("In a healthy cluster a call may time out if a slow election of its keyspace ends meanwhile", () => {
-  const timedOut = unknown("put", 2000, 3000, { code: "timeout" });
-  const judge = (each: Call, endedMs: number, keyspace = each.keyspace): string =>
-    kinds(judgeHealthyCalls([each], 1000, [{ keyspace, endedMs }]));
-  assertEquals([2000, 2500, 3001].map((ms) => judge(timedOut, ms)), ["failed", "", "failed"]);
-  assertEquals(judge(timedOut, 2500, "other"), "failed");
-  assertEquals(judge(unknown("put", 2000, 3000, { code: "unavailable" }), 2500), "failed");
-});
-
 Deno.test("A healthy cluster may be unavailable only while its replicas still connect", () => {
   const judge = (invokedMs: number, code: "unavailable" | "timeout"): string =>
     kinds(judgeHealthyCalls([unknown("put", invokedMs, invokedMs + 9, { code })], 1000));

@@ -28,29 +28,16 @@ export interface BacklogOutcome {
  */
 const CONNECTED_MS = 1000;
 
-/** An election in a strong keyspace. It ends at `endedMs`, when the new leader has committed its first entry. */
-export interface Election {
-  readonly keyspace: string;
-  readonly endedMs: number;
-}
-
 /**
  * Reports the calls that failed although the cluster was healthy. A call is allowed to fail if its program aborted it,
- * or gave it a time limit below `usualLimitMs`. It may also time out if it had to wait for one of `slowElections`.
+ * or gave it a time limit below `usualLimitMs`.
  */
-export function judgeHealthyCalls(
-  calls: readonly Call[],
-  usualLimitMs: number,
-  slowElections: readonly Election[] = [],
-): BrokenPromise[] {
+export function judgeHealthyCalls(calls: readonly Call[], usualLimitMs: number): BrokenPromise[] {
   return calls.flatMap((call) => {
-    const { outcome, code, invokedMs, endedMs, gaveUpMs = endedMs } = call.operation;
+    const { outcome, code, invokedMs } = call.operation;
     const isHurried = call.abortedMs !== undefined || call.limitMs < usualLimitMs;
     const isEarly = code === "unavailable" && invokedMs < CONNECTED_MS;
-    const isDelayedBy = (election: Election): boolean =>
-      election.keyspace === call.keyspace && invokedMs < election.endedMs && election.endedMs <= gaveUpMs;
-    const isDelayed = code === "timeout" && slowElections.some(isDelayedBy);
-    if (outcome === "ok" || code === "conflict" || isHurried || isEarly || isDelayed) return [];
+    if (outcome === "ok" || code === "conflict" || isHurried || isEarly) return [];
     return accuse("failed", call, "although the cluster was healthy");
   });
 }

@@ -18,8 +18,8 @@ const SETTINGS = { segment_bytes: 8_388_608, value_bytes_max: 262_144 };
 const SMALL_SEGMENTS = { ...SETTINGS, segment_bytes: 1_048_576 };
 
 /**
- * Large values are combined with small segments only if a sync takes at most this share of a call's time limit.
- * Large values fill several small segments at once, and each segment takes four syncs.
+ * Segments are small only if a sync takes at most this share of a call's time limit. The large values of the backlogs
+ * and of `withOverwrites` fill small segments, and each segment takes four syncs.
  */
 const SMALL_SEGMENTS_SYNC_PART_MAX = 0.02;
 
@@ -97,8 +97,7 @@ export function withBacklogs(scenario: Scenario): Scenario {
     ...drawBacklog(random, { timeoutMs, syncMs, backlogCount, countMax: COUNTS_MAX[index]! }),
     busyMs: isBusy ? phases.faultsMs : 0,
   }));
-  const mayBeSmall = syncMs <= SMALL_SEGMENTS_SYNC_PART_MAX * timeoutMs ||
-    backlogs.every(({ valueChars }) => valueChars === 0);
+  const mayBeSmall = syncMs <= SMALL_SEGMENTS_SYNC_PART_MAX * timeoutMs;
   const settings = mayBeSmall && random.chance(600) ? SMALL_SEGMENTS : SETTINGS;
   return {
     ...withCalmCluster(scenario, { ...KEYSPACES, bulk }, settings),
