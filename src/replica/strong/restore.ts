@@ -10,7 +10,14 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { acceptLoss, rebuild, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { Command } from "../../messages/command.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
-import { exceedsBases, isOnlyLonger, type Ranked, type Reported, RestoredCopies } from "./restored_copies.ts";
+import {
+  addsNoWrite,
+  exceedsBases,
+  isOnlyLonger,
+  type Ranked,
+  type Reported,
+  RestoredCopies,
+} from "./restored_copies.ts";
 import type { Member } from "./member.ts";
 import type { Problem } from "./states.ts";
 
@@ -126,8 +133,10 @@ export class Restore {
         `Start ${selfId} once with --accept-loss ${name} to keep only its copy, or with --rebuild to give its copy up`;
       return { reason, remedy: undefined };
     }
-    if (isOnlyLonger({ ...rank, commit }, bases)) {
-      const reason = `${name} was restored without the copy of ${selfId}, whose log is longer but older. ` +
+    const isOlder = isOnlyLonger({ ...rank, commit }, bases);
+    if (isOlder || addsNoWrite(log, rank.generation, bases)) {
+      const how = isOlder ? "older" : "has no further write";
+      const reason = `${name} was restored without the copy of ${selfId}, whose log is longer but ${how}. ` +
         `Start ${selfId} once with --rebuild to give its copy up`;
       return { reason, remedy: rebuild(selfId) };
     }

@@ -12,6 +12,7 @@
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Command } from "../../messages/command.ts";
 import type { Bases, RestoredCopy } from "../../messages/group.ts";
 import { RESTORE_BASES_MAX } from "../../protocol/limits.ts";
 
@@ -133,6 +134,18 @@ export function exceedsBases({ generation, term, index }: Ranked, bases: Bases =
 export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: Bases = []): boolean {
   const base = bases.findLast(({ generation }) => generation === copy.generation);
   return base !== undefined && copy.term < base.term && copy.commit <= base.index;
+}
+
+/**
+ * Whether a log continues the base (the end of the log from which a restore continued the group) only with entries that
+ * change no key, such as those of an election. The group then has every write of this copy.
+ */
+export function addsNoWrite(log: RaftLog<Command>, generation: number, bases: Bases = []): boolean {
+  const base = bases.findLast((each) => each.generation === generation);
+  return base !== undefined && log.termAt(base.index) === base.term &&
+    log.entriesFrom(base.index + 1).every(({ command }) =>
+      command === undefined || command.op === "register"
+    );
 }
 
 type Report = readonly [ReplicaId, Reported];

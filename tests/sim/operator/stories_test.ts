@@ -57,3 +57,9 @@ story("The advice may keep a copy whose only write that a restore gave up is a d
   "write", "wait", "snapshot r2 r3", "delete", "wait", "snapshot r1", "put back all", "wipe r1",
   "start all --restore", "write", "wait", "snapshot r2 r3", "put back all", "start all --restore",
 ]);
+
+// deno-fmt-ignore
+story("The advice gives up a copy if a restore has left out only its election", [
+  "write", "wait", "snapshot r2 r3", "kill all", "start all", "wait", "snapshot r1", "put back all", "wipe r1",
+  "start all --restore", "write", "wait", "snapshot r2 r3", "put back all", "start all --restore",
+]);
