@@ -71,11 +71,11 @@ export class Restore {
     const member = this.#member;
     const { raft, identity } = member;
     if (raft === undefined || generation <= identity.generation) return true;
-    // In the same group, keep the copy if it has entries beyond the base, the end of the log from which the restore
+    // In the same group, keep the copy if it may have writes beyond the base, the end of the log from which the restore
     // continued. The bases of a different group cannot be compared with this log. So if that group was restored,
     // keep any copy that may have a write. A log that ends in term 0 has never had a leader, and so has none.
     const isNeeded = group === identity.name[0]
-      ? exceedsBases(member.rank, bases)
+      ? exceedsBases(member.rank, bases) && !addsNoWrite(raft.log, identity.generation, bases)
       : bases !== undefined && member.rank.term > 0;
     if (!isNeeded) return true;
     mark("group: a copy that was late for a restore is kept");
@@ -133,10 +133,8 @@ export class Restore {
         `Start ${selfId} once with --accept-loss ${name} to keep only its copy, or with --rebuild to give its copy up`;
       return { reason, remedy: undefined };
     }
-    const isOlder = isOnlyLonger({ ...rank, commit }, bases);
-    if (isOlder || addsNoWrite(log, rank.generation, bases)) {
-      const how = isOlder ? "older" : "has no further write";
-      const reason = `${name} was restored without the copy of ${selfId}, whose log is longer but ${how}. ` +
+    if (isOnlyLonger({ ...rank, commit }, bases)) {
+      const reason = `${name} was restored without the copy of ${selfId}, whose log is longer but older. ` +
         `Start ${selfId} once with --rebuild to give its copy up`;
       return { reason, remedy: rebuild(selfId) };
     }

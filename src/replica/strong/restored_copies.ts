@@ -7,7 +7,7 @@
  *
  * Older copies do not know the members that were added later, and so cannot wait for them. The group
  * therefore remembers its *base*: the end of the log from which it has continued. A copy that comes late and
- * has entries beyond the base is kept until an operator decides.
+ * may have writes beyond the base is kept until an operator decides.
  * @module
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";

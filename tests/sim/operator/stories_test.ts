@@ -59,7 +59,7 @@ story("The advice may keep a copy whose only write that a restore gave up is a d
 ]);
 
 // deno-fmt-ignore
-story("The advice gives up a copy if a restore has left out only its election", [
+story("A copy of which a restore has left out only an election does not displace later writes", [
   "write", "wait", "snapshot r2 r3", "kill all", "start all", "wait", "snapshot r1", "put back all", "wipe r1",
   "start all --restore", "write", "wait", "snapshot r2 r3", "put back all", "start all --restore",
 ]);
