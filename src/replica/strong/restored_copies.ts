@@ -138,7 +138,8 @@ export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: 
 
 /**
  * Whether a log continues the base (the end of the log from which a restore continued the group) only with entries that
- * change no key, such as those of an election. The group then has every write of this copy.
+ * change no key, such as those of an election. The group then has every write of this copy. Like `exceedsBases`, this
+ * takes equal terms for equal histories, which may not hold after old copies have run without `--restore`.
  */
 export function addsNoWrite(log: RaftLog<Command>, generation: number, bases: Bases = []): boolean {
   const base = bases.findLast((each) => each.generation === generation);
