@@ -4,7 +4,7 @@
  * @module
  */
 import { Random } from "../../base/random.ts";
-import { NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
+import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /**
  * The options of a scenario with a founder. After losing its directory, the founder can learn only from its peers
@@ -20,6 +20,9 @@ const FIRST_GROWTH_MAX = 3;
 
 /** The time by which the cluster has grown to its full size. The scenario's earlier steps and faults are dropped. */
 const GROWN_MS = 6000;
+
+/** The time after its start within which the peers have connected to the wiped founder. */
+const FOUND_AGAIN_MS = 3000;
 
 /**
  * Changes a scenario so that its cluster begins with `r1` alone, grows to the drawn members, and later wipes
@@ -43,7 +46,10 @@ export function withFounder(scenario: Scenario): Scenario {
   } as const;
   const first = { members: members.slice(0, FIRST_GROWTH_MAX), keyspace: withCopies(FIRST_GROWTH_MAX) };
   const growth = [...replicas > FIRST_GROWTH_MAX ? [first] : [], { members, keyspace }];
-  const later = scenario.faults.filter(({ atMs }) => atMs >= GROWN_MS);
+  // Leave out a restart of all replicas soon after the wipe, because it would keep the peers away from the founder.
+  const keepsPeersAway = ({ kind, atMs }: Fault): boolean =>
+    kind === "reconfigure" && wipe.atMs <= atMs && atMs < wipe.atMs + wipe.forMs + FOUND_AGAIN_MS;
+  const later = scenario.faults.filter((fault) => fault.atMs >= GROWN_MS && !keepsPeersAway(fault));
   return {
     ...scenario,
     cluster: { ...cluster, replicas: 1, spares: spares + replicas - 1, keyspace: withCopies(1) },
