@@ -199,7 +199,7 @@ Deno.test("The manual names the methods that a real cluster lacks, its faults, a
     return new Map(methods.filter(([name]) => name !== "constructor" && name !== "stop"));
   });
   const missing = [...simulated!.keys()].filter((name) => !real!.has(name));
-  assertStringIncludes(page, `has the same methods except \`${missing.join("`, `")}\`,`);
+  assertStringIncludes(page, `has the methods of \`SimCluster\`, except ${listed(missing)}.`);
   for (const name of simulated!.keys()) {
     const { value } = real!.get(name) ?? {};
     if (value !== undefined) assertEquals(value.constructor.name, "AsyncFunction", name);
