@@ -1,6 +1,8 @@
 /** Certificate files as operators have them, valid and invalid, made by openssl. @module */
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
+import { X509Certificate } from "node:crypto";
+import { eventually } from "../../src/testing/eventually.ts";
 import { runCommand } from "./processes.ts";
 
 /** A certificate and its key, as PEM. */
@@ -16,6 +18,7 @@ export interface Order {
   readonly key?: keyof typeof KEYS | Issued;
   /** None make a certificate of version 1. */
   readonly extensions: readonly string[];
+  /** With 0 the certificate has expired when `issue` returns. Newer versions of openssl refuse negative numbers. */
   readonly days?: number;
   readonly flags?: readonly string[];
 }
@@ -52,22 +55,24 @@ export class Openssl {
   ): Promise<Issued> {
     const key = typeof kind === "string" ? await run("genpkey", ...KEYS[kind].split(" ")) : kind.key;
     const request = await run("req", "-new", "-key", this.file(key), "-subj", `/CN=${name}`);
-    const pem = await run(
-      ...[
-        "x509",
-        "-req",
-        "-in",
-        this.file(request),
-        "-days",
-        `${days}`,
-        "-set_serial",
-        `${this.#count}`,
-        ...flags,
-      ],
-      ...by ? ["-CA", this.file(by.pem), "-CAkey", this.file(by.key)] : ["-signkey", this.file(key)],
-      ...extensions.length > 0 ? ["-extfile", this.file(extensions.join("\n"))] : [],
-    );
+    const signed = ["-in", this.file(request), "-days", `${days}`, "-set_serial", `${this.#count}`, ...flags];
+    const signer = by ? ["-CA", this.file(by.pem), "-CAkey", this.file(by.key)] : ["-key", this.file(key)];
+    const pem = extensions.length > 0
+      ? await run("x509", "-req", ...signed, ...signer, "-extfile", this.file(extensions.join("\n")))
+      : await run(...await this.#version1Command(), ...signed, ...signer);
+    if (days === 0) {
+      // A certificate is still valid during its last second.
+      const expiredMs = Date.parse(new X509Certificate(pem).validTo) + 1000;
+      await eventually(() => Date.now() > expiredMs, { withinMs: 5000, what: "the certificate expires" });
+    }
     return { pem, key };
+  }
+
+  /** The command that makes a certificate of version 1. From OpenSSL 3.2 on, `x509` makes only version 3. */
+  async #version1Command(): Promise<string[]> {
+    const { stdout, stderr } = await runCommand("openssl", ["req", "-help"]);
+    const hasFlag = (stdout + stderr).includes("-x509v1");
+    return hasFlag ? ["req", "-x509v1", "-config", this.file("")] : ["x509", "-req"];
   }
 
   /** Whether `openssl verify` accepts a server that shows this chain, if all of the authority's file is trusted. */
@@ -180,7 +185,7 @@ const RECIPES: readonly (readonly [name: string, Recipe, refusal?: string, host?
     return [[await kit.server(present)], [former, present]];
   }],
   ["an expired root and its renewal", async (kit) => {
-    const expired = await kit.root({ days: -1 });
+    const expired = await kit.root({ days: 0 });
     return [[await kit.server(expired)], [expired, await kit.root({ key: expired })]];
   }],
   ["only the intermediate as the authority", indirect((server, middle) => [[server], [middle]])],
@@ -189,7 +194,7 @@ const RECIPES: readonly (readonly [name: string, Recipe, refusal?: string, host?
     indirect(async (server, expired, root, kit) => [
       [server, await kit.middle(root, { key: expired })],
       [expired, root],
-    ], { middle: { days: -1 } }),
+    ], { middle: { days: 0 } }),
     "which has expired",
   ],
   ["roots that have signed each other", async (kit) => {
@@ -211,9 +216,9 @@ const RECIPES: readonly (readonly [name: string, Recipe, refusal?: string, host?
     const own = await kit.server(undefined, serverWith(...AUTHORITY));
     return [[own], [own]];
   }],
-  ["expired", direct({}, { days: -1 }), "has expired"],
-  ["an expired root", direct({ days: -1 }), "which has expired"],
-  ["an expired intermediate", indirect(usual, { middle: { days: -1 } }), "which has expired"],
+  ["expired", direct({}, { days: 0 }), "has expired"],
+  ["an expired root", direct({ days: 0 }), "which has expired"],
+  ["an expired intermediate", indirect(usual, { middle: { days: 0 } }), "which has expired"],
   [
     "another address",
     direct({}, { extensions: ["subjectAltName=IP:192.0.2.1"] }),
