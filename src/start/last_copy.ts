@@ -86,7 +86,7 @@ export async function lastCopyProblem(
   const moving = bare.some(({ name, config }) => names.includes(name) && config.former !== undefined)
     ? `These keys are moving; if ${id} can still start, start it without --rebuild, and let the move end. `
     : "";
-  return { message: refusal(names, { needed, dropped }, moving + keeping), remedy };
+  return { message: refusal(names, { needed, dropped, acceptLoss }, moving + keeping), remedy };
 }
 
 /**
@@ -95,7 +95,7 @@ export async function lastCopyProblem(
  */
 function refusal(
   keyspaces: readonly string[],
-  { needed, dropped }: Record<"needed" | "dropped", readonly string[]>,
+  { needed, dropped, acceptLoss }: Record<"needed" | "dropped" | "acceptLoss", readonly string[]>,
   keeping: string,
 ): string {
   const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
@@ -105,8 +105,12 @@ function refusal(
     ? "no other replica stores these keys"
     : `${peers} did not answer or lack data; start them and wait until they are up. ` +
       "If all replicas were restored from copies, start each with --restore instead";
+  // Name all keyspaces in one flag, because a second `--accept-loss` would replace the first.
+  const how = acceptLoss.length === 0 ? "add" : "replace the flag with";
   return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
-    `${why}. ${keeping}To give up this copy anyway, add --accept-loss ${keyspaces.join(",")}`;
+    `${why}. ${keeping}To give up this copy anyway, ${how} --accept-loss ${
+      [...acceptLoss, ...keyspaces].join(",")
+    }`;
 }
 
 /** Whether each key that replica `id` stores is also on another replica that is up and has a complete copy. */
