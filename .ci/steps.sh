@@ -13,9 +13,14 @@ if [ -n "${UPDATE:-}" ]; then
   exit 2
 fi
 
+# Prints the directory of the official Deno of this version.
+deno_directory() {
+  dirname "$(npx -y "deno@$1" eval 'console.log(Deno.execPath())')"
+}
+
 readonly USERS_PATH=$PATH
-# The official Deno, also for the first line of the shipped script.
-PATH=$(dirname "$(npx -y deno@2.8.3 eval 'console.log(Deno.execPath())')"):$PATH
+# The first line of the shipped script also finds this Deno.
+PATH=$(deno_directory "$(.ci/deno_version)"):$PATH
 
 # Temporary files are in memory, if this user may mount. A disk that is shared with other tests or machines can need
 # half a second for each sync, and then requests to healthy clusters time out.

@@ -36,7 +36,7 @@ jobs:
           persist-credentials: false
       # Before Deno 2.9.4, a binary for Windows may not start.
       - id: deno
-        run: echo "version=$(<.ci/release_deno_version)" >>"$GITHUB_OUTPUT"
+        run: echo "version=$(.ci/deno_version)" >>"$GITHUB_OUTPUT"
       - uses: denoland/setup-deno@v2
         with:
           deno-version: ${{ steps.deno.outputs.version }}

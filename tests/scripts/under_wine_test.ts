@@ -23,10 +23,10 @@ Deno.test({
     const directory = await Deno.makeTempDir();
     try {
       const home = join(directory, "home");
-      for (const path of ["home/scripts", "home/.ci", "bin", "wine/prefix/drive_c/deno"]) {
+      for (const path of ["home/scripts/package", "home/.ci", "bin", "wine/prefix/drive_c/deno"]) {
         await Deno.mkdir(join(directory, path), { recursive: true });
       }
-      for (const path of ["scripts/under_wine", ".ci/release_deno_version"]) {
+      for (const path of ["scripts/under_wine", ".ci/deno_version", "scripts/package/find_deno.ts"]) {
         await Deno.copyFile(join(ROOT, path), join(home, path));
       }
       for (const [name, text] of Object.entries(STAND_INS)) {

@@ -5,6 +5,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { dirname, join } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
+import { DENO_VERSION } from "../../scripts/package/find_deno.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { hasProgram, unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";
@@ -163,7 +164,7 @@ Deno.test({
     // This command needs a download.
     assertEquals(compile!.command, "deno task compile");
     assertStringIncludes(deno.tasks.compile.command, "scripts/compile.ts");
-    assertStringIncludes(page, "`npx -y deno@2.8.3` in place of `deno`");
+    assertStringIncludes(page, `\`npx -y deno@${DENO_VERSION}\` in place of \`deno\``);
     for (const example of requests) {
       if (example.command.includes("| nc ") && !await hasProgram("nc")) continue;
       assertStringIncludes(await check(clone, path, example), '"coordinator":', example.command);

@@ -14,7 +14,7 @@ const FROM_SOURCES = `<h1>The playground</h1>
 <p>The playground is a simulated cluster in one web page. The binary and the npm package serve it here, but this
 replica runs from the sources. In their directory, run:</p>
 <pre>deno task playground</pre>
-<p>With only Node, begin that command with <code>npx -y deno@2.8.3</code> in place of <code>deno</code>.</p>
+<p>With only Node, begin that command with <code>npx -y deno@${Deno.version.deno}</code> in place of <code>deno</code>.</p>
 <p>Then reload this page.</p>`;
 
 /** Where `deno task playground` leaves the packed page for replicas that run from the sources. */

@@ -1,6 +1,7 @@
 /** Tests of `quartet replica` as a separate process: its start, its errors and its end. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
+import { ROOT } from "../../../scripts/repository.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { writeClusterToml } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
@@ -97,6 +98,41 @@ Deno.test("a data directory in use is refused to a second replica, and to --rebu
   });
 });
 
+Deno.test("A replica on a Deno before 2.9 logs one warning, and is healthy all the same", async () => {
+  await withGround(async ({ configFile, directory }) => {
+    for (const [deno, warningCount] of [["2.8.3", 1], ["2.9.0", 0]] as const) {
+      const [preload, log] = [join(directory, `${deno}.js`), join(directory, `${deno}.log`)];
+      await Deno.writeTextFile(
+        preload,
+        `Object.defineProperty(Deno, "version", { value: { deno: "${deno}" } });`,
+      );
+      const replica = new Deno.Command(Deno.execPath(), {
+        args: [
+          "run",
+          "-A",
+          "--preload",
+          preload,
+          "main.ts",
+          "replica",
+          "--config",
+          configFile,
+          "--id=r1",
+          `--log=${log}`,
+        ],
+        cwd: ROOT,
+        stdout: "null",
+      }).spawn();
+      const waited = await runQuartet(["client", "--config", configFile, "wait", "up"]);
+      const status = await runQuartet(["client", "--config", configFile, "status"]);
+      replica.kill("SIGTERM");
+      assertEquals([waited.code, status.code, (await replica.status).code], [0, 0, 0], waited.stderr);
+      assertMatch(status.stdout + status.stderr, /^healthy/m);
+      const warnings = (await Deno.readTextFile(log)).match(/warn.*2\^31 .*Deno 2\.9 or later/gi) ?? [];
+      assertEquals(warnings.length, warningCount, deno);
+    }
+  });
+});
+
 Deno.test("an address in use is reported once, with the fix, and nothing stays locked", async () => {
   await withGround(async ({ configFile, address: { host, port }, run }) => {
     const taken = Deno.listen({ hostname: host, port });
@@ -122,6 +158,17 @@ Deno.test("--accept-loss refuses a keyspace that is not strong, before anything 
       "error: --accept-loss main: not a strong keyspace; the cluster has none",
     ]);
     assertEquals([...Deno.readDirSync(directory)].filter(({ name }) => name === "data"), []);
+  });
+});
+
+Deno.test("A repeated --accept-loss counts only once, and the warning names the form with commas", async () => {
+  await withGround(async ({ run }) => {
+    const { stderr } = await run("--id", "r1", "--accept-loss", "items", "--accept-loss", "main");
+    assertEquals(stderr.split("\n").slice(0, 2), [
+      "warning: --accept-loss items is ignored, because only the last --accept-loss counts; " +
+      "to name several keyspaces, write --accept-loss items,main",
+      "error: --accept-loss main: not a strong keyspace; the cluster has none",
+    ]);
   });
 });
 
