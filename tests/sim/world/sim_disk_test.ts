@@ -1,8 +1,9 @@
 /** Tests of `src/sim/world/sim_disk.ts`. @module */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { InvariantError } from "../../../src/base/assert.ts";
 import { encodeText } from "../../../src/base/bytes.ts";
 import { Random } from "../../../src/base/random.ts";
-import { DiskFullError } from "../../../src/ports.ts";
+import { type DiskFile, DiskFullError } from "../../../src/ports.ts";
 import { SimDisk } from "../../../src/sim/world/sim_disk.ts";
 import { SECTOR_BYTES } from "../../../src/sim/world/sim_inode.ts";
 import { VirtualTime } from "../../harness/virtual_time.ts";
@@ -64,8 +65,9 @@ Deno.test("data written before a sync survives, data written during it may not",
     const { disk, time } = await synced(seed);
     const file = await disk.open("f");
     file.write(new Uint8Array(2 * SECTOR_BYTES).fill(98), 0);
+    const other = await disk.open("f");
     const sync = file.sync();
-    file.write(new Uint8Array(SECTOR_BYTES).fill(99), 0);
+    other.write(new Uint8Array(SECTOR_BYTES).fill(99), 0);
     await time.finish(sync);
     disk.powerCut();
     seen.add(sectors(disk));
@@ -121,7 +123,8 @@ Deno.test("a killed process leaves the page cache, and its calls never return", 
   const mounted = disk.mount();
   const file = await mounted.open("f");
   file.write(new Uint8Array(SECTOR_BYTES).fill(98), 0);
-  const waits = [file.sync(), mounted.syncDirectory()];
+  const other = await mounted.open("f");
+  const waits = [other.sync(), mounted.syncDirectory()];
   disk.kill();
   waits.push(mounted.remove("f"), mounted.list().then(() => {}), file.size().then(() => {}));
   file.write(new Uint8Array(SECTOR_BYTES).fill(99), 0);
@@ -151,18 +154,31 @@ Deno.test("syncs of one file may overtake each other, and a late one does not re
   const { disk, time } = await synced(1);
   const file = await disk.open("f");
   const ended: string[] = [];
-  const write = (letter: number, sector: number, ms: number): Promise<void> => {
-    file.write(new Uint8Array(SECTOR_BYTES).fill(letter), sector * SECTOR_BYTES);
+  const write = (opened: DiskFile, letter: number, ms: number): Promise<void> => {
+    opened.write(new Uint8Array(SECTOR_BYTES).fill(letter), 0);
     disk.syncMs = { first: ms, last: ms };
-    return file.sync().then(() => void ended.push(String.fromCharCode(letter)));
+    return opened.sync().then(() => void ended.push(String.fromCharCode(letter)));
   };
-  const syncs = [write(98, 0, 9), write(99, 0, 1)];
+  const syncs = [write(await disk.open("f"), 98, 9), write(await disk.open("f"), 99, 1)];
   file.write(new Uint8Array(SECTOR_BYTES).fill(100), SECTOR_BYTES);
   await time.finish(Promise.all(syncs));
   assertEquals(ended, ["c", "b"]);
   assertEquals(sectors(disk), "cdaa");
   disk.powerCut();
   assert(["caaa", "cdaa"].includes(sectors(disk)), sectors(disk));
+});
+
+Deno.test("an open file must not be used until its sync has ended", async () => {
+  const { disk, time } = await synced(1);
+  const file = await disk.open("f");
+  const sync = file.sync();
+  assertThrows(() => file.read(new Uint8Array(1), 0), InvariantError, "during its sync");
+  assertThrows(() => file.write(new Uint8Array(1), 0), InvariantError, "during its sync");
+  assertThrows(() => file.size(), InvariantError, "during its sync");
+  assertThrows(() => file.sync(), InvariantError, "during its sync");
+  assertThrows(() => file.close(), InvariantError, "during its sync");
+  await time.finish(sync);
+  file.close();
 });
 
 Deno.test("onSync is called for each sync with unsynced data, while it is in progress", async () => {

@@ -9,6 +9,7 @@ import { DELETED } from "../../../src/storage/deleted.ts";
 import type { Block } from "../../../src/storage/table/block.ts";
 import { hashCount, hashOf } from "../../../src/storage/table/bloom.ts";
 import { Cache } from "../../../src/base/cache.ts";
+import { writeTables } from "../../../src/storage/levels/write_tables.ts";
 import { type BlockCache, Table } from "../../../src/storage/table/table.ts";
 import { TableWriter } from "../../../src/storage/table/table_writer.ts";
 
@@ -119,6 +120,27 @@ Deno.test("A table with many keys is completed in several steps", async () => {
   let pauseCount = 0;
   await writer.finish(() => Promise.resolve(pauseCount++));
   assert(pauseCount > 20, `${pauseCount} pauses`);
+});
+
+Deno.test("A table of over 4 MiB is synced in parts, and is not written during those syncs", async () => {
+  let syncCount = 0;
+  const disk = new SimDisk({
+    random: new Random(1),
+    // End each sync only after all pending promises, so that a writer that does not wait for it gets ahead.
+    after: (_delayMs, run) => setTimeout(run),
+    onSync: () => syncCount++,
+  });
+  const keys = ["b", "c", "d", "e"] as ByteString[];
+  const cursor = {
+    key: "a" as ByteString | undefined,
+    value: new Uint8Array(1024 * 1024),
+    next(): void {
+      this.key = keys.shift();
+    },
+  };
+  const options = { bitsPerKey: 10, sequence: 3, tableBytes: Infinity, isOldest: false, nextNumber: () => 7 };
+  assertEquals(await writeTables(disk, cursor, options, () => Promise.resolve(1)), [7]);
+  assertEquals(syncCount, 2);
 });
 
 for (const bitsPerKey of [5, 10, 15]) {
