@@ -108,7 +108,7 @@ export const REPLICA_EXITS: readonly ExitMeaning[] = [
     codes: ["corrupt"],
     meaning:
       "its data is damaged: the message names file and offset, and --rebuild refills the replica; or its data " +
-      "directory was removed while it ran",
+      "directory was removed or replaced while it ran",
   },
   { exit: 64, codes: [], meaning: "a flag, the cluster file or the data directory cannot be used" },
   {
