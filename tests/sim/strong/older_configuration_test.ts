@@ -501,7 +501,7 @@ Deno.test("H32: a restore that an alarm and a crash have interrupted does not ma
   assertMatch(story.cluster.stage("r3").status().reason ?? "", /has later entries/);
 });
 
-Deno.test("H32: a copy that an earlier restore went on without warns of the loss of all writes since that one", () => {
+Deno.test("H32: a copy that an earlier restore went on without warns of the loss of every write that it lacks", () => {
   const story = storyWithValue();
   const copies = ALL.map((id) => story.cluster.stage(id).copyDirectory());
   story.put("given up");
@@ -515,7 +515,57 @@ Deno.test("H32: a copy that an earlier restore went on without warns of the loss
   putBackLonger();
   story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^value between the restores/);
-  assertMatch(story.cluster.stage("r3").status().reason ?? "", /lose all writes since the earlier restore/);
+  assertMatch(story.cluster.stage("r3").status().reason ?? "", /lose every write that this copy lacks/);
+});
+
+/**
+ * Makes two histories with the same terms. r1's copy has the put of "newer". r2 and r3 run from copies that are older
+ * by one election, without `--restore`, and get `values`. All replicas are down afterwards.
+ */
+function twoHistories(values: readonly string[]): Story {
+  const story = storyWithValue();
+  const { cluster } = story;
+  const term = (): number => cluster.stage("r2").status().groups![0]!.term;
+  const copies = ["r2", "r3"].map((id) => cluster.stage(id).copyDirectory());
+  story.restart(ALL, { isRestored: false });
+  story.put("newer");
+  cluster.tick(1500);
+  const newerTerm = term();
+  for (const id of ALL) cluster.crash(id);
+  for (const putBack of copies) putBack();
+  story.restart(["r2", "r3"], { isRestored: false });
+  for (const value of values) {
+    assertMatch(story.ask("r2", { op: "put", keyspace: "locks", key: "b", value }), /^written/);
+  }
+  cluster.tick(1500);
+  assertEquals(term(), newerTerm, "both histories must end in the same term");
+  for (const id of ["r2", "r3"]) cluster.crash(id);
+  return story;
+}
+
+for (const values of [["one"], ["one", "two", "three"]]) {
+  Deno.test(`H32: a restore asks if old copies have used the newest copy's term for ${values.length} other puts`, () => {
+    const story = twoHistories(values);
+    story.restart(ALL, { isRestored: true });
+    assertMatch(story.get(), /^no_leader/);
+    assertMatch(ALL.map((id) => story.cluster.stage(id).status().reason).join(), /contradict each other/);
+    story.cluster.restart("r1", { acceptLoss: ["locks"] });
+    story.cluster.tick(8000);
+    assertMatch(story.get(), /^value newer/);
+  });
+}
+
+Deno.test("H32: a late copy is kept if a restore went on from another write with the same term and index", () => {
+  const story = twoHistories(["one", "two"]);
+  const { cluster } = story;
+  const putBackNewer = cluster.stage("r1").copyDirectory();
+  cluster.stage("r1").disk.entries.clear();
+  story.restart(ALL, { isRestored: true });
+  assertMatch(story.get(), /^value kept/);
+  for (const id of ALL) cluster.crash(id);
+  putBackNewer();
+  story.restart(ALL, { isRestored: true });
+  assertMatch(cluster.stage("r1").status().reason ?? "", /restored without the copy of r1/);
 });
 
 Deno.test("H32: a restore ends although an alarm comes during its write, which the disk refuses", () => {

@@ -49,6 +49,14 @@ export function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "i
   return applied.stamp;
 }
 
+/** The writes that a log still has, oldest first. */
+export function keptWrites(log: RaftLog<Command>): { readonly index: number; readonly stamp: Stamp }[] {
+  const first = log.begin.index + 1;
+  return log.entriesFrom(first).flatMap(({ command }, at) =>
+    command !== undefined && "stamp" in command ? [{ index: first + at, stamp: command.stamp }] : []
+  );
+}
+
 /**
  * Adds the stamp to a proposal. Single writes are copied without an object spread. Why: spreading takes
  * several times as long.
