@@ -130,3 +130,26 @@ Deno.test("The operator removes a lost machine although the same change cannot c
   const { members, keyspaces } = run.replicas[0]!.config;
   assertEquals([members.length, [...keyspaces.keys()]], [3, ["main"]]);
 });
+
+Deno.test("The simulator stops a founder that was removed, and whose second addition was cancelled", async () => {
+  const [few, all] = [["r2", "r3", "r4"], ["r1", "r2", "r3", "r4"]];
+  const scenario = parseScenario({
+    name: "cancelled return",
+    phases: { faults_ms: 16_000, rest_ms: 8000 },
+    cluster: { replicas: 4, keyspace: { main: { keys: "text", replication: 3 } } },
+    change: [{ members: few }, { members: all }, { members: few }],
+    step: [{ client: 1, coordinator: "r2", at_ms: 500, op: "put", key: "a", value: "v" }],
+    fault: [
+      { kind: "move", change: 1, at_ms: 1000 },
+      // r1 starts with an empty disk, and learns of neither its addition nor the cancellation.
+      { kind: "partition", replicas: ["r1"], at_ms: 7000, for_ms: 8000 },
+      { kind: "move", change: 2, at_ms: 8000 },
+      { kind: "move", change: 3, at_ms: 9500 },
+    ],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const run = new SimRun(scenario.value);
+  const { findings } = await run.run();
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+  assert(run.replicas[0]!.isDown, "r1 still runs");
+});
