@@ -134,3 +134,33 @@ Deno.test({
     assertEquals(lost.length, 1);
   },
 });
+
+Deno.test("an HTTP request that outlasts the replica gets its status without a read of the closed store", async () => {
+  const dataDirectory = await Deno.makeTempDir();
+  const ports = freePorts("r1");
+  const config = configOf({ ports });
+  const host = await Host.start({
+    config,
+    id: "r1",
+    dataDirectory,
+    log: { write: () => {} },
+    halt: () => {},
+  });
+  try {
+    await host.ready;
+    const connection = await Connection.open({ host: "127.0.0.1", port: ports.r1, timeoutMs: 10_000 });
+    // The put replaces the oldest tombstone, so that the next full status must search the store for the other one.
+    const requests = [{ op: "delete", key: 1 }, { op: "delete", key: 2 }, {
+      op: "put",
+      key: 1,
+      value: "x",
+    }] as const;
+    for (const request of requests) assert((await connection.request(request, { timeoutMs: 10_000 })).ok);
+    connection.close();
+  } finally {
+    await host.stop();
+    await Deno.remove(dataDirectory, { recursive: true });
+  }
+  // The routes read this getter. One that adds a member keeps polling it after its connection has closed.
+  assertEquals(host.status.peers, []);
+});
