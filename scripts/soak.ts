@@ -7,6 +7,7 @@ import { flagText } from "./sim/draw_flags.ts";
 import { describeKept, keepFailure } from "./sim/failure_directory.ts";
 import { previousRelease } from "./sim/previous_release.ts";
 import { describeMarks, listMarks } from "./soak/mark_list.ts";
+import { brokenRun, type RunSummary } from "./soak/run_summary.ts";
 import { EXIT_STOPPED, runSeed, runShare, SoakProcesses } from "./soak/soak_processes.ts";
 import { parseSoakOptions, type SoakOptions, USAGE } from "./soak/soak_options.ts";
 import { describeSoak, runsToShrink, SoakTally } from "./soak/soak_tally.ts";
@@ -45,7 +46,7 @@ async function soak(options: SoakOptions): Promise<number> {
   let runCount = 0;
   let failedCount = 0;
   let progressMs = beganMs + FIRST_PROGRESS_MS;
-  const processes = new SoakProcesses(new URL(import.meta.url), options, (run) => {
+  const onRun = (run: RunSummary): void => {
     tally.add(run);
     runCount++;
     if (run.wrong !== undefined) {
@@ -57,6 +58,9 @@ async function soak(options: SoakOptions): Promise<number> {
     const rate = (runCount / secondsSoFar()).toFixed(1);
     const total = seeds === Infinity ? "" : ` of ${seeds}`;
     printError(`${runCount}${total} seeds, ${failedCount} failed, ${rate} seeds/s`);
+  };
+  const processes = new SoakProcesses(new URL(import.meta.url), options, onRun, {
+    onDeath: (seed, cause) => onRun(brokenRun(seed, cause)),
   });
   processes.stopOnSignal();
   const isComplete = await processes.ended();

@@ -26,6 +26,7 @@ ${flagLines(FLAGS).join("\n")}
 
 The soak prints one line for each seed that fails, with the command that runs the seed again. At the end it lists the marks
 (rare branches of the code) that no run reached. Then it shrinks the first failures and writes them to directories in failure/.
+If a worker process dies, its seed counts as failed, and a new worker runs the remaining seeds.
 Progress goes to stderr. Ctrl-C ends the soak early and prints the results so far, without shrinking.
 
 With --planted, the soak searches for each bug three times, each time beginning with a different seed. It leaves out
@@ -57,7 +58,7 @@ export interface SoakOptions {
   readonly isJson: boolean;
   readonly isHelp: boolean;
   /**
-   * The index of this worker process, which determines the worker's seeds. Undefined in the parent process.
+   * The first seed of this worker process, as an offset from `from`. Undefined in the parent process.
    */
   readonly share: number | undefined;
 }

@@ -100,3 +100,32 @@ Deno.test("A soak finds its script when the path of the repository contains spac
     await Deno.remove(directory, { recursive: true });
   }
 });
+
+Deno.test("A soak names the seed of a worker that dies, and runs the other seeds", async () => {
+  const directory = await Deno.makeTempDir();
+  try {
+    const script = join(directory, "share.ts");
+    await Deno.writeTextFile(
+      script,
+      `for (let seed = 100 + Number(Deno.args.at(-1)); seed < 107; seed += 2) {
+        if (seed === 102 || seed === 106) Deno.exit(1);
+        if (seed === 101) Deno.kill(Deno.pid, "SIGKILL");
+        console.log(JSON.stringify({ seed }));
+      }`,
+    );
+    const options = parseSoakOptions(["--from", "100", "--seeds", "7", "--cores", "2"]);
+    const passed: number[] = [];
+    const died: number[] = [];
+    const processes = new SoakProcesses(toFileUrl(script), options, ({ seed }) => passed.push(seed), {
+      onDeath: (seed) => died.push(seed),
+    });
+    const isComplete = await processes.ended();
+    assertEquals({ passed: passed.sort(), died: died.sort(), isComplete }, {
+      passed: [100, 103, 104, 105],
+      died: [101, 102, 106],
+      isComplete: true,
+    });
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
