@@ -46,7 +46,7 @@ export class Gossip {
    * no count is known.
    */
   readonly #lastHeartbeatMs: number[];
-  readonly #settings: { readonly intervalMs: number };
+  #intervalMs: number;
   readonly #draw: () => number;
   /** The peers that have not been selected yet in the current gossip round. */
   #round: ReplicaId[] = [];
@@ -70,8 +70,13 @@ export class Gossip {
     this.#self = this.#indexes.get(options.selfId)!;
     this.#counts = this.#ids.map((id) => (before && before.#counts[before.#indexes.get(id) ?? -1]) ?? 0);
     this.#lastHeartbeatMs = this.#ids.map((id) => before?.lastHeartbeatMs(id) ?? -Infinity);
-    this.#settings = options;
+    this.#intervalMs = options.intervalMs;
     this.#draw = options.draw;
+  }
+
+  /** Changes the heartbeat interval, also for the pause that is in progress. */
+  changeInterval(intervalMs: number): void {
+    this.#intervalMs = intervalMs;
   }
 
   /**
@@ -124,7 +129,7 @@ export class Gossip {
    */
   partners(nowMs: number, mayTalk: (id: ReplicaId) => boolean): ReplicaId[] {
     const partners: ReplicaId[] = [];
-    const pauseMs = this.#settings.intervalMs / PARTNERS;
+    const pauseMs = this.#intervalMs / PARTNERS;
     // Catch up on at most one interval. Why: after a process pause, sending all missed heartbeats would cause
     // a burst.
     this.#turnMs = Math.max(this.#turnMs, nowMs - PARTNERS * pauseMs);
@@ -139,7 +144,7 @@ export class Gossip {
 
   /** The time at which `partners` selects the next peer. */
   get turnMs(): number {
-    return this.#turnMs + this.#settings.intervalMs / PARTNERS;
+    return this.#turnMs + this.#intervalMs / PARTNERS;
   }
 
   /**
@@ -147,7 +152,7 @@ export class Gossip {
    * `partners` does not return a burst of peers when gossip resumes.
    */
   skip(nowMs: number): void {
-    this.#turnMs = Math.max(this.#turnMs, nowMs - this.#settings.intervalMs / PARTNERS);
+    this.#turnMs = Math.max(this.#turnMs, nowMs - this.#intervalMs / PARTNERS);
   }
 
   #next(mayTalk: (id: ReplicaId) => boolean): ReplicaId | undefined {

@@ -133,6 +133,8 @@ export class PeerLink {
    */
   #isWaiting = false;
   #silentMs = 0;
+  /** The limit of `#silentMs` at the last call of `sweep`. */
+  #silenceMsMax = 0;
   #sweptMs = 0;
   #wake: () => void = () => {};
   #lastReason = "";
@@ -291,6 +293,10 @@ export class PeerLink {
     if (nowMs >= this.#deadlineMs) (this.#channel ?? this.#race)?.close(TOO_LATE);
     if (this.#isUp && !this.#isSecure && nowMs >= this.#encryptMs) this.#encrypt(nowMs);
     const silenceMs = silenceMsMax(this.#context.settings.failureTimeoutMs);
+    // Count the silence anew if the failure timeout was lowered. Otherwise a healthy link would close before
+    // `onSilent` has asked the peer for a heartbeat.
+    if (silenceMs < this.#silenceMsMax) this.#silentMs = 0;
+    this.#silenceMsMax = silenceMs;
     this.#silentMs = this.#isWaiting ? this.#silentMs + Math.min(nowMs - this.#sweptMs, SWEEP_MAX_MS) : 0;
     this.#sweptMs = nowMs;
     if (this.#silentMs >= silenceMs) this.#channel?.close("no answer in time");

@@ -4,7 +4,7 @@
  * @module
  */
 import { Random } from "../../src/base/random.ts";
-import { FailureDetector } from "../../src/membership/failure_detector.ts";
+import { FailureDetector, type Pace } from "../../src/membership/failure_detector.ts";
 import type { HeartbeatCounts } from "../../src/membership/gossip.ts";
 
 const TICK_MS = 25;
@@ -90,6 +90,11 @@ export class Detectors {
   /** Lets a stopped member continue. */
   resume(id: string): void {
     this.#members.get(id)!.isRunning = true;
+  }
+
+  /** Lets one member take a new heartbeat interval and failure timeout. */
+  setPace(id: string, pace: Pace): void {
+    this.#members.get(id)!.detector.setPace(pace, this.nowMs);
   }
 
   /** Loses all messages between two members until `mend`. */

@@ -415,3 +415,39 @@ Deno.test("output is written after the delay, counts as queued until then, and i
   channel.flush();
   assertEquals(written, ["one\n", "four\n"]);
 });
+
+Deno.test("a link that has waited for an answer stays up when failure_timeout_ms falls below that wait", async () => {
+  const config = configOf({ ports: freePorts("r1", "r2"), settings: PATIENT });
+  // The test runs the sweeps of r1, and moves the clock between them.
+  const chores: (() => void)[] = [];
+  const repeat = (_everyMs: number, chore: () => void): () => void => {
+    chores.push(chore);
+    return () => {};
+  };
+  await using r1 = new FakeReplica(config, "r1", { repeat });
+  await using r2 = new FakeReplica(config, "r2");
+  await r1.until(() => r1.links.includes("r2 up"));
+  await r2.until(() => r2.links.includes("r1 up"));
+  const sweepFor = (ms: number): void => {
+    for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 200) for (const chore of chores) chore();
+  };
+  const { now } = performance;
+  let nowMs = performance.now();
+  performance.now = () => nowMs;
+  using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
+  // r2 answers no heartbeat.
+  r1.transport.send({ to: ["r2"], message: heartbeat(1) });
+  r1.transport.flush();
+  sweepFor(5000);
+  Object.assign(config.settings, { failureTimeoutMs: 1000, heartbeatIntervalMs: 250 });
+  sweepFor(1000);
+  r1.transport.send({ to: ["r2"], message: heartbeat(2) });
+  r1.transport.flush();
+  await eventually(() => r2.messages.length === 2 || r1.links.includes("r2 down"), {
+    ...SOON,
+    what: "an outcome",
+  });
+  assert(!r1.links.includes("r2 down"), "the link was closed");
+  sweepFor(2000);
+  await r1.until(() => r1.links.includes("r2 down"));
+});
