@@ -33,6 +33,11 @@ export class OnceWindow {
     return this.#next - this.#first === this.#open.length;
   }
 
+  /** All writes with lower numbers have ended. */
+  get ackedBelow(): number {
+    return this.#first;
+  }
+
   /** Begins a write and returns its number; undefined if `isFull`. */
   begin(): number | undefined {
     if (this.isFull) return undefined;

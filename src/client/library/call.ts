@@ -73,8 +73,8 @@ export type CallState =
   /** Is part of the next request. */
   | "batched"
   /**
-   * Waits for a connection, for the client's registration in a strong keyspace, for a reading of the replicas' clock,
-   * or for a leader.
+   * Waits for a connection, for the client's registration or a seal in a strong keyspace, for a reading of the
+   * replicas' clock, or for a leader.
    */
   | "preparing"
   | "sent"
