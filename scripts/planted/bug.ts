@@ -13,7 +13,15 @@ export interface SourceChange {
 }
 
 /** A checker of histories, of calls or of rest, or the simulator's own checks of the replicas. */
-export type Judge = JudgeName | "healthy" | "outage" | "read_your_writes" | "watches" | "rest" | "simulator";
+export type Judge =
+  | JudgeName
+  | "healthy"
+  | "outage"
+  | "read_your_writes"
+  | "watches"
+  | "write_order"
+  | "rest"
+  | "simulator";
 
 /** One planted bug. */
 export interface Bug {

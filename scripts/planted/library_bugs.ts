@@ -3,6 +3,7 @@ import type { Bug } from "./bug.ts";
 
 const ORDER_TEST = "tests/sim/library/order_test.ts";
 const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
+const STRONG_ORDER_TEST = "tests/sim/library/strong_order_test.ts";
 const BACKLOG_TEST = "tests/sim/library/backlog_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
@@ -62,6 +63,27 @@ export const LIBRARY_BUGS = {
     test: ORDER_TEST,
     testName: "an aborted put",
     changes: [{ file: KEY_ORDER, find: "else if (stamp !== undefined) this.#onLifted(stamp);", put: "" }],
+  },
+  strong_write_passes_fence: {
+    judge: "write_order",
+    draw: { library: true, mode: "strong" },
+    test: STRONG_ORDER_TEST,
+    testName: "a later put, while an older write is open",
+    changes: [{ file: KEY_ORDER, find: "passableMs: Infinity,", put: "passableMs: 0," }],
+  },
+  former_name_not_sealed: {
+    test: STRONG_ORDER_TEST,
+    testName: "after a minute without writes",
+    changes: [{
+      file: "client/library/abandoned_writes.ts",
+      find: "if (window.ackedBelow > abandoned.first) return window;",
+      put: "",
+    }],
+  },
+  strong_retry_waits_for_fence: {
+    test: STRONG_ORDER_TEST,
+    testName: "is sent again although",
+    changes: [{ file: KEY_ORDER, find: "&& call.execution !== undefined", put: "&& false" }],
   },
   write_follows_on_any_route: {
     test: ORDER_TEST,

@@ -37,7 +37,18 @@ Deno.test("Each judge has a planted bug to find", () => {
   const judges = new Set(SEARCHED_BUGS.map((name) => bugOf(name).judge));
   assertEquals(
     judges,
-    new Set([...JUDGES, "healthy", "outage", "rest", "simulator", "watches", "read_your_writes"] as const),
+    new Set(
+      [
+        ...JUDGES,
+        "healthy",
+        "outage",
+        "rest",
+        "simulator",
+        "watches",
+        "read_your_writes",
+        "write_order",
+      ] as const,
+    ),
   );
 });
 

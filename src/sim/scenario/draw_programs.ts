@@ -5,7 +5,7 @@
  */
 import { Random } from "../../base/random.ts";
 import { CUT_OFF_MS } from "./draw_sickness.ts";
-import type { Scenario, Step } from "./scenario.ts";
+import type { Fault, Scenario, Step } from "./scenario.ts";
 
 /** About this many of the scenario's steps are kept. Bursts and repeated calls then roughly double the number. */
 const PLAIN_STEPS_MAX = 260;
@@ -26,6 +26,12 @@ const ABORTS_MS = [1, 3, 20, 200];
  */
 const STALL_MS_MIN = 1000;
 
+/** The client number of the first program of `quietDuringStall`. No other step uses these programs. */
+const FIRST_QUIET = 400;
+
+/** Time limits of which an election may take more than half, but not all. */
+const ELECTION_LIMITS_MS = [700, 1000, 1400];
+
 export function withPrograms(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "programs");
   const balancer = random.chance(BALANCER_PER_MILLE);
@@ -41,6 +47,7 @@ export function withPrograms(scenario: Scenario): Scenario {
     ...stalls.slice(0, 2).flatMap(({ atMs }) => habits.duringStall(atMs)),
     ...habits.busyWatches(random.between(2000, 15_000)),
     ...habits.busyWatches(random.between(15_000, 30_000)),
+    ...stalls.slice(0, 2).flatMap((stall, index) => habits.quietDuringStall(stall, FIRST_QUIET + index)),
   ];
   return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
 }
@@ -136,6 +143,30 @@ class Habits {
       if (strong === undefined || typeof strong.key !== typeof eventual.key) return steps;
       return [...steps, at({ ...strong, key: eventual.key }, "put", 300), at(strong, "put", 310)];
     });
+  }
+
+  /**
+   * Generates the steps of a program whose coordinator stalls, and may be the leader of a strong keyspace. While a put
+   * of one key is open, a put of another key times out, and the program puts that key again. It then writes nothing
+   * more, because any further write would make the keyspace refuse the put that has timed out.
+   */
+  quietDuringStall({ atMs, replicas }: Fault, client: number): Step[] {
+    const beginMs = atMs - 1000;
+    const strong = this.#sample(beginMs, { isStrong: true });
+    if (strong === undefined) return [];
+    const other = this.#plain.find(({ keyspace, key }) => keyspace === strong.keyspace && key !== strong.key);
+    if (other === undefined) return [];
+    const put = (key: Step["key"], stepMs: number): Step => ({
+      ...this.#like({ ...strong, client, key }, "put", stepMs),
+      coordinator: replicas[0] ?? "",
+      isConcurrent: true,
+    });
+    return [
+      put(other.key, beginMs),
+      put(other.key, atMs + 10),
+      { ...put(strong.key, atMs + 20), timeoutMs: 100 },
+      { ...put(strong.key, atMs + 200), timeoutMs: this.#random.pick(ELECTION_LIMITS_MS) },
+    ];
   }
 
   /**
