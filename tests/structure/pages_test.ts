@@ -173,3 +173,15 @@ Deno.test("The manual explains every alert rule", async () => {
   const alertsIn = async (path: string): Promise<unknown> => (await pageOf(path)).match(/\bQuartet[A-Z]\w+/g);
   assertEquals(await alertsIn("src/manual/monitoring.md"), await alertsIn("scripts/lab/alerts.yml"));
 });
+
+Deno.test("No page, message or script uses curl --json, which the curl 7.81 of Ubuntu 22.04 lacks", async () => {
+  const paths = [join(ROOT, "README.md")];
+  for (const folder of ["src", "scripts", ".ci", ".github"]) {
+    paths.push(...await Array.fromAsync(filesIn(join(ROOT, folder))));
+  }
+  // A command continues after a backslash, and ends at a pipe, a semicolon, `&&` or a back quote.
+  const command = /\bcurl\b(?:\\\r?\n|(?!&&)[^\n|;`])*\s--json\b/;
+  const found = paths.filter((path) => !path.endsWith("changelog.md"))
+    .filter((path) => command.test(Deno.readTextFileSync(path)));
+  assertEquals(found.map((path) => relative(ROOT, path)), []);
+});

@@ -204,7 +204,8 @@ Deno.test({
     const delay = ["fault", "delay", idOfAddress("127.0.0.1:3000"), "1ms", "--for", "10m"];
     assertEquals((await client(...delay)).code, 0);
     const peer = '{"peer_url":"http://192.0.2.1:3001"}';
-    const joined = await machine.run(here, "curl", "-sS", "127.0.0.1:3000/peers", "--json", peer);
+    const body = ["-H", "Content-Type: application/json", "-d", peer];
+    const joined = await machine.run(here, "curl", "-sS", "127.0.0.1:3000/peers", ...body);
     assertStringIncludes(joined.stdout + joined.stderr, "is a member now");
     assertStringIncludes((await client(...delay)).stderr, "they also need QUARTET_SECRET");
     const log = (): string => Deno.readTextFileSync(`${here}/PORT=3000.log`);
