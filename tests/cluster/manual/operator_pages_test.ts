@@ -20,7 +20,7 @@ const NOT_RUN = {
 
 const IDS = ["r1", "r2", "r3"];
 
-/** Each line of the shell blocks; that for Kubernetes and each other block as a whole. `client_pages_test.ts` runs console blocks. */
+/** Each command of the shell blocks; that for Kubernetes and each other block as a whole. `client_pages_test.ts` runs console blocks. */
 const EXAMPLES = [
   "operation",
   "monitoring",
@@ -35,7 +35,7 @@ const EXAMPLES = [
   .flatMap((name) => [...manualPage(name)!.matchAll(/^```(\w*)\n([^]*?)\n```$/gm)])
   .filter(([, kind]) => kind !== "console")
   .flatMap(([, kind, code]) =>
-    kind === "sh" && !code!.includes("kubectl") ? code!.replaceAll(/ +# .*/g, "").split("\n") : [code!]
+    kind === "sh" && !code!.includes("kubectl") ? code!.replaceAll(/ +# .*/g, "").split(/(?<!\\)\n/) : [code!]
   );
 
 const unused = new Set(EXAMPLES);
