@@ -59,7 +59,9 @@ async function writeOutTypes(name: string, copy: string): Promise<void> {
 
 /** The TypeScript type of a JSON Schema. */
 function typeText(schema: unknown): string {
-  const { title, enum: values, type, items, properties, additionalProperties, required } = Object(schema);
+  const { title, const: constant, enum: values, type, items, properties, additionalProperties, required } =
+    Object(schema);
+  if (constant !== undefined) return JSON.stringify(constant);
   if (title ?? values) return title ?? values.map((value: unknown) => JSON.stringify(value)).join(" | ");
   if (items) return `readonly (${typeText(items)})[]`;
   if (additionalProperties) return `Readonly<Record<string, ${typeText(additionalProperties)}>>`;

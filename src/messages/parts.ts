@@ -17,7 +17,9 @@ export const view = where(text(), (hash) => /^[0-9a-f]{16}$/.test(hash));
  * The fields with which a request and its answer begin. `round` identifies a request within the sending process, and
  * the answer carries the same number.
  */
-export function head<const Type>(type: Type): { readonly type: Shape<Type>; readonly round: Shape<number> } {
+export function head<const Type extends string>(
+  type: Type,
+): { readonly type: Shape<Type>; readonly round: Shape<number> } {
   return { type: oneOf([type]), round: count() };
 }
 

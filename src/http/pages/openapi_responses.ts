@@ -1,6 +1,6 @@
 /** The responses of routes in the OpenAPI document: their statuses, descriptions and schemas. @module */
 import { ERRORS } from "../../protocol/error_codes.ts";
-import type { JsonObject } from "./openapi_fields.ts";
+import { BYTES_BODY, type JsonObject } from "./openapi_fields.ts";
 
 /** The description of each HTTP status. A status with several error codes describes each code. */
 const DESCRIPTIONS: Readonly<Record<number, string>> = {
@@ -110,7 +110,8 @@ export function conditionalReadResponses(
     description,
     content: {
       ...content,
-      ...(hasBytes && { "application/octet-stream": {}, "text/plain": { schema: { type: "string" } } }),
+      ...(hasBytes &&
+        { "application/octet-stream": BYTES_BODY, "text/plain": { schema: { type: "string" } } }),
     },
   };
   return {

@@ -7,7 +7,7 @@ import type { KeyRequest } from "../../protocol/request.ts";
 import { wrongField } from "../../protocol/fields.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parseTtl } from "../../transport/codec/ttl.ts";
-import { AS, LEVEL, parametersOf, SESSION, TTL, TTL_MS } from "../pages/openapi_fields.ts";
+import { AS, BYTES_BODY, LEVEL, parametersOf, SESSION, TTL, TTL_MS } from "../pages/openapi_fields.ts";
 import { EXPIRE_RESPONSES, jsonBody } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, malformed } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
@@ -93,7 +93,7 @@ function valueRoutes(backend: Backend): Route[] {
         content: {
           ...jsonBody("Put").content,
           "text/plain": { schema: { type: "string" } },
-          [BYTES]: {},
+          [BYTES]: BYTES_BODY,
         },
       },
     },
