@@ -77,7 +77,12 @@ Deno.test("An invalid request gets an error with the wrong value, and does not r
   const cases:
     readonly (readonly [string, string, { headers?: Record<string, string>; body?: unknown }, RegExp])[] = [
       ["PUT", KEY, {}, /^400 "value" is missing; allowed: a well-formed string$/],
-      ["PUT", KEY, { body: { value: 7 } }, /^400 "value" is 7; allowed: a well-formed string$/],
+      [
+        "PUT",
+        KEY,
+        { body: { value: 7 } },
+        /^400 "value" is 7; allowed: a string, or any JSON with \?as=json$/,
+      ],
       ["PUT", KEY, { body: { value: "x", level: "MOST" } }, /^400 "level" is "MOST"; allowed: ONE, TWO/],
       [
         "PUT",

@@ -1,5 +1,5 @@
 /** Tests of JSON and binary values: `src/http/routes/value_forms.ts`. @module */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { StagedApi } from "./staged_api.ts";
 
 const KEY = "/v1/keyspaces/main/keys/7";
@@ -17,6 +17,57 @@ Deno.test("as=json stores any JSON in any keyspace, and returns it as JSON", asy
   const exact = '{"value":{"id":12345678901234567890}}';
   await http.ask("PUT", `${KEY}?as=json`, { body: exact, headers: { "Content-Type": "application/json" } });
   assertMatch((await http.answer("GET", `${KEY}?as=json`)).body, /^\{"value":\{"id":12345678901234567890\},/);
+});
+
+Deno.test("Keys, items and batches store each number of a JSON value as it was written", async () => {
+  const http = new StagedApi();
+  const key = "/v1/keyspaces/items/keys/n";
+  const headers = { "Content-Type": "application/json" };
+  const numbers = "20.0 450.50 -0 -0.0 0.0 1E2 1e+21 0.0000001 9007199254740993 7 0.1".split(" ");
+  const values = numbers.flatMap((number) => [number, `[1,${number}]`, `{"a":"[1.0]","b":${number},"c":2}`]);
+  for (const value of values) {
+    const put = `{"op":"put","key":"n","value":${value}}`;
+    const requests = [
+      ["PUT", `${key}?as=json`, `{"value":${value}}`],
+      ["PUT", "/items/n", `{ "value" :\n\t${value}\r\n}`],
+      ["POST", "/v1/batch?keyspace=items&as=json", `[${put}]`],
+      ["POST", "/v1/batch", `{"keyspace":"items","as":"json","requests":[${put}]}`],
+    ] as const;
+    for (const [method, target, body] of requests) {
+      await http.ask("DELETE", key);
+      await http.ask(method, target, { body, headers });
+      const read = await http.answer("GET", `${key}?as=json`);
+      assertEquals(read.body.split(',"coordinator"')[0], `{"value":${value}`, target);
+    }
+  }
+});
+
+Deno.test("A value that is no string is refused with the advice as=json, where that advice works", async () => {
+  const http = new StagedApi({ others: { ledger: { mode: "strong", keys: "text" } } });
+  for (const value of [{ a: 1 }, [1], 7, true, null]) {
+    const put = { op: "put", key: 7, value };
+    for (const query of ["", "?as=text"]) {
+      const single = await http.ask("PUT", KEY + query, { body: { value } });
+      const batch = await http.ask("POST", `/v1/batch${query}`, { body: [put] });
+      for (const { error } of [single.json, batch.json[0]]) {
+        assertMatch(error.message, /^"value" is .*; allowed: a string, or any JSON with \?as=json$/);
+      }
+    }
+    assertEquals((await http.ask("PUT", `${KEY}?as=json`, { body: { value } })).status, 200);
+    assertEquals((await http.ask("POST", "/v1/batch?as=json", { body: [put] })).json[0].error, undefined);
+  }
+  const value = { a: 1 };
+  const notHelped = [
+    ["PUT", KEY, {}],
+    ["POST", "/v1/keyspaces/ledger/txn", { then: [{ op: "put", key: "a", value }] }],
+    ["POST", "/v1/batch", [{ op: "get", key: 7, value }]],
+    ["POST", "/v1/batch?keyspace=ledger", [{ op: "put", key: "a", value: "x", expect: { value } }]],
+  ] as const;
+  for (const [method, target, body] of notHelped) {
+    const answer = await http.answer(method, target, { body });
+    assertMatch(answer.body, /"malformed_request"/);
+    assert(!answer.body.includes("as=json"), answer.body);
+  }
 });
 
 Deno.test("Bytes are stored as base64, and returned as bytes, by as=binary or by media type", async () => {

@@ -22,7 +22,7 @@ import {
   routesOfKey,
 } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
-import { binaryReply, encodeJsonValue, jsonReply, rawReply } from "./value_forms.ts";
+import { binaryReply, encodeJsonValue, jsonReply, nonTextFailure, rawReply } from "./value_forms.ts";
 
 /** The value formats (`as`), each with the body types that a put accepts and its response function. */
 const FORMS = {
@@ -112,6 +112,8 @@ function valueRoutes(backend: Backend): Route[] {
       }
       const problem = op === "put" && as === "json" ? encodeJsonValue(fields.value, request) : undefined;
       if (problem !== undefined) return problem;
+      const failure = nonTextFailure(fields.value.get("value"));
+      if (failure !== undefined) return errorResponse(failure);
       return await answerKey(backend, op, { keyspace, key }, { request, fields: fields.value, respond });
     },
   });
