@@ -29,7 +29,7 @@ interface Abandoned {
 const NO_VERSION = Number.MAX_SAFE_INTEGER;
 
 export class AbandonedWrites {
-  /** By the name of the client. */
+  /** By the name of the client. An entry stays until its name is sealed, which writes under the next name wait for. */
   readonly #byName = new Map<string, Abandoned>();
 
   add({ window, sequence }: NumberedWrite, keyspace: KnownKeyspace): void {
@@ -61,8 +61,11 @@ export class AbandonedWrites {
     return undefined;
   }
 
-  /** Called when the keyspace has applied a write or a seal that carried this `once`. */
-  onApplied({ client, acked_below }: Once): void {
+  /**
+   * Called when the keyspace has applied the seal that carried this `once`. The answer to an ordinary write cannot
+   * replace a seal: a retry may get the outcome of an earlier attempt, which was logged with a lower `acked_below`.
+   */
+  onSealed({ client, acked_below }: Once): void {
     const abandoned = this.#byName.get(client);
     if (abandoned === undefined) return;
     abandoned.first = Math.max(abandoned.first, acked_below);

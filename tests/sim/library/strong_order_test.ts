@@ -5,6 +5,7 @@ import { ONCE_OUTCOMES_MAX } from "../../../src/protocol/limits.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 const REPLICAS = ["r1", "r2", "r3"];
+const KEYSPACE = { ledger: { keys: "text", mode: "strong" } } as const;
 
 type Write = (kv: KvClient, options: CallOptions) => Promise<unknown>;
 
@@ -20,8 +21,7 @@ const WRITES: Readonly<Record<string, Write>> = {
 
 /** A cluster, and a client that has put "0" at "x". */
 async function start(seed: number): Promise<{ readonly cluster: SimCluster; readonly kv: KvClient }> {
-  const keyspace = { ledger: { keys: "text", mode: "strong" } } as const;
-  const cluster = await SimCluster.start({ seed, replicas: 3, keyspace });
+  const cluster = await SimCluster.start({ seed, replicas: 3, keyspace: KEYSPACE });
   const kv = await cluster.connect();
   for (let count = 0; count < 40; count++) await kv.put("x", "0");
   await cluster.advance(3000);
@@ -91,6 +91,56 @@ Deno.test("H35 a strong put that has timed out does not undo a put after a minut
   }
 });
 
+Deno.test("H35 a strong put that has timed out does not undo a later put, after a retry has joined its first attempt", async () => {
+  let testedCount = 0;
+  for (const seed of [1, 2, 3]) {
+    for (const replica of REPLICAS) {
+      await using cluster = await SimCluster.start({ seed, replicas: 3, keyspace: KEYSPACE });
+      await cluster.advance(2000);
+      if (replica === cluster.leader) continue;
+      const kv = await cluster.connect({ keyspace: "ledger" });
+      await kv.put("x", "0");
+      // Slow down the commit of "y", so that its retry finds the first attempt pending at the leader. Only the retry
+      // says that the put of "x" has ended, and the leader does not log the retry.
+      const others = REPLICAS.filter((id) => id !== replica);
+      cluster.fault({ kind: "slow_disk", replicas: others, firstMs: 3000, lastMs: 3000, forMs: 4000 });
+      const abandoned = putDuringFreeze(cluster, kv, replica, 80_000);
+      await cluster.advance(2);
+      await kv.put("y", "2", { timeout_ms: 15_000 });
+      await abandoned;
+      await cluster.advance(61_000);
+      if (await kv.get("x") === "0") testedCount++;
+      await kv.put("x", "2");
+      await cluster.advance(22_000);
+      assertEquals(await kv.get("x"), "2", `seed ${seed}, ${replica}`);
+    }
+  }
+  assert(testedCount > 0, "no put has waited in the frozen replica");
+});
+
+Deno.test("A client seals a former name once, however many of its writes have timed out", async () => {
+  const { cluster, kv } = await start(1);
+  await using _ = cluster;
+  const putIndex = async (): Promise<number> => {
+    await kv.put("x", "2");
+    await cluster.advance(1000);
+    const result = await cluster.request({ op: "status" }, { through: cluster.leader! });
+    assert(result.ok && result.value.kind === "status");
+    return result.value.status.groups![0]!.applied;
+  };
+  for (let round = 0; round < 3; round++) {
+    freezeLeader(cluster, 300);
+    await timeOutPut(kv);
+    await cluster.advance(3000);
+  }
+  const first = await putIndex();
+  await cluster.advance(61_000);
+  const second = await putIndex();
+  assertEquals(second - first, 3, "the log has a registration, a seal and the put");
+  await cluster.advance(61_000);
+  assertEquals(await putIndex() - second, 2, "the log has a registration and the put");
+});
+
 Deno.test("H35 a strong put that has timed out does not undo a put after thousands of other writes", async () => {
   const { cluster, kv } = await start(1);
   await using _ = cluster;
@@ -136,9 +186,25 @@ Deno.test("The first writes after a timeout and an idle minute get their own ans
   freezeLeader(cluster, 3000);
   await timeOutPut(kv);
   await cluster.advance(61_000);
-  const invalid = await assertRejects(() => kv.put("", "2"), QuartetError);
+  const invalid = await assertRejects(() => kv.put("\ud800", "2"), QuartetError);
   assertEquals([invalid.code, invalid.definite], ["malformed_request", true]);
   assertEquals(await kv.cas("x", { absent: true }, "2"), undefined, "x still exists");
+});
+
+Deno.test("A transaction that lacks a key gets its own message while a seal is due", async () => {
+  const { cluster, kv } = await start(1);
+  await using _ = cluster;
+  const refusal = async (): Promise<string> => {
+    const then = [{ op: "put", value: "a" }] as never;
+    return (await assertRejects(() => kv.transaction({ then }), QuartetError)).message;
+  };
+  freezeLeader(cluster, 3000);
+  await timeOutPut(kv);
+  await cluster.advance(61_000);
+  const message = await refusal();
+  // This put sends the seal.
+  await kv.put("x", "2");
+  assertEquals(message, await refusal());
 });
 
 Deno.test("A strong put is sent again although a later put of its key has timed out", async () => {
