@@ -29,6 +29,7 @@ import networking from "./networking.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
 import protocol from "./protocol.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
+import python from "./python.md" with { type: "text" };
 import recipes from "./recipes.md" with { type: "text" };
 import reconfiguration from "./reconfiguration.md" with { type: "text" };
 import reference from "./reference.md" with { type: "text" };
@@ -53,7 +54,7 @@ export interface Topic {
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Start: { tour, course, install, lab, experiments, teaching },
   Concepts: { concepts, guarantees },
-  Build: { applications, watches, failures, recipes, frameworks, http, protocol, proving },
+  Build: { applications, watches, failures, recipes, frameworks, python, http, protocol, proving },
   Operate: {
     operation,
     monitoring,

@@ -143,22 +143,6 @@ test("the library runs in a simulated cluster", async (t) => {
 });
 `;
 
-/** Runs a Python program while Node holds its lock, and again afterwards. */
-const BESIDE_PYTHON = `
-import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { connect } from "quartet-kv";
-const kv = await connect({ config: process.argv[1], keyspace: "ledger", discover: false, timeout_ms: 30_000 });
-const python = () => String(execFileSync("python3", ["-c", process.argv[2]]));
-const before = await kv.lock("report", { ttl: "1m" });
-assert.match(python(), /^someone else/);
-await before.release();
-const fencing = Number(/run 1, page 1, fencing (.+)/.exec(python())[1]);
-assert(before.fencing < fencing && fencing < (await kv.tryLock("report")).fencing);
-assert((await kv.entry("runs")).version.expires_ms > 0);
-kv.close();
-`;
-
 /** A CommonJS program that does not stop its cluster. */
 const FORGETFUL = `
 require("quartet-kv/testing").RealCluster.start({ replicas: 1 }).then(async (cluster) => {
@@ -281,21 +265,6 @@ Deno.test(
       "the manual's tests for Deno pass in an empty folder",
       () => runDenoExamples(join(folder, "made-client.tgz")),
     );
-    await t.step({
-      ...unless(await whyNoProgram("python3"), "the manual's Python program shares a lock with Node"),
-      fn: async () => {
-        await using strong = await RealCluster.start({
-          replicas: 1,
-          keyspace: { ledger: { keys: "text", mode: "strong" } },
-        });
-        const page = await Deno.readTextFile(join(ROOT, "src/manual/http.md"));
-        const program = /^# report\.py[^]*?(?=^```$)/m.exec(page)![0].replace(
-          "http://127.0.0.1:8411",
-          strong.url("r1"),
-        );
-        await run(folder, "node", "--input-type=module", "--eval", BESIDE_PYTHON, strong.config, program);
-      },
-    });
     await t.step("a program that does not stop its cluster exits, and leaves nothing", async () => {
       const output = await run(folder, "node", "--eval", FORGETFUL);
       const [, pid, directory] = /^(\d+) (.+)\n$/.exec(output)!;

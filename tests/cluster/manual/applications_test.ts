@@ -99,8 +99,9 @@ async function http(terminal: Terminal): Promise<void> {
   assertMatch(await terminal.run(requests), /"value": ?"hello"/);
   assertEquals(await terminal.run("quartet client get tickets --keyspace ledger"), "1\n");
   await terminal.run(programWith("if 'counted/"), 3);
-  terminal.save("report.py", programWith("# report.py"));
-  assertMatch(await terminal.run("python3 report.py"), /^run 1, page 1, fencing \d+$/m);
+  await terminal.run("quartet help quartet.py > quartet.py");
+  terminal.save("hello.py", blocksIn("python", manualPage("python")!)[0]!);
+  assertMatch(await terminal.run("python3 hello.py"), /^Ann\nNone\n/);
 }
 
 /** Two workers share the queue, and each command runs once. */

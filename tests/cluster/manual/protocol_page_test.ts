@@ -1,9 +1,7 @@
-/** Runs the requests and the Python client of the manual's page on the protocol, on a local cluster. @module */
+/** Runs the requests and the Python example of the manual's page on the protocol, on a local cluster. @module */
 import { assert, assertEquals } from "@std/assert";
-import { join } from "@std/path";
 import { manualPage } from "../../../src/manual/manual.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
-import { RealCluster } from "../../../src/testing/real_cluster.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { LoneMachine } from "../../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../../harness/namespaces.ts";
@@ -27,7 +25,7 @@ function blocksIn(language: string): string[] {
 Deno.test(
   unless(
     await whyNoNamespaces() ?? await whyNoProgram("python3"),
-    "manual: the requests and the Python client of the protocol page work on a local cluster",
+    "manual: the requests and the Python example of the protocol page work on a local cluster",
   ),
   async (t) => {
     await using machine = await LoneMachine.make();
@@ -55,29 +53,8 @@ Deno.test(
       const [answer] = await answersTo('{"id":1,"op":"put","key":"k","value":"v","consistency":"ALL"}');
       assertEquals([answer!["ok"], answer!["level"]], [true, "QUORUM"]);
     });
-    await t.step("the client fails over when its replica is killed, and repeats no write", async () => {
-      Deno.writeTextFileSync(join(here, "kv.py"), blocksIn("python")[0]!);
-      assertEquals(await run("python3", "kv.py"), "hello\n1\n");
-      Deno.copyFileSync(new URL("testdata/kill_under_client.py", import.meta.url), join(here, "kill.py"));
-      const printed = await run("python3", "kill.py", ...quartet("replica --local kill r1"));
-      assertEquals(printed, "no write happened twice\n");
-      assertEquals(await run("python3", "kv.py"), "hello\n2\n");
+    await t.step("the example in Python prints what its comments say", async () => {
+      assertEquals(await run("python3", "-c", blocksIn("python")[0]!), "r1\nhello\n");
     });
-  },
-);
-
-Deno.test(
-  unless(
-    await whyNoProgram("python3", "sh"),
-    "manual: the Python client works with interrupts, threads, processes, copies, idle connections and many files",
-  ),
-  async () => {
-    await using cluster = await RealCluster.start({ replicas: 1, keyspace: { items: { keys: "text" } } });
-    const cwd = cluster.directory;
-    Deno.writeTextFileSync(join(cwd, "kv.py"), blocksIn("python")[0]!);
-    Deno.copyFileSync(new URL("testdata/share_client.py", import.meta.url), join(cwd, "share.py"));
-    const args = ["share.py", cluster.addresses[0]!];
-    const { code, stderr } = await new Deno.Command("python3", { args, cwd }).output();
-    assertEquals(code, 0, new TextDecoder().decode(stderr));
   },
 );

@@ -1,0 +1,48 @@
+/** Runs programs that use `quartet.py`. @module */
+import { assertEquals } from "@std/assert";
+import { join } from "@std/path";
+import { manualPage } from "../../src/manual/manual.ts";
+import { type LocalCluster, runCommand, runQuartet } from "./processes.ts";
+
+/** The keyspaces of a local cluster that the page "Python" uses. */
+export function keyspacesWith(
+  replication: number,
+): Record<string, Record<string, string | number | boolean>> {
+  return {
+    ledger: { keys: "text", mode: "strong", replication },
+    main: { keys: "text", replication },
+    carts: { keys: "text", siblings: true, replication },
+    ranges: { keys: "byte", replication },
+  };
+}
+
+/** The HTTP addresses of the replicas. */
+export function urlsOf({ places }: LocalCluster, scheme = "http"): string[] {
+  return places.map(({ host, httpPort }) => `${scheme}://${host}:${httpPort}`);
+}
+
+/** Saves `quartet.py` as a user does. Returns the environment in which programs find it. */
+export async function installClient({ directory }: LocalCluster): Promise<Record<string, string>> {
+  const { stdout } = await runQuartet(["help", "quartet.py"]);
+  await Deno.writeTextFile(join(directory, "quartet.py"), stdout);
+  // Name a proxy that refuses all connections, because the client must ignore it.
+  return { PYTHONPATH: directory, http_proxy: "http://127.0.0.1:1", https_proxy: "http://127.0.0.1:1" };
+}
+
+/** The programs and fragments of the page "Python". */
+export function pythonExamples(): string[] {
+  return [...manualPage("python")!.matchAll(/^```python\n([^]*?)^```$/gm)].map(([, code]) => code!);
+}
+
+/** Runs an example with these addresses. It must print what its comments say, and no warning. */
+export async function runExample(
+  program: string,
+  urls: readonly string[],
+  env: Readonly<Record<string, string>>,
+): Promise<void> {
+  const promised = [...program.matchAll(/print\(.* {2}# (.*\n)/g)].map(([, comment]) => comment);
+  const placed = program.replace(/^URLS = .*/m, `URLS = ${JSON.stringify(urls)}`);
+  const code = `import os; os.chdir(os.environ["PYTHONPATH"])\n${placed}`;
+  const { stdout, stderr } = await runCommand("python3", ["-W", "default", "-c", code], "", env);
+  assertEquals({ stdout, stderr }, { stdout: promised.join(""), stderr: "" });
+}
