@@ -65,7 +65,7 @@ Deno.test({
           what: "two in line",
         });
         const last = (await Array.fromAsync(kv.keys("lock/a/"))).at(-1)!;
-        assertEquals(last.split("@")[1], holder === "new" ? `${hostname()}:${Deno.pid}` : undefined);
+        assertEquals(last.split("@")[1], holder === "http" ? undefined : `${hostname()}:${Deno.pid}`);
         await release();
         await (await waiting)!();
       }
