@@ -152,7 +152,7 @@ clusterTest(
     const authority = join(cluster.directory, "quartet.pem");
     await Deno.writeTextFile(authority, (await cluster.expectExit("certificate")).stdout);
     const token = (await cluster.expectExit("token create shop --write ledger")).stdout.trim();
-    const env = { ...await installClient(cluster), QUARTET_TOKEN: token, QUARTET_AUTHORITY: authority };
+    const env = { ...await installClient(cluster), SHOP_TOKEN: token, QUARTET_AUTHORITY: authority };
     await runExample(pythonExamples().find((code) => code.startsWith("# secure.py"))!, urls, env);
 
     const notes = join(cluster.directory, "holders");

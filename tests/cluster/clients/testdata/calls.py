@@ -19,7 +19,7 @@ from itertools import islice
 from urllib.parse import urlsplit
 
 import quartet
-from quartet import Client, LockLost, OutcomeUnknown, QuartetError
+from quartet import Client, LockHeld, LockLost, OutcomeUnknown, QuartetError
 
 URL = sys.argv[1]
 COPIERS = {
@@ -179,6 +179,12 @@ class Calls(Case):
         self.assertFalse(failed)
         self.assertEqual(failed.results[0]["value"], "d")
 
+    def test_condition_of_an_entry(self):
+        for _ in ("missing", "present"):
+            condition = self.ledger.read(self.key).condition
+            put = {"op": "put", "key": self.key, "value": "same", "ttl": 60}
+            self.assertEqual([self.ledger.txn(if_=[condition], then=[put]).succeeded for _ in range(2)], [True, False])
+
     def test_scan_reads_all_pages(self):
         keys = [f"{self.key}/{n:02}" for n in range(12)]
         for key in keys:
@@ -227,6 +233,16 @@ class Watches(Case):
             next(self.main.watch(self.key, after="0"))
             next(self.main.watch(self.key, after=foreign, on_reset=lambda: resets.append(True)))
         self.assertEqual(resets, [True])
+
+    def test_watch_stays_with_a_healthy_replica_that_has_ended_its_stream(self):
+        def stream(*changes):
+            events = [{"changes": [], "next": "1.ab"}, {"changes": changes, "next": "2.ab"}]
+            return 200, "".join(f"data: {json.dumps(event)}\n\n" for event in events).encode()
+
+        streams = iter([stream(), stream({"key": "stayed"})])
+        relay = Relay(lambda path, _: next(streams) if path.endswith("/watch") else None)
+        other = Relay(at("/watch", stream({"key": "moved"})))
+        self.assertEqual(next(Client([relay.url, other.url], "main").watch()).key, "stayed")
 
     def test_watch_without_replicas_fails(self):
         self.fails_with("connection_lost", Client("http://127.0.0.1:1", "ledger", timeout=0.3).watch)
@@ -299,7 +315,7 @@ class Locks(Case):
     def test_holders_exclude_each_other(self):
         with self.ledger.lock(self.key) as first:
             for wait in (0, 0.2):
-                self.fails_with("conflict", self.ledger.lock(self.key, wait=wait).__enter__)
+                self.assertRaises(LockHeld, self.ledger.lock(self.key, wait=wait).__enter__)
         with self.ledger.lock(self.key, wait=0) as second:
             self.assertGreater(second.fencing, first.fencing)
             self.assertFalse(self.ledger.txn(if_=[first.condition]))
@@ -320,6 +336,25 @@ class Locks(Case):
         relay = Relay(at("/acquire", refusal(409, "conflict"), 4))
         with Client(relay.url, "ledger").lock(self.key):
             self.assertEqual([body.get("wait") for body in relay.bodies("/acquire")], [None, "60000ms"] * 2 + [None])
+
+    def test_slow_answers_lose_no_short_lock(self):
+        relay = Relay(lambda *_: time.sleep(0.55))
+        with Client(relay.url, "ledger").lock(self.key, ttl=3):
+            time.sleep(3.5)
+
+    def test_late_grant_that_cannot_be_renewed_fails(self):
+        relay = Relay(lambda path, _: refusal(503, "no_leader") if path.endswith("/renew") else time.sleep(0.2))
+        self.fails_with("no_leader", Client(relay.url, "ledger").lock(self.key, ttl=0.5).__enter__)
+
+    def test_close_ends_a_wait_and_leaves_a_held_lock_to_its_block(self):
+        with ThreadPoolExecutor(1) as pool, self.ledger.lock(self.key, ttl=60):
+            waiting = pool.submit(lambda: self.ledger.lock(self.key, ttl=60).__enter__())
+            while len(list(self.ledger.scan(f"lock/{self.key}"))) < 2 or not self.ledger._busy:
+                time.sleep(0.05)
+            self.ledger.close()
+            self.fails_with("closed", waiting.result, 20)
+        with Client(URL, "ledger").lock(self.key, wait=20):
+            pass
 
     def test_deleted_lock_is_lost(self):
         with self.assertRaises(LockLost), self.ledger.lock(self.key) as lock:
@@ -371,7 +406,7 @@ class OrdinaryUse(Case):
 
     def interrupt_with(self, kind):
         def interrupt():
-            raise kind()
+            raise kind("timed out")
 
         self.assertRaises(kind, self.increment_with_alarm, interrupt)
         self.write_and_read(kind.__name__)

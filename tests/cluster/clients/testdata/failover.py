@@ -12,7 +12,7 @@ import traceback
 from quartet import Client
 
 name, notes, *urls = sys.argv[1:]
-kv = Client(urls, "ledger", token=os.environ["QUARTET_TOKEN"], ca_file=os.environ["QUARTET_AUTHORITY"])
+kv = Client(urls, "ledger", token=os.environ["SHOP_TOKEN"], ca_file=os.environ["QUARTET_AUTHORITY"])
 ending = threading.Event()
 sums = [[] for _ in range(4)]
 watched, holds = [], []
