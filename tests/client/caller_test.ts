@@ -9,20 +9,27 @@ import { EventQueue } from "../../src/sim/world/event_queue.ts";
 class Stage {
   readonly queue = new EventQueue();
   tickCount = 0;
+  wakeCount = 0;
   endedMs: number | undefined;
   endAttempt: (nowMs: number, end: AttemptEnd) => void = () => {};
   dialled: string[] = [];
 
-  constructor() {
+  readonly caller: Caller;
+
+  constructor({ waitMs = 10_000, timeoutMs = 1000 } = {}) {
     const { queue } = this;
     const clock: Clock = {
       nowMs: () => queue.nowMs,
       wallMs: () => queue.nowMs,
       uniqueName: () => "caller",
       processName: () => ({ host: "caller", pid: 1 }),
-      after(ms, run): () => void {
+      after: (ms, run) => {
         let isCancelled = false;
-        queue.after(ms, () => isCancelled || run());
+        queue.after(ms, () => {
+          if (isCancelled) return;
+          this.wakeCount++;
+          run();
+        });
         return () => isCancelled = true;
       },
     };
@@ -38,10 +45,11 @@ class Stage {
       another: () => link,
     };
     const replicas = ["r1", "r2", "r3"].map((id) => ({ id, host: id, port: 1 }));
-    const caller = new Caller({ link, clock, replicas, areAllMembers: true, timeoutMs: 1000 });
+    const caller = new Caller({ link, clock, replicas, areAllMembers: true, timeoutMs });
+    this.caller = caller;
     const onTick = caller.onTick.bind(caller);
     caller.onTick = (...times) => (this.tickCount++, onTick(...times));
-    caller.send({ op: "watch", wait_ms: 10_000 }, {}, () => this.endedMs = queue.nowMs);
+    caller.send({ op: "watch", wait_ms: waitMs }, {}, () => this.endedMs = queue.nowMs);
   }
 
   runUntil(ms: number): void {
@@ -64,4 +72,28 @@ Deno.test("A waiting watch that must dial gives each replica only its share of t
   stage.endAttempt(2000, { kind: "unreachable", reason: "the connection broke" });
   stage.runUntil(5100);
   assertEquals(stage.dialled, ["r2", "r3"]);
+});
+
+Deno.test("A waiting watch wakes its program twice a second", () => {
+  const stage = new Stage();
+  stage.runUntil(9000);
+  assert(stage.wakeCount <= 19, `${stage.wakeCount} timers have run`);
+});
+
+Deno.test("A watch with a short time limit times out within a tick, wherever its wait ends", () => {
+  for (let waitMs = 1000; waitMs < 1600; waitMs += 7) {
+    const stage = new Stage({ waitMs, timeoutMs: 10 });
+    stage.runUntil(3000);
+    const lateMs = stage.endedMs! - waitMs - 10;
+    assert(lateMs >= 0 && lateMs <= 20, `a wait of ${waitMs} ms ended ${lateMs} ms late`);
+  }
+});
+
+Deno.test("A request beside a waiting watch times out within a tick", () => {
+  const stage = new Stage();
+  stage.runUntil(2100);
+  let endedMs = Infinity;
+  stage.caller.beside().send({ op: "status" }, { timeoutMs: 50 }, () => endedMs = stage.queue.nowMs);
+  stage.runUntil(3000);
+  assert(endedMs >= 2150 && endedMs <= 2170, `it ended at ${endedMs} ms`);
 });
