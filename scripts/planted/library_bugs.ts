@@ -11,6 +11,13 @@ const OUTAGES = "client/library/outages.ts";
 const OWN_WRITES = "client/library/own_writes.ts";
 
 export const LIBRARY_BUGS = {
+  poll_shared_across_cursors: {
+    test: "tests/sim/watch/shared_poll_test.ts",
+    testName: "with an earlier cursor",
+    changes: [{ file: "client/library/shared_polls.ts", find: "${keys} ${request.after} ", put: "${keys} " }],
+    draw: { restarts: true },
+    judge: "watches",
+  },
   weak_write_does_not_hold_client: {
     test: ORDER_TEST,
     testName: "stays with its slow replica",
