@@ -43,6 +43,12 @@ export function unlessAborted<T>(
   if (signal === undefined) return outcome;
   return new Promise((resolve, reject) => {
     const stopListening = onAbort(signal, () => resolve(undefined));
-    outcome.then(resolve, reject).finally(stopListening);
+    outcome.then((value) => {
+      stopListening();
+      resolve(value);
+    }, (error) => {
+      stopListening();
+      reject(error);
+    });
   });
 }
