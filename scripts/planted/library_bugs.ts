@@ -153,7 +153,11 @@ export const LIBRARY_BUGS = {
     draw: { load: "backlogs" },
     test: "tests/sim/watch/slow_reader_test.ts",
     testName: "handler",
-    changes: [{ file: "client/library/watch_buffer.ts", find: "!this.#isFull", put: "this.isEmpty" }],
+    changes: [{
+      file: "client/library/watch_buffer.ts",
+      find: "while (this.#isFull",
+      put: "while (!this.isEmpty",
+    }],
   },
   held_write_ignores_answers: {
     judge: "healthy",
