@@ -12,7 +12,7 @@ class Follower {
   cursor: string | undefined;
   resetCount = 0;
 
-  constructor(kv: KvClient, options: WatchOptions = {}, handle?: (change: WatchChange) => unknown) {
+  constructor(kv: KvClient, options: WatchOptions = {}, handle = (_: WatchChange): unknown => undefined) {
     const watch = kv.watch({
       key: options.prefix === undefined ? "k" : undefined,
       signal: this.stop.signal,
@@ -23,10 +23,10 @@ class Follower {
     this.#follow(watch, handle);
   }
 
-  async #follow(watch: AsyncIterable<WatchChange>, handle?: (change: WatchChange) => unknown): Promise<void> {
+  async #follow(watch: AsyncIterable<WatchChange>, handle: (change: WatchChange) => unknown): Promise<void> {
     for await (const change of watch) {
       this.values.push(change.value);
-      await handle?.(change);
+      await handle(change);
     }
   }
 }
