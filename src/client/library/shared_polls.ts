@@ -4,9 +4,9 @@
  * A server may open a watch of the same key for each of its own clients. If each watch polled by itself, the replica
  * would encode, and the library parse, each change thousands of times.
  *
- * A watch joins a poll in flight that has its own keys, cursor and replica. Its own request would have met the same
- * fate, so it takes the poll's answer or failure, and goes on at the replica that the poll has reached. Nothing else is
- * shared: a poll runs to its end even if its watch is aborted, and a slow watch just falls behind and polls by itself.
+ * A watch joins a poll in flight that has its own keys, cursor and connection. Its own request would have met the
+ * same fate, so it takes the poll's answer or failure, and goes on at the replica that the poll has reached. Nothing
+ * else is shared: a poll runs to its end even if its watch is aborted, and a slow watch falls behind and polls alone.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -21,6 +21,7 @@ interface Sender {
   readonly clock: { nowMs(): number };
   readonly coordinator: string;
   send(request: Request): Promise<{ readonly result: Result<Reply, Failure> }>;
+  isAt(replica: string): boolean;
   follow(replica: string): void;
 }
 
@@ -60,8 +61,9 @@ export class SharedPolls {
 
   #pollFor(sender: Sender, request: Request, name: string): Poll {
     const present = this.#polls.get(name);
-    // Join no poll that has moved on to another replica, where the cursor of an eventual keyspace would be invalid.
-    if (present?.sender.coordinator === sender.coordinator) {
+    // Join no poll that has moved on to another replica, where the cursor of an eventual keyspace would be invalid. Nor
+    // join one on a connection that the client has given up, because that connection may never bring an answer.
+    if (present?.sender.isAt(sender.coordinator)) {
       mark("watch: a poll joined");
       return present;
     }

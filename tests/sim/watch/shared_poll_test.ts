@@ -134,6 +134,22 @@ Deno.test("A watch that joins a poll just before its end does not pause afterwar
   assertEquals(late.values, ["a"]);
 });
 
+Deno.test("A new watch joins no poll on a connection that the client has given up", async () => {
+  const marks = new Map<string, number>();
+  using _counting = { [Symbol.dispose]: countMarks(marks) };
+  await using cluster = await start("strong", 1);
+  const kv = await cluster.connect();
+  const first = new Follower(kv);
+  await cluster.advance(100);
+  // After a long pause the client opens new connections, because a NAT may have dropped the old ones.
+  cluster.pauseClient(kv, 6000);
+  await cluster.advance(6100);
+  await kv.get("k");
+  new Follower(kv, { after: first.cursor });
+  await cluster.advance(100);
+  assertEquals(marks.get("watch: a poll joined"), undefined);
+});
+
 const IDS = ["r1", "r2", "r3"];
 
 const FAULTS = [
