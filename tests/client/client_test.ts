@@ -51,7 +51,7 @@ Deno.test("a client stays with the replica that answered first", () => {
   link.end(11, ANSWERED);
   assertEquals(link.asked(), ["r1", "r2", "r2"]);
   assertEquals(outcomes.map(({ replica, result }) => [replica, result.ok]), [["r2", true], ["r2", true]]);
-  assertEquals(client.coordinator, "r2");
+  assertEquals(client.resolveCoordinator(), "r2");
 });
 
 Deno.test("a write goes to the next replica only when no connection to the first could be made", () => {
@@ -148,7 +148,7 @@ Deno.test("asking one replica directly does not move the choice of coordinator",
   const { link, client, outcomes } = started();
   client.begin(0, { op: "status" }, (outcome) => outcomes.push(outcome), { replica: "r3" });
   link.end(1, ANSWERED);
-  assertEquals(client.coordinator, "r1");
+  assertEquals(client.resolveCoordinator(), "r1");
   assertEquals(outcomes[0]!.replica, "r3");
 });
 

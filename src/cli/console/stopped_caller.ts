@@ -11,7 +11,7 @@ export function callerUntil(stop: AbortSignal, caller: Caller): Caller {
   const refuse = (): Promise<Outcome> =>
     Promise.resolve({
       result: fail({ code: "unavailable", message: "stopped" }),
-      replica: caller.coordinator,
+      replica: caller.resolveCoordinator(),
     });
   return new Proxy(caller, {
     get(target, name): unknown {

@@ -85,7 +85,7 @@ export class WorkloadClients {
     { session, contexts, values, isBlind = false }: ClientState = {},
   ): Promise<Operation> {
     const { history, keyspace: { siblings }, cluster: { copies } } = this.#options;
-    const first = caller.coordinator;
+    const first = caller.resolveCoordinator();
     const invokedMs = history.nowMs();
     const carried = session?.carried(plainRequest) ?? plainRequest;
     // With siblings, a write replaces only the versions in its context, so the history records the context of

@@ -19,7 +19,7 @@ import type { WatchOptions, WatchPorts } from "../watch.ts";
 /** The part of `Calls` through which one watch sends its requests. */
 interface Sender {
   readonly clock: { nowMs(): number };
-  readonly coordinator: string;
+  resolveCoordinator(): string;
   send(request: Request): Promise<{ readonly result: Result<Reply, Failure> }>;
   isAt(replica: string): boolean;
   follow(replica: string): void;
@@ -50,7 +50,7 @@ export class SharedPolls {
         sentMs = own.clock.nowMs();
         return (await own.send(request)).result;
       }
-      const poll = this.#pollFor(own, request, `${keys} ${request.after} ${own.coordinator}`);
+      const poll = this.#pollFor(own, request, `${keys} ${request.after} ${own.resolveCoordinator()}`);
       sentMs = poll.sentMs;
       const { result, replica } = await poll.ended;
       if (poll.sender !== own) own.follow(replica);
@@ -63,13 +63,13 @@ export class SharedPolls {
     const present = this.#polls.get(name);
     // Join no poll that has moved on to another replica, where the cursor of an eventual keyspace would be invalid. Nor
     // join one on a connection that the client has given up, because that connection may never bring an answer.
-    if (present?.sender.isAt(sender.coordinator)) {
+    if (present?.sender.isAt(sender.resolveCoordinator())) {
       mark("watch: a poll joined");
       return present;
     }
     const ended = sender.send(request).then(({ result }) => {
       if (this.#polls.get(name) === poll) this.#polls.delete(name);
-      return { result, replica: sender.coordinator };
+      return { result, replica: sender.resolveCoordinator() };
     });
     const poll = { sender, sentMs: sender.clock.nowMs(), ended };
     this.#polls.set(name, poll);

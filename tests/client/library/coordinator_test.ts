@@ -16,8 +16,8 @@ function visited(nameOf: (number: number) => string): string[] {
   caller.tryPeersOf({ id: "r1", cluster: "test", peers } as unknown as Status, nameOf(1));
   const coordinator = new Coordinator(caller, { hasHeartbeats: false }, () => {});
   return Array.from({ length: 4 }, () => {
-    coordinator.leave(coordinator.route, { silent: "r2" });
-    return caller.coordinator;
+    coordinator.leave(coordinator.resolveRoute(), { silent: "r2" });
+    return caller.resolveCoordinator();
   });
 }
 
