@@ -136,7 +136,8 @@ function equalSinceMs(
  * the store collects them, because replicas drop a tombstone at different times.
  */
 function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombstones: boolean): boolean {
-  const [one, two] = [heldVersions(a), heldVersions(b)];
+  const one = heldVersions(a);
+  const two = heldVersions(b);
   // Gather the tombstones from both copies, so that each is ignored in both. One snapshot may list a version without
   // its value, and then only the other snapshot shows that the version is a tombstone.
   const deleted = new Set(
@@ -144,7 +145,8 @@ function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombston
   );
   const seen = (versions: readonly HeldVersion[]): readonly HeldVersion[] =>
     versions.filter((version) => !deleted.has(nameVersion(version)) || typeof version.value === "string");
-  const [first, second] = [seen(one), seen(two)];
+  const first = seen(one);
+  const second = seen(two);
   return nameVersions(first) === nameVersions(second) && first.every(({ value }, index) => {
     const other = second[index]!.value;
     return value === undefined || other === undefined || value === other;
@@ -156,7 +158,8 @@ function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombston
  * between the replicas.
  */
 function show(a: HeldKey | undefined, b: HeldKey | undefined): readonly [string, string] {
-  const [one, two] = [heldVersions(a), heldVersions(b)];
+  const one = heldVersions(a);
+  const two = heldVersions(b);
   const names = [nameVersions(one), nameVersions(two)] as const;
   if (names[0] !== names[1]) return names;
   const index = one.findIndex(({ value }, place) => {

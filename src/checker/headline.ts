@@ -20,7 +20,8 @@ export function headlineOf({ headline, sentence }: Pick<Violation, "headline" | 
 /** Describes one operation, such as `A client of r1 got blue for key 7`. */
 export function tell(operation: Operation, name: Namer = brief): string {
   const { op, outcome, expected } = operation;
-  const [who, key] = [`A ${clientOf(operation)}`, keyName(operation.key)];
+  const who = `A ${clientOf(operation)}`;
+  const key = keyName(operation.key);
   if (hasLost(operation)) {
     return `${who} was told that ${key} ${
       expected === undefined ? "had a value" : `was not ${name(expected)}`

@@ -92,7 +92,10 @@ export class Player {
       this.#putCount =
       this.#actions.length =
         0;
-    [this.notice, this.key, this.through, this.isPlaying] = ["", FIRST_KEY, "r1", true];
+    this.notice = "";
+    this.key = FIRST_KEY;
+    this.through = "r1";
+    this.isPlaying = true;
     this.level = plan.kind === "strong" ? "LINEARIZABLE" : "QUORUM";
     this.showsHint = plan.challenge === FIRST.challenge;
     this.#suggestValue();
@@ -124,7 +127,8 @@ export class Player {
    * new action, which replaces them.
    */
   seek(ms: number): void {
-    [this.shownMs, this.isPlaying] = [Math.max(0, Math.min(ms, RUN_MS_MAX)), false];
+    this.shownMs = Math.max(0, Math.min(ms, RUN_MS_MAX));
+    this.isPlaying = false;
     this.#awaitsMessage = false;
   }
 
@@ -150,7 +154,8 @@ export class Player {
     for (let plan; (plan = this.#next) !== undefined;) {
       this.#next = undefined;
       this.run = await Run.start(plan);
-      [this.isMet, this.opened] = [false, undefined];
+      this.isMet = false;
+      this.opened = undefined;
       this.flight = undefined;
     }
     const { run, browser } = this;
@@ -165,7 +170,10 @@ export class Player {
     this.furthestMs = Math.max(this.furthestMs, this.shownMs);
     if (run.nowMs < this.shownMs) return;
     this.#awaitsMessage = false;
-    if (run.nowMs >= RUN_MS_MAX) [this.isPlaying, this.notice] = [false, FULL];
+    if (run.nowMs >= RUN_MS_MAX) {
+      this.isPlaying = false;
+      this.notice = FULL;
+    }
     browser.setLink(encodeLink(run.plan, run.nowMs) + this.solved.encode());
   }
 
@@ -176,7 +184,8 @@ export class Player {
     this.notice = doneCount + added.length > ACTIONS_MAX || atMs >= RUN_MS_MAX ? FULL : "";
     if (this.notice !== "") return;
     actions.splice(doneCount, Infinity, ...added);
-    this.shownMs = this.furthestMs = atMs + STEP_MS;
+    this.furthestMs = atMs + STEP_MS;
+    this.shownMs = this.furthestMs;
   }
 
   async #step(): Promise<void> {

@@ -251,7 +251,8 @@ export class Run {
         this.clocksS.set(id, Number(action[2]));
         return replica.clock.set(world.queue.nowMs, 1000 * Number(action[2]));
       case "load":
-        return void (this.hasLoad = !this.hasLoad);
+        this.hasLoad = !this.hasLoad;
+        return;
       case "add":
         return nemesis.strike({ ...NO_FAULT, kind: "move", change: ++this.addedCount });
       case "heal":

@@ -83,7 +83,8 @@ function ownCauseSentence(cycle: readonly Operation[]): string {
 
 function noOrderSentence(steps: readonly Step[]): string {
   const shown = steps.slice(0, SHOWN_MAX).map(({ from, to, because }) => {
-    const [one, two] = [describeOperation(from), describeOperation(to)];
+    const one = describeOperation(from);
+    const two = describeOperation(to);
     return because
       ? `"${one}" must come before "${two}", because ${describeOperation(because)}`
       : `"${one}" happened before "${two}"`;

@@ -109,7 +109,8 @@ function brokenHeadline(later: Operation, earlier: Operation): string {
 
 function brokenBy({ earlier, later }: Demand): string {
   const before = describeOperation(earlier.operation);
-  const [wasRead, isRead] = [earlier.operation.op === "get", later.operation.op === "get"];
+  const wasRead = earlier.operation.op === "get";
+  const isRead = later.operation.op === "get";
   if (isRead && wasRead) {
     return `although its session had already read a newer value: ${before} (monotonic reads)`;
   }

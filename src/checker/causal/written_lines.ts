@@ -70,7 +70,8 @@ export class WrittenLines {
  * order.
  */
 function countUpTo(numbers: readonly number[], number: number): number {
-  let [first, end] = [0, numbers.length];
+  let first = 0;
+  let end = numbers.length;
   while (first < end) {
     const middle = (first + end) >>> 1;
     if (numbers[middle]! <= number) first = middle + 1;

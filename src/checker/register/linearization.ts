@@ -119,7 +119,10 @@ class Search {
     const bit = 1n << BigInt(index);
     this.#bits.set(step, bit);
     if (step.reads !== undefined && !step.isOptional) this.#usesOf(step.reads).readers |= bit;
-    if (step.writes !== undefined) return void (this.#usesOf(step.writes).writers |= bit);
+    if (step.writes !== undefined) {
+      this.#usesOf(step.writes).writers |= bit;
+      return;
+    }
     if (step.readsOtherThan !== undefined) {
       this.#conflicts |= bit;
       this.#conflictBeginsMs.pop();
@@ -289,7 +292,8 @@ class Overwritten {
 
   /** The earliest end of a write that began after `ms`; Infinity if there is none. */
   afterMs(ms: number): number {
-    let [first, end] = [0, this.#writes.length];
+    let first = 0;
+    let end = this.#writes.length;
     while (first < end) {
       const middle = (first + end) >>> 1;
       if (this.#writes[middle]!.operation.invokedMs > ms) end = middle;

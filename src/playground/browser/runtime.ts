@@ -40,7 +40,10 @@ port1.onmessage = () => due.shift()!();
 
 /** The default export, which replaces those of both `node:timers` and `node:process`. */
 export default {
-  ...{ setTimeout, clearTimeout, setInterval, clearInterval },
+  setTimeout,
+  clearTimeout,
+  setInterval,
+  clearInterval,
   setImmediate: (run: () => void): void => port2.postMessage(due.push(run)),
   nextTick: queueMicrotask,
   emitWarning: reportError,

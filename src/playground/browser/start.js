@@ -8,9 +8,12 @@ const LINK_MS = 350;
 /** The most real time that one frame counts. So after a longer gap, as in a hidden tab, the run does not jump ahead. */
 const GAP_MS_MAX = 100;
 
-const [root, manual] = [document.getElementById("root"), document.querySelector("dialog")];
+const root = document.getElementById("root");
+const manual = document.querySelector("dialog");
 const stillness = matchMedia("(prefers-reduced-motion: reduce)");
-let [link, linkedMs, drawnMs] = [location.hash.slice(1), 0, 0];
+let link = location.hash.slice(1);
+let linkedMs = 0;
+let drawnMs = 0;
 
 const player = new Player({
   get prefersStill() {
@@ -20,7 +23,8 @@ const player = new Player({
   setLink(next) {
     if (next === link || location.hash.slice(1) !== link || performance.now() - linkedMs < LINK_MS) return;
     history.replaceState(null, "", `#${next}`);
-    [link, linkedMs] = [location.hash.slice(1), performance.now()];
+    link = location.hash.slice(1);
+    linkedMs = performance.now();
   },
   openManual(page, heading) {
     manual.lastElementChild.replaceChildren(
@@ -33,7 +37,10 @@ const player = new Player({
 
 async function frame(nowMs) {
   try {
-    if (location.hash.slice(1) !== link) player.open(link = location.hash.slice(1));
+    if (location.hash.slice(1) !== link) {
+      link = location.hash.slice(1);
+      player.open(link);
+    }
     await player.frame(Math.min(GAP_MS_MAX, nowMs - drawnMs));
     draw(root, screen(player));
     root.ariaBusy = player.isSeeking;
