@@ -28,12 +28,7 @@ export function judgeAvailability(
   let judgedCount = 0;
   const accuse = (kind: string, operation: Operation, problem: string): void => {
     const sentence = `${describeOperation(operation)}${problem}`;
-    const mishap = kind === "maybe_stale"
-      ? ", marked as maybe stale"
-      : operation.outcome === "ok"
-      ? ""
-      : " without success";
-    const headline = `${tell(operation)}${mishap}${problem}.`;
+    const headline = `${tell(operation)}${mishapOf(kind, operation)}${problem}.`;
     violations.push({ judge: "availability", kind, headline, sentence, operations: [operation] });
   };
   for (const operation of operations) {
@@ -75,4 +70,10 @@ function problemOf({ outcome, code, invokedMs, endedMs }: Operation, deadlineMs:
   }
   const isViolation = code === undefined ? outcome === "info" : UNEXCUSED.includes(code);
   return isViolation ? "" : undefined;
+}
+
+/** The words that a headline adds to say what was wrong with the answer. */
+function mishapOf(kind: string, { outcome }: Operation): string {
+  if (kind === "maybe_stale") return ", marked as maybe stale";
+  return outcome === "ok" ? "" : " without success";
 }

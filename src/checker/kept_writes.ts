@@ -141,7 +141,8 @@ function lostWrites(
       if (!lost) continue;
       // Add "which did not replace" only if the key has causal contexts or siblings. Otherwise the order of the
       // versions already shows that the write was not replaced.
-      const isPlain = held.length === 0 || !descent.hasContexts && !operation.siblings;
+      const isOrderEnough = !descent.hasContexts && !operation.siblings;
+      const isPlain = held.length === 0 || isOrderEnough;
       const sentence = `${describeOperation(operation)}, but in the end ${replica} holds ${
         nameVersions(held)
       } for key ${key}${isPlain ? "" : `, which did not replace ${nameVersion(lost)}`}`;

@@ -14,9 +14,14 @@ import { meter, movePicture, ringPicture } from "../view/pictures/ring.ts";
 import { KEYSPACE, type Run } from "./run.ts";
 
 export function mechanisms(run: Run, key: string): Markup {
+  return h("div.mechanisms", {}, panelOfKind(run, key), storage(run));
+}
+
+/** The panel that explains the kind of cluster in this run. */
+function panelOfKind(run: Run, key: string): Child {
   const { kind } = run.plan;
-  const first = kind === "strong" ? logLegend() : kind === "ring" ? ring(run, key) : versions(run, key);
-  return h("div.mechanisms", {}, first, storage(run));
+  if (kind === "strong") return logLegend();
+  return kind === "ring" ? ring(run, key) : versions(run, key);
 }
 
 function panel(title: string, note: string, ...content: Child[]): Markup {

@@ -113,8 +113,9 @@ function isAction(words: readonly string[], { kind, replicas, actions }: Plan): 
   const is = (names: string, ...tests: ((word: string) => boolean)[]): boolean =>
     names.split(" ").includes(words[0]!) && words.length === tests.length + 1 &&
     tests.every((test, at) => test(words[at + 1]!));
+  if (is("cut", isId, isId)) return words[1] !== words[2];
+  if (is("add")) return count < REPLICAS_MAX;
   return is("put", isId, isLevel, isText, isText) || is("get delete", isId, isLevel, isText) ||
-    is("cut", isId, isId) && words[1] !== words[2] ||
     is("clock", isId, (word) => CLOCKS_S.map(String).includes(word)) ||
-    is("isolate kill pause wipe slow", isId) || is("heal load") || is("add") && count < REPLICAS_MAX;
+    is("isolate kill pause wipe slow", isId) || is("heal load");
 }

@@ -61,8 +61,9 @@ export class Player {
   }
 
   get isSeeking(): boolean {
-    return this.#next !== undefined || this.#actions.length > 0 || this.solved.isChecking ||
-      !this.isPlaying && this.run.nowMs !== Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
+    const hasWorkLeft = this.#next !== undefined || this.#actions.length > 0 || this.solved.isChecking;
+    if (hasWorkLeft) return true;
+    return !this.isPlaying && this.run.nowMs !== Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
   }
 
   open(address: string): void {

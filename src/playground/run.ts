@@ -376,10 +376,8 @@ export class Run {
       // Find the request to which the message belongs. Any append of the leader belongs to a linearizable get that is
       // still waiting, because the answers to any append can confirm that the leader still leads, as that get
       // requires.
-      const asked = recent.findLast(({ operation, level, endedMs }) =>
-        serves(message, operation) ||
-        append && operation.op === "get" && level === "LINEARIZABLE" && endedMs === undefined &&
-          this.replica(operation.coordinator).groups[0]?.leader === from
+      const asked = recent.findLast((each) =>
+        serves(message, each.operation) || (append && this.#awaitsLeader(each, from))
       );
       return this.traffic.add({ from, to, sentMs, dueMs: sentMs + delayMs }, message, asked?.flights);
     });
@@ -394,6 +392,12 @@ export class Run {
           }
         }
       });
+  }
+
+  /** Whether a request is a linearizable get that is still waiting, and whose coordinator takes `id` for the leader. */
+  #awaitsLeader({ operation, level, endedMs }: Asked, id: string): boolean {
+    const isWaitingGet = operation.op === "get" && level === "LINEARIZABLE" && endedMs === undefined;
+    return isWaitingGet && this.replica(operation.coordinator).groups[0]?.leader === id;
   }
 }
 

@@ -20,7 +20,7 @@ import {
   TEXT_CHARS_MAX,
 } from "./plan.ts";
 import type { Player } from "./player.ts";
-import { type Asked, KEYSPACE, STEP_MS } from "./run.ts";
+import { type Asked, KEYSPACE, type Run, STEP_MS } from "./run.ts";
 import { type Flight, MESSAGE_KINDS } from "./traffic.ts";
 
 const SPEEDS = [[0.05, "slow motion"], [0.25, "¼ speed"], [1, "real time"], [4, "4 × speed"]] as const;
@@ -133,27 +133,34 @@ function header(player: Player): Markup {
   );
 }
 
-function verdict(
-  { run }: Player,
-  { violation, isUnknown }: { readonly violation: Violation | undefined; readonly isUnknown: boolean },
-): Markup {
+/** What the checker has found so far. */
+interface Findings {
+  readonly violation: Violation | undefined;
+  readonly isUnknown: boolean;
+}
+
+function verdictWords(
+  run: Run,
+  { violation, isUnknown }: Findings,
+): [look: string, title: string, text: string] {
   // Ignore `agreement` complaints once all disks were wiped and Raft has founded a new group. They are false alarms,
   // because the simulator compares the new group's terms and entries with those of the lost group.
   const complaint = run.sim.world.complaints.find(({ kind }) => kind !== "agreement" || !run.isRefounded);
+  if (complaint) return ["bad", "The simulator objects.", complaint.sentence];
+  if (violation) {
+    const title = violation.judge === "linearizability" ? "Not linearizable." : "A wrong value.";
+    return ["bad", title, headlineOf(violation)];
+  }
+  if (isUnknown) return ["notable", "No verdict.", "Too many outcomes are unknown."];
+  if (run.plan.kind === "siblings") {
+    return ["good", "No invented values.", "Every value that was read had been written."];
+  }
+  return ["good", "Linearizable so far.", "A single copy could have given every answer."];
+}
+
+function verdict({ run }: Player, findings: Findings): Markup {
   const outage = run.plan.kind === "strong" ? outageOf(run) : undefined;
-  const [look, title, text] = complaint
-    ? ["bad", "The simulator objects.", complaint.sentence]
-    : violation
-    ? [
-      "bad",
-      violation.judge === "linearizability" ? "Not linearizable." : "A wrong value.",
-      headlineOf(violation),
-    ]
-    : isUnknown
-    ? ["notable", "No verdict.", "Too many outcomes are unknown."]
-    : run.plan.kind === "siblings"
-    ? ["good", "No invented values.", "Every value that was read had been written."]
-    : ["good", "Linearizable so far.", "A single copy could have given every answer."];
+  const [look, title, text] = verdictWords(run, findings);
   return h(
     `div.verdict.${outage && look === "good" ? "notable" : look}`,
     {},
@@ -191,7 +198,8 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
       group?.voter && group.leader === undefined && "no leader",
     ].filter((each) => typeof each === "string");
     const election = run.replica(id).election(KEYSPACE);
-    const copy = live.length > 0 ? live.map(printable) : values.length > 0 ? "deleted" : "no copy";
+    const absence = values.length > 0 ? "deleted" : "no copy";
+    const copy = live.length > 0 ? live.map(printable) : absence;
     return {
       id,
       status,
@@ -224,7 +232,8 @@ function openedMessage(player: Player, { from, to, kind, isAnswer, message }: Fl
 }
 
 function clockText(seconds: number): string {
-  return seconds === 0 ? "true clock" : `clock ${seconds > 0 ? "+" : "−"}${Math.abs(seconds)} s`;
+  if (seconds === 0) return "true clock";
+  return `clock ${seconds > 0 ? "+" : "−"}${Math.abs(seconds)} s`;
 }
 
 function legend(player: Player): Markup {
@@ -309,29 +318,35 @@ function challenge(player: Player): Markup {
   const isOpen = !player.isMet && CHALLENGES[chosen]?.isMet(player.run) === false;
   const miss = isOpen && CHALLENGES[chosen]!.nearMiss(player.run);
   const next = names.find((name) => !player.solved.has(name));
-  const body: Child[] = manual === undefined
-    ? [h("p.note", {}, "Click a link to cut it, and a replica to use or break it. Or take a challenge.")]
-    : player.isMet
-    ? [
-      h("p", { id: "solved" }, h("b.good", {}, "Solved. "), why),
-      h(
-        "div.row",
-        {},
-        next && button("Next challenge", () => begin(next), { class: "primary" }),
-        button("Read the manual", () => player.browser.openManual(...manual), { class: "link" }),
-      ),
-    ]
-    : [
+  const body = (): Child[] => {
+    if (manual === undefined) {
+      return [
+        h("p.note", {}, "Click a link to cut it, and a replica to use or break it. Or take a challenge."),
+      ];
+    }
+    if (player.isMet) {
+      return [
+        h("p", { id: "solved" }, h("b.good", {}, "Solved. "), why),
+        h(
+          "div.row",
+          {},
+          next && button("Next challenge", () => begin(next), { class: "primary" }),
+          button("Read the manual", () => player.browser.openManual(...manual), { class: "link" }),
+        ),
+      ];
+    }
+    return [
       miss && h("p.notable", { id: "miss" }, miss),
       player.showsHint
         ? h("p.note", {}, hint)
         : button("Show a hint", () => player.showsHint = true, { class: "link" }),
     ];
+  };
   return h(
     "section.challenge",
     {},
     h("div.row.tabs", {}, h("h2", {}, "Challenges"), tabs),
-    h("div", { "aria-live": "polite" }, h("h3", {}, task ?? "Free play"), body),
+    h("div", { "aria-live": "polite" }, h("h3", {}, task ?? "Free play"), body()),
     player.solved.count > 0 &&
       h(
         "p.note",

@@ -56,7 +56,8 @@ export class Traffic {
   ): Flight {
     const answers = isAnswer(message);
     const name = `${answers ? [way.to, way.from] : [way.from, way.to]} ${exchangeOf(message)}`;
-    const question = answers && this.#questions.get(name) || { kind: kindOf(message, diagram), diagram };
+    const answered = answers ? this.#questions.get(name) : undefined;
+    const question = answered ?? { kind: kindOf(message, diagram), diagram };
     if (answers) this.#questions.delete(name);
     else if (question.kind !== "heartbeat") this.#questions.set(name, question);
     if (this.#questions.size > QUESTIONS_MAX) this.#questions.delete(this.#questions.keys().next().value!);
@@ -104,7 +105,8 @@ function kindOf(message: Message, diagram: Flight[] | undefined): MessageKind {
     case "group": {
       const { body } = message;
       if (body.kind === "append") return body.entries.length > 0 || diagram ? "raft" : "heartbeat";
-      return body.kind.endsWith("vote") ? "vote" : body.kind.startsWith("snapshot") ? "move" : "heartbeat";
+      if (body.kind.endsWith("vote")) return "vote";
+      return body.kind.startsWith("snapshot") ? "move" : "heartbeat";
     }
     default:
       return "heartbeat";

@@ -161,7 +161,9 @@ function linksOf(operations: readonly Operation[], touches: Touches): Map<Operat
   const sessions = new Map<string, Map<number, Operation[]>>();
   for (const operation of [...operations].sort((a, b) => a.invokedMs - b.invokedMs)) {
     const { client, op, outcome, invokedMs } = operation;
-    if (outcome === "fail" || outcome === "info" && (op === "get" || !read.has(operation))) continue;
+    if (outcome === "fail") continue;
+    // Keep an operation of unknown outcome only if it is a write that a get has returned, and so has taken effect.
+    if (outcome === "info" && (op === "get" || !read.has(operation))) continue;
     const session = sessionOf(operation);
     const lines = sessions.get(session) ?? new Map<number, Operation[]>();
     sessions.set(session, lines);

@@ -187,7 +187,9 @@ class PatternSearch {
    */
   #missingSibling(operation: Operation): Pattern | undefined {
     const touch = operation.op === "get" ? this.#touches.of(operation) : undefined;
-    if (!touch || !touch.versions && touch.write !== NOTHING_YET) return undefined;
+    if (!touch) return undefined;
+    const lacksVersions = !touch.versions && touch.write !== NOTHING_YET;
+    if (lacksVersions) return undefined;
     const name = JSON.stringify([this.#order.placeOf(operation).line, operation.key]);
     const last = this.#lastGets.get(name);
     this.#lastGets.set(name, operation);

@@ -69,9 +69,10 @@ export class Touches {
 
   #addKey(key: string, operations: readonly Operation[]): void {
     const done = operations.filter(({ outcome }) => outcome === "ok");
-    const hasVersions = done.every((operation) =>
-      touchedVersions(operation).length > 0 || operation.op === "get" && operation.value === undefined
-    );
+    const hasVersions = done.every((operation) => {
+      const hasFoundNothing = operation.op === "get" && operation.value === undefined;
+      return touchedVersions(operation).length > 0 || hasFoundNothing;
+    });
     const sources = new Sources(operations);
     const descent = new Descent(operations);
     this.#descents.set(key, descent);

@@ -86,9 +86,9 @@ class Writers {
     const { op, key, expected, outcome, endedMs } = operation;
     // For a compare-and-set that failed with a conflict, return all writes of the key that had begun by its end,
     // because it may have read any value except the expected one.
-    const isLost = hasLost(operation);
-    if (!isLost && (outcome !== "ok" || op !== "get" && op !== "compare_and_set")) return [];
-    if (isLost) return this.#upTo(endedMs, this.#byKey.get(key));
+    if (hasLost(operation)) return this.#upTo(endedMs, this.#byKey.get(key));
+    const isRead = op === "get" || op === "compare_and_set";
+    if (outcome !== "ok" || !isRead) return [];
     const found = op === "get" ? touchedValues(operation) : expected ?? [];
     if (found.length === 0) return this.#upTo(endedMs, this.#byContent.get(contentName(key, undefined)));
     return [found].flat().flatMap((value) => {

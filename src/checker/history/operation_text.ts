@@ -24,11 +24,12 @@ export function describeOperation(operation: Operation): string {
   const [failed, unknown, answered] = op === "get"
     ? ["which failed", "which got no answer", "answered"]
     : ["which failed", "with unknown outcome", "acknowledged"];
+  const mishap = outcome === "fail" ? failed : unknown;
   const reason = code === undefined ? "" : ` (${code})`;
   return [
     `client ${client} ${actionOf(operation)}${named}${through} ${timesOf(operation)}`,
     ...(context.length > 0 ? [`replacing ${nameVersions(context)}`] : []),
-    ...(outcome === "ok" ? [] : [`${outcome === "fail" ? failed : unknown}${reason}`]),
+    ...(outcome === "ok" ? [] : [`${mishap}${reason}`]),
     ...(operation.maybeStale ? ["maybe stale"] : []),
     ...(acked.length > 0 ? [`${answered} by ${listed(acked)}`] : []),
   ].join(", ");

@@ -120,9 +120,10 @@ function violationOf(operations: readonly Operation[], atMs: number): Violation 
 
 /** Explains why the last read contradicts the other operations. */
 function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "headline" | "sentence"> {
-  const reads = operations.filter(({ op, outcome }) =>
-    op === "get" || op === "compare_and_set" && outcome !== "info"
-  );
+  const reads = operations.filter(({ op, outcome }) => {
+    const hasCompared = op === "compare_and_set" && outcome !== "info";
+    return op === "get" || hasCompared;
+  });
   const last = reads.sort((a, b) => a.endedMs - b.endedMs).at(-1)!;
   const others = operations.filter((operation) => operation !== last);
   const read = describeOperation(last);

@@ -52,12 +52,13 @@ export function registerSteps(operations: readonly Operation[]): RegisterStep[] 
   for (const operation of operations) {
     const { op, value, expected, outcome } = operation;
     const isOptional = outcome === "info";
+    const isUnansweredGet = isOptional && op === "get";
     if (hasLost(operation)) {
       // Omit the conflict if no operation writes the expected value. The register then never has that value, so the
       // conflict is always legal.
       const isPossible = expected === undefined || written.has(expected);
       if (isPossible) steps.push({ operation, readsOtherThan: contentOf(expected), isOptional });
-    } else if (outcome === "fail" || isOptional && op === "get") {
+    } else if (outcome === "fail" || isUnansweredGet) {
       continue;
     } else if (op === "get") {
       steps.push({ operation, reads: contentOf(value), isOptional });

@@ -33,6 +33,9 @@ function drawBar(
   const top = bar.y + (size.hasLines ? 18 : 1);
   const solidEnd = layout.left + layout.axis.x(solidEndMs(operation));
   const solid = isOpen(operation) ? Math.max(2, solidEnd - x) : width;
+  const labelY = size.hasLines ? top - 5 : top + 12;
+  const badgeX = x + (size.hasLines ? 9 : 0);
+  const badgeY = top - (size.hasLines ? 10 : 2);
   const title = `${number === undefined ? "" : `Marked operation ${number}. `}${story.sentences(operation)}`;
   return element(
     "g",
@@ -51,7 +54,7 @@ function drawBar(
     ...(bar.label === "" ? [] : [
       element(
         "text",
-        { class: "label halo", x: bar.labelX, y: size.hasLines ? top - 5 : top + 12 },
+        { class: "label halo", x: bar.labelX, y: labelY },
         escapeText(bar.label),
       ),
     ]),
@@ -64,9 +67,7 @@ function drawBar(
         ),
       ]
       : []),
-    ...(number === undefined
-      ? []
-      : [numberBadge(number, x + (size.hasLines ? 9 : 0), top - (size.hasLines ? 10 : 2))]),
+    ...(number === undefined ? [] : [numberBadge(number, badgeX, badgeY)]),
   );
 }
 

@@ -187,7 +187,8 @@ function linesWidth(operation: Operation, story: TimelineStory, size: PictureSiz
 
 /** Width of the numbered badge on an operation of the violation; 0 for other operations. */
 function badgeWidth(operation: Operation, story: TimelineStory, { hasLines }: PictureSize): number {
-  return story.numbers.has(operation) ? hasLines ? 22 : 8 : 0;
+  if (!story.numbers.has(operation)) return 0;
+  return hasLines ? 22 : 8;
 }
 
 /**

@@ -62,11 +62,11 @@ export function element(
   attributes: Readonly<Record<string, AttributeValue>>,
   ...children: readonly Markup[]
 ): Markup {
-  const pairs = Object.entries(attributes).flatMap(([key, value]) =>
-    value === undefined
-      ? []
-      : [` ${key}="${typeof value === "number" ? numberText(value) : escapeText(value)}"`]
-  );
+  const pairs = Object.entries(attributes).flatMap(([key, value]) => {
+    if (value === undefined) return [];
+    const text = typeof value === "number" ? numberText(value) : escapeText(value);
+    return [` ${key}="${text}"`];
+  });
   return `<${name}${pairs.join("")}>${children.join("")}</${name}>` as Markup;
 }
 

@@ -110,12 +110,9 @@ export class TimelineStory {
   /** A fault with its replicas and times. */
   faultSentence({ atMs, replicas, text, untilMs }: HistoryFault): string {
     const whom = replicas.length === 0 ? "all replicas" : replicas.join(", ");
-    const end = untilMs === undefined
-      ? ""
-      : untilMs === Infinity
-      ? " until the end"
-      : ` to ${this.time(untilMs)}`;
-    return `${whom}: ${text}, ${untilMs === undefined ? "at" : "from"} ${this.time(atMs)}${end}`;
+    if (untilMs === undefined) return `${whom}: ${text}, at ${this.time(atMs)}`;
+    const end = untilMs === Infinity ? "until the end" : `to ${this.time(untilMs)}`;
+    return `${whom}: ${text}, from ${this.time(atMs)} ${end}`;
   }
 
   /** The rank of a version among all versions of its key in the history, such as `#2`. */
@@ -133,7 +130,7 @@ export class TimelineStory {
       const length = Math.ceil(valueLengthMax / (operation.siblings?.length ?? 1));
       return `get ${key} → ${contentsOf(operation).map((value) => shortValue(value, length)).join(" | ")}`;
     }
-    const mark = outcome === "fail" ? " ✗" : outcome === "info" ? " ?" : "";
+    const mark = { ok: "", fail: " ✗", info: " ?" }[outcome];
     if (op === "delete") return `delete ${key}${mark}`;
     const value = shortValue(operation.value, valueLengthMax);
     if (op === "put") return `put ${key} = ${value}${mark}`;
@@ -144,9 +141,8 @@ export class TimelineStory {
   receipt(operation: Operation): string {
     const { acked, code, key, outcome, version } = operation;
     const by = acked.length > 0 ? `by ${cutText(acked.join(" "), 24)}` : "";
-    const result = outcome === "ok"
-      ? this.ordinal(key, version)
-      : code ?? (outcome === "info" ? "no answer" : "failed");
+    const mishap = outcome === "info" ? "no answer" : "failed";
+    const result = outcome === "ok" ? this.ordinal(key, version) : code ?? mishap;
     return [result, by].filter((word) => word !== "").join(" · ");
   }
 
@@ -163,13 +159,16 @@ export class TimelineStory {
       delete: `delete ${name}`,
       compare_and_set: `set ${name} to ${value} if it holds ${expected}`,
     }[op];
-    const need = required === 0 ? "" : `; ${required} ${required === 1 ? "replica" : "replicas"} must answer`;
+    const replicas = required === 1 ? "replica" : "replicas";
+    const need = required === 0 ? "" : `; ${required} ${replicas} must answer`;
     const asked = `At ${this.time(operation.invokedMs)} client ${client} asks ${
       coordinator || "a replica"
     } to ${what}${need}.`;
-    return `${asked} ${this.#outcome(operation, value)}${
-      acked.length > 0 ? ` ${isRead ? "Answered" : "Acknowledged"} by ${acked.join(", ")}.` : ""
-    }${outcome === "ok" && isRead ? this.#seen(operation) : ""}`;
+    const result = this.#outcome(operation, value);
+    const verb = isRead ? "Answered" : "Acknowledged";
+    const by = acked.length > 0 ? ` ${verb} by ${acked.join(", ")}.` : "";
+    const seen = outcome === "ok" && isRead ? this.#seen(operation) : "";
+    return `${asked} ${result}${by}${seen}`;
   }
 
   #seen({ key, version, siblings }: Operation): string {

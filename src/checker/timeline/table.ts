@@ -36,21 +36,8 @@ export function operationTable(
     caption,
     heads,
     operations.map((operation) => {
-      const {
-        acked,
-        client,
-        code,
-        coordinator,
-        endedMs,
-        gaveUpMs,
-        invokedMs,
-        key,
-        op,
-        outcome,
-        required,
-      } = operation;
+      const { acked, client, code, coordinator, invokedMs, key, op, outcome, required } = operation;
       const number = story.numbers.get(operation);
-      const end = Number.isFinite(endedMs) ? endedMs : gaveUpMs;
       const cells = [
         String(number ?? ""),
         String(client),
@@ -58,9 +45,7 @@ export function operationTable(
         cutText(key, 60),
         valueText(operation),
         story.time(invokedMs),
-        outcome === "info"
-          ? (end === undefined ? "never" : `never (gave up at ${story.time(end)})`)
-          : story.time(endedMs),
+        endText(story, operation),
         `${OUTCOMES[outcome]}${code ? ` (${code})` : ""}`,
         touchedVersions(operation).map((each) => `${story.ordinal(key, each)} ${nameVersion(each)}`).join(
           ", ",
@@ -80,6 +65,13 @@ export function operationTable(
       );
     }),
   );
+}
+
+/** When an operation ended. For an unknown outcome, when its client gave up. */
+function endText(story: TimelineStory, { outcome, endedMs, gaveUpMs }: Operation): string {
+  if (outcome !== "info") return story.time(endedMs);
+  const end = Number.isFinite(endedMs) ? endedMs : gaveUpMs;
+  return end === undefined ? "never" : `never (gave up at ${story.time(end)})`;
 }
 
 /** The table of all faults and lost disks. */

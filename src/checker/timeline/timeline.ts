@@ -8,7 +8,7 @@
 import { headlineOf } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
 import { shortName } from "../history/operation_text.ts";
-import type { Verdict } from "../verdict.ts";
+import type { Verdict, Violation } from "../verdict.ts";
 import { solidEndMs } from "./lanes.ts";
 import { legend, patterns } from "./legend.ts";
 import {
@@ -100,19 +100,24 @@ function header(story: TimelineStory): Markup {
     element("div", { class: "stamp" }, escapeText(STAMPS[verdict.outcome])),
     element("h1", {}, escapeText(titleOf(verdict))),
     element("p", { class: "facts" }, escapeText(`${facts.join("; ")}.`)),
-    ...(others.length === 0 ? [] : [element(
-      "details",
+    ...(others.length === 0 ? [] : [otherViolations(others)]),
+  );
+}
+
+/** A folded list of the violations after the first. */
+function otherViolations(others: readonly Violation[]): Markup {
+  return element(
+    "details",
+    {},
+    element("summary", {}, escapeText(`${count(others.length, "more violation")} in this history`)),
+    element(
+      "ul",
       {},
-      element("summary", {}, escapeText(`${count(others.length, "more violation")} in this history`)),
-      element(
-        "ul",
-        {},
-        ...others.slice(0, OTHERS_MAX).map((other) => element("li", {}, escapeText(headlineOf(other)))),
-      ),
-      ...(others.length > OTHERS_MAX
-        ? [element("p", {}, escapeText(`And ${others.length - OTHERS_MAX} more.`))]
-        : []),
-    )]),
+      ...others.slice(0, OTHERS_MAX).map((other) => element("li", {}, escapeText(headlineOf(other)))),
+    ),
+    ...(others.length > OTHERS_MAX
+      ? [element("p", {}, escapeText(`And ${others.length - OTHERS_MAX} more.`))]
+      : []),
   );
 }
 
@@ -273,8 +278,10 @@ function nearest(story: TimelineStory, operations: readonly Operation[]): readon
   const keys = new Set(story.guilty.map(({ key }) => key));
   const firstMs = story.guilty[0]?.invokedMs ?? 0;
   const lastMs = story.guilty.at(-1)?.invokedMs ?? firstMs;
-  const rank = (operation: Operation): number =>
-    story.numbers.has(operation) ? 0 : keys.has(operation.key) ? 1 : 2;
+  const rank = (operation: Operation): number => {
+    if (story.numbers.has(operation)) return 0;
+    return keys.has(operation.key) ? 1 : 2;
+  };
   const distance = ({ invokedMs }: Operation): number => Math.max(0, firstMs - invokedMs, invokedMs - lastMs);
   return [...operations].sort((a, b) => rank(a) - rank(b) || distance(a) - distance(b) || byTime(a, b))
     .slice(0, DRAWN_MAX).sort(byTime);
