@@ -98,7 +98,8 @@ function refusal(
   { needed, dropped, acceptLoss }: Record<"needed" | "dropped" | "acceptLoss", readonly string[]>,
   keeping: string,
 ): string {
-  const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
+  const names = keyspaces.join(", ");
+  const peers = needed.join(" ");
   const why = keyspaces.every((name) => dropped.includes(name))
     ? `${names} is dropped, and is not copied from the others; to keep its keys, first create it again`
     : needed.length === 0

@@ -51,7 +51,8 @@ function problemIn(
   directory: string,
   { isUsed, mayFail }: { readonly isUsed: boolean; readonly mayFail: boolean },
 ): ProblemError | undefined {
-  const [secret, record] = [join(directory, SECRET_FILE), join(directory, RECORD_FILE)];
+  const secret = join(directory, SECRET_FILE);
+  const record = join(directory, RECORD_FILE);
   try {
     const { uid } = Deno.statSync(secret);
     // Ignore the secret of another account. Skip this check on Windows, which does not report the owner of a file.

@@ -78,7 +78,10 @@ export async function openView(
     ? earlier.value.view
     : undefined;
   return ok({
-    ...{ id, dataDirectory, afterLeaving, file },
+    id,
+    dataDirectory,
+    afterLeaving,
+    file,
     oldView: view && firstWith(view.members),
     view: new LiveMembers({ self, copies, clock: REAL_CLOCK, requests: new ViewRequests(overHttp(secret)) }),
   });

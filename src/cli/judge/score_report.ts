@@ -133,7 +133,8 @@ const COMPARED: readonly {
 /** Returns one message for each metric that is worse than its saved value by more than the tolerance. */
 export function worsenedSince(before: SavedScore, now: SavedScore): string[] {
   return COMPARED.flatMap(({ what, of, leastDifference }) => {
-    const [was, is] = [of(before), of(now)];
+    const was = of(before);
+    const is = of(now);
     if (is <= was * (1 + WORSE_MAX) || is - was <= leastDifference) return [];
     return [`${Math.round(is)} ${what}, saved score: ${Math.round(was)}`];
   });

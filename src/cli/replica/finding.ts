@@ -77,7 +77,8 @@ export function findingLines(findings: readonly Finding[], who: string, paint: P
   const lines = findings.map((finding) => findingLine(finding, paint, 6));
   const count = (level: Finding["level"]): number =>
     findings.filter((finding) => finding.level === level).length;
-  const [failures, warnings] = [count("fail"), count("warn")];
+  const failures = count("fail");
+  const warnings = count("warn");
   const rest = warnings === 0 ? "" : `, ${warnings} ${warnings === 1 ? "warning" : "warnings"}`;
   if (failures === 0) return [...lines, `${who} can start${rest}`];
   const advice = onlyPeersAreDown(findings) ? "; for the first start of a cluster, start it anyway" : "";

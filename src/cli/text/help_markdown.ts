@@ -41,7 +41,8 @@ function table(lines: readonly string[]): string {
   const rows: { term: string; meaning: string }[] = [];
   for (const line of lines) {
     const start = TERM.exec(line)?.[0] ?? line;
-    const [term, meaning] = [start.trim(), line.slice(start.length)];
+    const term = start.trim();
+    const meaning = line.slice(start.length);
     if (term === "" && rows.length > 0) rows.at(-1)!.meaning += ` ${meaning}`;
     else rows.push({ term, meaning });
   }

@@ -4,7 +4,10 @@
 let widthOf;
 
 /** @type {(text: string) => number} */
-exports.stringWidth = (text) => (widthOf ??= require("string-width").default)(text);
+exports.stringWidth = (text) => {
+  widthOf ??= require("string-width").default;
+  return widthOf(text);
+};
 
 const IS_ENABLED = true;
 exports.colours = () => require("picocolors").createColors(IS_ENABLED);

@@ -40,7 +40,8 @@ export function parseFaultPlan(
   const form = FAULT_FORMS[action];
   const isFitting = action === "partition" ? words.length >= 2 : words.length === form.split(" ").length;
   if (!isFitting) throw wordCountError({ name: `fault ${action}`, words: form }, words);
-  const [first, second] = [words[0]!, words[1]!];
+  const first = words[0]!;
+  const second = words[1]!;
   switch (action) {
     case "partition":
       return (members) => partitionPlan(words, members);

@@ -91,7 +91,8 @@ async function newSecret(call: Call): Promise<number> {
   if (!base.ok) return reportFailure(base.failure, output);
   const secret = generateSecret();
   if (isGenerated(present)) {
-    const [own, before] = [await authorityCertificate(present), base.value.certificates ?? []];
+    const own = await authorityCertificate(present);
+    const before = base.value.certificates ?? [];
     const inUse = ancestorsOf(own, before).slice(0, AUTHORITIES_KEPT).flatMap((
       { own, vouching },
     ) => [own, vouching]);

@@ -45,7 +45,8 @@ function tokenOf(keyspace: Keyspace, key: Parameters<Keyspace["cellOf"]>[0]): To
       // Extend the range in both directions while the cells have the same list of replicas. Comparing the lists by
       // identity is enough, because the cells of a range share one list.
       const replicas = keyspace.replicasOfCell(cell);
-      let [first, last] = [cell, cell];
+      let first = cell;
+      let last = cell;
       while (first > 0 && keyspace.replicasOfCell(first - 1) === replicas) first--;
       while (last < keyspace.cellCount - 1 && keyspace.replicasOfCell(last + 1) === replicas) last++;
       return { kind: "byte", token: cell, first, last };

@@ -131,7 +131,8 @@ function jsonOf({ kind, fields }: EntryView): string {
 
 /** The entries that the flags select; undefined if no flag selects entries. Throws `UsageError`. */
 function choiceOf({ flags }: Arguments): EntryChoice | undefined {
-  const [keyspace, table] = [flags.get("keyspace"), flags.get("table")];
+  const keyspace = flags.get("keyspace");
+  const table = flags.get("table");
   if (keyspace === undefined && table === undefined && !flags.has("entries")) {
     if (flags.has("limit")) throw new UsageError("--limit needs --entries, --keyspace or --table");
     return undefined;
