@@ -99,19 +99,23 @@ function refusal(
   keeping: string,
 ): string {
   const names = keyspaces.join(", ");
-  const peers = needed.join(" ");
-  const why = keyspaces.every((name) => dropped.includes(name))
+  const isDropped = keyspaces.every((name) => dropped.includes(name));
+  const why = isDropped
     ? `${names} is dropped, and is not copied from the others; to keep its keys, first create it again`
-    : needed.length === 0
-    ? "no other replica stores these keys"
-    : `${peers} did not answer or lack data; start them and wait until they are up. ` +
-      "If all replicas were restored from copies, start each with --restore instead";
+    : missingCopiesText(needed);
   // Name all keyspaces in one flag, because a second `--accept-loss` would replace the first.
   const how = acceptLoss.length === 0 ? "add" : "replace the flag with";
   return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
     `${why}. ${keeping}To give up this copy anyway, ${how} --accept-loss ${
       [...acceptLoss, ...keyspaces].join(",")
     }`;
+}
+
+/** Why no other copy is known. `needed` are the peers that should have one. */
+function missingCopiesText(needed: readonly string[]): string {
+  if (needed.length === 0) return "no other replica stores these keys";
+  return `${needed.join(" ")} did not answer or lack data; start them and wait until they are up. ` +
+    "If all replicas were restored from copies, start each with --restore instead";
 }
 
 /** Whether each key that replica `id` stores is also on another replica that is up and has a complete copy. */

@@ -85,12 +85,14 @@ export class LiveMembers implements LiveView {
       const isFree = server.isEmpty && (server.memberCount === 1 || server.isUnjoined);
       // Decide which server joins the other, whichever of them received the request. An empty server without other
       // members is the one that joins. If both servers are empty and alone, the one with the higher id joins.
-      const joins = this.#backend.config.members.length === 1 && await this.#isEmpty() &&
-        !server.isUnjoined && (!isFree || server.member.id < this.#backend.selfId);
+      const isSelfFree = this.#backend.config.members.length === 1 && await this.#isEmpty();
+      const otherJoinsFirst = server.isUnjoined || (isFree && server.member.id >= this.#backend.selfId);
+      const joins = isSelfFree && !otherJoinsFirst;
       const result = joins
         ? await this.#requests.change(server.address, "add", self)
         : await this.#admit(server);
-      const isFinal = result.ok || !joins && !isFree && result.failure.code === "conflict";
+      if (result.ok) return result;
+      const isFinal = !joins && !isFree && result.failure.code === "conflict";
       if (isFinal || this.#clock.nowMs() > endMs) return result;
       // Retry, because the failure may pass. For example, the other server may be about to join a third server, and the
       // next round then decides anew which server joins.
@@ -130,7 +132,9 @@ export class LiveMembers implements LiveView {
     // Accept a server with this cluster's identity (a random id) even if it has data. It is a former member that has
     // continued separately, and it brings its writes along.
     const isOtherHalf = identity !== undefined && identity === agreement!.identity;
-    if (!isMember && !isOtherHalf && (memberCount > 1 && !isUnjoined || !isEmpty)) {
+    const hasOtherMembers = memberCount > 1 && !isUnjoined;
+    const isInUse = hasOtherMembers || !isEmpty;
+    if (!isMember && !isOtherHalf && isInUse) {
       return fail({
         code: "conflict",
         message: `${address} holds data or has other members; start it with an empty directory`,

@@ -25,7 +25,8 @@ export async function foreignProblem(
   who: Pick<Owner, "cluster" | "id">,
 ): Promise<StartProblem | undefined> {
   const owner = await ownerAt(site);
-  if (owner === undefined || owner.cluster === who.cluster && owner.id === who.id) return undefined;
+  if (owner === undefined) return undefined;
+  if (owner.cluster === who.cluster && owner.id === who.id) return undefined;
   return {
     ...prefixed(`${site.directory}: `, wrongOwner(owner, who)),
     remedy: startWith(

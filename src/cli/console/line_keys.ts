@@ -81,8 +81,8 @@ export class LineKeys {
 
   #onSearchKey(text: string | undefined, key: Key): void {
     const search = this.#search!;
-    const isCancel = key.name === "escape" || key.ctrl === true && (key.name === "c" || key.name === "g");
-    if (isCancel) {
+    const isCancelChord = key.ctrl === true && (key.name === "c" || key.name === "g");
+    if (key.name === "escape" || isCancelChord) {
       this.#setLine(search.before);
       this.#endSearch();
     } else if (key.ctrl === true && key.name === "r") this.#find(search.query, search.index - 1);

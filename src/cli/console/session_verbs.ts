@@ -81,10 +81,12 @@ EXAMPLES
       }
       state.level = level;
     }
-    const text = state.levelName === undefined
+    const { levelName } = state;
+    const origin = state.level === levelName ? "" : ", the default";
+    const text = levelName === undefined
       ? "level: the default_level of the keyspace"
-      : `level ${state.levelName}${state.level === state.levelName ? "" : ", the default"}`;
-    return tell(output, text, { level: state.levelName });
+      : `level ${levelName}${origin}`;
+    return tell(output, text, { level: levelName });
   },
 };
 
@@ -246,13 +248,14 @@ function verbPage(name: string): string {
   const details = verb.details.replaceAll(/^ .*\| quartet .*\n?/gm, "")
     .replace(/^A VALUE of - is read from stdin[^.]*\. /m, "")
     .replaceAll(/\bquartet client (?=\w|-)/g, "").trimEnd();
+  const heading = details.startsWith("EXAMPLES") ? [] : ["DESCRIPTION"];
   return [
     `${verb.name} – ${verb.summary}`,
     "",
     "USAGE",
     `  ${verb.name} ${verb.words}`.trimEnd(),
     ...(flags.length === 0 ? [] : ["", "FLAGS", ...flags]),
-    ...(details === "" ? [] : ["", ...(details.startsWith("EXAMPLES") ? [] : ["DESCRIPTION"]), details]),
+    ...(details === "" ? [] : ["", ...heading, details]),
   ].join("\n");
 }
 

@@ -95,7 +95,9 @@ export function typedProgram(): string {
     if (found !== undefined && found === attempt(() => Deno.realPathSync(path))) return name;
   }
   const typed = typedPath(path);
-  return /[/\\]/.test(typed) ? typed : Deno.build.os === "windows" ? `.\\${typed}` : `./${typed}`;
+  const hasDirectory = /[/\\]/.test(typed);
+  if (hasDirectory) return typed;
+  return Deno.build.os === "windows" ? `.\\${typed}` : `./${typed}`;
 }
 
 /** The file that runs when users type this name, with links resolved; undefined if there is none in PATH. */

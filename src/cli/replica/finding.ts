@@ -1,4 +1,5 @@
 /** Results of `quartet replica --check` and `verify`: one line each, with the fix for a problem. @module */
+import { counted } from "../../base/counted.ts";
 import { causeOf, type Problem } from "../../base/problem.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { EXIT_MISUSE } from "../text/exit_codes.ts";
@@ -79,7 +80,7 @@ export function findingLines(findings: readonly Finding[], who: string, paint: P
     findings.filter((finding) => finding.level === level).length;
   const failures = count("fail");
   const warnings = count("warn");
-  const rest = warnings === 0 ? "" : `, ${warnings} ${warnings === 1 ? "warning" : "warnings"}`;
+  const rest = warnings === 0 ? "" : `, ${counted(warnings, "warning")}`;
   if (failures === 0) return [...lines, `${who} can start${rest}`];
   const advice = onlyPeersAreDown(findings) ? "; for the first start of a cluster, start it anyway" : "";
   return [

@@ -123,7 +123,8 @@ function holderOf(
   const { ready, recovering, groups } = result.value;
   const group = groups?.find(({ keyspace }) => keyspace === name);
   const isLearning = recovering || group?.voter === false;
-  const state: HolderState = !ready ? "starting" : isLearning ? "recovering" : "up";
+  const stateIfReady = isLearning ? "recovering" : "up";
+  const state: HolderState = ready ? stateIfReady : "starting";
   const failure = failures.get(id);
   const known = { id, state, role: group?.role };
   return failure === undefined ? { ...known, held: held?.get(id) ?? [] } : { ...known, failure };
@@ -140,7 +141,7 @@ export function locationLines(
     ["replica", "role", "state", "holds"],
     ...holders.map(({ id, state, role, held }, index) => [
       id,
-      mode === "strong" ? role?.replace("_", "-") ?? "?" : index === 0 ? "primary" : `copy ${index + 1}`,
+      mode === "strong" ? role?.replace("_", "-") ?? "?" : rankText(index),
       state,
       versionsText(held),
     ]),
@@ -160,6 +161,11 @@ export function locationLines(
       },
     }),
   ];
+}
+
+/** The role of the replica at `index` in the preference list of an eventual key. */
+function rankText(index: number): string {
+  return index === 0 ? "primary" : `copy ${index + 1}`;
 }
 
 function tokenText(token: Token): string {

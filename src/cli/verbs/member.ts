@@ -74,7 +74,7 @@ EXAMPLES
     if (isNew) parseAddress(words.at(-1)!);
     if (http !== undefined) parseAddress(http, "http");
     const joining = isNew ? { id: ids.at(-2)!, address: words.at(-1)!, http } : undefined;
-    const leaving = command === "remove" ? [...new Set(ids)] : command === "add" ? [] : [ids[0]!];
+    const leaving = leavingIds(command, ids);
     const edit: ContentEdit = (current, down) => {
       if (joining !== undefined) return afterJoining(current.content, joining, leaving[0]);
       if (command === "remove") return afterRemoval(current, { leaving, down, typed });
@@ -94,6 +94,12 @@ EXAMPLES
     return (call) => changeConfiguration(call, edit, options);
   },
 });
+
+/** The members that a command takes out of the cluster. */
+function leavingIds(command: keyof typeof COMMANDS, ids: readonly string[]): string[] {
+  if (command === "add") return [];
+  return command === "remove" ? [...new Set(ids)] : [ids[0]!];
+}
 
 function afterJoining(
   content: ClusterTable,

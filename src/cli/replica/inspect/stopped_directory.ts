@@ -85,12 +85,16 @@ export function refusalOf(cause: unknown, path: string): unknown {
     return new InspectionRefusedError(`${path} is not a directory`, another, FAIL_EXIT.change);
   }
   if (cause instanceof InspectionRefusedError || codeOf(cause) === undefined) return cause;
-  const mend = cause instanceof Deno.errors.PermissionDenied
-    ? "run this command as the user who runs the replica"
-    : isOfNetworkDisk(cause)
-    ? writeRefusedMend(cause)
-    : another;
+  const mend = mendOf(cause) ?? another;
   return new InspectionRefusedError(`${path} cannot be read: ${reasonOf(cause)}`, mend, FAIL_EXIT.change);
+}
+
+/** The fix for an error that is not caused by a wrong path; undefined if no fix is known. */
+function mendOf(cause: unknown): string | undefined {
+  if (cause instanceof Deno.errors.PermissionDenied) {
+    return "run this command as the user who runs the replica";
+  }
+  return isOfNetworkDisk(cause) ? writeRefusedMend(cause) : undefined;
 }
 
 /** Throws if the directory contains no replica files. Ignores `LOCK`, which other databases also create. */
@@ -101,11 +105,10 @@ function requireStore(path: string, names: readonly string[]): void {
     return;
   }
   const others = names.toSorted().slice(0, NAMES_SHOWN).join(", ");
+  const more = names.length > NAMES_SHOWN ? ", …" : "";
   const text = names.length === 0
     ? `${path} has no files, so it is not the data directory of a replica`
-    : `${path} is not the data directory of a replica: it has ${others}${
-      names.length > NAMES_SHOWN ? ", …" : ""
-    }`;
+    : `${path} is not the data directory of a replica: it has ${others}${more}`;
   throw new InspectionRefusedError(text, "specify another directory with --data DIR", FAIL_EXIT.change);
 }
 

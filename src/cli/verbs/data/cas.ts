@@ -42,7 +42,8 @@ EXAMPLES
   isWrite: true,
   prepare({ words }, flags): Action {
     const { absent, version } = flags;
-    const expect = absent ? { absent } : version === undefined ? undefined : { version };
+    const byVersion = version === undefined ? undefined : { version };
+    const expect = absent ? { absent } : byVersion;
     const [key, ...values] = words;
     const value = values.at(-1);
     if (key === undefined || value === undefined || values.length !== (expect === undefined ? 2 : 1)) {

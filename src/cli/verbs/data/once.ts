@@ -14,7 +14,8 @@ export async function sendOnce(
   { caller, mayRepeat }: Call,
   request: LoggedRequest,
 ): Promise<Result<Reply, Failure>> {
-  const isLogged = request.op === "increment" || request.op === "txn" && isWrite(request);
+  const isWritingTxn = request.op === "txn" && isWrite(request);
+  const isLogged = request.op === "increment" || isWritingTxn;
   if (!mayRepeat || !isLogged || request.trace || request.once) return (await caller.request(request)).result;
   const { timeoutMs } = caller;
   const calls = new Calls(caller, { timeoutMs, attemptMs: timeoutMs, isRefusalFinal: true });
