@@ -1,6 +1,6 @@
 /** Tests of changes of tokens and certificates that other commands overtake. @module */
 import { assertEquals } from "@std/assert";
-import { propose } from "../../../src/cli/cluster/change.ts";
+import { propose } from "../../../src/cli/cluster/change_proposal.ts";
 import { wholeConfiguration } from "../../../src/cli/cluster/newest.ts";
 import { Output } from "../../../src/cli/text/output.ts";
 import { orThrow } from "../../../src/client/library/quartet_error.ts";
