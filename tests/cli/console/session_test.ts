@@ -24,7 +24,7 @@ function failingSession(code: ErrorCode = "unavailable"): RecordedSession {
   const notes: string[] = [];
   const ask = () => Promise.resolve({ result: fail({ code, message: "refused" }), replica: "r1" });
   const caller = {
-    coordinator: "r1",
+    resolveCoordinator: () => "r1",
     turnTo: () => {},
     members: () => Promise.resolve(ok([{ id: "r1" }, { id: "r2" }])),
     ask,
