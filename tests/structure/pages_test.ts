@@ -14,6 +14,7 @@ const PAGES = [
   "src/README.md",
   "src/GUIDE.md",
   "src/DESIGN.md",
+  "src/replica/README.md",
   "src/replica/directory/README.md",
   "src/transport/PROTOCOL.md",
   "src/TERMS.md",
