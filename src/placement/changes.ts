@@ -197,7 +197,8 @@ export function addressProblem(
   after: Agreed,
   isRunning: (id: ReplicaId) => boolean,
 ): string | undefined {
-  const [old, next] = [configOf(before), configOf(after)];
+  const old = configOf(before);
+  const next = configOf(after);
   if (!old.ok || !next.ok) return "the configuration is invalid";
   if (old.value.cluster !== next.value.cluster) {
     return "the name of the cluster cannot change, because the data directories contain it";
@@ -241,10 +242,19 @@ function withoutNull<T>(
 }
 
 /** The fields that outlast a move. */
-const LASTING = [
-  ...["revived", "purged", "settled", "forced", "absent", "restores"],
-  ...["tokens", "certificates", "format", "identity", "founders"],
-] as (keyof Agreed)[];
+const LASTING: readonly (keyof Agreed)[] = [
+  "revived",
+  "purged",
+  "settled",
+  "forced",
+  "absent",
+  "restores",
+  "tokens",
+  "certificates",
+  "format",
+  "identity",
+  "founders",
+];
 
 function lastingOf(agreed: Agreed): Partial<Agreed> {
   return Object.fromEntries(
@@ -266,10 +276,8 @@ function leavingOf(agreed: Agreed, more: readonly ClusterTable[] = []): Pick<Agr
  */
 function withCreated(former: ClusterTable, next: ClusterConfig, dropped: object): ClusterTable {
   const count = memberTables(former).length;
-  const [known, all] = [
-    former.keyspace as ClusterTable,
-    next.content.keyspace as Record<string, ClusterTable>,
-  ];
+  const known = former.keyspace as ClusterTable;
+  const all = next.content.keyspace as Record<string, ClusterTable>;
   const created = [...next.keyspaces.values()]
     .filter(({ name }) => !Object.hasOwn(known, name) && !Object.hasOwn(dropped, name))
     .map(({ name, replication }) => {

@@ -131,7 +131,8 @@ export function copyProgress(
   statuses: readonly Status[],
 ): CopyProgress[] {
   if (step !== "copy" || former === undefined) return [];
-  const [before, after] = [parseClusterConfig(former), parseClusterConfig(content)];
+  const before = parseClusterConfig(former);
+  const after = parseClusterConfig(content);
   if (!before.ok || !after.ok) return [];
   const planned = plannedCopies({ before: before.value, after: after.value }, statuses) ?? [];
   return planned.map(({ replica, keys, bytes }) => {
@@ -156,7 +157,9 @@ export function copyProgress(
  */
 function volumeOf(keyspace: Keyspace, statuses: readonly Status[]): Volume | undefined {
   const names = heldCounters(keyspace.name);
-  let [share, keys, bytes] = [0, 0, 0];
+  let share = 0;
+  let keys = 0;
+  let bytes = 0;
   for (const { id, counters, recovering } of statuses) {
     const held = counters[names.keys];
     if (held === undefined || recovering) continue;

@@ -114,7 +114,8 @@ export function parseSession(token: string): Session | undefined {
  * invalid.
  */
 export function joinSessions(a: string, b: string): string | undefined {
-  const [first, second] = [parseSession(a), parseSession(b)];
+  const first = parseSession(a);
+  const second = parseSession(b);
   if (first === undefined || second === undefined) return undefined;
   const expiredMs = Math.max(first.expiredMs ?? 0, second.expiredMs ?? 0);
   return encodeSession({

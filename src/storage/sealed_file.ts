@@ -45,7 +45,8 @@ export function unseal(
   const expected = `quartet ${kind} ${format} ${checksum}`;
   const [, newer] = new RegExp(`^quartet ${kind} (\\d+) ${checksum}$`).exec(first) ?? [];
   if (Number(newer) > formatMax) {
-    const [expected, found] = [`format ${formatMax} or an earlier one`, `format ${newer}`];
+    const expected = `format ${formatMax} or an earlier one`;
+    const found = `format ${newer}`;
     return fail({ file, offset: 0, expected, found, isNewer: true });
   }
   if (first !== expected || first.length + json.length + 2 !== bytes.length || !text.endsWith("\n")) {

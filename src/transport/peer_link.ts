@@ -279,8 +279,10 @@ export class PeerLink {
   }
 
   #endPlain(): void {
+    if (this.#isSecure !== false || this.#channel === undefined) return;
     // Set `#lastReason` too, so that `#note` logs no warning for this planned reconnect.
-    if (this.#isSecure === false) this.#channel?.close(this.#lastReason = "dialling again for TLS");
+    this.#lastReason = "dialling again for TLS";
+    this.#channel.close(this.#lastReason);
   }
 
   /** Cuts short the backoff before the next dial. Called when the peer has just connected to this replica. */
@@ -400,7 +402,8 @@ export class PeerLink {
     let spare: DialRace | undefined;
     let isWaiting = true;
     let cancel = this.#whenSpare(this.#pace, "welcome", () => {
-      spare = this.#race = this.#dial(this.#pace, this.#dialTimeoutMs);
+      spare = this.#dial(this.#pace, this.#dialTimeoutMs);
+      this.#race = spare;
       spare.outcome.then((greeting) => {
         if (!isWaiting || typeof greeting === "string") return;
         const leftMs = askedMs + this.#pace.takeoverMs - this.#context.nowMs();
@@ -448,7 +451,8 @@ export class PeerLink {
     this.#server = undefined;
     this.#deadlineMs = Infinity;
     if (typeof greeting === "string") return greeting;
-    const channel = this.#channel = greeting.channel;
+    const { channel } = greeting;
+    this.#channel = channel;
     if (this.#isStopped) return "stopped";
     const rest = await this.#shakeHands(greeting);
     this.#deadlineMs = Infinity;

@@ -99,7 +99,8 @@ export class Scrub {
     if (this.#current?.table.number === first && present.includes(this.#current.table)) return this.#current;
     const [table] = present.filter(({ number }) => number >= first && number <= last)
       .sort((a, b) => a.number - b.number);
-    return this.#current = table && { table, blocks: table.verify(table.number === first ? offset : 0) };
+    this.#current = table && { table, blocks: table.verify(table.number === first ? offset : 0) };
+    return this.#current;
   }
 
   #beginPass(): void {

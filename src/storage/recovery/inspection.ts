@@ -164,8 +164,18 @@ export async function checkLog(
   const { sequence, segments } = await replayLog(
     {
       disk,
-      entries: { apply: () => (writeCount++, nothing), isFull: false },
-      log: { write: () => void (isCut = true) },
+      entries: {
+        apply: () => {
+          writeCount++;
+          return nothing;
+        },
+        isFull: false,
+      },
+      log: {
+        write: () => {
+          isCut = true;
+        },
+      },
       onFull: () => Promise.resolve(),
     },
     manifest,

@@ -154,7 +154,8 @@ export class Obstruction {
   arm(): void {
     this.#cancelTimer();
     this.#cancelTimer = () => {};
-    const [input, output] = [this.#input[0], this.#output[0]];
+    const input = this.#input[0];
+    const output = this.#output[0];
     const dueMs = Math.min(
       input === undefined ? Infinity : this.#inputDueMs(input),
       output === undefined ? Infinity : this.#dueMs(output),

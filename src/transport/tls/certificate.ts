@@ -19,7 +19,8 @@ interface Element {
 }
 
 const TAG = { boolean: 0x01, integer: 0x02, bits: 0x03, utcTime: 0x17, sequence: 0x30, first: 0xa0 };
-const [DNS_NAME, IP_ADDRESS] = [0x82, 0x87];
+const DNS_NAME = 0x82;
+const IP_ADDRESS = 0x87;
 
 /** Object identifiers, as the hex digits of their encoding. */
 const EXTENSION = {
@@ -34,7 +35,8 @@ const EXTENSION = {
 };
 const COMMON_NAME = "550403";
 const SERVER_PURPOSE = "2b06010505070301";
-const [ED25519, RSA_PSS] = ["2b6570", "2a864886f70d01010a"];
+const ED25519 = "2b6570";
+const RSA_PSS = "2a864886f70d01010a";
 
 /**
  * The hash function for each object identifier: those of ECDSA and RSA signature algorithms, and those of the hash
@@ -219,7 +221,8 @@ function extensionsOf(extensions: readonly Element[]) {
   const isTrue = (parts: readonly Element[]): boolean => Boolean(tagged(parts, TAG.boolean)?.content[0]);
   const [basic, names, issuerId] = [EXTENSION.basicConstraints, EXTENSION.nameConstraints, EXTENSION.issuerId]
     .map((id) => partsOf(valueOf(id))) as [Element[], Element[], Element[]];
-  const [depth, purposes] = [tagged(basic, TAG.integer)?.content, valueOf(EXTENSION.purposes)];
+  const depth = tagged(basic, TAG.integer)?.content;
+  const purposes = valueOf(EXTENSION.purposes);
   const known = Object.values(EXTENSION);
   return {
     isAuthority: isTrue(basic),

@@ -117,11 +117,10 @@ function pathsOf(
   nowMs: number,
 ): Certificate[][] {
   const isCurrent = ({ fromMs, untilMs }: Certificate): number => Number(fromMs <= nowMs && nowMs <= untilMs);
-  const [shown, used] = [
-    [...intermediates].sort((a, b) => isCurrent(b) - isCurrent(a)),
-    new Set<Certificate>(),
-  ];
-  const [open, complete] = [[[own]], [] as Certificate[][]];
+  const shown = [...intermediates].sort((a, b) => isCurrent(b) - isCurrent(a));
+  const used = new Set<Certificate>();
+  const open = [[own]];
+  const complete: Certificate[][] = [];
   for (const path of open) {
     const last = path.at(-1)!;
     const trusted = anchors.filter((each) => isIssuedBy(last, each));

@@ -91,12 +91,10 @@ async function sign(
     await library();
   const certificate = await X509CertificateGenerator.create({
     ...fields,
-    ...{
-      subject: subject.name,
-      issuer: issuer.name,
-      publicKey: subject.publicKey,
-      signingKey: issuer.privateKey,
-    },
+    subject: subject.name,
+    issuer: issuer.name,
+    publicKey: subject.publicKey,
+    signingKey: issuer.privateKey,
     signingAlgorithm: { name: "ECDSA", hash: "SHA-256" },
     extensions: [
       ...fields.extensions,

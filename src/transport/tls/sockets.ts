@@ -147,7 +147,8 @@ export class AcceptedSocket implements Socket {
     const isClosed = this.#context === undefined;
     this.#context = undefined;
     if (count === null || isClosed || buffer[0] !== HANDSHAKE_BYTE) return count;
-    const secure = this.#socket = new SecureSocket(this.#socket, { context }, buffer.slice(0, count));
+    const secure = new SecureSocket(this.#socket, { context }, buffer.slice(0, count));
+    this.#socket = secure;
     await secure.secured;
     this.#isSecure = true;
     this.#onSecure();

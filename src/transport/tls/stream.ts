@@ -88,7 +88,10 @@ export class TlsStream {
     // Delay input until the next tick. Deno starts a TLS server only then, and throws an uncaught error if invalid
     // bytes have arrived earlier.
     if (!this.#isStarted) return nextTick(() => this.feed(bytes));
-    if (bytes !== null) return void this.#inner.push(bytes);
+    if (bytes !== null) {
+      this.#inner.push(bytes);
+      return;
+    }
     // Report the end after a timer, so that the bytes that have already arrived are decrypted first.
     if (!this.#isEnded) this.#ending ??= setTimeout(() => this.#end());
   }
@@ -184,7 +187,11 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
     return await isServed(matching, key, trust) && !await isServed(certificate.pem, key, trust);
   };
   if (!TRIED.has(certificate.pem)) {
-    TRIED.set(certificate.pem, ask().catch(() => (TRIED.delete(certificate.pem), false)));
+    const answer = ask().catch(() => {
+      TRIED.delete(certificate.pem);
+      return false;
+    });
+    TRIED.set(certificate.pem, answer);
   }
   return TRIED.get(certificate.pem)!;
 }
