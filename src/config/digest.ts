@@ -48,8 +48,8 @@ export function standingOf({ agreement }: ClusterConfig): Standing | undefined {
  * that, each has only its own cluster file, and a difference means that the files do not match.
  */
 export function isReconcilable(one: Standing | undefined, other: Standing | undefined): boolean {
-  return one !== undefined && other !== undefined &&
-    (one.upgraded || other.upgraded || one.number !== other.number);
+  if (one === undefined || other === undefined) return false;
+  return one.upgraded || other.upgraded || one.number !== other.number;
 }
 
 function hashOf(placed: Placed): string {

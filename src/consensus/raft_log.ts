@@ -67,8 +67,8 @@ export class RaftLog<C> {
    */
   isVoter(name: MemberName, commit: number): boolean {
     const { membership, membershipIndex: index } = this;
-    return membership.voters.includes(name) ||
-      index > commit && this.membershipAt(index - 1).voters.includes(name);
+    if (membership.voters.includes(name)) return true;
+    return index > commit && this.membershipAt(index - 1).voters.includes(name);
   }
 
   /**
@@ -177,6 +177,7 @@ export class RaftLog<C> {
 
   /** Whether a log with this last entry is at least as up to date as the local log (Raft, 5.4.1). */
   isCoveredBy({ last_index: index, last_term: term }: RaftLog<C>["end"]): boolean {
-    return term > this.lastTerm || term === this.lastTerm && index >= this.lastIndex;
+    if (term !== this.lastTerm) return term > this.lastTerm;
+    return index >= this.lastIndex;
   }
 }

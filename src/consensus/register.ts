@@ -73,8 +73,9 @@ export function answerTo<Value>(
     return { state: next, answer: { chosen: next.chosen, isGranted: isNew } };
   }
   const { number, ballot } = question;
-  const isRefused = number !== chosen.number + 1 || abstains || promised && isBefore(ballot, promised);
-  if (isRefused) {
+  const isNext = number === chosen.number + 1;
+  const breaksPromise = promised && isBefore(ballot, promised);
+  if (!isNext || abstains || breaksPromise) {
     const refusal = {
       chosen,
       isGranted: false,

@@ -85,9 +85,9 @@ export function droppedProblem(
     return `the former replicas of keyspace "${moving.name}" are still handing it over; ` +
       "quartet client config shows what the move waits for";
   }
-  const wrong = purge.find((name) =>
-    keyspaces.has(name) || !Object.hasOwn(dropped, name) && !dropping.some((each) => each.name === name)
-  );
+  const isDropped = (name: string): boolean =>
+    Object.hasOwn(dropped, name) || dropping.some((each) => each.name === name);
+  const wrong = purge.find((name) => keyspaces.has(name) || !isDropped(name));
   if (wrong !== undefined) return `no dropped keyspace "${wrong}" to purge`;
   for (const [name, { kind, purge }] of Object.entries(dropped)) {
     const keyspace = keyspaces.get(name);

@@ -93,14 +93,18 @@ export function followed(
   },
 ): Layout {
   const { number = 0 } = before;
-  const isMissed = number < settled ||
-    forced !== undefined && number > forced.after && number < forced.number;
+  const missedJointStep = number < settled;
+  const ranJointStep = number === settled && settled > 0;
+  const isUndone = forced !== undefined && number > forced.after && number < forced.number;
+  const isMissed = missedJointStep || isUndone;
   const hasAll = isWhole && !before.partial &&
     Object.keys(now.keyspaces).every((name) => before.keyspaces[name]?.replication !== 0);
   const entries = Object.entries(now.keyspaces).map(([name, placed]) => {
     const was = Object.hasOwn(before.keyspaces, name) ? before.keyspaces[name]! : undefined;
-    const isComplete = was === undefined ? hasAll && !revived.includes(name) : was.replication !== 0 &&
-      (number === settled && settled > 0 || isPlacedSo(placedIn(before, was), placedIn(now, placed)));
+    const hasItsKeys = was !== undefined && was.replication !== 0 &&
+      (ranJointStep || isPlacedSo(placedIn(before, was), placedIn(now, placed)));
+    const isNew = was === undefined && hasAll && !revived.includes(name);
+    const isComplete = hasItsKeys || isNew;
     const isPurged = was !== undefined && Object.hasOwn(purged, name) && number < purged[name]!;
     return [name, isComplete && !isMissed && !isPurged ? placed : { ...placed, replication: 0 }];
   });

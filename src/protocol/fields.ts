@@ -141,12 +141,14 @@ function showFields(fields: Fields): string {
   return `{${[...shown, ...(entries.length > shown.length ? ["…"] : [])].join(", ")}}`;
 }
 
+function describeFound(value: unknown): string {
+  if (value === undefined) return "is missing";
+  return `is ${isFields(value) ? showFields(value) : show(value)}`;
+}
+
 /** Builds the failure for an invalid field. The message has the name, the value and the allowed values. */
 export function wrongField(name: string, value: unknown, allowed: string): Failure {
-  const found = value === undefined
-    ? "is missing"
-    : `is ${isFields(value) ? showFields(value) : show(value)}`;
-  return { code: "malformed_request", message: `"${name}" ${found}; allowed: ${allowed}` };
+  return { code: "malformed_request", message: `"${name}" ${describeFound(value)}; allowed: ${allowed}` };
 }
 
 /** Like `wrongField`, but wraps the failure in a `Result`. */

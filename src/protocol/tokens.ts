@@ -98,7 +98,8 @@ export function parseSession(token: string): Session | undefined {
   const stamp = Number(digits);
   const vector = entries === undefined ? {} : parseVector(entries, isDependence);
   const logs = !logEntries ? {} : parseLogs(logEntries);
-  if (vector === undefined || logs === undefined || stamp !== 0 && !isStamp(stamp)) return undefined;
+  if (vector === undefined || logs === undefined) return undefined;
+  if (stamp !== 0 && !isStamp(stamp)) return undefined;
   if (logEntries === "" && time === undefined) return undefined;
   if (!Object.values(vector).every((each) => each <= stamp)) return undefined;
   return {

@@ -3,7 +3,7 @@
  * operator can inspect the data.
  * @module
  */
-import { advised, ProblemError } from "../base/problem.ts";
+import { advised, type Problem, ProblemError } from "../base/problem.ts";
 
 /** A problem in a file: its position, and the expected and the actual content. */
 export interface Damage {
@@ -26,31 +26,35 @@ export class CorruptionError extends ProblemError implements Damage {
   readonly found: string;
   readonly isUnread: true | undefined;
 
-  constructor({ file, offset, expected, found, isNewer, isUnread }: Damage, options?: ErrorOptions) {
-    super(
-      isNewer
-        ? advised(
-          `${file} was written by a newer version of quartet: expected ${expected}, found ${found}. Nothing was changed`,
-          "start that version again",
-        )
-        : isUnread
-        ? advised(
-          `${file} cannot be read at byte ${offset}: ${found}`,
-          "check the system log (dmesg), and start again. " +
-            "If the disk works but this part stays unreadable, start with --rebuild to refill the directory from the other replicas",
-        )
-        : advised(
-          `${file} is damaged at byte ${offset}: expected ${expected}, found ${found}. The damage was not repaired`,
-          "copy the directory, check the disk, then start with --rebuild to refill it from the other replicas",
-        ),
-      options,
-    );
+  constructor(damage: Damage, options?: ErrorOptions) {
+    super(problemOf(damage), options);
+    const { file, offset, expected, found, isUnread } = damage;
     this.file = file;
     this.offset = offset;
     this.expected = expected;
     this.found = found;
     this.isUnread = isUnread;
   }
+}
+
+function problemOf({ file, offset, expected, found, isNewer, isUnread }: Damage): Problem {
+  if (isNewer) {
+    return advised(
+      `${file} was written by a newer version of quartet: expected ${expected}, found ${found}. Nothing was changed`,
+      "start that version again",
+    );
+  }
+  if (isUnread) {
+    return advised(
+      `${file} cannot be read at byte ${offset}: ${found}`,
+      "check the system log (dmesg), and start again. " +
+        "If the disk works but this part stays unreadable, start with --rebuild to refill the directory from the other replicas",
+    );
+  }
+  return advised(
+    `${file} is damaged at byte ${offset}: expected ${expected}, found ${found}. The damage was not repaired`,
+    "copy the directory, check the disk, then start with --rebuild to refill it from the other replicas",
+  );
 }
 
 /** The error for a missing file that should exist according to the manifest. */

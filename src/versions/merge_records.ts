@@ -14,7 +14,8 @@ export function mergeSiblings(stored: Uint8Array, incoming: Uint8Array): Uint8Ar
   // Compares the bytes first. Why: hints, repairs and repeated messages often contain the stored record.
   if (equalBytes(stored, incoming)) return stored;
   const merged = encodeRecord(resolve(decodeRecord(stored), decodeRecord(incoming), { siblings: true }));
-  return equalBytes(merged, stored) ? stored : equalBytes(merged, incoming) ? incoming : merged;
+  if (equalBytes(merged, stored)) return stored;
+  return equalBytes(merged, incoming) ? incoming : merged;
 }
 
 /** A function that merges two records. */

@@ -40,7 +40,8 @@ export class Garbage {
 
   /** Whether an entry of the table is garbage. Throws `CorruptionError`. */
   has(key: ByteString, value: Uint8Array): boolean {
-    return anyHas(this.#newer, key) || value === DELETED && !anyHas(this.#older, key);
+    if (anyHas(this.#newer, key)) return true;
+    return value === DELETED && !anyHas(this.#older, key);
   }
 
   /**

@@ -85,10 +85,8 @@ export class AnswerTurns {
   enter(expected: Expected, begin: (expected: Expected) => boolean): boolean {
     this.#client ??= begin;
     if (begin !== this.#client) this.#isShared = true;
-    const isLarge = isLargeAnswer(expected);
-    const queue = expected === undefined ? this.#fresh : isLarge ? this.#large : this.#small;
-    const hasRoom = expected === undefined ? this.#hasFreshRoom : !isLarge || this.#hasRoom;
-    if (queue.length === 0 && this.#turnBytes < TURN_BYTES_MAX && hasRoom) {
+    const queue = this.#queueFor(expected);
+    if (queue.length === 0 && this.#turnBytes < TURN_BYTES_MAX && this.#hasRoomFor(expected)) {
       this.#onBegin(expected);
       return true;
     }
@@ -138,6 +136,16 @@ export class AnswerTurns {
     this.#arm(this.#isWaitedFor);
   }
 
+  #queueFor(expected: Expected): Waiting[] {
+    if (expected === undefined) return this.#fresh;
+    return isLargeAnswer(expected) ? this.#large : this.#small;
+  }
+
+  #hasRoomFor(expected: Expected): boolean {
+    if (expected === undefined) return this.#hasFreshRoom;
+    return !isLargeAnswer(expected) || this.#hasRoom;
+  }
+
   get #hasRoom(): boolean {
     return this.#largeBytes < LARGE_BYTES_MAX;
   }
@@ -147,8 +155,9 @@ export class AnswerTurns {
   }
 
   get #isWaitedFor(): boolean {
-    return this.#small.length > 0 || (this.#fresh.length > 0 && this.#hasFreshRoom) ||
-      (this.#large.length > 0 && this.#hasRoom);
+    const mayStartFresh = this.#fresh.length > 0 && this.#hasFreshRoom;
+    const mayStartLarge = this.#large.length > 0 && this.#hasRoom;
+    return this.#small.length > 0 || mayStartFresh || mayStartLarge;
   }
 
   #onBegin(expected: Expected): void {
@@ -211,7 +220,8 @@ export function expectedAfter(expected: Expected, answerBytes: number, failure?:
 }
 
 function foreseenBytes(expected: Expected): number {
-  return expected === undefined ? FRESH_BYTES : isLargeAnswer(expected) ? expected : 0;
+  if (expected === undefined) return FRESH_BYTES;
+  return isLargeAnswer(expected) ? expected : 0;
 }
 
 function isLargeAnswer(expected: Expected): expected is number {

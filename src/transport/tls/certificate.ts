@@ -246,7 +246,8 @@ function subtreesOf(list: Element | undefined): Subtrees {
 
 function timeOf({ tag, content }: Element): number {
   const digits = content.toString("latin1");
-  const century = tag !== TAG.utcTime ? "" : digits < "50" ? "20" : "19";
+  const impliedCentury = digits < "50" ? "20" : "19";
+  const century = tag === TAG.utcTime ? impliedCentury : "";
   const [, ...parts] = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(century + digits)!.map(Number);
   const [year, month, ...rest] = parts;
   return Date.UTC(year!, month! - 1, ...rest);

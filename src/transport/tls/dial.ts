@@ -6,7 +6,7 @@
  * @module
  */
 import { Date } from "../../base/real_time.ts";
-import { advised, prefixed } from "../../base/problem.ts";
+import { advised, prefixed, type Problem } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Credentials, isLoopback } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -60,17 +60,22 @@ export function secure(
       `${id} offers no TLS, and ${why}`,
       `set tls = "preferred" or "required" in the cluster, and check its log`,
     )
-    : unfit ??
-      (knowsAny
-        ? advised(
-          `the certificate of ${id} is from another authority`,
-          "check the address, and the secret, token or authority",
-        )
-        : advised(
-          `${id} needs TLS, and its authority is unknown here`,
-          "use a new token, its generated secret, or its authority's file",
-        ));
+    : unfit ?? authorityProblem(id, { knowsAny });
   return fail({ code: "unauthorized", ...problem });
+}
+
+/** The problem with a replica whose authority is not trusted here. For `knowsAny`, see `trustIn`. */
+function authorityProblem(id: string, { knowsAny }: { readonly knowsAny: boolean }): Problem {
+  if (knowsAny) {
+    return advised(
+      `the certificate of ${id} is from another authority`,
+      "check the address, and the secret, token or authority",
+    );
+  }
+  return advised(
+    `${id} needs TLS, and its authority is unknown here`,
+    "use a new token, its generated secret, or its authority's file",
+  );
 }
 
 /**
@@ -108,13 +113,17 @@ function failureOf(error: unknown, { id, tls }: ServerHello): Failure {
       elsewhere: true,
     };
   }
-  const problem = error instanceof CertificateError
-    ? error
-    : tls!.until_ms < Date.now()
-    ? advised("has expired", "renew it, or check the clock of this machine")
-    : advised(
-      `is not valid yet, or not signed by its authority (${code})`,
-      "check it, and the clock of this machine",
-    );
+  const problem = error instanceof CertificateError ? error : rejectionProblem(code, tls!);
   return { code: "unauthorized", ...prefixed(`the certificate of ${id} `, problem), elsewhere: true };
+}
+
+/** The problem with a certificate that the runtime has rejected with the error code `code`. */
+function rejectionProblem(code: string, offer: TlsOffer): Problem {
+  if (offer.until_ms < Date.now()) {
+    return advised("has expired", "renew it, or check the clock of this machine");
+  }
+  return advised(
+    `is not valid yet, or not signed by its authority (${code})`,
+    "check it, and the clock of this machine",
+  );
 }

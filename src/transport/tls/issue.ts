@@ -64,7 +64,8 @@ export async function replicaCertificate(
  * throw if given it as an address.
  */
 function isValidIpAddress(host: string): boolean {
-  return host.includes(":") || /^\d+(\.\d+){3}$/.test(host) && host.split(".").every((part) => +part < 256);
+  if (host.includes(":")) return true;
+  return /^\d+(\.\d+){3}$/.test(host) && host.split(".").every((part) => +part < 256);
 }
 
 async function authorityOf(secret: string): Promise<Party> {
