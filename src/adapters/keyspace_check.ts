@@ -42,7 +42,8 @@ export function keyspaceCheck(
 /** Why the keyspace has refused a call; undefined if it has not. Rejects after any other failure. */
 async function refusalOf(call: Promise<unknown>): Promise<string | undefined> {
   try {
-    return void await call;
+    await call;
+    return undefined;
   } catch (error) {
     const { code, message } = error as QuartetError;
     if (code === "malformed_request" || code === "unknown_keyspace") return message;

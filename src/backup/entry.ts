@@ -79,7 +79,8 @@ export async function* paired<Item extends Pick<Entry, "key">>(
     await b.fill();
     if (a.head === undefined && b.head === undefined) return;
     const pairs: Pair<Item>[] = [];
-    const [hasLeft, hasRight] = [a.head !== undefined, b.head !== undefined];
+    const hasLeft = a.head !== undefined;
+    const hasRight = b.head !== undefined;
     while ((a.head !== undefined) === hasLeft && (b.head !== undefined) === hasRight) {
       const order = !hasRight ? -1 : !hasLeft ? 1 : compareKeys(a.head!.key, b.head!.key);
       pairs.push(order > 0 ? [undefined, b.take()] : [a.take(), order === 0 ? b.take() : undefined]);
@@ -113,7 +114,8 @@ class Cursor<Item> {
     while (this.head === undefined) {
       const next = await this.#batches.next();
       if (next.done) return;
-      [this.#batch, this.#at] = [next.value, 0];
+      this.#batch = next.value;
+      this.#at = 0;
     }
   }
 
@@ -130,7 +132,8 @@ export interface Sizes {
 }
 
 export function sizesOf({ values }: Entry): Sizes {
-  let [largest, total] = [0, 0];
+  let largest = 0;
+  let total = 0;
   for (const { value } of values) {
     const bytes = utf8Length(value);
     largest = Math.max(largest, bytes);

@@ -50,9 +50,13 @@ export class Pace {
 
   async #look(id: string): Promise<void> {
     const answer = await this.#cluster.send({ op: "status" }, id);
-    if (!answer.ok || answer.value.kind !== "status") return void this.#loads.delete(id);
+    if (!answer.ok || answer.value.kind !== "status") {
+      this.#loads.delete(id);
+      return;
+    }
     const { requests = [], uptime_ms: atMs } = answer.value.status;
-    const [count, pages] = [requests.reduce((sum, { ok }) => sum + ok, 0), this.#pages];
+    const count = requests.reduce((sum, { ok }) => sum + ok, 0);
+    const pages = this.#pages;
     const before = this.#loads.get(id) ?? { atMs, count, pages };
     const others = Math.max(0, count - before.count - (pages - before.pages));
     this.#loads.set(id, {

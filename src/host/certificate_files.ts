@@ -52,7 +52,8 @@ export function readFiles(paths: TlsFiles, id: string): Files {
 export async function checkFiles(files: Files, host: string): Promise<Papers> {
   const parse = <T>(name: keyof TlsFiles, read: (text: string) => T): T =>
     reading(name, files[name].path, () => read(files[name].text));
-  const [given, authorities] = [parse("certificate", parseAll), parse("authority", parseAll)];
+  const given = parse("certificate", parseAll);
+  const authorities = parse("authority", parseAll);
   const privateKey = parse("key", parseKey);
   const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
   const problem = (found: Problem): Error =>

@@ -108,10 +108,15 @@ export class Certificates {
    * use. Never rejects.
    */
   refresh(): Promise<void> {
-    return this.#refreshing = this.#refreshing.then(() => this.#take()).then(
-      () => void (this.problem = undefined),
-      (cause) => void (this.problem = cause instanceof Error ? cause : { message: String(cause) }),
+    this.#refreshing = this.#refreshing.then(() => this.#take()).then(
+      () => {
+        this.problem = undefined;
+      },
+      (cause) => {
+        this.problem = cause instanceof Error ? cause : { message: String(cause) };
+      },
     );
+    return this.#refreshing;
   }
 
   async #take(): Promise<void> {

@@ -40,7 +40,8 @@ export class MachineGauge {
   status(nowMs: number): MachineStatus {
     if (this.#status !== undefined && nowMs - this.#measuredMs < FRESH_MS) return this.#status;
     this.#measuredMs = nowMs;
-    return this.#status = this.#measure();
+    this.#status = this.#measure();
+    return this.#status;
   }
 
   #measure(): MachineStatus {

@@ -133,7 +133,8 @@ export class MemoryGauge {
     const { rss, heapUsed, external } = Deno.memoryUsage();
     const isSteady = rss < Math.min(this.#rssAtLimit + MIB, this.#limitBytes / 4);
     if (nowMs - this.#limitMs >= (isSteady ? STEADY_LIMIT_MS : LIMIT_MS)) {
-      [this.#limitMs, this.#rssAtLimit] = [nowMs, rss];
+      this.#limitMs = nowMs;
+      this.#rssAtLimit = rss;
       this.#limitBytes = Math.min(this.#bytesMax, memoryLimit(rss));
     }
     const living = BASE_BYTES + PER_HEAP_BYTE * heapUsed + PER_ARRAY_BYTE * external;

@@ -92,7 +92,8 @@ function groupDirectories(read: ReadText): string[] {
         : type === "cgroup" && options.split(",").includes("memory");
     });
     if (mount === undefined) continue;
-    const [root, top] = [mount[3]!, mount[4]!];
+    const root = mount[3]!;
+    const top = mount[4]!;
     // Make the path relative to the root of the mount. In a container, the mount may start at the process's own
     // cgroup, while the path starts at the host's root cgroup.
     const inside = root === "/" ? path : path.startsWith(root) ? path.slice(root.length) : "";

@@ -134,8 +134,12 @@ function eventTable(statuses: readonly Status[]): Table {
 
 function configTables({ members, keyspaces, content }: ClusterConfig): Table[] {
   const kinds = Array.from(keyspaces.values(), (each) => [
-    ...[each.name, each.keys, each.siblings ? "siblings" : each.mode, each.partitioner],
-    ...[String(each.replication), each.defaultLevel],
+    each.name,
+    each.keys,
+    each.siblings ? "siblings" : each.mode,
+    each.partitioner,
+    String(each.replication),
+    each.defaultLevel,
   ]);
   const settings = Object.entries(content.settings ?? {}).map(([name, value]) => [name, String(value)]);
   return [
@@ -177,7 +181,8 @@ async function merkle({ config, ask }: Subject, keyspace: Keyspace): Promise<Sho
     if (end !== "compared") return [[ids, "not compared", reason]];
     if (differing === 0) return [[ids, "none", ""]];
     const found = cells.map(({ begin, end }) => {
-      const [first, last] = [bucketOf(begin), bucketOf(end - 1)];
+      const first = bucketOf(begin);
+      const last = bucketOf(end - 1);
       const inside = keys.filter(({ key }) => {
         const parsed = keyspace.parseKey(key);
         return parsed.ok && keyspace.cellOf(parsed.value) >= begin && keyspace.cellOf(parsed.value) < end;

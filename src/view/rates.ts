@@ -114,6 +114,9 @@ function boundOf(times: readonly number[], share: number): number | undefined {
   const wanted = share * times.reduce((sum, count) => sum + count, 0);
   if (wanted === 0) return undefined;
   let seen = 0;
-  const index = times.findIndex((count) => (seen += count) >= wanted);
+  const index = times.findIndex((count) => {
+    seen += count;
+    return seen >= wanted;
+  });
   return REQUEST_TIME_BOUNDS_MS[index] ?? Infinity;
 }

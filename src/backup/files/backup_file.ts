@@ -69,13 +69,18 @@ export class BackupWriter {
    */
   async add(name: string, copy: (sink: Sink) => Promise<Reading>, { hasTimes = false } = {}): Promise<void> {
     this.#flush();
-    const [size, hash] = [this.#draft.size, this.#hash];
+    const size = this.#draft.size;
+    const hash = this.#hash;
     const head = `{"keyspace":${JSON.stringify(name)},`;
-    let [keys, expiring] = [0, 0];
+    let keys = 0;
+    let expiring = 0;
     const reading = await copy({
       begin: () => {
         this.#draft.truncate(size);
-        [this.#hash, this.#block, keys, expiring] = [hash.copy(), "", 0, 0];
+        this.#hash = hash.copy();
+        this.#block = "";
+        keys = 0;
+        expiring = 0;
       },
       add: (entries) => {
         for (const entry of entries) {
@@ -235,7 +240,8 @@ class BackupCheck {
     if (!this.#measured.has(name)) {
       this.#measured.set(name, { keys: 0, bytes: 0, largest: 0, total: 0, count: 0 });
     }
-    const [all, { largest, total, count }] = [this.#measured.get(name)!, sizesOf(entry)];
+    const all = this.#measured.get(name)!;
+    const { largest, total, count } = sizesOf(entry);
     all.keys++;
     all.bytes += total;
     all.largest = Math.max(all.largest, largest);
@@ -267,7 +273,8 @@ function headIn(fields: unknown): Pick<Contents, "head" | "config"> {
 function entryIn(fields: unknown, keyspace: string): Entry | undefined {
   if (!isFields(fields) || fields.keyspace !== keyspace) return undefined;
   const values = parseValues(fields);
-  const [key, { written_ms }] = [fields.key as Entry["key"], fields];
+  const key = fields.key as Entry["key"];
+  const { written_ms } = fields;
   return values && (typeof written_ms === "number" ? { key, values, written_ms } : { key, values });
 }
 
@@ -276,7 +283,8 @@ async function* backupLines(file: Deno.FsFile, onRead?: (bytes: number) => void)
   let bytes = 0;
   async function* chunks(): AsyncGenerator<Uint8Array> {
     for await (const chunk of readChunks(file)) {
-      onRead?.(bytes += chunk.length);
+      bytes += chunk.length;
+      onRead?.(bytes);
       yield chunk;
     }
   }

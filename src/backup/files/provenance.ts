@@ -23,7 +23,8 @@ interface Described {
 
 export function isSameCluster(older: Described, newer: Described): boolean {
   if (clusterNameIn(older) !== clusterNameIn(newer)) return false;
-  const [a, b] = [provenanceIn(older), provenanceIn(newer)];
+  const a = provenanceIn(older);
+  const b = provenanceIn(newer);
   // Fall back to comparing the members, because backups of 0.5.0 and earlier record no provenance.
   if (a === undefined || b === undefined) return membersIn(older) === membersIn(newer);
   const sharesEpoch = a.epochs.some((epoch) => b.epochs.includes(epoch));

@@ -54,7 +54,8 @@ export class SortedRows {
 
   #writeRun(): void {
     const rows = this.#rows.sort((a, b) => compareKeys(a.key, b.key));
-    [this.#rows, this.#chars] = [[], 0];
+    this.#rows = [];
+    this.#chars = 0;
     let text = "";
     for (const [at, row] of rows.entries()) {
       const next = rows[at + 1];

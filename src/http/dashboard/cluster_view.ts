@@ -182,9 +182,10 @@ export class ClusterView {
       faults,
     }));
     const before = this.#looks;
-    const looks = this.#looks = new Map(
+    const looks = new Map(
       statusesIn(views).map((status) => [status.id, { atMs: status.uptime_ms, status }]),
     );
+    this.#looks = looks;
     const measured = ratesByKeyspace(before, looks);
     const rates = new Map(Array.from(config.keyspaces.keys(), (name) => [name, measured.get(name) ?? IDLE]));
     this.#lastStatuses = members.flatMap(({ id, status }) =>

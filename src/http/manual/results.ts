@@ -49,7 +49,8 @@ function excerpt(text: string, terms: ReadonlySet<string>): string {
 
 /** Escapes a text, and marks the words that have matched. */
 function marked(text: string, terms: ReadonlySet<string>): string {
-  let [html, end] = ["", 0];
+  let html = "";
+  let end = 0;
   for (const { 0: word, index } of hitsIn(text, terms)) {
     html += `${escapeHtml(text.slice(end, index))}<mark>${escapeHtml(word)}</mark>`;
     end = index + word.length;

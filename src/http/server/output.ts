@@ -100,7 +100,9 @@ export class Output {
   #takePiece(): Uint8Array {
     const first = this.#queue[0]!;
     if (first.length - this.#begin > PIECE_BYTES) {
-      return first.slice(this.#begin, this.#begin += PIECE_BYTES);
+      const piece = first.slice(this.#begin, this.#begin + PIECE_BYTES);
+      this.#begin += PIECE_BYTES;
+      return piece;
     }
     if (this.#queue.length === 1) {
       const rest = this.#begin === 0 ? first : first.slice(this.#begin);

@@ -69,7 +69,8 @@ export function clusterPicture(
     replicas.slice(first + 1).map((b, distance) => {
       const state = isCut(a.id, b.id) ? "cut" : sees(a, b) && sees(b, a) ? "up" : "silent";
       if (state === "up" && replicas.length > ROOMY_MAX) return undefined;
-      const [from, to] = [points.get(a.id)!, points.get(b.id)!];
+      const from = points.get(a.id)!;
+      const to = points.get(b.id)!;
       // Put the handle of a link between opposite replicas off center. These links all cross in the center, where
       // their handles would cover each other.
       const { x, y } = between(
@@ -253,7 +254,8 @@ function layOut(
   const scale = Math.max(1, ids.length / 5.5) * (ids.length > 5 ? cardWidth / CARD_WIDTH : 1);
   const angles = ids.map((_, at) => 2 * Math.PI * (at - (ids.length % 2 === 0 ? 0.5 : 0)) / ids.length);
   const ys = angles.map((angle) => -Math.cos(angle) * scale * (ids.length < 5 ? 165 : 148));
-  const [top, width] = [Math.min(...ys), 370 * scale + 24 + cardWidth];
+  const top = Math.min(...ys);
+  const width = 370 * scale + 24 + cardWidth;
   const points = ids.map((
     id,
     at,

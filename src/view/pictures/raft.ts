@@ -17,7 +17,10 @@ export interface DrawnLog {
   readonly entries?: ReadonlyMap<number, DrawnEntry>;
 }
 
-const [COUNT, LEFT, WIDTH, HEIGHT] = [7, 112, 46, 42];
+const COUNT = 7;
+const LEFT = 112;
+const WIDTH = 46;
+const HEIGHT = 42;
 
 export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup {
   const first = Math.max(1, ...logs.map(({ group }) => (group?.last ?? 0) - COUNT + 1));
@@ -25,7 +28,8 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
   const xOf = (index: number): number => LEFT + (index - first) * WIDTH;
   const rows = logs.map(({ id, group, entries }, row) => {
     const { last = 0, commit = 0, applied = 0, role = "down", term } = group ?? {};
-    const [name, word] = [readableId(id), role.replace("pre_candidate", "pre-vote")];
+    const name = readableId(id);
+    const word = role.replace("pre_candidate", "pre-vote");
     // A long name takes the whole first line of the label, so the role moves to the second line.
     const isLong = name.length > 5;
     const cells = indexes.filter((index) => index <= last).map((index) => {

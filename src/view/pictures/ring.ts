@@ -28,11 +28,9 @@ export function ringPicture(
   };
   const holders = chosen && keyspace.preferenceOfCell(chosen.cell);
   const tracks = members.map(({ id, stored }, at) => {
-    const [r, y, runs] = [
-      RADIUS - at * gap,
-      Math.max(14, CENTER - 12 * (members.length - 1)) + 24 * at,
-      runsOf(keyspace, id),
-    ];
+    const r = RADIUS - at * gap;
+    const y = Math.max(14, CENTER - 12 * (members.length - 1)) + 24 * at;
+    const runs = runsOf(keyspace, id);
     const share = runs.reduce((sum, run, index) => index % 2 === 0 ? sum + run : sum, 0) / keyspace.cellCount;
     return h(
       `g.${tint(at)}`,

@@ -94,7 +94,8 @@ function toggleDeleted() {
 /** Counts the keys that match the search. Runs only on a click, because counting reads all those keys. */
 async function countKeys() {
   counting.abort();
-  const { signal } = counting = new AbortController();
+  counting = new AbortController();
+  const { signal } = counting;
   update({ count: "Counting…" });
   const target = `${keyspacePath()}/count?level=${state.level}&${searchQuery()}`;
   /** @type {import("./requests.js").Answer<{ count: number }>} */

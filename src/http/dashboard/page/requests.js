@@ -74,7 +74,8 @@ export class Poll {
   /** Polls again after `delayMs`. Aborts the earlier request, so that a late answer never replaces a newer one. */
   restart(delayMs = 0) {
     this.#running.abort();
-    const { signal } = this.#running = new AbortController();
+    this.#running = new AbortController();
+    const { signal } = this.#running;
     setTimeout(() => this.#ask(signal), delayMs);
   }
 
