@@ -82,11 +82,19 @@ export async function* paired<Item extends Pick<Entry, "key">>(
     const hasLeft = a.head !== undefined;
     const hasRight = b.head !== undefined;
     while ((a.head !== undefined) === hasLeft && (b.head !== undefined) === hasRight) {
-      const order = !hasRight ? -1 : !hasLeft ? 1 : compareKeys(a.head!.key, b.head!.key);
-      pairs.push(order > 0 ? [undefined, b.take()] : [a.take(), order === 0 ? b.take() : undefined]);
+      pairs.push(takePair(a, b));
     }
     yield pairs;
   }
+}
+
+/** Takes the items with the lowest key from two cursors. Requires: at least one cursor has an item. */
+function takePair<Item extends Pick<Entry, "key">>(a: Cursor<Item>, b: Cursor<Item>): Pair<Item> {
+  if (b.head === undefined) return [a.take(), undefined];
+  if (a.head === undefined) return [undefined, b.take()];
+  const order = compareKeys(a.head.key, b.head.key);
+  if (order > 0) return [undefined, b.take()];
+  return [a.take(), order === 0 ? b.take() : undefined];
 }
 
 class Cursor<Item> {

@@ -124,17 +124,15 @@ export class Certificates {
     const problem = runtimeProblem() ??
       (isFromEnvironment ? { message: "a cluster without a cluster file has no TLS" } : undefined);
     if (problem !== undefined) throw new ProblemError(problem);
-    if (secret === undefined || tlsFiles === undefined && !isGenerated(secret)) {
+    const isGuessable = secret !== undefined && tlsFiles === undefined && !isGenerated(secret);
+    if (secret === undefined || isGuessable) {
       throw new ProblemError(advised(
         "TLS needs a generated secret, because a certificate would let anybody test guesses of another one",
         "quartet client secret makes one; add --first for a new cluster. With tls_certificate, any secret will do",
       ));
     }
-    const papers = tlsFiles
-      ? await this.#read(tlsFiles)
-      : settings.tls === "off"
-      ? undefined
-      : await this.#issue(secret);
+    if (!tlsFiles && settings.tls === "off") return;
+    const papers = tlsFiles ? await this.#read(tlsFiles) : await this.#issue(secret);
     if (papers === undefined) return;
     this.#current = {
       ...papers,

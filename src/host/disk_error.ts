@@ -3,11 +3,9 @@
 /** Maps the operating system's error numbers to codes, for the errors to which Deno gives no `code`. */
 const LINUX_CODES = { 12: "ENOMEM", 23: "ENFILE", 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
 const BSD_CODES = { 12: "ENOMEM", 23: "ENFILE", 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
-const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows"
-  ? { 8: "ENOMEM", 14: "ENOMEM", 1295: "EDQUOT" }
-  : ["linux", "android"].includes(Deno.build.os)
-  ? LINUX_CODES
-  : BSD_CODES;
+const WINDOWS_CODES = { 8: "ENOMEM", 14: "ENOMEM", 1295: "EDQUOT" };
+const UNIX_CODES = ["linux", "android"].includes(Deno.build.os) ? LINUX_CODES : BSD_CODES;
+const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows" ? WINDOWS_CODES : UNIX_CODES;
 
 /** Advice for the errors of network file systems. */
 const NETWORK_FIXES: Readonly<Record<string, string>> = {

@@ -96,13 +96,19 @@ function groupDirectories(read: ReadText): string[] {
     const top = mount[4]!;
     // Make the path relative to the root of the mount. In a container, the mount may start at the process's own
     // cgroup, while the path starts at the host's root cgroup.
-    const inside = root === "/" ? path : path.startsWith(root) ? path.slice(root.length) : "";
+    const inside = pathBelow(root, path);
     const names = inside.split("/").filter((name) => name !== "" && name !== "..");
     for (let count = names.length; count >= 0; count--) {
       directories.push([top, ...names.slice(0, count)].join("/"));
     }
   }
   return directories;
+}
+
+/** The part of `path` below `root`; empty if the path does not begin with `root`. */
+function pathBelow(root: string, path: string): string {
+  if (root === "/") return path;
+  return path.startsWith(root) ? path.slice(root.length) : "";
 }
 
 /**

@@ -113,18 +113,28 @@ export class Access {
     const bearer = this.#backend.limitedTo && bearerOf(text ?? "");
     const isExposed = from !== undefined && !from.isSecure && !isLoopback(from.host);
     if (bearer !== undefined && !isExposed && grantOf(bearer, this.#backend.config)) return ok(bearer);
-    const message = bearer === undefined
-      ? `the cluster's secret ${
-        text === undefined ? "is missing" : "is wrong"
-      }; send Authorization: Bearer SECRET`
-      : isExposed
-      ? `the token ${bearer.name} has crossed the network without TLS; revoke it, and use https`
-      : revoked(bearer.name).message;
+    const message = unauthorizedText(text, bearer, { isExposed });
     return fail({
       ...errorResponse({ code: "unauthorized", message }),
       headers: { "WWW-Authenticate": 'Bearer realm="quartet"' },
     });
   }
+}
+
+/** Why a client is refused. `text` is the secret or token that the client has sent, and `bearer` is set for a token. */
+function unauthorizedText(
+  text: string | undefined,
+  bearer: Bearer | undefined,
+  { isExposed }: { readonly isExposed: boolean },
+): string {
+  if (bearer === undefined) {
+    const problem = text === undefined ? "is missing" : "is wrong";
+    return `the cluster's secret ${problem}; send Authorization: Bearer SECRET`;
+  }
+  if (isExposed) {
+    return `the token ${bearer.name} has crossed the network without TLS; revoke it, and use https`;
+  }
+  return revoked(bearer.name).message;
 }
 
 const PROBES = ["/healthz", "/readyz", "/readyz/majority", "/readyz/reachable"];

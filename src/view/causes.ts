@@ -227,8 +227,10 @@ function awaitedRoot(roots: readonly Root[], { kind, links = [], lagging = [] }:
     kind === "clock" || kind === "clock_ahead" || fault?.fault.kind === "skew";
   // Never blame a clock for a missing leader, because elections do not use wall clocks. Blame a clock for failing
   // requests only if it already has other effects.
-  const disrupts = (root: Root): boolean =>
-    traitsOf(root.kind).disrupts === true &&
-    (!isClock(root) || (kind !== "leaderless" && root.effects.length > 0));
+  const disrupts = (root: Root): boolean => {
+    if (traitsOf(root.kind).disrupts !== true) return false;
+    if (!isClock(root)) return true;
+    return kind !== "leaderless" && root.effects.length > 0;
+  };
   return roots.findLast(disrupts) ?? roots.find((root) => root.kind === kind);
 }

@@ -61,6 +61,7 @@ export function clockTables(
     `The clock of ${label} is full (clock_entries_max = ${clockEntriesMax}). Older entries are dropped, so a value that ` +
     "it has replaced can return as a sibling."
   );
+  const ordering = mode === "strong" ? "its log orders the writes" : "the latest write wins";
   const notes = siblings
     ? [
       "An entry of a clock says: the writer had seen the writes through this replica up to this time.",
@@ -68,9 +69,7 @@ export function clockTables(
       ...full,
     ]
     : [
-      `${name} keeps no siblings, so it needs no vector clocks: ${
-        mode === "strong" ? "its log orders the writes" : "the latest write wins"
-      }.`,
+      `${name} keeps no siblings, so it needs no vector clocks: ${ordering}.`,
     ];
   return [{
     rows: [["version", "value", "on", "written", "vector clock"], ...rows],

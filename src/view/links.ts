@@ -41,8 +41,10 @@ interface Boundary {
 export function boundariesOf(all: readonly Link[]): Boundary[] {
   if (all.length === 0) return [];
   const ends = endsOf(all);
-  const peersOf = (id: string): string[] =>
-    sorted([...new Set(all.flatMap(({ from, to }) => from === id ? [to] : to === id ? [from] : []))]);
+  const peersOf = (id: string): string[] => {
+    const own = all.filter(({ from, to }) => from === id || to === id);
+    return sorted([...new Set(own.map(({ from, to }) => from === id ? to : from))]);
+  };
   const peers = peersOf(ends[0]!);
   const side = ends.filter((id) => peersOf(id).join() === peers.join());
   const touchesSide = ({ from, to }: Link): boolean => side.includes(from) || side.includes(to);

@@ -14,6 +14,7 @@ import { isLimited, lacksMonitor } from "../protocol/rights.ts";
 import type { Status } from "../protocol/status.ts";
 import { clockTables } from "./clocks.ts";
 import { bytesText } from "./machines.ts";
+import { linkState } from "./pairs.ts";
 import { ringTables } from "./ring.ts";
 import type { Table } from "./table.ts";
 import { durationText, momentText } from "./time.ts";
@@ -80,7 +81,7 @@ function gossipTable(statuses: readonly Status[]): Table {
     peers.map(({ gossip, heard_ms_ago, ...peer }) => [
       id,
       peer.id,
-      peer.alive ? "up" : peer.reached_by ? "CUT" : "DOWN",
+      linkState(peer),
       gossip === undefined ? "-" : String(gossip.count),
       gossip === undefined ? "-" : durationText(gossip.age_ms),
       heard_ms_ago === undefined ? "never" : `${durationText(heard_ms_ago)} ago`,

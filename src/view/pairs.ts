@@ -25,8 +25,10 @@ export function agreementRows(views: readonly StatusView[]): string[][] {
  * each replica. Empty if no time is known.
  */
 export function timingRows(views: readonly StatusView[]): string[][] {
-  const text = (ms: number | undefined): string =>
-    ms === undefined ? "?" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+  const text = (ms: number | undefined): string => {
+    if (ms === undefined) return "?";
+    return `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+  };
   const syncs = [
     "disk sync",
     ...statusesIn(views).map(({ machine }) => machine?.sync_ms === undefined ? "-" : text(machine.sync_ms)),
@@ -81,7 +83,13 @@ function pairRows(
 function linkText(peer: PeerStatus | undefined): string {
   if (peer === undefined) return "?";
   const since = peer.changed_ms_ago === undefined ? "" : ` ${shortDuration(peer.changed_ms_ago)}`;
-  return `${peer.alive ? "up" : peer.reached_by === undefined ? "DOWN" : "CUT"}${since}`;
+  return `${linkState(peer)}${since}`;
+}
+
+/** The state of the link to a peer in one word. A link is `CUT` if other replicas still reach the peer. */
+export function linkState({ alive, reached_by }: Pick<PeerStatus, "alive" | "reached_by">): string {
+  if (alive) return "up";
+  return reached_by === undefined ? "DOWN" : "CUT";
 }
 
 /**

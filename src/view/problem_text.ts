@@ -38,5 +38,6 @@ export function problemText(
   { kind, text, remedy, fault }: Pick<Problem, "kind" | "text" | "remedy" | "fault">,
 ): string {
   const advice = fault === undefined ? remedy : HEAL_ADVICE;
-  return advice === undefined ? text : `${text}${WITH_COLON.includes(kind) ? ":" : ";"} ${advice}`;
+  if (advice === undefined) return text;
+  return `${text}${WITH_COLON.includes(kind) ? ":" : ";"} ${advice}`;
 }

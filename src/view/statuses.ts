@@ -28,13 +28,13 @@ export function isUnsupported(result: StatusView["result"]): boolean {
 
 /** The state of a replica, such as `ready`, `starting` or `recovering, disk full`. */
 export function stateOf(status: Status): string {
-  const states = [
-    ...(status.ready
-      ? []
-      : [status.warnings?.some(({ name }) => name === "rejected") ? "rejected" : "starting"]),
-    ...(status.recovering ? ["recovering"] : []),
-    ...(status.disk_full ? ["disk full"] : []),
-  ];
+  const states: string[] = [];
+  if (!status.ready) {
+    const isRejected = status.warnings?.some(({ name }) => name === "rejected");
+    states.push(isRejected ? "rejected" : "starting");
+  }
+  if (status.recovering) states.push("recovering");
+  if (status.disk_full) states.push("disk full");
   return states.join(", ") || "ready";
 }
 

@@ -252,9 +252,13 @@ function cardOf(
     "hints waiting": hintsText,
   };
   return {
-    state: status === undefined ? silence : status.ready && isCutOff(status) ? "cut off" : stateOf(status),
+    state: status === undefined ? silence : stateText(status),
     facts: Object.entries(facts).map(([name, textOf]) => [name, status === undefined ? "–" : textOf(status)]),
   };
+}
+
+function stateText(status: Status): string {
+  return status.ready && isCutOff(status) ? "cut off" : stateOf(status);
 }
 
 function moveText({ keyspaces }: ClusterConfig): string | undefined {

@@ -24,9 +24,7 @@ export class MetricsText {
       `${label}="${escape(text).replaceAll('"', '\\"')}"`
     );
     const braces = pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
-    this.#text += `${name}${braces} ${
-      Number.isFinite(value) ? value : value > 0 ? "+Inf" : value < 0 ? "-Inf" : "NaN"
-    }\n`;
+    this.#text += `${name}${braces} ${numberText(value)}\n`;
   }
 
   /** Adds a metric with one sample. */
@@ -61,4 +59,10 @@ export class MetricsText {
 
 function escape(text: string): string {
   return text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+}
+
+function numberText(value: number): string {
+  if (value === Infinity) return "+Inf";
+  if (value === -Infinity) return "-Inf";
+  return Number.isFinite(value) ? String(value) : "NaN";
 }

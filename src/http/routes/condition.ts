@@ -74,13 +74,15 @@ export function withWriteTag(
 ): HttpResponse {
   const isConflict = !result.ok && result.failure.code === "conflict";
   const status = isConflict && hasCondition ? 412 : response.status;
-  const stamp = result.ok && "receipt" in result.value
-    ? result.value.receipt.version?.stamp
-    : isConflict
-    ? result.failure.version?.stamp
-    : undefined;
+  const stamp = stampAfterWrite(result);
   const tag: Record<string, string> = stamp === undefined ? {} : { ETag: `"${stamp}"` };
   return { ...response, status, headers: { ...response.headers, ...tag } };
+}
+
+/** The stamp of the version that a write has stored, or of the version with which it was in conflict. */
+function stampAfterWrite(result: Result<Reply, Failure>): number | undefined {
+  if (result.ok) return "receipt" in result.value ? result.value.receipt.version?.stamp : undefined;
+  return result.failure.code === "conflict" ? result.failure.version?.stamp : undefined;
 }
 
 /**
@@ -99,16 +101,16 @@ export function withReadTag(
   if (!result.ok || result.value.kind !== "value" || response.status !== 200) return response;
   const { receipt: { version, maybe_stale }, siblings } = result.value;
   // A key with several concurrent versions has no ETag.
-  const tag = version === undefined || siblings !== undefined
-    ? undefined
-    : isStrong
-    ? `"${version.stamp}"`
-    : `W/"${version.stamp}-${version.origin}"`;
+  let tag: string | undefined;
+  if (version !== undefined && siblings === undefined) {
+    tag = isStrong ? `"${version.stamp}"` : `W/"${version.stamp}-${version.origin}"`;
+  }
   const tagged = tag === undefined ? response : { ...response, headers: { ...response.headers, ETag: tag } };
   const known = (headers.get("if-none-match") ?? "").split(",").map((each) =>
     each.trim().replace(/^W\//, "")
   );
-  const isKnown = known.includes("*") || tag !== undefined && known.includes(tag.replace(/^W\//, ""));
+  const isTagKnown = tag !== undefined && known.includes(tag.replace(/^W\//, ""));
+  const isKnown = known.includes("*") || isTagKnown;
   // A value that may be stale gets no 304. Why: a 304 could not report that the value may be stale.
   return isKnown && !maybe_stale ? { ...tagged, status: 304, body: "", bytes: undefined } : tagged;
 }

@@ -142,9 +142,7 @@ function addJson(
   text: string,
   { rules, isTyped }: { readonly rules: FieldRules; readonly isTyped: boolean },
 ): HttpResponse | undefined {
-  // `envelope` is the number of levels of JSON around a stored value, which do not count towards the depth limit: 1 for
-  // `{"value":…}`, 2 for an array of such requests, and 3 for such an array inside an object.
-  const envelope = rules.list === undefined ? 1 : text.trimStart().startsWith("[") ? 2 : 3;
+  const envelope = envelopeOf(text, rules);
   const input = parseJsonInput(text, { depthMax: HTTP_JSON_DEPTH_MAX, envelope });
   // Without a media type, the body may be meant as text, because `curl -T` sends a file that way.
   const mayBeText = !isTyped && rules.body.includes("text");
@@ -160,6 +158,15 @@ function addJson(
   const allowed = rules.list === undefined ? "one JSON object" : "a JSON array or object";
   const hint = mayBeText ? ", or text with Content-Type: text/plain" : "";
   return malformed(`the body is ${show(text)}; allowed: ${allowed}${hint}`);
+}
+
+/**
+ * The number of levels of JSON around a stored value, which do not count towards the depth limit: 1 for `{"value":…}`,
+ * 2 for an array of such requests, and 3 for such an array inside an object.
+ */
+function envelopeOf(text: string, { list }: FieldRules): number {
+  if (list === undefined) return 1;
+  return text.trimStart().startsWith("[") ? 2 : 3;
 }
 
 /**

@@ -67,7 +67,7 @@ export function clusterPicture(
   const { points, size } = layOut(replicas.map(({ id }) => id), width);
   const links = replicas.flatMap((a, first) =>
     replicas.slice(first + 1).map((b, distance) => {
-      const state = isCut(a.id, b.id) ? "cut" : sees(a, b) && sees(b, a) ? "up" : "silent";
+      const state = isCut(a.id, b.id) ? "cut" : uncutState(a, b);
       if (state === "up" && replicas.length > ROOMY_MAX) return undefined;
       const from = points.get(a.id)!;
       const to = points.get(b.id)!;
@@ -124,21 +124,17 @@ function sees({ status }: DrawnReplica, peer: DrawnReplica): boolean {
   return status?.peers.some(({ id, alive }) => id === peer.id && alive) ?? false;
 }
 
+function uncutState(a: DrawnReplica, b: DrawnReplica): "up" | "silent" {
+  return sees(a, b) && sees(b, a) ? "up" : "silent";
+}
+
 function card(
   { id, status, faults = [], copy, isChosen, term, election }: DrawnReplica,
   { x, y }: Point,
   { width, namesKeyspaces }: { readonly width: number; readonly namesKeyspaces: boolean },
 ): Markup {
-  const troubles = status === undefined
-    ? faults.length > 0 ? faults : ["down"]
-    : [...isCutOff(status) ? ["cut off"] : [], ...faults, stateOf(status)].filter((word) => word !== "ready");
-  const look = status === undefined
-    ? "down"
-    : isCutOff(status)
-    ? "apart"
-    : troubles.length > 0
-    ? "troubled"
-    : "well";
+  const troubles = troublesOf(status, faults);
+  const look = lookOf(status, troubles);
   const badge = status && badgeOf(status, namesKeyspaces, term);
   const hintCount = status?.peers.reduce((sum, { hints }) => sum + hints, 0) ?? 0;
   const hints = hintCount > 0 && counted(hintCount, "hint");
@@ -168,6 +164,21 @@ function card(
     hints && badgeMark({ text: hints, look: "tint6" }, badge ? 36 : -36),
     h("text.trouble", { y: badge && hints ? 55 : 51 }, troubles.slice(copy === undefined ? 1 : 0).join(", ")),
   );
+}
+
+/** The words for what is wrong with a replica, such as `cut off` or `paused`. */
+function troublesOf(status: Status | undefined, faults: readonly string[]): readonly string[] {
+  if (status === undefined) return faults.length > 0 ? faults : ["down"];
+  return [...isCutOff(status) ? ["cut off"] : [], ...faults, stateOf(status)].filter((word) =>
+    word !== "ready"
+  );
+}
+
+/** The CSS class of a replica's card. */
+function lookOf(status: Status | undefined, troubles: readonly string[]): string {
+  if (status === undefined) return "down";
+  if (isCutOff(status)) return "apart";
+  return troubles.length > 0 ? "troubled" : "well";
 }
 
 interface Badge {

@@ -98,12 +98,13 @@ function fields() {
     oninput: ({ target }) => typeKey(target.value),
     onkeydown: submitOnCtrlEnter,
   });
+  const awaitsValue = isLoading && !draft.base;
   const valueField = h("textarea", {
     ...VERBATIM,
     rows: 2,
     value: text,
-    readonly: !may("write") || isLoading && !draft.base,
-    placeholder: isLoading && !draft.base && "Loading…",
+    readonly: !may("write") || awaitsValue,
+    placeholder: awaitsValue && "Loading…",
     "aria-describedby": "about-value",
     oninput: ({ target }) => editDraft({ edit: { text: target.value, spelling } }),
     onkeydown: submitOnCtrlEnter,
@@ -168,12 +169,13 @@ function editNote() {
   const { draft, copies } = state;
   if (!isEdited(draft)) return undefined;
   const hasChanged = draft.base && typeof copies !== "string" && liveName(copies.newest) !== draft.base.name;
+  const shortcut = enterPuts() ? " or Ctrl+Enter" : "";
   return h(
     "div.row",
     {},
     hasChanged
       ? h("p.notable", {}, "The key has changed since you began to edit.")
-      : h("p.note", {}, `Your edit is not stored yet. Press Put${enterPuts() ? " or Ctrl+Enter" : ""}.`),
+      : h("p.note", {}, `Your edit is not stored yet. Press Put${shortcut}.`),
     button("Discard the edit", discardEdit, { class: "link" }),
   );
 }

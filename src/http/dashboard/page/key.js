@@ -144,8 +144,9 @@ export async function writeKey(method) {
   // In an eventual keyspace, skip the check for changes if the user has typed or deleted before the stored value
   // was loaded. The write then simply replaces that value.
   const isBlind = !draft.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
-  const isUnseen = stored && stored.name !== (draft.base?.name ?? "") && !isBlind &&
-    !(losesNothing && draft.base?.live[0] && stored.live[0]);
+  const hasChanged = stored && stored.name !== (draft.base?.name ?? "");
+  const addsSibling = losesNothing && draft.base?.live[0] && stored?.live[0];
+  const isUnseen = hasChanged && !isBlind && !addsSibling;
   const base = isUnseen ? stored : draft.base ?? stored;
   if (base === undefined || isUnseen) {
     const reason = base ? changeText(base, method) : error?.message ?? "no replica of the key has answered.";

@@ -133,9 +133,9 @@ function rowsOf({ entries, last }) {
   if (typeof copies === "string" || copies.newest.length === 0) return entries;
   const { key } = copies;
   const after = cursors.at(-1) ?? searchQuery().get("after");
-  const isOnPage = (after === null || key > after) && (last === undefined || key <= last) &&
-    (typeof key === "number" || key.startsWith(search));
-  if (!isOnPage || entries.some((row) => row.key === key)) return entries;
+  const isInRange = (after === null || key > after) && (last === undefined || key <= last);
+  const matchesSearch = typeof key === "number" || key.startsWith(search);
+  if (!isInRange || !matchesSearch || entries.some((row) => row.key === key)) return entries;
   const at = entries.findIndex((row) => row.key > key);
   return entries.toSpliced(at < 0 ? entries.length : at, 0, copies);
 }

@@ -25,7 +25,8 @@ export function receiptOf(method, { json, error }, begunMs, before) {
     : [...receiptParts(json, verb), `${(performance.now() - begunMs).toFixed(1)} ms`];
   const text = readable([...parts, isStale && "a stale answer"].filter(Boolean).join(" · "));
   const failureLook = error?.code === "not_found" ? "note" : "bad";
-  const look = error ? failureLook : isStale || json.superseded_by ? "notable" : "good";
+  const successLook = isStale || json?.superseded_by ? "notable" : "good";
+  const look = error ? failureLook : successLook;
   return { text: visible(text), look, trace };
 }
 

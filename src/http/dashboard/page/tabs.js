@@ -98,9 +98,8 @@ function linkParts({ replicas, shown }) {
       if (source === target) return "-";
       const text = readable(texts[at] ?? "?");
       const isLinkCut = isCut(source, target);
-      const action = faults
-        ? `; ${isLinkCut ? "heal" : "cut"} the link from ${source.id} to ${target.id}`
-        : "";
+      const verb = isLinkCut ? "heal" : "cut";
+      const action = faults ? `; ${verb} the link from ${source.id} to ${target.id}` : "";
       const label = readable(`${target.id} sees ${source.id}: ${text}${action}`);
       const look = /^(DOWN|CUT)/.test(text) ? "bad" : text.startsWith("up") && "good";
       const attributes = { class: look, title: label, "aria-label": faults && label, "data-cut": isLinkCut };
