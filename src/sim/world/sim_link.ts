@@ -16,7 +16,8 @@ import type { Request } from "../../protocol/request.ts";
 import { decodeReply, encodeReply } from "../../transport/codec/reply.ts";
 import { encodeRequest, parseRequestLine } from "../../transport/codec/request.ts";
 import { receiptOf } from "../clients/session.ts";
-import type { Asker, SimReplica } from "./sim_replica.ts";
+import type { Asker } from "./sim_process.ts";
+import type { SimReplica } from "./sim_replica.ts";
 import type { SimWorld } from "./sim_world.ts";
 
 /** The longest delay between a client and a replica. */
