@@ -3,7 +3,7 @@
  * @module
  */
 import type { JudgeName } from "../../src/checker/verdict.ts";
-import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
+import type { DrawOptions } from "../../src/sim/scenario/draw_options.ts";
 
 /** Replaces `find` with `put` in one file of `src/`. Requires: the file contains `find` exactly once. */
 export interface SourceChange {

@@ -3,7 +3,7 @@
  * planted in a copy of the code, where a test must fail.
  * @module
  */
-import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
+import type { DrawOptions } from "../../src/sim/scenario/draw_options.ts";
 import type { Bug } from "./bug.ts";
 import { EVENTUAL_BUGS } from "./eventual_bugs.ts";
 import { FEED_BUGS } from "./feed_bugs.ts";

@@ -1,5 +1,5 @@
 /** Bugs in the code that changes the members and replication factors of a running cluster. @module */
-import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
+import type { DrawOptions } from "../../src/sim/scenario/draw_options.ts";
 import type { Bug } from "./bug.ts";
 
 /** Keys move between replicas while clients read and write with overlapping quorums. */

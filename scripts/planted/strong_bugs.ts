@@ -1,6 +1,6 @@
 /** Bugs in strong keyspaces: Raft and the replicated state. @module */
 import type { Bug } from "./bug.ts";
-import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
+import type { DrawOptions } from "../../src/sim/scenario/draw_options.ts";
 
 const STRONG: DrawOptions = { mode: "strong" };
 const RAFT = "consensus/raft.ts";

@@ -2,7 +2,8 @@
  * The flags of `deno task sim` and `deno task soak` that change the scenario generated from a seed.
  * @module
  */
-import { type DrawOptions, drawScenario } from "../../src/sim/scenario/draw.ts";
+import { drawScenario } from "../../src/sim/scenario/draw.ts";
+import type { DrawOptions } from "../../src/sim/scenario/draw_options.ts";
 import type { Scenario } from "../../src/sim/scenario/scenario.ts";
 import { type BugName, drawFor } from "../planted/bugs.ts";
 import { withRollingRestart } from "./mixed_releases.ts";

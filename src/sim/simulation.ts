@@ -1,7 +1,8 @@
 /** Runs a given scenario, or a scenario generated from a seed. Runs are deterministic. @module */
 import { remediesOf } from "../view/remedies.ts";
 import type { RunResult } from "./run_judges.ts";
-import { type DrawOptions, drawScenario } from "./scenario/draw.ts";
+import { drawScenario } from "./scenario/draw.ts";
+import type { DrawOptions } from "./scenario/draw_options.ts";
 import type { Scenario } from "./scenario/scenario.ts";
 import { type InternalRunOptions, type RunOptions, SimRun } from "./sim_run.ts";
 
