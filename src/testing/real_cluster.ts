@@ -317,8 +317,12 @@ export class RealCluster implements AsyncDisposable {
     requireFields("assertConverged", options, CONVERGENCE_FIELDS);
     const { withinMs = WITHIN_MS } = options;
     let left: string | undefined;
+    const isConverged = async (): Promise<boolean> => {
+      left = await this.#difference();
+      return left === undefined;
+    };
     try {
-      await this.until(async () => (left = await this.#difference()) === undefined, { withinMs });
+      await this.until(isConverged, { withinMs });
     } catch (cause) {
       const still = this.#activeFaults.describe(this.nowMs, (id) => this.#away.has(id));
       throw new Error(`${left ?? "copies could not be compared"}, after ${withinMs} ms${still}`, { cause });

@@ -118,7 +118,12 @@ export class Application implements Clock, CallerLink {
       isOpen = false;
     };
     if (!isIdle && this.#timerCount++ === 0) this.#onBusy();
-    this.#world.queue.after(ms, () => isOpen && this.#run("timers", () => isOpen && (cancel(), run())));
+    const fire = (): void => {
+      if (!isOpen) return;
+      cancel();
+      run();
+    };
+    this.#world.queue.after(ms, () => isOpen && this.#run("timers", fire));
     return cancel;
   }
 
@@ -170,7 +175,10 @@ export class Application implements Clock, CallerLink {
   }
 
   #run(kind: "timers" | "input", action: () => void): void {
-    if (this.#backlog !== undefined) return void this.#backlog[kind].push(action);
+    if (this.#backlog !== undefined) {
+      this.#backlog[kind].push(action);
+      return;
+    }
     this.#world.queue.needsSettling = true;
     action();
   }
@@ -183,7 +191,10 @@ export class Application implements Clock, CallerLink {
     const { queue } = this.#world;
     if (this.#backlog === undefined || queue.nowMs < this.#pausedUntilMs) return;
     const action = this.#backlog.timers.shift() ?? this.#backlog.input.shift();
-    if (action === undefined) return this.#backlog = undefined;
+    if (action === undefined) {
+      this.#backlog = undefined;
+      return;
+    }
     queue.after(0, () => this.#resume());
     queue.needsSettling = true;
     action();

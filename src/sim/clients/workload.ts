@@ -188,7 +188,8 @@ export class Workload {
 
   /** Sends the request of a step now, to the client's present replica. */
   take(step: Step, done: (operation: Operation, result: Result<Reply, Failure>) => void): void {
-    const [request, { session }] = [requestOf(step), this.#clientOf(step.client)];
+    const request = requestOf(step);
+    const { session } = this.#clientOf(step.client);
     this.ask(step.client, this.#options.profile.sessions ? session.carried(request) : request, done, step);
   }
 

@@ -104,7 +104,8 @@ export function drawRestore(
   const random = Random.of(seed, "restore");
   const shuffled = random.shuffle(replicas);
   const count = Random.of(seed, "restored").pick([1, 1, 2, replicas.length - 1, replicas.length]);
-  const [victims, other] = [shuffled.slice(0, count), shuffled[count]];
+  const victims = shuffled.slice(0, count);
+  const other = shuffled[count];
   const copyMs = FIRST_MS + random.below(endMs / 2);
   const copy: Fault = {
     ...NO_FAULT,

@@ -48,7 +48,8 @@ export class Revivals {
   /** Whether a keyspace was dropped, and no majority of its replicas has both stayed and kept its disk. */
   mayHaveLostWrites(name: string): boolean {
     const { config, lostDisks } = this.#options;
-    const [place, keyspace] = [this.#places.get(name), config().keyspaces.get(name)];
+    const place = this.#places.get(name);
+    const keyspace = config().keyspaces.get(name);
     if (place === undefined || place.purge || keyspace === undefined) return false;
     const dropped = { [name]: { ...place, left: [...place.left ?? [], ...lostDisks()] } };
     return lossOf({ content: config().content, dropped }, keyspace) !== undefined;

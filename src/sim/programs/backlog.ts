@@ -48,7 +48,8 @@ export class BacklogRun implements BacklogOutcome {
 
   /** `id` separates the keys from those of other backlogs. */
   constructor(backlog: Backlog, { id, isStrong }: { readonly id: number; readonly isStrong: boolean }) {
-    const { keyspace, count, op, keys, client } = this.#backlog = backlog;
+    const { keyspace, count, op, keys, client } = backlog;
+    this.#backlog = backlog;
     this.keyspace = keyspace;
     this.name = `${count} ${op === "watch" ? "put" : op}s of client ${client} on ${keys} keys`;
     this.#prefix = `backlog${id}/`;
@@ -71,7 +72,8 @@ export class BacklogRun implements BacklogOutcome {
   async #acquire(kv: KvClient): Promise<Guard | undefined> {
     const { lease: kind, ttlMs: ttl_ms } = this.#backlog;
     if (kind === "none") return undefined;
-    const [key, value] = [`alive/${this.#prefix}`, "up"];
+    const key = `alive/${this.#prefix}`;
+    const value = "up";
     if (kind === "register") {
       const entry = await kv.register(key, value, { ttl_ms });
       return { condition: { key, value }, problem: () => entry.problem, release: () => entry.release() };

@@ -45,7 +45,8 @@ export class Counter {
   async check(client: KvClient): Promise<void> {
     const least = this.#sums.length;
     const text = await client.keyspace(this.#keyspace).get(KEY, { level: "LINEARIZABLE" });
-    const [found, most] = [Number(text ?? 0), this.#sums.length + this.#unknownCount];
+    const found = Number(text ?? 0);
+    const most = this.#sums.length + this.#unknownCount;
     if (found >= least && found <= most) return;
     this.#report("count", `a counter is ${found} after ${least} to ${most} updates`);
   }

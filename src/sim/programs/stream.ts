@@ -33,7 +33,8 @@ export class StreamRun implements FailFastOutcome {
   readonly #options: StreamOptions;
 
   constructor(stream: Stream, options: StreamOptions) {
-    const { keyspace, op, level, client } = this.#stream = stream;
+    const { keyspace, op, level, client } = stream;
+    this.#stream = stream;
     this.#options = options;
     this.keyspace = keyspace;
     this.name = `${op}s at ${level} of client ${client}`;

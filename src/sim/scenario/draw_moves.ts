@@ -120,7 +120,8 @@ class ChangeLog {
   add(target: Tables, fault: Partial<Fault>): void {
     const { added } = this.#plan;
     const before = this.#state;
-    const state = this.#state = this.#nextState();
+    const state = this.#nextState();
+    this.#state = state;
     const isCreated = state === "declared" && before !== "declared";
     const next = this.#withAdded(target, { isCreated, isPurged: before === "purged" });
     const table = next.keyspace[added]!;
@@ -155,7 +156,8 @@ class ChangeLog {
     { isCreated, isPurged }: { readonly isCreated: boolean; readonly isPurged: boolean },
   ): Tables {
     const { draw, added, mode } = this.#plan;
-    const [present, wanted] = [this.tables.keyspace[added]!, target.keyspace[added]!];
+    const present = this.tables.keyspace[added]!;
+    const wanted = target.keyspace[added]!;
     const isKept = KIND_KEYS.every((key) => present[key] === wanted[key]);
     if (!isCreated && isKept) return target;
     const kind = Object.fromEntries(KIND_KEYS.map((key) => [key, present[key]]));

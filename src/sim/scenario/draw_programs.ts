@@ -124,10 +124,8 @@ class Habits {
   duringStall(atMs: number): Step[] {
     const random = this.#random;
     return this.#clients.filter(() => random.chance(600)).flatMap((client) => {
-      const [eventual, strong] = [
-        this.#sample(atMs, { isStrong: false }),
-        this.#sample(atMs, { isStrong: true }),
-      ];
+      const eventual = this.#sample(atMs, { isStrong: false });
+      const strong = this.#sample(atMs, { isStrong: true });
       if (eventual === undefined) return [];
       const at = (step: Step, op: Step["op"], afterMs: number): Step => ({
         ...this.#like({ ...step, client }, op, atMs + afterMs),

@@ -10,7 +10,8 @@ export class ActivityMeter {
 
   /** Starts counting from zero. Returns the counters, which keep growing until the next `begin` or `end`. */
   begin(): Activity {
-    return this.#counted = { sent: new Map(), written: new Map() };
+    this.#counted = { sent: new Map(), written: new Map() };
+    return this.#counted;
   }
 
   end(): void {
