@@ -160,7 +160,8 @@ function descentProblem(before: Agreed, after: Agreed): string | undefined {
   const moved = [...news!.values()].find(({ name, countingName }) =>
     (olds!.get(name)?.countingName ?? countingName) !== countingName
   );
-  if (moved === undefined || before.joint && after.step === "hand over") return undefined;
+  const followsJointStep = before.joint && after.step === "hand over";
+  if (moved === undefined || followsJointStep) return undefined;
   return `gives the keys of ${moved.name} to other replicas without a joint step`;
 }
 

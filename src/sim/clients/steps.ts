@@ -62,8 +62,7 @@ export function* drawClientSteps(random: Random, profile: StepProfile): Generato
   for (let isFirst = true;; isFirst = false) {
     const keyspace = random.pick(keyspacesAt(atMs));
     const charsMax = keyspace.siblings ? Math.min(profile.valueChars, SIBLING_CHARS_MAX) : profile.valueChars;
-    const isGet = random.chance(profile.getPerMille);
-    const op = isGet ? "get" : random.chance(profile.deletePerMille) ? "delete" : "put";
+    const op = drawOp(random, profile);
     yield {
       atMs,
       client,
@@ -77,8 +76,7 @@ export function* drawClientSteps(random: Random, profile: StepProfile): Generato
       // the cost of a run.
       escaped: op === "put" && random.chance(100),
       ttlMs: 0,
-      isBlind: keyspace.siblings && op !== "get" && random.chance(BLIND_PER_MILLE) ||
-        keyspace.isStrong && op === "put" && random.chance(BLIND_STRONG_PER_MILLE),
+      isBlind: drawIsBlind(random, keyspace, op),
       trace: random.chance(profile.tracePerMille),
       coordinator: isFirst || random.chance(profile.wanderPerMille) ? random.pick(replicas) : "",
     };
@@ -86,4 +84,15 @@ export function* drawClientSteps(random: Random, profile: StepProfile): Generato
     // the same time.
     atMs += Math.max(1, Math.round(random.below(1000) / 500 * meanMs * (random.chance(800) ? 0.25 : 4)));
   }
+}
+
+function drawOp(random: Random, { getPerMille, deletePerMille }: StepProfile): "get" | "put" | "delete" {
+  if (random.chance(getPerMille)) return "get";
+  return random.chance(deletePerMille) ? "delete" : "put";
+}
+
+/** Draws whether a request ignores the client's earlier reads. */
+function drawIsBlind(random: Random, keyspace: StepKeyspace, op: Step["op"]): boolean {
+  if (keyspace.siblings && op !== "get" && random.chance(BLIND_PER_MILLE)) return true;
+  return keyspace.isStrong && op === "put" && random.chance(BLIND_STRONG_PER_MILLE);
 }

@@ -109,7 +109,8 @@ export class CallRecorder {
       if (open.request.keyspace === keyspace) open.onSend(this.#options.nowMs(), sent);
     }
     const { siblings, defaultLevel } = keyspaces.get(keyspace) ?? {};
-    if (!siblings || request.op !== "get" && request.op !== "delete") return () => {};
+    const isGetOrDelete = request.op === "get" || request.op === "delete";
+    if (!siblings || !isGetOrDelete) return () => {};
     const whole = { ...request, keyspace, level: request.level ?? defaultLevel };
     if (request.op === "get") return (answer) => this.#siblings.onAnswer(whole, answer);
     return this.#beginOperation(whole, (begun, answer) => {

@@ -6,7 +6,7 @@
 import { Random } from "../../base/random.ts";
 import { requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
-import { drawFaults, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
+import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
 import { ConfigDraw, editsOf, type Tables, type Values } from "./draw_config.ts";
 import { SKEW_MAX_MS as EXPIRY_SKEW_MAX_MS } from "./draw_expiry.ts";
 import { drawMoves, type DrawnChanges } from "./draw_moves.ts";
@@ -74,6 +74,9 @@ const TEXT_KEYS = ["a", "z".repeat(200), "é", "😀", "\uffee", 'say "hi"', "ta
  */
 const BYTE_STRIDE = 67;
 
+/** The small numbers of keys, any of which every keyspace may get. */
+const FEW_KEYS = [1, 2, 4, 8];
+
 /** The name of the additional strong keyspace. */
 const LEDGER = "ledger";
 
@@ -93,10 +96,11 @@ export function drawBase(seed: number, options: DrawOptions, stepFactor: number)
   // Draw no faults that lose data if keys may have very few copies: a single copy, or a Raft group of two, does
   // not survive the loss of a disk.
   const mayLose = options.copiesMin !== 1;
-  const kinds = DRAWN_FAULTS.filter((kind) =>
-    random.chance(400) && !(options.moves && kind === "reconfigure") &&
-    (mayLose || kind !== "wipe" && kind !== "rot")
-  );
+  const isAllowed = (kind: Drawn): boolean => {
+    if (kind === "reconfigure") return !options.moves;
+    return mayLose || (kind !== "wipe" && kind !== "rot");
+  };
+  const kinds = DRAWN_FAULTS.filter((kind) => random.chance(400) && isAllowed(kind));
   // In some scenarios, two clocks differ by more than `clock_skew_max_ms`.
   const limitMs = Math.min(...configs.map(({ settings }) => settings.clockSkewMaxMs));
   const wideMs = Math.min(SKEW_MS_MAX, Math.floor(limitMs * random.pick([0.3, 0.3, 0.6])));
@@ -117,8 +121,9 @@ export function drawBase(seed: number, options: DrawOptions, stepFactor: number)
   }
   // Clients use a keyspace only after the change that adds it.
   const timeOf = (change: number): number => {
+    if (change === 0) return 0;
     const fault = [...drawn.faults, ...faults].find((each) => each.change === change);
-    return change === 0 ? 0 : (fault?.atMs ?? Infinity) + (options.moves ? 200 : 4000);
+    return (fault?.atMs ?? Infinity) + (options.moves ? 200 : 4000);
   };
   const eventual = configs.flatMap((config) => [...config.keyspaces.values()])
     .filter(({ mode }) => mode === "eventual");
@@ -234,9 +239,10 @@ function drawKeys(random: Random, name: string, table: Values, { moves }: DrawOp
   // Prefer many keys if keys move, because that exposes most bugs of moves. But use few keys with siblings, so
   // that clients often write a key that they have read, and in the strong keyspace, because the linearizability
   // checker finds most violations on keys with many requests.
-  const many = siblings || name === LEDGER ? [] : moves ? [60, 60, 60, 250, 250, 250] : [60, 250];
+  const needsFew = siblings || name === LEDGER;
+  const many = moves ? [60, 60, 60, 250, 250, 250] : [60, 250];
   const keys = Array.from(
-    { length: random.pick([1, 2, 4, 8, ...many]) },
+    { length: random.pick(needsFew ? FEW_KEYS : [...FEW_KEYS, ...many]) },
     (_, index) => table["keys"] === "text" ? TEXT_KEYS[index] ?? `key ${index}` : index * BYTE_STRIDE % 256,
   );
   return { name, keys, siblings, isStrong: table["mode"] === "strong" };
@@ -282,10 +288,11 @@ export function drawHabits(
   hasDeletes?: boolean,
 ): Pick<StepProfile, "getPerMille" | "deletePerMille" | "valueChars" | "wanderPerMille"> {
   const getPerMille = random.pick([300, 500, 700]);
-  const deletePerMille = random.pick([0, 100]);
+  // Draw even if `hasDeletes` decides, so that the option changes no later draw.
+  const drawsDeletes = random.pick([false, true]);
   return {
     getPerMille,
-    deletePerMille: hasDeletes === undefined ? deletePerMille : hasDeletes ? 100 : 0,
+    deletePerMille: (hasDeletes ?? drawsDeletes) ? 100 : 0,
     valueChars: random.pick([8, 8, 200, 4000]),
     wanderPerMille: random.pick([0, 50, 300]),
   };

@@ -144,7 +144,8 @@ class ChangeLog {
   #nextState(): "new" | "declared" | "dropped" | "purged" {
     const isDeclared = this.#state === "declared";
     if (!this.#hasAdded || !this.#random.chance(isDeclared ? 450 : 750)) return this.#state;
-    return !isDeclared ? "declared" : this.#random.chance(400) ? "purged" : "dropped";
+    if (!isDeclared) return "declared";
+    return this.#random.chance(400) ? "purged" : "dropped";
   }
 
   /**

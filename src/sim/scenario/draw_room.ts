@@ -58,7 +58,8 @@ export function drawLasting(seed: number, given?: LastingFault): Scenario {
     return stepOf({ ...step, op: "put", key: `key ${index}`, value: `v${index}`, valueChars });
   });
   const hasLeader = names.includes("ledger");
-  const victim = hasLeader ? random.pick(["follower", isFull ? "follower" : "leader"]) : replicaName(0);
+  const roles = ["follower", isFull ? "follower" : "leader"];
+  const victim = hasLeader ? random.pick(roles) : replicaName(0);
   const fault = isFull
     ? fullDisk([victim], random.between(4, 8))
     : { ...NO_FAULT, kind, atMs: FAULT_MS + random.below(4000), replicas: [victim] };

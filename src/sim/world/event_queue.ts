@@ -68,7 +68,8 @@ export class EventQueue {
   #first(): Entry | undefined {
     const soon = this.#immediate[this.#immediateBegin];
     const top = this.#heap[0];
-    return soon === undefined || top !== undefined && isBefore(top, soon) ? top : soon;
+    if (soon === undefined) return top;
+    return top !== undefined && isBefore(top, soon) ? top : soon;
   }
 
   #removeImmediate(): void {

@@ -173,10 +173,11 @@ function checkTrace(request: Request, result: Result<Reply, Failure>): void {
 function checkSession(request: Request, result: Result<Reply, Failure>): void {
   const before = "session" in request ? request.session : undefined;
   const after = receiptOf(result).session;
-  const isOwed = before !== undefined &&
-    (result.ok || result.failure.code === "not_found" ||
-      after !== undefined && result.failure.code === "conflict");
-  if (isOwed ? after === undefined || after <= before : after !== undefined) {
+  const code = result.ok ? undefined : result.failure.code;
+  const isConflictWithToken = code === "conflict" && after !== undefined;
+  const isOwed = before !== undefined && (result.ok || code === "not_found" || isConflictWithToken);
+  const isWrong = isOwed ? after === undefined || after <= before : after !== undefined;
+  if (isWrong) {
     throw new TypeError(`a ${request.op} with session ${before} was answered with ${after}`);
   }
 }
