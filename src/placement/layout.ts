@@ -96,17 +96,18 @@ export function followed(
   const missedJointStep = number < settled;
   const ranJointStep = number === settled && settled > 0;
   const isUndone = forced !== undefined && number > forced.after && number < forced.number;
-  const isMissed = missedJointStep || isUndone;
+  const isDirectoryOutdated = missedJointStep || isUndone;
   const hasAll = isWhole && !before.partial &&
     Object.keys(now.keyspaces).every((name) => before.keyspaces[name]?.replication !== 0);
   const entries = Object.entries(now.keyspaces).map(([name, placed]) => {
     const was = Object.hasOwn(before.keyspaces, name) ? before.keyspaces[name]! : undefined;
     const hasItsKeys = was !== undefined && was.replication !== 0 &&
       (ranJointStep || isPlacedSo(placedIn(before, was), placedIn(now, placed)));
-    const isNew = was === undefined && hasAll && !revived.includes(name);
-    const isComplete = hasItsKeys || isNew;
+    const startsEmpty = was === undefined && hasAll && !revived.includes(name);
+    const isComplete = hasItsKeys || startsEmpty;
     const isPurged = was !== undefined && Object.hasOwn(purged, name) && number < purged[name]!;
-    return [name, isComplete && !isMissed && !isPurged ? placed : { ...placed, replication: 0 }];
+    const isOutdated = !isComplete || isDirectoryOutdated || isPurged;
+    return [name, isOutdated ? { ...placed, replication: 0 } : placed];
   });
   const dropped = Object.entries(leftOf(before, now).keyspaces).filter(([name]) => !purging.includes(name));
   const isFounding = before.founding && isLaidOutSo(before, now);

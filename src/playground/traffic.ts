@@ -56,8 +56,8 @@ export class Traffic {
   ): Flight {
     const answers = isAnswer(message);
     const name = `${answers ? [way.to, way.from] : [way.from, way.to]} ${exchangeOf(message)}`;
-    const answered = answers ? this.#questions.get(name) : undefined;
-    const question = answered ?? { kind: kindOf(message, diagram), diagram };
+    const earlierQuestion = answers ? this.#questions.get(name) : undefined;
+    const question = earlierQuestion ?? { kind: kindOf(message, diagram), diagram };
     if (answers) this.#questions.delete(name);
     else if (question.kind !== "heartbeat") this.#questions.set(name, question);
     if (this.#questions.size > QUESTIONS_MAX) this.#questions.delete(this.#questions.keys().next().value!);

@@ -86,14 +86,14 @@ export class LiveMembers implements LiveView {
       // Decide which server joins the other, whichever of them received the request. An empty server without other
       // members is the one that joins. If both servers are empty and alone, the one with the higher id joins.
       const isSelfFree = this.#backend.config.members.length === 1 && await this.#isEmpty();
-      const otherJoinsFirst = server.isUnjoined || (isFree && server.member.id >= this.#backend.selfId);
-      const joins = isSelfFree && !otherJoinsFirst;
+      const otherJoins = server.isUnjoined || (isFree && server.member.id >= this.#backend.selfId);
+      const joins = isSelfFree && !otherJoins;
       const result = joins
         ? await this.#requests.change(server.address, "add", self)
         : await this.#admit(server);
       if (result.ok) return result;
-      const isFinal = !joins && !isFree && result.failure.code === "conflict";
-      if (isFinal || this.#clock.nowMs() > endMs) return result;
+      const isRefused = !joins && !isFree && result.failure.code === "conflict";
+      if (isRefused || this.#clock.nowMs() > endMs) return result;
       // Retry, because the failure may pass. For example, the other server may be about to join a third server, and the
       // next round then decides anew which server joins.
       await pause(this.#clock, RETRY_MS);

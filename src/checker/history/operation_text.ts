@@ -21,18 +21,21 @@ export function describeOperation(operation: Operation): string {
   const versions = siblings ?? (version ? [version] : []);
   const named = versions.length === 0 ? "" : ` (${nameVersions(versions)})`;
   const through = coordinator === "" ? "" : ` through ${coordinator}`;
-  const [failed, unknown, answered] = op === "get"
-    ? ["which failed", "which got no answer", "answered"]
-    : ["which failed", "with unknown outcome", "acknowledged"];
-  const mishap = outcome === "fail" ? failed : unknown;
+  const answered = op === "get" ? "answered" : "acknowledged";
   const reason = code === undefined ? "" : ` (${code})`;
   return [
     `client ${client} ${actionOf(operation)}${named}${through} ${timesOf(operation)}`,
     ...(context.length > 0 ? [`replacing ${nameVersions(context)}`] : []),
-    ...(outcome === "ok" ? [] : [`${mishap}${reason}`]),
+    ...(outcome === "ok" ? [] : [`${failureText(operation)}${reason}`]),
     ...(operation.maybeStale ? ["maybe stale"] : []),
     ...(acked.length > 0 ? [`${answered} by ${listed(acked)}`] : []),
   ].join(", ");
+}
+
+/** Says how an operation has ended. Requires: its outcome is not `ok`. */
+function failureText({ op, outcome }: Operation): string {
+  if (outcome === "fail") return "which failed";
+  return op === "get" ? "which got no answer" : "with unknown outcome";
 }
 
 /** Describes several operations in order. A long list is shortened to its first and last operations. */

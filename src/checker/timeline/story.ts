@@ -139,11 +139,15 @@ export class TimelineStory {
 
   /** The text below a bar: the version or the error, and the replicas that answered. */
   receipt(operation: Operation): string {
-    const { acked, code, key, outcome, version } = operation;
+    const { acked } = operation;
     const by = acked.length > 0 ? `by ${cutText(acked.join(" "), 24)}` : "";
-    const mishap = outcome === "info" ? "no answer" : "failed";
-    const result = outcome === "ok" ? this.ordinal(key, version) : code ?? mishap;
-    return [result, by].filter((word) => word !== "").join(" · ");
+    return [this.#resultText(operation), by].filter((word) => word !== "").join(" · ");
+  }
+
+  #resultText({ code, key, outcome, version }: Operation): string {
+    if (outcome === "ok") return this.ordinal(key, version);
+    if (code !== undefined) return code;
+    return outcome === "info" ? "no answer" : "failed";
   }
 
   /** Describes an operation in full sentences. */

@@ -10,7 +10,6 @@ import type { Asking, Call } from "../text/verb.ts";
 import { copyProgress } from "../../placement/move_estimates.ts";
 import { answered, askConfigurations, newestOf } from "./newest.ts";
 import { OperatorStepWatch } from "./operator_step.ts";
-import { presentCluster } from "./present.ts";
 import { copyLines, type MoveView } from "../view/change_plan.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
 import { statusesIn, type StatusView } from "../../view/statuses.ts";
@@ -22,7 +21,8 @@ import { POLL_INTERVAL_MS } from "./change_proposal.ts";
 export const TIMEOUT_DEFAULT_MS = 600_000;
 /** Time between two progress reports while keys are being copied. */
 const PROGRESS_INTERVAL_MS = 5000;
-const ANSWER_MS = 2000;
+/** Time that a replica has to answer a request for its status. */
+export const ANSWER_MS = 2000;
 /** A replica that has not answered for this long counts as down. A restart that a change causes takes less time. */
 const DOWN_MS = 5000;
 
@@ -147,15 +147,4 @@ export async function findMove(
   const waitsFor = known.find((each) => each.number === newest.number && each.waits_for)?.waits_for;
   const waiting = waitsFor === undefined ? {} : { waits_for: waitsFor };
   return { step: newest.step, ...waiting, copies: config.ok ? copyProgress(newest, statuses) : [] };
-}
-
-/** Asks the current members for their status. Returns no views if the members cannot be found. */
-export async function askAllStatuses(call: Call): Promise<StatusView[]> {
-  const cluster = await presentCluster({ caller: call.caller, timeoutMs: call.timeoutMs });
-  return cluster.ok ? await askStatuses(call.caller, cluster.value.members, silenceMs(call, ANSWER_MS)) : [];
-}
-
-/** Whether a replica cannot be reached. A slow replica times out instead, and does not count as down. */
-export function isDown({ result }: StatusView): boolean {
-  return !result.ok && result.failure.code === "unavailable";
 }
