@@ -30,8 +30,11 @@ export class LeaderSearch {
     this.#isAlive = isAlive;
   }
 
-  /** The replica that answered as the leader or was named as such, and has not failed since. */
-  get leader(): ReplicaId | undefined {
+  /**
+   * Returns the replica that answered as the leader or was named as such, and has not failed since. If that replica is
+   * no longer alive, forgets it, so that it is not taken for the leader when it returns.
+   */
+  checkLeader(): ReplicaId | undefined {
     if (this.#leader !== undefined && !this.#isAlive(this.#leader)) this.forget();
     return this.#leader;
   }

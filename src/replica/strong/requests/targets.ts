@@ -63,7 +63,8 @@ export class Targets {
     const { asked, asked: { keyspace } } = pending;
     if (!needsLeader(asked)) return this.#pickCopy(asked, turn);
     const search = this.searchOf(keyspace);
-    if (search.leader !== undefined) return search.leader;
+    const leader = search.checkLeader();
+    if (leader !== undefined) return leader;
     if (!mayQueue(asked)) return search.guess(this.#liveCopies(keyspace));
     search.waiting.add(pending);
     // A replica has no sign of an election if it has no copy, and has neither found a leader nor seen a
@@ -89,7 +90,7 @@ export class Targets {
     else if (!reply.ok && reply.failure.code === "no_leader") {
       search.onFailed(from, nowMs);
       const { leader = from } = reply.failure;
-      if (leader !== from && search.leader === undefined) search.onFound(leader, nowMs);
+      if (leader !== from && search.checkLeader() === undefined) search.onFound(leader, nowMs);
     } else if (!reply.ok && !isDecision(reply.failure)) search.onUnable(from);
     else if (needsLeader(asked)) search.onFound(from, nowMs);
     // Do not remember a leader while Raft names one. Otherwise requests would keep going to that replica
@@ -100,7 +101,7 @@ export class Targets {
   /** Picks a replica for a read that needs no leader. */
   #pickCopy({ keyspace, level }: StrongAsked, turn: number): ReplicaId | undefined {
     const search = this.searchOf(keyspace);
-    const known = (level === "ONE" ? undefined : search.leader) ?? search.takeLastAnswered();
+    const known = (level === "ONE" ? undefined : search.checkLeader()) ?? search.takeLastAnswered();
     if (known !== undefined) return known;
     const others = this.#liveCopies(keyspace);
     return others[turn % Math.max(1, others.length)];
