@@ -35,7 +35,8 @@ export class Audit {
   #next: ByteString | undefined;
 
   constructor(options: AuditOptions) {
-    const { selfId, keyspaces, offers } = this.#options = options;
+    const { selfId, keyspaces, offers } = options;
+    this.#options = options;
     offers.onAnswered = () => this.tick();
     const hasDuty = (keyspace: Keyspace): boolean =>
       keyspace.sampleCells().some((cell) =>

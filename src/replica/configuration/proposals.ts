@@ -174,7 +174,8 @@ export class Proposals {
   #propose(proposed: Proposed): void {
     const { base, value } = proposed;
     const voters = votersOf(base.value);
-    const round = this.#round = Math.max(this.#round, this.#voter.latest.vote.promised?.round ?? 0) + 1;
+    const round = Math.max(this.#round, this.#voter.latest.vote.promised?.round ?? 0) + 1;
+    this.#round = round;
     const ballot = { round, by: this.#newName() };
     this.#run(propose({ number: base.number + 1, ballot, voters, value }), (outcome) => {
       if (outcome.kind === "chosen") {
@@ -224,7 +225,7 @@ export class Proposals {
     if (next.done) return then(next.value);
     const poll = next.value;
     if (poll.question.kind === "accept") this.#proposed[0]!.mayHappen = true;
-    const open: OpenPoll = this.#open = {
+    const open: OpenPoll = {
       base: this.#voter.chosen,
       poll,
       round: this.#core.nextRequestNumber(),
@@ -233,6 +234,7 @@ export class Proposals {
       resume: () => open.base === this.#voter.chosen && this.#run(polls, then, open.answers),
       sentMs: 0,
     };
+    this.#open = open;
     if (poll.voters.length === 0) open.resume();
     else this.#ask(open);
   }

@@ -52,7 +52,8 @@ export function askLatestCursor(
  */
 function advanced(known: Changes | undefined, other: Changes): Changes {
   if (known === undefined) return other;
-  const [ours, theirs] = [parseCursor(known.next), parseCursor(other.next)];
+  const ours = parseCursor(known.next);
+  const theirs = parseCursor(other.next);
   if (ours === undefined || theirs?.history !== ours.history || theirs.revision <= ours.revision) {
     return known;
   }

@@ -90,7 +90,8 @@ export class StoredChanges implements ChangeSource {
     const { peers } = this.#core;
     const others = peers.ids();
     if (2 * others.filter((id) => !peers.isAlive(id)).length <= others.length + 1) this.#joinedMs = nowMs;
-    return nowMs - (this.#joinedMs ??= nowMs) > APART_MS;
+    this.#joinedMs ??= nowMs;
+    return nowMs - this.#joinedMs > APART_MS;
   }
 
   /** The replicas that this replica watches on behalf of its clients, for the keys that it does not store. */

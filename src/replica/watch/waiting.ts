@@ -39,7 +39,10 @@ export class Waiting<Watch extends Wanted> {
     const { storeKey, isPrefix } = watch;
     const watches = this.#of(watch);
     const known = watches.get(storeKey);
-    if (known !== undefined) return void known.add(watch);
+    if (known !== undefined) {
+      known.add(watch);
+      return;
+    }
     watches.set(storeKey, new Set([watch]));
     if (isPrefix) this.#lengths.set(storeKey.length, (this.#lengths.get(storeKey.length) ?? 0) + 1);
   }

@@ -29,7 +29,8 @@ export class LogStamps {
   ): Stamp {
     if (this.#last.term !== term) this.#last = { term, stamp: lastStamp(log, applied) };
     const wall = wallMs === undefined ? 0 : stampOf(wallMs);
-    return this.#last.stamp = Math.max(this.#last.stamp + 1, after + 1, wall);
+    this.#last.stamp = Math.max(this.#last.stamp + 1, after + 1, wall);
+    return this.#last.stamp;
   }
 }
 
