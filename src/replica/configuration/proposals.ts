@@ -138,9 +138,8 @@ export class Proposals {
 
   #awaitsLiveVoter({ poll, answers }: OpenPoll): boolean {
     const { selfId, peers } = this.#core;
-    return poll.voters.some((id) =>
-      !answers.has(id) && (id === selfId || peers.has(id) && peers.isAlive(id))
-    );
+    const isLivePeer = (id: ReplicaId): boolean => peers.has(id) && peers.isAlive(id);
+    return poll.voters.some((id) => !answers.has(id) && (id === selfId || isLivePeer(id)));
   }
 
   /**
@@ -186,12 +185,15 @@ export class Proposals {
       this.#round = outcome.round;
       this.#pause();
       if (this.#nowMs < proposed.endMs) return;
-      const message = outcome.round > round
+      const isOutbid = outcome.round > round;
+      const whoVoted = outcome.granted.length === 0
+        ? "none voted"
+        : `only ${outcome.granted.join(" ")} voted`;
+      const message = isOutbid
         ? "other changes are under way; try again"
-        : `a change needs the votes of more than half of ${voters.join(" ")}; ` +
-          (outcome.granted.length === 0 ? "none voted" : `only ${outcome.granted.join(" ")} voted`);
+        : `a change needs the votes of more than half of ${voters.join(" ")}; ${whoVoted}`;
       this.#proposed.shift();
-      const remedy = outcome.round > round ? undefined : FORCE;
+      const remedy = isOutbid ? undefined : FORCE;
       proposed.then(
         proposed.mayHappen ? undecided(message) : { code: "unavailable", message, ...(remedy && { remedy }) },
       );

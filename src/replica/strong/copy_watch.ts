@@ -80,7 +80,8 @@ export class CopyWatch {
     // The comparison uses `!==` and not `>`. Why: a member that has rejoined may be at a lower index than
     // before.
     const isNew = applied.hashedIndex > 0 && applied.hashedIndex !== this.#reportedIndex;
-    if (applied.isIncomplete || !isNew && this.#nowMs - this.#reportedMs < AGAIN_MS) return undefined;
+    const isTooSoon = !isNew && this.#nowMs - this.#reportedMs < AGAIN_MS;
+    if (applied.isIncomplete || isTooSoon) return undefined;
     const index = isNew ? applied.hashedIndex : applied.index;
     const hash = applied.hashAt(index);
     if (hash === undefined) return undefined;
@@ -174,9 +175,11 @@ export class CopyWatch {
     const keyspace = group.keyspace.name;
     const isRenewed = (name: MemberName): boolean =>
       (replacementCountOf(name, directoryOf(group, replicaOf(name)) ?? name) ?? 0) > 0;
-    const learning = [...new Set([...membership.learners, self])].filter((name) =>
-      isRenewed(name) && !membership.voters.includes(name) || name === self && isExcluded
-    );
+    const learning = [...new Set([...membership.learners, self])].filter((name) => {
+      const isRebuilding = isRenewed(name) && !membership.voters.includes(name);
+      const isExcludedSelf = name === self && isExcluded;
+      return isRebuilding || isExcludedSelf;
+    });
     const suspects = learning.map(replicaOf).filter((id) => this.#suspects.has(id)).sort().join(" and ");
     this.#say(
       "copy_renewed",
@@ -246,7 +249,8 @@ export class CopyWatch {
     }
     this.#split = undefined;
     for (const [name, hash] of hashes) {
-      if (hash === right || this.#wrong.has(name) || name === self && isExcluded) continue;
+      const isExcludedSelf = name === self && isExcluded;
+      if (hash === right || this.#wrong.has(name) || isExcludedSelf) continue;
       mark("copy watch: a copy differs from the majority");
       if (name === self) this.#exclude("damaged");
       else this.#wrong.add(name);

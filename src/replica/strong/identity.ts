@@ -184,11 +184,10 @@ export class MemberIdentity {
    */
   newReplacementCount(message: GroupMessage): number | undefined {
     const replacementCount = this.replacementCountIn(message);
+    if (replacementCount === undefined) return undefined;
     const isNewer = (message.generation ?? 0) > this.#generation;
-    return replacementCount !== undefined &&
-        (isNewer || this.fits(message) && replacementCount > this.#replacementCount)
-      ? replacementCount
-      : undefined;
+    const isReplaced = this.fits(message) && replacementCount > this.#replacementCount;
+    return isNewer || isReplaced ? replacementCount : undefined;
   }
 
   /**

@@ -58,7 +58,10 @@ function removableVoter(
   if (voters.length <= wanted.length) return undefined;
   // Remove dead voters first, and then lagging ones, because they may be lost for good. Among equals, remove the voter
   // that has been silent for longest, which may have died unnoticed.
-  const fitnessOf = (voter: MemberName): number => isCaughtUp(voter) ? 2 : isLive(voter) ? 1 : 0;
+  const fitnessOf = (voter: MemberName): number => {
+    if (isCaughtUp(voter)) return 2;
+    return isLive(voter) ? 1 : 0;
+  };
   const [leaver] = voters.filter((voter) => !wanted.some(({ id }) => id === replicaOf(voter)))
     .sort((a, b) => fitnessOf(a) - fitnessOf(b) || heardMs(a) - heardMs(b));
   // Wait until the other voters have a live majority. A removal takes effect before it is committed, so without that

@@ -79,7 +79,8 @@ export class StoredChanges implements ChangeSource {
       each.cellsCountedOn(this.#core.selfId).length === each.cellCount;
     const before = this.#keyspace;
     this.#keyspace = keyspace;
-    return keyspace.countingName === before.countingName || hasAll(before) && hasAll(keyspace);
+    if (keyspace.countingName === before.countingName) return true;
+    return hasAll(before) && hasAll(keyspace);
   }
 
   /**
@@ -170,5 +171,6 @@ export class StoredChanges implements ChangeSource {
 /** Whether a store change may be visible to clients. The removal of a tombstone is not visible. */
 function isChange({ old, new: newRecord }: StoreChange): boolean {
   if (newRecord === undefined) return old !== undefined && hasValue(old);
-  return old === undefined || old !== newRecord && !equalBytes(old, newRecord);
+  if (old === undefined) return true;
+  return old !== newRecord && !equalBytes(old, newRecord);
 }

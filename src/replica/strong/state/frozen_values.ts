@@ -71,7 +71,8 @@ export class FrozenValues {
       if (stored !== null) {
         const key = this.#keyspace.wireKey(keyOfDataKey(storeKey));
         bytes += stored.value.length + (typeof key === "number" ? 3 : key.length);
-        if (values.length === countMax || values.length > 0 && bytes > bytesMax) break;
+        const isTooLarge = values.length > 0 && bytes > bytesMax;
+        if (values.length === countMax || isTooLarge) break;
         const { value, stamp, origin, expires } = stored;
         values.push(
           expires === undefined ? [key, value, stamp, origin] : [key, value, stamp, origin, expires],
