@@ -49,7 +49,8 @@ export class Journal implements Log {
   }
 
   onSlow({ steps, level, ...fields }: SlowRequest): void {
-    const [kind, nowMs] = [Number(steps !== undefined), this.#now().monotonicMs];
+    const kind = Number(steps !== undefined);
+    const nowMs = this.#now().monotonicMs;
     if (nowMs < this.#slowMs[kind]!) return;
     this.#slowMs[kind] = nowMs + SLOW_PAUSE_MS;
     const texts = steps?.map(({ at_ms, what, replica, replicas = replica ? [replica] : [] }) =>

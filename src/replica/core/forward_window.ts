@@ -56,10 +56,14 @@ export class ForwardWindow {
 
   #incarnationOf(peer: string, number: number): Incarnation {
     let incarnations = this.#peers.get(peer);
-    if (incarnations === undefined) this.#peers.set(peer, incarnations = new Map());
+    if (incarnations === undefined) {
+      incarnations = new Map();
+      this.#peers.set(peer, incarnations);
+    }
     let incarnation = incarnations.get(number);
     if (incarnation === undefined) {
-      incarnations.set(number, incarnation = { seen: new Set(), below: 0 });
+      incarnation = { seen: new Set(), below: 0 };
+      incarnations.set(number, incarnation);
       if (incarnations.size > INCARNATIONS_MAX) incarnations.delete(incarnations.keys().next().value!);
     }
     return incarnation;

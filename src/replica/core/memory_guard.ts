@@ -92,7 +92,9 @@ export class MemoryGuard {
     if (this.#use === undefined) return false;
     const { limitBytes } = this.#use;
     const share = SHARES[need] - (this.#refused[need] ? SLACK_SHARE : 0);
-    return this.#refused[need] = this.usedBytes >= share * limitBytes;
+    const isRefused = this.usedBytes >= share * limitBytes;
+    this.#refused[need] = isRefused;
+    return isRefused;
   }
 
   /** Whether a leader should transfer its leadership for lack of memory for puts. */

@@ -27,7 +27,8 @@ export function setBit(bitmap: Uint32Array, cell: number, isSet: boolean): void 
 export function bitmapOf(cells: Uint32Array, cellCount: number): Uint32Array {
   let bitmap = bitmaps.get(cells);
   if (bitmap !== undefined) return bitmap;
-  bitmaps.set(cells, bitmap = newBitmap(cellCount));
+  bitmap = newBitmap(cellCount);
+  bitmaps.set(cells, bitmap);
   for (const cell of cells) setBit(bitmap, cell, IS_SET);
   return bitmap;
 }

@@ -188,7 +188,8 @@ export class MerkleTree {
     let at = 0;
     for (const index of partsOf(split)) {
       const own = this.hashOf(rangeOf(index, width));
-      const theirs = hashes.slice(at, at += HASH_CHARS);
+      const theirs = hashes.slice(at, at + HASH_CHARS);
+      at += HASH_CHARS;
       if (own === theirs) continue;
       differ.push(index);
       if (own === EMPTY) lacking.push(index);
