@@ -207,12 +207,12 @@ export const FEED_BUGS = {
   },
   /** An old version from a pass is stored, whatever the floor of its sender was. */
   late_pass_stored: {
-    changes: [{ file: KEPT, find: "theirs >= keptFloor &&", put: "" }],
+    changes: [{ file: KEPT, find: "theirs >= keptFloor;", put: "true;" }],
     ...foundBy("sim/tombstones/collecting", "a message of an old pass"),
   },
   /** A key that one replica has lost is taken for a deleted key. */
   lost_key_not_restored: {
-    changes: [{ file: KEPT, find: "theirs >= keptFloor &&", put: "false &&" }],
+    changes: [{ file: KEPT, find: "theirs >= keptFloor;", put: "false;" }],
     ...foundBy("sim/tombstones/floors", "is restored"),
   },
 

@@ -210,7 +210,8 @@ export class Transfer<Page> {
 
   /** Whether another page may be sent. One page is always allowed, so transfers that share a window all advance. */
   get hasRoom(): boolean {
-    return this.#flights.size === 0 || this.#readBytes < READ_BYTES_MAX && this.window.fits(this.#lastBytes);
+    if (this.#flights.size === 0) return true;
+    return this.#readBytes < READ_BYTES_MAX && this.window.fits(this.#lastBytes);
   }
 
   add(page: Page, bytes: number, nowMs: number, readBytes = 0): void {

@@ -141,7 +141,8 @@ export class RecentWrites {
     const known = this.#find(storeKey);
     const record = this.#spreadSinceMs.has(keyspace.name) ? this.#core.store.get(storeKey) : undefined;
     const local = record && decodeRecord(record).toSorted(compareVersions).at(-1);
-    if (local === undefined || known !== undefined && compareVersions(known, local) >= 0) return known;
+    if (local === undefined) return known;
+    if (known !== undefined && compareVersions(known, local) >= 0) return known;
     return { stamp: local.stamp, origin: local.origin, acked: [this.#core.selfId], sureCount: 0 };
   }
 
