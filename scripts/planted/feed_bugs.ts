@@ -110,8 +110,8 @@ export const FEED_BUGS = {
   restart_without_gap: {
     changes: [{
       file: POSITIONS,
-      find: "      this.#openGap(member);\n    }\n    log.load(",
-      put: "    }\n    log.load(",
+      find: "      this.#openGap(member);\n    }\n    feedLog.load(",
+      put: "    }\n    feedLog.load(",
     }],
     ...foundBy("replica/sessions/coverage", "lost a write in a crash"),
   },

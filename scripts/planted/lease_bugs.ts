@@ -5,7 +5,7 @@ const RAFT = "consensus/raft.ts";
 const LEADERSHIP = "consensus/leadership.ts";
 const LEASE = "consensus/lease.ts";
 const BOUND_VOTER = "this.#isBoundByLease && request.transfer !== true";
-const MAY_HAVE_PROMISED = "state.makesPromises === true || (state.term > 0 && lease.isOn())";
+const MAY_HAVE_PROMISED = "state.grantsLeases === true || (state.term > 0 && lease.isOn())";
 const MAY_USE = "!lease.isOn() || !this.hasCommitted || this.#hasSentTimeoutNow";
 const GRANT_LEFT = "leftMsOf(this.#progress.get(voter)!.grant, now)";
 const PASSED = "Math.max(monotonicMs, wallMs)";
@@ -61,7 +61,7 @@ export const LEASE_BUGS = {
   promise_forgotten_by_restore: inRaft("an older copy", {
     file: RAFT,
     find: MAY_HAVE_PROMISED,
-    put: "state.makesPromises === true",
+    put: "state.grantsLeases === true",
   }),
   promise_before_stored: inRaft("only when its disk", {
     file: RAFT,

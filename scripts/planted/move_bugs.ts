@@ -283,8 +283,8 @@ export const MOVE_BUGS = {
   foreign_keys_ignored: {
     changes: [{
       file: "replica/feed/floors.ts",
-      find: `this.#foreign = this.#options.spaces.filter((space) => space.hasForeignKeys())`,
-      put: `this.#foreign = this.#options.spaces.filter(() => false)`,
+      find: `this.#foreign = this.#options.collectedKeyspaces.filter((space) => space.hasForeignKeys())`,
+      put: `this.#foreign = this.#options.collectedKeyspaces.filter(() => false)`,
     }],
     test: "tests/sim/tombstones/collecting_test.ts",
     testName: "no longer owns them",

@@ -9,7 +9,11 @@ function without(change: SourceChange, testName: string): Bug {
 export const OPERATOR_BUGS = {
   /** A directory founds a Raft group by its own file. */
   founded_by_file: without(
-    { file: "replica/strong/joining.ts", find: "if (!this.#options.directory.isInformed) return;", put: "" },
+    {
+      file: "replica/strong/joining.ts",
+      find: "if (!this.#options.directory.knowsPlacement) return;",
+      put: "",
+    },
     "founds no group",
   ),
   /** A directory that has missed a purge keeps the data under its name. */

@@ -11,7 +11,7 @@ export interface Value {
   readonly expires_ms?: number | undefined;
 }
 
-export interface Entry {
+export interface BackupEntry {
   readonly key: WireKey;
   /** One value, or the siblings with the newest first. */
   readonly values: readonly Value[];
@@ -23,10 +23,10 @@ export interface Entry {
  * A stream of entries in key order, with each key at most once. The entries come in batches, because awaiting a
  * promise for each entry would cost more than processing the entry.
  */
-export type Entries<Item = Entry> = AsyncIterable<readonly Item[]>;
+export type Entries<Item = BackupEntry> = AsyncIterable<readonly Item[]>;
 
 /** Converts an entry of a scan, and drops siblings that are tombstones. A scan of keys only gives empty values. */
-export function entryOf({ key, value = "", version, siblings }: PageEntry): Entry {
+export function entryOf({ key, value = "", version, siblings }: PageEntry): BackupEntry {
   const values = siblings?.flatMap(({ value, expires_ms }) =>
     value === undefined ? [] : [{ value, expires_ms }]
   );
@@ -41,7 +41,7 @@ export function entryOf({ key, value = "", version, siblings }: PageEntry): Entr
  * The fields of an entry as JSON, without the braces. Backups store this text, so later releases may add fields, but
  * must not change or remove any.
  */
-export function encodeFields({ key, values }: Entry): string {
+export function encodeFields({ key, values }: BackupEntry): string {
   const head = `"key":${JSON.stringify(key)},`;
   if (values.length > 1) return `${head}"siblings":${JSON.stringify(values)}`;
   const [{ value, expires_ms }] = values as [Value];
@@ -65,10 +65,10 @@ function isValue(each: Partial<Value> | null): boolean {
 }
 
 /** The items that two streams have for one key. An item is undefined if its stream lacks the key. */
-export type Pair<Item = Entry> = readonly [Item, Item | undefined] | readonly [undefined, Item];
+export type Pair<Item = BackupEntry> = readonly [Item, Item | undefined] | readonly [undefined, Item];
 
 /** Merge-joins two streams by key. Yields a key only when both streams have been read up to that key. */
-export async function* paired<Item extends Pick<Entry, "key">>(
+export async function* paired<Item extends Pick<BackupEntry, "key">>(
   left: Entries<Item>,
   right: Entries<Item>,
 ): AsyncGenerator<Pair<Item>[]> {
@@ -89,7 +89,7 @@ export async function* paired<Item extends Pick<Entry, "key">>(
 }
 
 /** Takes the items with the lowest key from two cursors. Requires: at least one cursor has an item. */
-function takePair<Item extends Pick<Entry, "key">>(a: Cursor<Item>, b: Cursor<Item>): Pair<Item> {
+function takePair<Item extends Pick<BackupEntry, "key">>(a: Cursor<Item>, b: Cursor<Item>): Pair<Item> {
   if (b.head === undefined) return [a.take(), undefined];
   if (a.head === undefined) return [undefined, b.take()];
   const order = compareKeys(a.head.key, b.head.key);
@@ -139,7 +139,7 @@ export interface Sizes {
   readonly count: number;
 }
 
-export function sizesOf({ values }: Entry): Sizes {
+export function sizesOf({ values }: BackupEntry): Sizes {
   let largest = 0;
   let total = 0;
   for (const { value } of values) {

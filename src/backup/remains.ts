@@ -9,13 +9,13 @@ import { inspectPages } from "../client/pages.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { Held, Sibling } from "../protocol/reply.ts";
 import { type Cluster, sendPatiently } from "./cluster.ts";
-import { type Entries, type Entry, paired } from "./entry.ts";
+import { type BackupEntry, type Entries, paired } from "./entry.ts";
 
 /** Yields the entries that the live replicas have. Throws `QuartetError` if one of them fails meanwhile. */
 export async function* remainsOf(
   cluster: Cluster,
   { name, siblings }: KeyspaceConfig,
-): AsyncGenerator<Entry[]> {
+): AsyncGenerator<BackupEntry[]> {
   const copies = cluster.live.map((replica) => copiesOf(cluster, replica, name));
   for await (const batch of copies.reduce(joined)) {
     yield batch.flatMap(({ key, versions }) => {

@@ -1,5 +1,5 @@
 /** The effects that a group member requests, such as messages and writes to disk. @module */
-import type { Entry, MemberName, RaftMessage } from "./messages.ts";
+import type { LogEntry, MemberName, RaftMessage } from "./messages.ts";
 import type { ReadTicket } from "./read_rounds.ts";
 import type { HardState, SaveTicket } from "./saves.ts";
 
@@ -15,7 +15,7 @@ export type RaftEffect<C> =
     readonly state?: HardState;
     /** `entries` replace the log from this index on. If `entries` is empty, the log does not change. */
     readonly first: number;
-    readonly entries: readonly Entry<C>[];
+    readonly entries: readonly LogEntry<C>[];
   }
   /** These reads may be served from the state at the current commit index. */
   | { readonly kind: "readable"; readonly tickets: readonly ReadTicket[] }
@@ -32,5 +32,5 @@ export type RaftEffect<C> =
 export interface BatchLimits<C> {
   readonly countMax: number;
   readonly bytesMax: number;
-  sizeOf(entry: Entry<C>): number;
+  sizeOf(entry: LogEntry<C>): number;
 }

@@ -1,6 +1,6 @@
 /** The log of one member, in memory. Its first entries may have been compacted. @module */
 import { assert } from "../base/assert.ts";
-import type { Entry, MemberName, Membership } from "./messages.ts";
+import type { LogEntry, MemberName, Membership } from "./messages.ts";
 
 /**
  * The entry just before the retained entries: the last entry that was compacted, or that a snapshot includes.
@@ -16,11 +16,11 @@ export interface LogBegin {
 export class RaftLog<C> {
   #begin: LogBegin;
   /** Invariant: the entry at `i` has the index `#begin.index + 1 + i`; terms never decrease. */
-  #entries: Entry<C>[];
+  #entries: LogEntry<C>[];
   /** Invariant: lists every membership change in `#entries`, in ascending order of index. */
   #memberships: { readonly index: number; readonly membership: Membership }[] = [];
 
-  constructor(begin: LogBegin, entries: readonly Entry<C>[] = []) {
+  constructor(begin: LogBegin, entries: readonly LogEntry<C>[] = []) {
     this.#begin = begin;
     this.#entries = [];
     for (const entry of entries) this.append(entry);
@@ -94,7 +94,7 @@ export class RaftLog<C> {
   }
 
   /** The entry at `index`. Requires: the entry is in the log and has not been compacted. */
-  entryAt(index: number): Entry<C> {
+  entryAt(index: number): LogEntry<C> {
     const entry = this.#entries[index - this.#begin.index - 1];
     assert(
       entry !== undefined,
@@ -105,12 +105,12 @@ export class RaftLog<C> {
   }
 
   /** The entries from `index` on. Requires: `index` is after the beginning of the log. */
-  entriesFrom(index: number): readonly Entry<C>[] {
+  entriesFrom(index: number): readonly LogEntry<C>[] {
     return this.#entries.slice(index - this.#begin.index - 1);
   }
 
   /** Appends an entry and returns its index. */
-  append(entry: Entry<C>): number {
+  append(entry: LogEntry<C>): number {
     assert(
       entry.term >= this.lastTerm,
       () => `cannot append an entry of term ${entry.term} after one of term ${this.lastTerm}`,
@@ -122,7 +122,7 @@ export class RaftLog<C> {
   }
 
   /** The index of the first entry that conflicts with the log. `entries` start after `previous`. */
-  conflictWith(previous: number, entries: readonly Entry<C>[]): number | undefined {
+  conflictWith(previous: number, entries: readonly LogEntry<C>[]): number | undefined {
     for (let i = 0; i < entries.length; i++) {
       const index = previous + 1 + i;
       const storedTerm = index <= this.#begin.index ? undefined : this.termAt(index);
@@ -132,7 +132,7 @@ export class RaftLog<C> {
   }
 
   /** Appends the entries that the log lacks. `entries` start after `previous`. Requires: no conflict. */
-  extend(previous: number, entries: readonly Entry<C>[]): void {
+  extend(previous: number, entries: readonly LogEntry<C>[]): void {
     for (let i = Math.max(0, this.lastIndex - previous); i < entries.length; i++) this.append(entries[i]!);
   }
 

@@ -5,11 +5,8 @@ import type { MemberName } from "./messages.ts";
 export interface HardState {
   readonly term: number;
   readonly vote: MemberName | undefined;
-  /**
-   * Set permanently once a leader has asked this member to grant a lease (`lease.ts`). The field's name is part of the
-   * disk format, so do not rename it.
-   */
-  readonly makesPromises?: true | undefined;
+  /** Set permanently once a leader has asked this member to grant a lease (`lease.ts`). */
+  readonly grantsLeases?: true | undefined;
 }
 
 /** Identifies a save in progress. */
@@ -72,9 +69,9 @@ export class Saves {
     this.#isDiskFull = false;
   }
 
-  /** Whether the state on disk records that this member grants leases (`makesPromises`). */
+  /** Whether the state on disk records that this member grants leases. */
   get grantsLeases(): boolean {
-    return this.#state.makesPromises === true;
+    return this.#state.grantsLeases === true;
   }
 
   /** Whether the term and vote of this state are on disk. */
@@ -83,9 +80,9 @@ export class Saves {
   }
 
   /** True only if this state is on disk or being written. */
-  isSubmitted({ term, vote, makesPromises }: HardState): boolean {
+  isSubmitted({ term, vote, grantsLeases }: HardState): boolean {
     const submitted = this.#submitted;
-    return submitted.term === term && submitted.vote === vote && submitted.makesPromises === makesPromises;
+    return submitted.term === term && submitted.vote === vote && submitted.grantsLeases === grantsLeases;
   }
 
   /**

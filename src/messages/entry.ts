@@ -20,9 +20,9 @@ export function parseVersions(input: unknown): readonly Version[] | undefined {
 }
 
 /** Parses up to `countMax` keys with their versions; undefined if the input is malformed. */
-export function parseEntries(input: unknown, countMax: number): readonly Entry[] | undefined {
+export function parseEntries(input: unknown, countMax: number): readonly KeyVersions[] | undefined {
   if (!Array.isArray(input) || input.length > countMax) return undefined;
-  const entries: Entry[] = [];
+  const entries: KeyVersions[] = [];
   for (const item of input) {
     if (!isFields(item) || !isWireKey(item.key)) return undefined;
     const versions = parseVersions(item.versions);
@@ -33,7 +33,7 @@ export function parseEntries(input: unknown, countMax: number): readonly Entry[]
 }
 
 /** A key with some or all of its versions. */
-export interface Entry {
+export interface KeyVersions {
   readonly key: WireKey;
   readonly versions: readonly Version[];
 }

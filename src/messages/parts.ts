@@ -2,7 +2,7 @@
 import { isEpoch, isName, isNameList, isWireKey } from "../protocol/fields.ts";
 import { count, guarded, oneOf, type Shape, text, where } from "../protocol/shape.ts";
 import { isStamp } from "../versions/stamp.ts";
-import { type Entry, parseEntries } from "./entry.ts";
+import { type KeyVersions, parseEntries } from "./entry.ts";
 
 export const key = guarded(isWireKey);
 export const name = guarded(isName);
@@ -24,6 +24,6 @@ export function head<const Type extends string>(
 }
 
 /** Up to `max` keys with their versions. */
-export function entries(max: number): Shape<readonly Entry[]> {
-  return guarded((value): value is Entry[] => parseEntries(value, max) !== undefined);
+export function entries(max: number): Shape<readonly KeyVersions[]> {
+  return guarded((value): value is KeyVersions[] => parseEntries(value, max) !== undefined);
 }

@@ -10,10 +10,10 @@ import {
   dataRange,
   FILLED_KEY,
   FLOORS_KEY,
-  groupKey,
   isIndexKey,
   KEYS_KEY,
   LEAF_STATE_KEY,
+  memberRecordKey,
 } from "./store_keys.ts";
 
 /**
@@ -69,7 +69,7 @@ export function writesForLost(
  * acknowledged entries in that log.
  */
 function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
-  const key = groupKey(keyspace, "m");
+  const key = memberRecordKey(keyspace);
   const stored = store.get(key);
   if (stored === undefined) return [];
   const member = JSON.parse(decodeText(stored));

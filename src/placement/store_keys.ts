@@ -5,7 +5,7 @@
  * "d" keyspace 00 key            the versions of a key (versions/record.ts)
  * "h" target 00 keyspace 00 key  a hint of an earlier quartet version (replica/feed/old_hint.ts)
  * "o" stamp as 8 bytes           the keys of a write batch that this replica coordinated (replica/feed/log_record.ts)
- * "c" name                       state of this replica; see CEILING_KEY and the keys after it
+ * "c" name                       state of this replica; see STAMP_CEILING_KEY and the keys after it
  * "p"                            never stored; see PROBE_KEY
  * "m" replica id                 the known epochs of a member (JSON)
  * "r" keyspace 00 …              log and Raft state of a strong keyspace (replica/strong/state/)
@@ -23,7 +23,7 @@ import type { KeyRange } from "../ports.ts";
 import type { Stamp } from "../versions/stamp.ts";
 
 /** The ceiling of the hybrid clock: an upper bound on all stamps that this replica has issued (HAZARD H6). */
-export const CEILING_KEY = "cceiling" as ByteString;
+export const STAMP_CEILING_KEY = "cceiling" as ByteString;
 
 /**
  * The members and the placement of keys for which this directory has all its data (`layout.ts`); absent until the
@@ -58,7 +58,7 @@ export const CURSORS_KEY = "ccursors" as ByteString;
  */
 export const LINEAGE_KEY = "clineage" as ByteString;
 
-/** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */
+/** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copy_counts.ts`). */
 export const COPIED_KEY = "ccopied" as ByteString;
 
 /** A write to this key stores nothing, and only tests whether a full disk has room again. */
@@ -169,6 +169,16 @@ export function groupKey(keyspace: string, name: string): ByteString {
   return `r${keyspace}\0${name}` as ByteString;
 }
 
+/** The store key of the record of a keyspace's Raft member (`replica/strong/state/raft_store.ts`). */
+export function memberRecordKey(keyspace: string): ByteString {
+  return groupKey(keyspace, "m");
+}
+
+/** The store key that records the end of a keyspace's deleted Raft log (`replica/strong/state/deleted_log.ts`). */
+export function deletedLogKey(keyspace: string): ByteString {
+  return groupKey(keyspace, "x");
+}
+
 /** The range of all entries of one kind of Raft state. */
 export function groupRange(keyspace: string, kind: string): KeyRange {
   return rangeOf(groupKey(keyspace, kind));
@@ -265,7 +275,7 @@ export function memberKey(id: ReplicaId): ByteString {
   return `m${id}` as ByteString;
 }
 
-/** Encodes a stamp in the format that is stored at `CEILING_KEY`. */
+/** Encodes a stamp in the format that is stored at `STAMP_CEILING_KEY`. */
 export function encodeStamp(stamp: Stamp): Uint8Array {
   return bytesOf(utf8ByteString(String(stamp)));
 }

@@ -1,5 +1,5 @@
 /** Watches the simulated network: the messages on their way, and the requests to which they belong. @module */
-import type { Entry } from "../messages/entry.ts";
+import type { KeyVersions } from "../messages/entry.ts";
 import { isAnswer, type Message } from "../messages/envelope.ts";
 
 export const MESSAGE_KINDS = {
@@ -140,7 +140,7 @@ export function carries({ message }: Flight, { stamp }: { readonly stamp: number
 }
 
 /** The versions that a message offers to its receiver. */
-export function offeredBy(message: Message): readonly Entry[] {
+export function offeredBy(message: Message): readonly KeyVersions[] {
   return message.type === "write" || message.type === "listed" || message.type === "give" ||
       message.type === "given"
     ? message.entries

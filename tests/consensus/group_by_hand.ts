@@ -1,7 +1,7 @@
 /** A group whose time, network and disks are controlled by commands. It reports its state as text. @module */
 import { Random } from "../../src/base/random.ts";
 import type { RaftEffect } from "../../src/consensus/effect.ts";
-import type { Entry, MemberName, RaftMessage } from "../../src/consensus/messages.ts";
+import type { LogEntry, MemberName, RaftMessage } from "../../src/consensus/messages.ts";
 import { NO_MEMBERS } from "../../src/consensus/quorum.ts";
 import { Raft } from "../../src/consensus/raft.ts";
 import { type LogBegin, RaftLog } from "../../src/consensus/raft_log.ts";
@@ -16,7 +16,11 @@ interface Member {
   /** Undefined while it is down. */
   raft: Raft<string> | undefined;
   /** What survives a crash. */
-  disk: { readonly state: HardState; readonly begin: LogBegin; readonly entries: readonly Entry<string>[] };
+  disk: {
+    readonly state: HardState;
+    readonly begin: LogBegin;
+    readonly entries: readonly LogEntry<string>[];
+  };
   /** Whether its saves wait for the command `save`. */
   isSlow: boolean;
   saves: Save[];
@@ -394,7 +398,7 @@ function store(member: Member, { state, first, entries }: Save): void {
   member.disk = { ...disk, state: state ?? disk.state, entries: [...kept, ...entries] };
 }
 
-function entriesOf<C>(log: RaftLog<C>): Entry<C>[] {
+function entriesOf<C>(log: RaftLog<C>): LogEntry<C>[] {
   const first = log.begin.index + 1;
   return Array.from({ length: log.lastIndex + 1 - first }, (_, at) => log.entryAt(first + at));
 }
@@ -407,7 +411,7 @@ function describe({ name, raft }: Member): string {
   return `${name}: ${role.replace("_", "-")}, term ${term}, log ${entries}, commit ${commit}`;
 }
 
-function describeEntry({ term, command, membership }: Entry<string>): string {
+function describeEntry({ term, command, membership }: LogEntry<string>): string {
   return `${term}${command ?? (membership ? "*" : "")}`;
 }
 

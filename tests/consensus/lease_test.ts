@@ -181,5 +181,5 @@ Deno.test("H37: a member that has made promises still says so in the state that 
   const { raft } = new Follower(Follower.bound().raft.state, { isOn: false });
   raft.receive(1, "r3", { kind: "vote", term: 2, granted: false });
   raft.flush();
-  assert(raft.take().find((effect) => effect.kind === "save")?.state?.makesPromises);
+  assert(raft.take().find((effect) => effect.kind === "save")?.state?.grantsLeases);
 });

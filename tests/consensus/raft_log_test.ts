@@ -1,7 +1,7 @@
 /** Tests of `src/consensus/raft_log.ts`. @module */
 import { assertEquals, assertThrows } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
-import type { Entry, Membership } from "../../src/consensus/messages.ts";
+import type { LogEntry, Membership } from "../../src/consensus/messages.ts";
 import { RaftLog } from "../../src/consensus/raft_log.ts";
 
 const FIRST: Membership = { voters: ["r0"], learners: [] };
@@ -11,7 +11,7 @@ function logOf(beginIndex: number, ...terms: number[]): RaftLog<string> {
   return new RaftLog({ index: beginIndex, term: 1, membership: FIRST }, entriesOf(...terms));
 }
 
-function entriesOf(...terms: number[]): Entry<string>[] {
+function entriesOf(...terms: number[]): LogEntry<string>[] {
   return terms.map((term) => ({ term }));
 }
 
@@ -25,7 +25,7 @@ Deno.test("A log works like a list that drops its first entries, and knows the m
     const random = Random.of(seed, "log");
     const log = logOf(0);
     /** The model: all entries ever appended, from index 1 on. */
-    const all: Entry<string>[] = [];
+    const all: LogEntry<string>[] = [];
     const membersAt = (index: number): Membership =>
       all.slice(0, index).findLast((entry) => entry.membership)?.membership ?? FIRST;
     let begin = 0;

@@ -1,7 +1,7 @@
 /** A group on an unreliable network, with slow disks. A seed decides everything. @module */
 import { Random } from "../../src/base/random.ts";
 import type { RaftEffect } from "../../src/consensus/effect.ts";
-import type { Entry, MemberName, Membership, RaftMessage } from "../../src/consensus/messages.ts";
+import type { LogEntry, MemberName, Membership, RaftMessage } from "../../src/consensus/messages.ts";
 import { Raft } from "../../src/consensus/raft.ts";
 import { type LogBegin, RaftLog } from "../../src/consensus/raft_log.ts";
 import type { HardState } from "../../src/consensus/saves.ts";
@@ -12,7 +12,7 @@ import { EventQueue } from "../../src/sim/world/event_queue.ts";
 interface Disk {
   state: HardState;
   begin: LogBegin;
-  entries: Entry<string>[];
+  entries: LogEntry<string>[];
   isFull: boolean;
 }
 

@@ -1,6 +1,6 @@
 /** Backups of simulated clusters that work under faults. @module */
 import type { Cluster } from "../../src/backup/cluster.ts";
-import type { Entry } from "../../src/backup/entry.ts";
+import type { BackupEntry } from "../../src/backup/entry.ts";
 import { copyPart, type Reading } from "../../src/backup/read.ts";
 import { Random } from "../../src/base/random.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
@@ -47,8 +47,8 @@ export async function copyOf(
   cluster: Cluster,
   part: Parameters<typeof copyPart>[1],
   onPage: () => void = () => {},
-): Promise<Reading & { readonly entries: Entry[]; readonly attempts: number }> {
-  const entries: Entry[] = [];
+): Promise<Reading & { readonly entries: BackupEntry[]; readonly attempts: number }> {
+  const entries: BackupEntry[] = [];
   let attempts = 0;
   const reading = await copyPart(cluster, part, {
     begin: () => void ([entries.length, attempts] = [0, attempts + 1]),

@@ -1,6 +1,6 @@
 /** Tests of a real `Replica` on a full disk. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { CEILING_KEY, encodeStamp } from "../../src/placement/store_keys.ts";
+import { encodeStamp, STAMP_CEILING_KEY } from "../../src/placement/store_keys.ts";
 import { stampOf } from "../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../harness/replica_stage.ts";
 
@@ -111,7 +111,7 @@ Deno.test("Disk full: a start that is stored late is not taken for an old copy",
   stage.tick();
   stage.meet("r2");
   // When there is room again, the ceiling of the clock may be written before the record of the starts.
-  stage.disk.plant(CEILING_KEY, encodeStamp(stampOf(STAGE_WALL_MS + 60_000)));
+  stage.disk.plant(STAMP_CEILING_KEY, encodeStamp(stampOf(STAGE_WALL_MS + 60_000)));
   stage.tick(1000);
   const { start } = stage.takeSent("heartbeat").at(-1)!.message;
   assertEquals(start?.number, 1);

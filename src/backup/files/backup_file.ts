@@ -9,7 +9,7 @@ import { problemsText } from "../../config/table.ts";
 import { reasonOf } from "../../host/disk_error.ts";
 import { isFields, parseJson } from "../../protocol/fields.ts";
 import { compareKeys } from "../../protocol/key_order.ts";
-import { encodeFields, type Entries, type Entry, parseValues, type Sizes, sizesOf } from "../entry.ts";
+import { type BackupEntry, encodeFields, type Entries, parseValues, type Sizes, sizesOf } from "../entry.ts";
 import type { Reading, Sink } from "../read.ts";
 import type { Draft } from "./draft.ts";
 import type { Provenance } from "./provenance.ts";
@@ -194,7 +194,7 @@ class BackupCheck {
   readonly #measured = new Map<string, { -readonly [Name in keyof Sizes | "bytes" | "keys"]: number }>();
   #first: Pick<Contents, "head" | "config"> | undefined;
   #last: Readonly<Record<string, unknown>> | undefined;
-  #previous: { readonly keyspace: string; readonly key: Entry["key"] } | undefined;
+  #previous: { readonly keyspace: string; readonly key: BackupEntry["key"] } | undefined;
   #line = 0;
 
   add(lines: readonly string[]): void {
@@ -270,10 +270,10 @@ function headIn(fields: unknown): Pick<Contents, "head" | "config"> {
   return { head: { ...fields, quartet_backup, created, version, configuration }, config: config.value };
 }
 
-function entryIn(fields: unknown, keyspace: string): Entry | undefined {
+function entryIn(fields: unknown, keyspace: string): BackupEntry | undefined {
   if (!isFields(fields) || fields.keyspace !== keyspace) return undefined;
   const values = parseValues(fields);
-  const key = fields.key as Entry["key"];
+  const key = fields.key as BackupEntry["key"];
   const { written_ms } = fields;
   return values && (typeof written_ms === "number" ? { key, values, written_ms } : { key, values });
 }

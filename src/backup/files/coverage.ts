@@ -1,6 +1,6 @@
 /** What a backup lacks, by itself or compared with another one. @module */
 import { counted } from "../../base/counted.ts";
-import { encodeFields, type Entries, type Entry, paired } from "../entry.ts";
+import { type BackupEntry, encodeFields, type Entries, paired } from "../entry.ts";
 import { BackupReader, type Contents, type Head, type Saved } from "./backup_file.ts";
 import { InputError } from "./text.ts";
 
@@ -125,7 +125,7 @@ type Snapshot = Saved & { readonly beganMs: number };
 function laterThan(
   last: Snapshot & { readonly untilMs: number },
   own: Snapshot,
-): (entry: Entry, old?: Entry) => boolean {
+): (entry: BackupEntry, old?: BackupEntry) => boolean {
   const isLonger = own.index! > last.index!;
   return ({ written_ms }, old) => {
     if (written_ms !== undefined && written_ms >= last.untilMs) return written_ms >= (old?.written_ms ?? 0);
@@ -183,7 +183,7 @@ async function writeTimes(own: OpenFile, last: OpenFile, keyspace: string): Prom
   return times;
 }
 
-function writtenSince(beganMs: number, { name }: Saved): (entry: Entry) => boolean {
+function writtenSince(beganMs: number, { name }: Saved): (entry: BackupEntry) => boolean {
   return ({ written_ms }) => {
     if (written_ms !== undefined) return written_ms >= beganMs;
     throw new InputError(

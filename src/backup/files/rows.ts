@@ -1,8 +1,8 @@
 /** What the readers of files for `import` have in common. @module */
-import type { Entry } from "../entry.ts";
+import type { BackupEntry } from "../entry.ts";
 
 /** An entry, and the line on which it begins. */
-export interface Row extends Entry {
+export interface Row extends BackupEntry {
   readonly line: number;
   /** The keyspace that the file names for this entry, if any. */
   readonly keyspace?: string | undefined;

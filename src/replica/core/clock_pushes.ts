@@ -69,7 +69,7 @@ interface ClockPushesOptions {
   readonly queue: EffectQueue;
   readonly peers: Peers;
   /** Raises the stored bound at which the hybrid clock restarts, so that a restart does not undo a push. */
-  readonly onObserved: () => void;
+  readonly onClockAdvanced: () => void;
 }
 
 export class ClockPushes {
@@ -195,7 +195,7 @@ export class ClockPushes {
     this.push(deadline);
     if (this.#options.clock.last < deadline) return false;
     this.#abandoned = deadline;
-    this.#options.onObserved();
+    this.#options.onClockAdvanced();
     return true;
   }
 

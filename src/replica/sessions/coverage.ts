@@ -30,11 +30,11 @@ export class Coverage {
    */
   readonly #isShared = new WeakMap<Keyspace, boolean>();
 
-  constructor({ core, keptFloors, positions, keyspaces, lacksKeysOf }: {
+  constructor({ core, keptFloors, positions, eventualKeyspaces, lacksKeysOf }: {
     readonly core: Core;
     readonly keptFloors: KeptFloors;
     readonly positions: Positions;
-    readonly keyspaces: ReadonlyMap<string, Keyspace>;
+    readonly eventualKeyspaces: ReadonlyMap<string, Keyspace>;
     /** Whether this replica is still fetching lost or newly assigned keys of a keyspace. */
     readonly lacksKeysOf: (keyspace: Keyspace) => boolean;
   }) {
@@ -43,7 +43,7 @@ export class Coverage {
     this.#keptFloors = keptFloors;
     this.#positions = positions;
     this.#commonFloor = keptFloors.cached(() =>
-      Math.min(...Array.from(keyspaces.keys(), (name) => this.#keptFloors.of(name).commonFloor))
+      Math.min(...Array.from(eventualKeyspaces.keys(), (name) => this.#keptFloors.of(name).commonFloor))
     );
     this.#lacksKeysOf = lacksKeysOf;
   }

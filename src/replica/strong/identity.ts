@@ -160,7 +160,7 @@ export class MemberIdentity {
 
   /** Sets the member and its group. */
   set(record: Omit<MemberRecord, keyof HardState>): void {
-    const { group, generation = 0, bases, life: replacementCount = 0, isDamaged, isOld } = record;
+    const { group, generation = 0, bases, replacementCount = 0, isDamaged, isOld } = record;
     this.#group = group;
     this.#generation = generation;
     this.#bases = bases;
@@ -222,7 +222,7 @@ export class MemberIdentity {
       group: this.#group,
       generation: generation || undefined,
       bases: this.#bases,
-      life: this.#replacementCount || undefined,
+      replacementCount: this.#replacementCount || undefined,
       isDamaged: this.isExcluded || undefined,
       isOld: this.#copy === "old" || undefined,
     };

@@ -26,16 +26,13 @@ export class Recovery {
     this.#options = options;
   }
 
-  /**
-   * After `--accept-loss`: chooses this copy for a forced recovery, unless the group turns out to have a
-   * leader. `hasListened` means that a leader, if there is one, would have contacted this replica by now.
-   */
-  listen({ hasListened }: { readonly hasListened: boolean }): void {
+  /** After `--accept-loss`: chooses this copy for a forced recovery, unless the group turns out to have a leader. */
+  listen({ hasWaitedForLeader }: { readonly hasWaitedForLeader: boolean }): void {
     const member = this.#member;
     if (member.raft!.leader !== undefined) {
       member.enter("joined");
       member.logger.onRecoveryNeedless();
-    } else if (hasListened) this.choose();
+    } else if (hasWaitedForLeader) this.choose();
   }
 
   choose(): void {

@@ -2,7 +2,7 @@
 import { decodeText } from "../../base/bytes.ts";
 import type { Start } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { CEILING_KEY, decodeStamp, LINEAGE_KEY } from "../../placement/store_keys.ts";
+import { decodeStamp, LINEAGE_KEY, STAMP_CEILING_KEY } from "../../placement/store_keys.ts";
 import type { Disk, StoreReader } from "../../ports.ts";
 import type { LineageRecord } from "../../replica/directory/lineage.ts";
 import { writeAll } from "../../storage/transfer.ts";
@@ -17,7 +17,7 @@ export class SimBackup {
 
   /** Requires: no write is under way, so that `store` shows what the files contain. */
   constructor(disk: SimDisk, store: StoreReader, epoch: string) {
-    const ceiling = store.get(CEILING_KEY);
+    const ceiling = store.get(STAMP_CEILING_KEY);
     this.#files = new Map(disk.names().map((name) => [name, disk.peek(name).slice()]));
     this.#epoch = epoch;
     this.#number = lineageIn(store)?.starts.at(-1)?.number ?? 0;

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { parse } from "smol-toml";
-import type { Entry } from "../../../src/backup/entry.ts";
+import type { BackupEntry } from "../../../src/backup/entry.ts";
 import { BackupWriter } from "../../../src/backup/files/backup_file.ts";
 import { Draft } from "../../../src/backup/files/draft.ts";
 import type { Reading } from "../../../src/backup/read.ts";
@@ -63,7 +63,7 @@ async function writeBackup(
     version: "0",
     configuration,
   });
-  const entries = Object.entries(keys).map(([key, texts]): Entry => ({
+  const entries = Object.entries(keys).map(([key, texts]): BackupEntry => ({
     key,
     values: texts.map((value) => ({ value })),
     written_ms: times[key] ?? written_ms,

@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import * as fc from "fast-check";
 import { Clock } from "../../../src/replica/core/clock.ts";
-import { CEILING_KEY, encodeStamp } from "../../../src/placement/store_keys.ts";
+import { encodeStamp, STAMP_CEILING_KEY } from "../../../src/placement/store_keys.ts";
 import { roundTripMessages } from "../../../src/transport/codec/message.ts";
 import { STAMP_MAX, stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
@@ -41,19 +41,19 @@ Deno.test("Clock gives increasing stamps below its ceiling, and requests a highe
   const clock = new Clock();
   clock.recover(undefined);
   assertEquals(clock.next(5000), undefined, "there are no stamps without a ceiling");
-  const ceiling = clock.dueCeiling(5000);
+  const ceiling = clock.dueStampCeiling(5000);
   assertEquals(ceiling, stampOf(6000));
-  assertEquals(clock.dueCeiling(5000), undefined, "one at a time");
-  clock.onCeilingStored(ceiling);
+  assertEquals(clock.dueStampCeiling(5000), undefined, "one at a time");
+  clock.onStampCeilingStored(ceiling);
   assertEquals(
     [clock.next(5000), clock.next(5000), clock.next(4000)],
     [1, 2, 3].map((step) => stampOf(5000) + step - 1),
   );
-  assertEquals(clock.dueCeiling(5499), undefined);
-  assertEquals(clock.dueCeiling(5500), stampOf(6500));
-  clock.onCeilingStored(undefined);
+  assertEquals(clock.dueStampCeiling(5499), undefined);
+  assertEquals(clock.dueStampCeiling(5500), stampOf(6500));
+  clock.onStampCeilingStored(undefined);
   assertEquals(clock.next(6000), undefined, "the write failed, so the old ceiling still applies");
-  assertEquals(clock.dueCeiling(6000), stampOf(7000), "a higher one is requested again");
+  assertEquals(clock.dueStampCeiling(6000), stampOf(7000), "a higher one is requested again");
 });
 
 Deno.test("A hundred restarts within a second move stamps only a few seconds ahead of the wall clock", () => {
@@ -62,8 +62,8 @@ Deno.test("A hundred restarts within a second move stamps only a few seconds ahe
   for (let life = 0; life < 100; life++) {
     const clock = new Clock();
     clock.recover(ceiling);
-    ceiling = clock.dueCeiling(5000 + 10 * life);
-    clock.onCeilingStored(ceiling);
+    ceiling = clock.dueStampCeiling(5000 + 10 * life);
+    clock.onStampCeilingStored(ceiling);
     const stamp = clock.next(5000 + 10 * life)!;
     assert(stamp > last, "stamps never go back");
     last = stamp;
@@ -259,7 +259,7 @@ Deno.test("A replica that starts with a clock past the last stamp accepts puts o
 Deno.test("A directory whose ceiling is past the last stamp gives no stamps, and peers can read its heartbeats", () => {
   const command = "QUARTET_SECRET_FILE=/secret quartet replica --config /c.toml --id r1 --data /r1";
   const stage = new ReplicaStage({ command });
-  stage.disk.entries.set(CEILING_KEY, encodeStamp(STAMP_MAX + stampOf(1000)));
+  stage.disk.entries.set(STAMP_CEILING_KEY, encodeStamp(STAMP_MAX + stampOf(1000)));
   stage.restart();
   stage.tick();
   for (const peer of stage.peers()) stage.meet(peer);

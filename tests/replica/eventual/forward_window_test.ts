@@ -10,14 +10,14 @@ Deno.test("A round is new once for each peer and each of its processes", () => {
     3,
   ]] as const;
   assertEquals(
-    firsts.map(([peer, life, round]) => window.isFirst(peer, { life, round })),
+    firsts.map(([peer, incarnation, round]) => window.isFirst(peer, { incarnation, round })),
     [true, false, true, true, true, false],
   );
 });
 
 Deno.test("Forgotten rounds count as seen, so a very late round is refused, and none is accepted twice", () => {
   const window = new ForwardWindow({ roundsMax: 4 });
-  const isFirst = (round: number): boolean => window.isFirst("r1", { life: 1, round });
+  const isFirst = (round: number): boolean => window.isFirst("r1", { incarnation: 1, round });
   for (const round of [10, 12, 11, 14]) assert(isFirst(round));
   assert(isFirst(9), "overtaken by four");
   assert(!isFirst(8), "overtaken by more");
@@ -28,13 +28,17 @@ Deno.test("Forgotten rounds count as seen, so a very late round is refused, and 
 
 Deno.test("A late round is forgotten early, and this does not make older rounds acceptable again", () => {
   const window = new ForwardWindow({ roundsMax: 4 });
-  const isFirst = (round: number): boolean => window.isFirst("r1", { life: 1, round });
+  const isFirst = (round: number): boolean => window.isFirst("r1", { incarnation: 1, round });
   for (const round of [20, 5, 21, 22, 23, 24]) assert(isFirst(round));
   for (const round of [5, 6, 20]) assert(!isFirst(round), String(round));
 });
 
 Deno.test("The last processes of a peer are remembered, since their messages may arrive twice after a restart", () => {
   const window = new ForwardWindow({ roundsMax: 4 });
-  for (let life = 1; life <= 4; life++) assert(window.isFirst("r1", { life, round: 7 }));
-  for (let life = 1; life <= 4; life++) assert(!window.isFirst("r1", { life, round: 7 }));
+  for (let incarnation = 1; incarnation <= 4; incarnation++) {
+    assert(window.isFirst("r1", { incarnation, round: 7 }));
+  }
+  for (let incarnation = 1; incarnation <= 4; incarnation++) {
+    assert(!window.isFirst("r1", { incarnation, round: 7 }));
+  }
 });

@@ -1,7 +1,7 @@
 /** Tests of the creation of groups: `src/replica/strong/founding.ts`, and whole replicas. @module */
 import { assertEquals, assertMatch } from "@std/assert";
 import { encodeText } from "../../../src/base/bytes.ts";
-import { groupKey } from "../../../src/placement/store_keys.ts";
+import { deletedLogKey } from "../../../src/placement/store_keys.ts";
 import type { GroupStatus } from "../../../src/protocol/status.ts";
 import { Founding } from "../../../src/replica/strong/founding.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
@@ -115,7 +115,7 @@ Deno.test("H17: a group whose first attempt met a full disk is stored as a whole
 Deno.test("Replicas that deleted the log of a group after a move can create a new group", () => {
   const cluster = new StagedCluster(STRONG);
   const end = encodeText(JSON.stringify({ group: "r1.e1", generation: 0, term: 3, index: 9 }));
-  for (const id of ["r1", "r2", "r3"]) cluster.stage(id).disk.plant(groupKey("main", "x"), end);
+  for (const id of ["r1", "r2", "r3"]) cluster.stage(id).disk.plant(deletedLogKey("main"), end);
   cluster.tick(1000);
   assertMatch(put(cluster, "r2", "a"), /^written/);
 });

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { Append } from "../../../src/consensus/messages.ts";
-import { groupKey } from "../../../src/placement/store_keys.ts";
+import { memberRecordKey } from "../../../src/placement/store_keys.ts";
 import type { Command } from "../../../src/messages/command.ts";
 import type { GroupMessage } from "../../../src/messages/group.ts";
 import { memberName } from "../../../src/replica/strong/member_names.ts";
@@ -47,7 +47,7 @@ Deno.test("H17: a member that starts again acknowledges no term before it is on 
   for (let count = 0; count < 8; count++) {
     stage.disk.sync(1);
     hear({ term: 5 }, { generation: 1 });
-    const stored = JSON.parse(decodeText(stage.disk.entries.get(groupKey("main", "m"))!));
+    const stored = JSON.parse(decodeText(stage.disk.entries.get(memberRecordKey("main"))!));
     for (const term of acknowledged()) {
       assertEquals(term, stored.term, `after ${count + 1} batches`);
       terms.add(term);
@@ -96,7 +96,7 @@ Deno.test("A member that has lost data in a damaged table reports that it has no
   const stage = cluster.stage("r3");
   const isVoter = (): boolean => stage.status().groups![0]!.voter;
   assert(isVoter());
-  const key = groupKey("main", "m");
+  const key = memberRecordKey("main");
   const member = JSON.parse(decodeText(stage.disk.reader.get(key)!));
   stage.disk.plant(key, encodeText(JSON.stringify({ ...member, isDamaged: true })));
   stage.restart();

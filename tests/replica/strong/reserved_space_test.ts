@@ -1,11 +1,11 @@
 /** Tests of the disk space that a member reserves for its entries: `src/replica/strong/reserved_space.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Entry } from "../../../src/consensus/messages.ts";
+import type { LogEntry } from "../../../src/consensus/messages.ts";
 import type { Command } from "../../../src/messages/command.ts";
 import { DiskGuard } from "../../../src/replica/core/disk_guard.ts";
 import { ReservedSpace } from "../../../src/replica/strong/reserved_space.ts";
 
-const PUT: Entry<Command> = {
+const PUT: LogEntry<Command> = {
   term: 1,
   command: { op: "write", key: "k", value: "x".repeat(1000), stamp: 1 },
 };

@@ -1,6 +1,6 @@
 /**
  * Tests of `src/placement/move_estimates.ts` and of the numbers that replicas report for it
- * (`src/replica/repair/volumes.ts`, `copied.ts`): a plan says what a move then copies.
+ * (`src/replica/repair/size_estimates.ts`, `copy_counts.ts`): a plan says what a move then copies.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";

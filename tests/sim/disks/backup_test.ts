@@ -1,7 +1,7 @@
 /** Reads and writes whole keyspaces of simulated clusters: `src/backup/read.ts` and `write.ts`. @module */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Cluster } from "../../../src/backup/cluster.ts";
-import type { Entry } from "../../../src/backup/entry.ts";
+import type { BackupEntry } from "../../../src/backup/entry.ts";
 import { compared, writePart, type Written } from "../../../src/backup/write.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { SCAN_SNAPSHOT_IDLE_MS, SCAN_SNAPSHOTS_MAX } from "../../../src/protocol/limits.ts";
@@ -29,18 +29,18 @@ async function clientOfR1(cluster: SimCluster, timeout_ms?: number): Promise<Clu
   }
 }
 
-function entry(key: string, ...texts: string[]): Entry {
+function entry(key: string, ...texts: string[]): BackupEntry {
   return { key, values: texts.map((value) => ({ value, expires_ms: undefined })) };
 }
 
-async function* batches(entries: readonly Entry[]): AsyncGenerator<Entry[]> {
+async function* batches(entries: readonly BackupEntry[]): AsyncGenerator<BackupEntry[]> {
   for (let at = 0; at < entries.length; at += 7) yield entries.slice(at, at + 7);
 }
 
 async function write(
   job: Cluster,
   part: Parameters<typeof writePart>[1],
-  entries: readonly Entry[],
+  entries: readonly BackupEntry[],
 ): Promise<Written> {
   const counts = { written: 0, deleted: 0, expired: 0 };
   await writePart(job, part, { entries: batches(entries), counts });

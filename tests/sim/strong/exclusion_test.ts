@@ -6,15 +6,15 @@
 import { assert, assertEquals } from "@std/assert";
 import { type ByteString, decodeText } from "../../../src/base/bytes.ts";
 import { type GroupBody, type GroupMessage, signOfLife } from "../../../src/messages/group.ts";
-import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
+import { LINEAGE_KEY, memberRecordKey } from "../../../src/placement/store_keys.ts";
 import type { GroupStatus } from "../../../src/protocol/status.ts";
-import type { MemberRecord } from "../../../src/replica/strong/state/raft_store.ts";
+import { decodeMember, type MemberRecord } from "../../../src/replica/strong/state/raft_store.ts";
 import { WENT_BACK } from "../../harness/member_stage.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StartFlags } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 const OPTIONS = { memberCount: 3, main: { mode: "strong", keys: "text" } };
-const MEMBER_KEY = groupKey("main", "m");
+const MEMBER_KEY = memberRecordKey("main");
 const ACCEPT_LOSS = { acceptLoss: ["main"] };
 
 /** Any subset of so many writes of the member or the alarm is refused. */
@@ -56,13 +56,13 @@ class Scene {
   }
 
   get #stored(): MemberRecord {
-    return JSON.parse(decodeText(this.stage.disk.entries.get(MEMBER_KEY)!));
+    return decodeMember(this.stage.disk.entries.get(MEMBER_KEY)!);
   }
 
   /** Whether the stored member is the first one, with its vote. */
   get #keepsVote(): boolean {
-    const { isDamaged, generation, life } = this.#stored;
-    return !isDamaged && !generation && !life;
+    const { isDamaged, generation, replacementCount } = this.#stored;
+    return !isDamaged && !generation && !replacementCount;
   }
 
   send(peer: "r2" | "r3", body: GroupBody, more: Partial<GroupMessage> = {}): void {

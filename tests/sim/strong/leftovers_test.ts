@@ -1,7 +1,7 @@
 /** What an old copy brings back of a group that was purged, or has moved away. @module */
 import { assert, assertEquals, assertFalse, assertMatch } from "@std/assert";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
-import { groupKey } from "../../../src/placement/store_keys.ts";
+import { memberRecordKey } from "../../../src/placement/store_keys.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 
 /** The cluster file, with this many copies of the strong keyspace `ledger`. A single copy is on r1. */
@@ -63,7 +63,7 @@ function withLeftover(): ChangingCluster {
 }
 
 function hasMember({ cluster }: ChangingCluster, id: string): boolean {
-  return cluster.stage(id).disk.entries.has(groupKey("ledger", "m"));
+  return cluster.stage(id).disk.entries.has(memberRecordKey("ledger"));
 }
 
 Deno.test("A member of a keyspace that moved away and was dropped is deleted when the keyspace returns", () => {

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertFalse, assertMatch } from "@std/assert";
 import { type ByteString, decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import type { GroupMessage } from "../../../src/messages/group.ts";
-import { groupKey, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
+import { LINEAGE_KEY, memberRecordKey } from "../../../src/placement/store_keys.ts";
 import { restoreAll } from "../../../src/protocol/only_copies.ts";
 import { rebuild } from "../../../src/protocol/remedy.ts";
 import type { LineageRecord } from "../../../src/replica/directory/lineage.ts";
@@ -13,7 +13,7 @@ import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { type ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
 const ALL = ["r1", "r2", "r3"];
-const MEMBER_KEY = groupKey("locks", "m");
+const MEMBER_KEY = memberRecordKey("locks");
 
 /** The number of a start that no directory has had. */
 const FORGOTTEN_START = 2 ** 50;

@@ -7,8 +7,8 @@
  * majority of the old group.
  * @module
  */
-import { decodeText, encodeText } from "../../../base/bytes.ts";
-import { groupKey, groupRange } from "../../../placement/store_keys.ts";
+import { type ByteString, decodeText, encodeText } from "../../../base/bytes.ts";
+import { deletedLogKey, groupKey, groupRange, memberRecordKey } from "../../../placement/store_keys.ts";
 import { entriesOf } from "../../../placement/store_pages.ts";
 import type { StoreReader, StoreWrite } from "../../../ports.ts";
 import { type AppliedRecord, type GroupMessage, NOTHING_APPLIED } from "../../../messages/group.ts";
@@ -30,10 +30,10 @@ interface LogEnd {
  * Raft state.
  */
 export function deletedLogWrite(store: StoreReader, keyspace: string): StoreWrite | undefined {
-  const member = read<MemberRecord>(store, keyspace, "m");
+  const member = read<Pick<MemberRecord, "group" | "generation">>(store, memberRecordKey(keyspace));
   if (member === undefined) return undefined;
   const { group, generation = 0 } = member;
-  const applied = read<AppliedRecord>(store, keyspace, "a") ?? NOTHING_APPLIED;
+  const applied = read<AppliedRecord>(store, groupKey(keyspace, "a")) ?? NOTHING_APPLIED;
   let end: LogEnd = { group, generation, term: applied.term, index: applied.index };
   for (const { key, value } of entriesOf(store, groupRange(keyspace, "l"))) {
     const { entries, previousTerm } = decodeLogRecord(value);
@@ -41,21 +41,21 @@ export function deletedLogWrite(store: StoreReader, keyspace: string): StoreWrit
     const last = { group, generation, term, index: indexOf(key) + entries.length - 1 };
     if (compare(end, last) < 0) end = last;
   }
-  const recorded = read<LogEnd>(store, keyspace, "x");
+  const recorded = read<LogEnd>(store, deletedLogKey(keyspace));
   if (recorded !== undefined && isSameGroup(recorded, end) && compare(end, recorded) <= 0) return undefined;
-  return { key: groupKey(keyspace, "x"), value: encodeText(JSON.stringify(end)) };
+  return { key: deletedLogKey(keyspace), value: encodeText(JSON.stringify(end)) };
 }
 
 /** Whether this directory has deleted a log of the keyspace. */
 export function hasDeletedLog(store: StoreReader, keyspace: string): boolean {
-  return store.get(groupKey(keyspace, "x")) !== undefined;
+  return store.get(deletedLogKey(keyspace)) !== undefined;
 }
 
 /** Whether a message asks for a vote for a candidate whose log is older than the deleted log. */
 export function isOutdatedCandidate(store: StoreReader, message: GroupMessage): boolean {
   const { keyspace, group, generation = 0, body } = message;
   if (body.kind !== "request_vote") return false;
-  const recorded = read<LogEnd>(store, keyspace, "x");
+  const recorded = read<LogEnd>(store, deletedLogKey(keyspace));
   const end = { group, generation, term: body.last_term, index: body.last_index };
   return recorded !== undefined && isSameGroup(recorded, end) && compare(end, recorded) < 0;
 }
@@ -69,7 +69,7 @@ function compare(one: LogEnd, other: LogEnd): number {
   return one.term - other.term || one.index - other.index;
 }
 
-function read<T>(store: StoreReader, keyspace: string, name: string): T | undefined {
-  const bytes = store.get(groupKey(keyspace, name));
+function read<T>(store: StoreReader, key: ByteString): T | undefined {
+  const bytes = store.get(key);
   return bytes && JSON.parse(decodeText(bytes)) as T;
 }

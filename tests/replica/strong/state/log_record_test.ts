@@ -1,7 +1,7 @@
 /** Tests of `src/replica/strong/state/log_record.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
-import type { Entry } from "../../../../src/consensus/messages.ts";
+import type { LogEntry } from "../../../../src/consensus/messages.ts";
 import type { Command } from "../../../../src/messages/command.ts";
 import {
   decodeLogRecord,
@@ -47,7 +47,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   }, { requiredKeys: ["op", "if", "then", "else", "room", "stamp"], noNullPrototype: true }),
 );
 const members = fc.array(name, { maxLength: 3 });
-const entry: fc.Arbitrary<Entry<Command>> = fc.oneof(
+const entry: fc.Arbitrary<LogEntry<Command>> = fc.oneof(
   fc.record({ term: index, command }),
   fc.record({ term: index, leader: name }),
   fc.record({ term: index, membership: fc.record({ voters: members, learners: members }) }),
@@ -64,7 +64,7 @@ Deno.test("Entries are decoded as they were stored: with every character, and an
 
 Deno.test("No entry takes more bytes than estimated", () => {
   const write = { op: "write", stamp: 1 } as const;
-  const worst: [Entry<Command>][] = [
+  const worst: [LogEntry<Command>][] = [
     [{ term: 1, command: { ...write, key: "\u0001".repeat(1024) } }],
     [{ term: 1, command: { ...write, key: 1, expect: { value: "～".repeat(1024) } } }],
   ];

@@ -28,7 +28,7 @@ interface Counts {
 }
 
 /** Counts the keys and bytes that this replica copies during a move. */
-export class Copied {
+export class CopyCounts {
   readonly #queue: EffectQueue;
   readonly #capacity: Capacity;
   readonly #store: StoreReader;

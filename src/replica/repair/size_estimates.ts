@@ -64,7 +64,7 @@ interface Estimate {
 }
 
 /** Estimates the number and size of the keys in each keyspace on one replica. */
-export class Volumes {
+export class SizeEstimates {
   readonly #store: StoreReader;
   readonly #gauges: Gauges;
   readonly #estimates: readonly Estimate[];
