@@ -77,9 +77,9 @@ function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
 }
 
 /**
- * Resets the floors of outdated keyspaces in the record at `FLOORS_KEY`. A floor is a stamp up to which the replica has
- * every write. The replica rejects versions at or below its floor as already known, and so could not fetch the lost
- * versions again. `replica/feed/floor_record.ts` explains the stored fields `floor` and `own`.
+ * Resets the floors of outdated keyspaces in the record at `FLOORS_KEY`. The replica rejects versions at or below its
+ * floor as already known, and so could not fetch the lost versions again. `replica/feed/floor_record.ts` explains the
+ * stored fields `floor` and `own`.
  */
 function withoutFloors(record: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
   const { keyspaces, ...kept } = JSON.parse(decodeText(record));

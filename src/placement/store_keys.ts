@@ -22,7 +22,7 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import type { KeyRange } from "../ports.ts";
 import type { Stamp } from "../versions/stamp.ts";
 
-/** The ceiling of the hybrid clock: an upper bound on all stamps that this replica has issued (HAZARD H6). */
+/** The stamp ceiling of the hybrid clock (HAZARD H6). */
 export const STAMP_CEILING_KEY = "cceiling" as ByteString;
 
 /**
@@ -35,15 +35,12 @@ export const FILLED_KEY = "cfilled" as ByteString;
 export const KEYS_KEY = "ckeys" as ByteString;
 
 /**
- * The stamps up to which this replica has every write in each keyspace (its floors), and the stamp up to which it
- * refuses late write batches (JSON; `replica/feed/floor_record.ts`).
+ * The floors of this replica in each keyspace, and the stamp up to which it refuses late write batches (JSON;
+ * `replica/feed/floor_record.ts`).
  */
 export const FLOORS_KEY = "cpromise" as ByteString;
 
-/**
- * For each coordinator of writes (origin): the ranges of stamps in which this replica has all its writes (JSON;
- * `replica/feed/spans.ts`).
- */
+/** For each origin: the ranges of stamps in which this replica has all its writes (JSON; `replica/feed/spans.ts`). */
 export const SPANS_KEY = "cspans" as ByteString;
 
 /**
@@ -270,7 +267,7 @@ function stampAt(text: ByteString, begin: number): Stamp {
 /** The range of all store keys made by `feedLogKey`. */
 export const FEED_LOG_RANGE: KeyRange = rangeOf("o");
 
-/** The store key of the ids (epochs) of the data directories that a member is known to have had. */
+/** The store key of the epochs that a member is known to have had. */
 export function memberKey(id: ReplicaId): ByteString {
   return `m${id}` as ByteString;
 }

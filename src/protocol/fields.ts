@@ -81,7 +81,7 @@ export function isVersionName(value: unknown): value is VersionName {
     typeof value.wall_ms === "number" && isOptional(value.expires_ms, isNumber);
 }
 
-/** Whether `value` is an epoch (the id of a data directory): 1 to 16 lower-case hex digits. */
+/** Whether `value` is an epoch: 1 to 16 lower-case hex digits. */
 export function isEpoch(value: unknown): value is string {
   return typeof value === "string" && EPOCH.test(value);
 }

@@ -29,9 +29,8 @@ export const TOKEN_NAMES_MAX = TOKEN_ORIGINS_MAX * 49;
 
 /**
  * The placeholder origin in a session vector for writes whose origins did not fit into the token. A real origin has the
- * form `id.epoch`, and its epoch (the id of a data directory) is longer than `0`, so the names cannot collide. The
- * entry does not say which writes it stands for, so a get is guaranteed to be fresh only if all replicas of the key
- * answer.
+ * form `id.epoch`, and its epoch is longer than `0`, so the names cannot collide. The entry does not say which writes
+ * it stands for, so a get is guaranteed to be fresh only if all replicas of the key answer.
  */
 const UNNAMED = "unnamed.0";
 

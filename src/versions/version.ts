@@ -8,8 +8,8 @@ import type { ByteString } from "../base/bytes.ts";
 import { isStamp, type Stamp } from "./stamp.ts";
 
 /**
- * The origin of a write: the replica id, ".", and the epoch (the id of the replica's data directory). After a wipe,
- * a replica has a new origin (HAZARD H7). ASCII, at most 49 characters.
+ * The origin of a write: the replica id, ".", and the epoch. After a wipe, a replica has a new origin (HAZARD H7).
+ * ASCII, at most 49 characters.
  */
 export type Origin = string;
 
@@ -57,7 +57,7 @@ export function originOf(replicaId: string, epoch: string): Origin {
   return origin;
 }
 
-/** The number of hex digits in an epoch (a data directory's id), and in the random suffix that `startOrigin` adds. */
+/** The number of hex digits in an epoch, and in the random suffix that `startOrigin` adds. */
 const EPOCH_DIGITS = 8;
 
 /**
@@ -74,8 +74,8 @@ export function startOrigin(directory: Origin, token: number): Origin {
 }
 
 /**
- * The usual origin of the replica that made a write: `origin` without the suffix of `startOrigin`, if it has one.
- * With or without a suffix, the writes belong to the same feed (the stream of writes that a replica coordinates).
+ * The usual origin of the replica that made a write: `origin` without the suffix of `startOrigin`, if it has one. With
+ * or without a suffix, the writes belong to the same feed.
  */
 export function directoryOrigin(origin: Origin): Origin {
   return origin.length - origin.lastIndexOf(".") - 1 > EPOCH_DIGITS ? origin.slice(0, -EPOCH_DIGITS) : origin;

@@ -26,8 +26,8 @@ export function clockTables(
     on: same.map(({ id }) => id),
   }));
   const origins = new Set(versions.flatMap(({ origin, seen = {} }) => [origin, ...Object.keys(seen)]));
-  // An origin names a writer: a replica id plus the epoch (random id) of its data directory. Show only the replica id,
-  // unless two origins have the same one because a replica has had several directories. Then show all in full.
+  // Show only the replica id of each origin, unless two origins have the same one because a replica has had several
+  // directories. Then show all in full.
   const nameOf = new Set([...origins].map(replicaOf)).size < origins.size ? printable : replicaOf;
   const entryText = ([origin, stamp]: readonly [string, number]): string =>
     `${nameOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`;

@@ -55,7 +55,7 @@ function verdict({ superseded_by, recovering }: TraceStep): string {
     (recovering ? "; it is recovering, so it does not count towards the level" : "");
 }
 
-/** Formats a version of a key as its stamp (the time of the write) and the replica that assigned the stamp. */
+/** Formats a version of a key as its stamp and the replica that assigned the stamp. */
 export function versionText({ stamp, origin }: Pick<VersionName, "stamp" | "origin">): string {
   return `${stamp} ${replicaOf(origin)}`;
 }

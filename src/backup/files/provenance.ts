@@ -9,7 +9,7 @@ import { isFields } from "../../protocol/fields.ts";
 export interface Provenance {
   /** The id that tells the cluster from others of the same name. Absent until the first change of the configuration. */
   readonly identity?: string | undefined;
-  /** The epochs of the replicas that answered. An epoch identifies one data directory. */
+  /** The epochs of the replicas that answered. */
   readonly epochs: readonly string[];
   /** For a local cluster: the account that owns it, and its cluster file. Both stay the same if the data is wiped. */
   readonly local?: { readonly account: string; readonly file: string } | undefined;
@@ -38,8 +38,7 @@ export function isSameCluster(older: Described, newer: Described): boolean {
 
 /**
  * Whether a cluster file was moved: the old path is gone, or links to the new path. This tells a moved cluster from a
- * copy of it. In both cases the data directories keep their ids (`epochs`), but a copy leaves the original file in
- * place.
+ * copy of it. In both cases the data directories keep their epochs, but a copy leaves the original file in place.
  */
 function hasMoved(from: string, to: string): boolean {
   try {

@@ -41,7 +41,7 @@ const LIMIT_SPEED = 1 / 2;
 /**
  * The limit on how far clients may advance the hybrid clock (`#limit`) applies only while the greatest known stamp is
  * more than this far ahead of the wall clock. A smaller lead is normal after a restart, because the hybrid clock
- * restarts at a stored upper bound on its stamps.
+ * restarts at its stamp ceiling.
  */
 const AHEAD = stampOf(1000);
 

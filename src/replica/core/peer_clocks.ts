@@ -15,7 +15,7 @@ const CLOCK_SET_MS = 10 * 60_000;
  */
 const JUMP_MS_MIN = 1000;
 
-/** The other members, with the known epochs of their data directories. */
+/** The other members, with their known epochs. */
 type PeerEpochs = ReadonlyMap<ReplicaId, { readonly epochs: readonly string[] }>;
 
 /** The wall clocks of the peers. `Peers` feeds it the times from heartbeats, and exposes it as `peers.clocks`. */

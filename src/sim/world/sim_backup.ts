@@ -26,8 +26,7 @@ export class SimBackup {
 
   /**
    * Whether a peer's store shows that replica `id` has run on after this copy was taken: the peer knows of a later
-   * start, or of a higher ceiling (the stored upper bound on the replica's stamps). The peer can then recognize the
-   * copy as outdated.
+   * start, or of a higher stamp ceiling. The peer can then recognize the copy as outdated.
    */
   isKnownAsOld(id: ReplicaId, peerStore: StoreReader): boolean {
     const known: Start | undefined = lineageIn(peerStore)?.peers[id];
