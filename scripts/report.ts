@@ -9,14 +9,24 @@ import { runOperators, runPlanted, runScores, runSoak } from "./report/children.
 import { guardsOf, parseHazards } from "./report/hazard.ts";
 import { parseReportOptions, reportHelp, type ReportOptions } from "./report/options.ts";
 import { renderReport } from "./report/page.ts";
-import { problemsOf, type ReportData } from "./report/report_data.ts";
+import { operatorProblemsOf, problemsOf, type ReportData, soakProblemsOf } from "./report/report_data.ts";
 import { lookAround } from "./report/surroundings.ts";
 import { testKindOf } from "./report/test_kind.ts";
 import { ROOT } from "./repository.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
 import { pickTests, readTestFiles } from "./test/selection.ts";
 
-/** Runs the selected stages of the report, and prints a progress line before each stage. */
+/** Ends a report whose seeds have failed, because the long stages after them could not make it pass. */
+class SeedsFailedError extends Error {}
+
+/** Throws `SeedsFailedError` with these lines, if there are any. */
+function stopIfFailed(lines: readonly string[]): void {
+  if (lines.length > 0) throw new SeedsFailedError(lines.join("\n"));
+}
+
+/**
+ * Runs the selected stages of the report, and prints a progress line before each stage. Throws `SeedsFailedError`.
+ */
 async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOptions): Promise<ReportData> {
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const surroundings = lookAround(output);
@@ -24,7 +34,10 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   // Each commit has new seeds, so these are the most likely to fail, and come first.
   print(`report 1/${stepCount}  ${seeds} simulated clusters`);
   const soak = await runSoak(seeds);
+  const failedSeeds = soak.value.failed.map(({ seed, wrong }) => `seed ${seed}: ${wrong}`);
+  stopIfFailed([...soakProblemsOf(soak), ...failedSeeds]);
   const operators = await runOperators(Math.ceil(seeds / 10));
+  stopIfFailed(operatorProblemsOf(operators.value));
   print(`report 2/${stepCount}  tests`);
   const beganMs = performance.now();
   Deno.env.set("QUARTET_FULL", "1");
@@ -73,6 +86,10 @@ if (import.meta.main) {
     if (error instanceof InterruptedError) {
       printError(`${error.message}\nno report was written`);
       Deno.exit(error.exitCode);
+    }
+    if (error instanceof SeedsFailedError) {
+      printError(`failed: ${error.message}\nno report was written`);
+      Deno.exit(1);
     }
     if (!(error instanceof UsageError)) throw error;
     printError(`${error.message}\nMore: deno task report --help`);

@@ -59,6 +59,18 @@ export function bugsFoundBy(tests: readonly TestResult[]): BugName[] {
   return BUG_NAMES.filter((bug) => named.includes(bug));
 }
 
+/** A sentence about the failure of the simulated runs; empty if they passed. */
+export function soakProblemsOf({ value: { failed, runCount }, exitCode }: Ended<SoakSummary>): string[] {
+  if (failed.length > 0) return [`${failed.length} of ${runCount} simulated runs failed`];
+  if (exitCode !== 0) return [`the simulated runs ended with exit code ${exitCode}, but none failed`];
+  return [];
+}
+
+/** A sentence that names the failed seeds of the operator; empty if they passed. */
+export function operatorProblemsOf({ failed }: OperatorSummary): string[] {
+  return failed.length > 0 ? [`seeds of the operator failed: ${failed.join(", ")}`] : [];
+}
+
 /** One sentence for each kind of failure; empty if everything passed. */
 export function problemsOf({ tests, soak, operators, scores, planted }: ReportData): string[] {
   const failed = tests.filter(({ outcome }) => outcome === "failed").length;
@@ -67,13 +79,8 @@ export function problemsOf({ tests, soak, operators, scores, planted }: ReportDa
   return [
     ...(failed > 0 ? [`${failed} of ${tests.length} tests failed`] : []),
     ...(tests.length === 0 ? ["no test ran"] : []),
-    ...(soak.value.failed.length > 0
-      ? [`${soak.value.failed.length} of ${soak.value.runCount} simulated runs failed`]
-      : []),
-    ...(soak.value.failed.length === 0 && soak.exitCode !== 0
-      ? [`the simulated runs ended with exit code ${soak.exitCode}, but none failed`]
-      : []),
-    ...(operators.failed.length > 0 ? [`seeds of the operator failed: ${operators.failed.join(", ")}`] : []),
+    ...soakProblemsOf(soak),
+    ...operatorProblemsOf(operators),
     ...(worse.length > 0 ? [`${worse.length} of ${scores.value.scores.length} scored scenarios failed`] : []),
     ...(worse.length === 0 && scores.exitCode !== 0
       ? [`the scoring run ended with exit code ${scores.exitCode}, but no scenario failed`]

@@ -1,5 +1,5 @@
 /** Tests of `deno task report`, run as a command. @module */
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { renderReport } from "../../scripts/report/page.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
@@ -80,3 +80,39 @@ Deno.test("A report that is interrupted begins no further part, and leaves no pa
     await Deno.remove(directory, { recursive: true });
   }
 });
+
+const FAILED_SEEDS = [
+  {
+    name: "simulated runs",
+    soak: { runCount: 9, failed: [{ seed: 7, wrong: "lost a write" }, { seed: 8, wrong: "is stuck" }] },
+    // The script prints no results, so the report would throw if it ran the operator.
+    operator: undefined,
+    said: "failed: 2 of 9 simulated runs failed\nseed 7: lost a write\nseed 8: is stuck\n",
+  },
+  {
+    name: "seeds of the operator",
+    soak: { runCount: 9, failed: [] },
+    operator: { failed: [3, 5] },
+    said: "failed: seeds of the operator failed: 3, 5\n",
+  },
+];
+
+for (const { name, soak, operator, said } of FAILED_SEEDS) {
+  Deno.test(`A report stops after failed ${name}, names the seeds, and keeps the old page`, async () => {
+    await using copy = await PlantedCopy.make([]);
+    const path = (file: string): string => join(copy.root, file);
+    const printing = (results: unknown): string => `console.log(JSON.stringify(${JSON.stringify(results)}));`;
+    await Deno.writeTextFile(path("scripts/soak.ts"), printing(soak));
+    await Deno.writeTextFile(path("scripts/operator.ts"), printing(operator));
+    const output = path("old_report.md");
+    await Deno.writeTextFile(output, "the old page");
+    const { code, stdout, stderr } = await runCommand(Deno.execPath(), [
+      ...["run", "-A", "--no-check", "--config", path("deno.json"), path("scripts/report.ts")],
+      ...["--tests", "tests/base/bytes_test", "--seeds", "9", "--no-planted", "--output", output],
+    ]);
+    assertStringIncludes(stderr, `${said}no report was written`);
+    assertEquals(code, 1);
+    assertEquals(stdout, "report 1/3  9 simulated clusters\n");
+    assertEquals(await Deno.readTextFile(output), "the old page");
+  });
+}
