@@ -202,8 +202,8 @@ class Update {
     if (ttlMs !== undefined || version?.expires_ms === undefined) {
       return { op: "put", ...conditional, value, ttl_ms: ttlMs };
     }
-    // Keep the key's expiry time. A replica accepts `expires_ms` only together with a `ttl_ms`, and then ignores the
-    // `ttl_ms`.
+    // Keep the key's expiry time. Send a `ttl_ms` too, because a replica ignores `expires_ms` without one. With both,
+    // `expires_ms` decides.
     return { op: "put", ...conditional, value, ttl_ms: TTL_MS_MAX, expires_ms: version.expires_ms };
   }
 
