@@ -1,4 +1,4 @@
-/** Runs the requests of the manual's page on the protocol, on a local cluster. @module */
+/** Runs the requests and the Python example of the manual's page on the protocol, on a local cluster. @module */
 import { assert, assertEquals } from "@std/assert";
 import { manualPage } from "../../../src/manual/manual.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
@@ -25,7 +25,7 @@ function blocksIn(language: string): string[] {
 Deno.test(
   unless(
     await whyNoNamespaces() ?? await whyNoProgram("python3"),
-    "manual: the requests of the protocol page work on a local cluster",
+    "manual: the requests and the Python example of the protocol page work on a local cluster",
   ),
   async (t) => {
     await using machine = await LoneMachine.make();
@@ -52,6 +52,9 @@ Deno.test(
     await t.step("an unknown field is accepted and has no effect", async () => {
       const [answer] = await answersTo('{"id":1,"op":"put","key":"k","value":"v","consistency":"ALL"}');
       assertEquals([answer!["ok"], answer!["level"]], [true, "QUORUM"]);
+    });
+    await t.step("the example in Python prints what its comments say", async () => {
+      assertEquals(await run("python3", "-c", blocksIn("python")[0]!), "r1\nhello\n");
     });
   },
 );
