@@ -4,10 +4,6 @@ import type { Bug } from "./bug.ts";
 const LEAKS_TEST = "tests/cluster/limits/leaks_test.ts";
 
 export const LEAK_BUGS = {
-  http_socket_destroyed_while_reading: {
-    test: LEAKS_TEST,
-    changes: [{ file: "http/server/client_socket.ts", find: "stopReadingOnDestroy(socket);", put: "" }],
-  },
   meter_keeps_ended_requests: {
     test: LEAKS_TEST,
     changes: [{ file: "replica/core/request_meter.ts", find: "this.#begun.delete(id);", put: "" }],
