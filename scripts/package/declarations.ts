@@ -38,8 +38,8 @@ export async function writeDeclarations(directory: string): Promise<string | und
     const problem = await runDeno(args, copy, Deno.env.toObject());
     if (problem !== undefined) return problem;
     await copyDeclarations(join(copy, "package.tgz"), directory);
-    // `deno pack` succeeds without any declaration if one public type needs inference.
-    if (existsSync(directory)) return undefined;
+    // Look for the library's declarations, because `deno pack` succeeds without them if one public type needs inference.
+    if (existsSync(join(directory, deno.exports["."].replace(/\.ts$/, ".d.ts")))) return undefined;
     return "a public type must be inferred; deno lint --rules-include=no-slow-types lists the candidates";
   } finally {
     await Deno.remove(copy, { recursive: true });

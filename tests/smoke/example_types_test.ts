@@ -1,6 +1,7 @@
-/** Type-checks each `@example` of the library, which takes too long for the quick tests. @module */
-import { assert } from "@std/assert";
+/** Checks the types of the library and of its examples, which takes too long for the quick tests. @module */
+import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
+import { writeDeclarations } from "../../scripts/package/declarations.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { EXAMPLES, moduleOf } from "../client/library/doc_examples.ts";
 
@@ -15,6 +16,15 @@ Deno.test("The examples of the library have no type errors", async () => {
     const args = ["check", "--quiet", "--config", join(ROOT, "deno.json"), ...paths];
     const { success, stderr } = await new Deno.Command(Deno.execPath(), { args }).output();
     assert(success, new TextDecoder().decode(stderr));
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
+
+Deno.test("The package gets its type declarations", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-types-" });
+  try {
+    assertEquals(await writeDeclarations(directory), undefined);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
