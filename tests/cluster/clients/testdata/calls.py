@@ -16,6 +16,7 @@ import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from itertools import islice
+from unittest import mock
 from urllib.parse import urlsplit
 
 import quartet
@@ -355,6 +356,22 @@ class Locks(Case):
             self.fails_with("closed", waiting.result, 20)
         with Client(URL, "ledger").lock(self.key, wait=20):
             pass
+
+    def test_close_ends_a_wait_that_is_about_to_be_sent(self):
+        take_open, requests = quartet._take_open, []
+
+        def close_before_second_request(idle):
+            requests.append(idle)
+            if len(requests) == 1:  # this one finds the lock held
+                return take_open(idle)
+            self.ledger.close()
+            return None
+
+        with Client(URL, "ledger").lock(self.key, ttl=60):
+            began = time.monotonic()
+            with mock.patch("quartet._take_open", close_before_second_request):
+                self.fails_with("closed", self.ledger.lock(self.key, wait=20).__enter__)
+            self.assertLess(time.monotonic() - began, 19)
 
     def test_deleted_lock_is_lost(self):
         with self.assertRaises(LockLost), self.ledger.lock(self.key) as lock:
