@@ -3,6 +3,7 @@ import type { Result } from "../../base/failure.ts";
 import type { Call } from "../../checker/calls/call.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
@@ -37,6 +38,8 @@ export interface RecorderOptions {
   readonly stored: StoredWrites;
   readonly nowMs: () => number;
   readonly config: () => ClusterConfig;
+  /** Every configuration of the run so far. */
+  readonly configs: readonly ClusterConfig[];
   /** Adds an operation to the history of a keyspace. */
   readonly record: (keyspace: string, operation: Operation) => void;
 }
@@ -74,7 +77,7 @@ export class CallRecorder {
   ): { readonly request: KeyRequest; readonly end: (answer: ReplyResult) => void } {
     const { program, hasSession, record } = this.#options;
     const { keyspace, op } = step;
-    const { siblings = false, mode } = this.#options.config().keyspaces.get(keyspace) ?? {};
+    const { siblings = false, mode } = this.configOf(keyspace) ?? {};
     const plain = { ...requestOf(step), trace: undefined };
     const named = siblings && op !== "delete" ? this.#contexts.name(plain, step) : undefined;
     const request = named?.request ?? (mode === "strong" ? this.#values.expect(plain, step) : plain);
@@ -103,12 +106,11 @@ export class CallRecorder {
   /** See `SocketsOptions`. */
   onSend(sent: Sent): (answer: ReplyResult) => void {
     const { request, replica: coordinator } = sent;
-    const { keyspaces } = this.#options.config();
     const keyspace = this.#keyspaceOf(request);
     for (const open of this.#open) {
       if (open.request.keyspace === keyspace) open.onSend(this.#options.nowMs(), sent);
     }
-    const { siblings, defaultLevel } = keyspaces.get(keyspace) ?? {};
+    const { siblings, defaultLevel } = this.configOf(keyspace) ?? {};
     const isGetOrDelete = request.op === "get" || request.op === "delete";
     if (!siblings || !isGetOrDelete) return () => {};
     const whole = { ...request, keyspace, level: request.level ?? defaultLevel };
@@ -124,6 +126,17 @@ export class CallRecorder {
     for (const open of this.#open) {
       if (open.request.keyspace === keyspace) open.onRelease(this.#options.nowMs(), request);
     }
+  }
+
+  /**
+   * The configuration of a keyspace, or its last one if it is dropped. Why: replicas serve a dropped keyspace until
+   * they have learned of the drop.
+   */
+  configOf(keyspace: string): KeyspaceConfig | undefined {
+    const { config, configs } = this.#options;
+    return [...configs, config()].findLast(({ keyspaces }) => keyspaces.has(keyspace))?.keyspaces.get(
+      keyspace,
+    );
   }
 
   /** Ends the operations that are still in progress, as if they had timed out. */

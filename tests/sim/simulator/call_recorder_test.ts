@@ -1,0 +1,63 @@
+/** Tests of `src/sim/programs/call_recorder.ts`. @module */
+import { assert, assertEquals } from "@std/assert";
+import { ok } from "../../../src/base/failure.ts";
+import type { Operation } from "../../../src/checker/history/history.ts";
+import { type ClusterConfig, parseClusterConfig } from "../../../src/config/cluster.ts";
+import type { Receipt } from "../../../src/protocol/reply.ts";
+import { CallRecorder } from "../../../src/sim/programs/call_recorder.ts";
+import { StoredWrites } from "../../../src/sim/programs/stored_writes.ts";
+import { stepOf } from "../../../src/sim/scenario/draw_expiry.ts";
+import { EventQueue } from "../../../src/sim/world/event_queue.ts";
+
+function configWith(keyspace: Record<string, unknown>): ClusterConfig {
+  const config = parseClusterConfig({
+    cluster: "test",
+    default_keyspace: "main",
+    replica: [{ id: "r1", address: "sim:1" }],
+    keyspace: { main: {}, ...keyspace },
+  });
+  assert(config.ok);
+  return config.value;
+}
+
+for (const moment of ["begins", "is sent"]) {
+  Deno.test(`A get is recorded with its siblings, although their keyspace is dropped before it ${moment}`, () => {
+    const configs = [configWith({ carts: { keys: "text", siblings: true } })];
+    const recorded: Operation[] = [];
+    const recorder = new CallRecorder({
+      program: 1,
+      hasSession: false,
+      stored: new StoredWrites(new EventQueue(), () => undefined),
+      nowMs: () => 0,
+      config: () => configs.at(-1)!,
+      configs,
+      record: (_, operation) => recorded.push(operation),
+    });
+    const version = { stamp: 2, origin: "r1.00000001", wall_ms: 0 };
+    const siblings = [{ ...version, value: "tea" }, { ...version, stamp: 1, value: "milk" }];
+    const receipt: Receipt = {
+      coordinator: "r1",
+      keyspace: "carts",
+      level: "ONE",
+      required: 1,
+      copies: 1,
+      acked: ["r1"],
+      owed: [],
+      repaired: [],
+      version,
+      context: "both",
+    };
+
+    if (moment === "begins") configs.push(configWith({}));
+    const { request, end } = recorder.begin(
+      { ...stepOf("carts", "ann"), atMs: 0, client: 1 },
+      () => ({ limitMs: 1000, hasDefaultLimit: false, pausedMs: 0, standstills: [] }),
+      () => {},
+    );
+    if (moment === "is sent") configs.push(configWith({}));
+    recorder.onSend({ request, replica: "r1" })(ok({ kind: "value", value: "tea", siblings, receipt }));
+    end(ok({ kind: "value", value: "tea", receipt }));
+
+    assertEquals(recorded[0]!.siblings?.map(({ value }) => value), ["tea", "milk"]);
+  });
+}
