@@ -1,5 +1,6 @@
 /** Describes the machine that runs the benchmark, including the latency of a small durable write. @module */
 import { cpus } from "node:os";
+import { QUARTET_VERSION } from "../../src/base/quartet_version.ts";
 import { commitName } from "../repository.ts";
 import { PAGES, RESULTS_DIRECTORY } from "./paths.ts";
 import { spreadOf } from "./rounds.ts";
@@ -9,6 +10,8 @@ export interface Machine {
   readonly kernel: string;
   readonly deno: string;
   readonly peer?: string;
+  /** The version of quartet. Results from before 0.14.0 lack it. */
+  readonly release?: string;
   /** The commit, as formatted by `commitName`. The files that `--save` writes do not count as changes. */
   readonly commit: string;
   readonly cpu: string;
@@ -29,6 +32,7 @@ export async function describeMachine(peer?: string): Promise<Machine> {
     kernel: `${Deno.build.os} ${Deno.osRelease()} ${Deno.build.arch}`,
     deno: Deno.version.deno,
     peer,
+    release: QUARTET_VERSION,
     commit: commitName([...PAGES, RESULTS_DIRECTORY]),
     cpu: cpus()[0]?.model || Deno.build.arch,
     cpuCount: navigator.hardwareConcurrency,
