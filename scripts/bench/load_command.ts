@@ -23,6 +23,7 @@ export type Probe = "calls" | "watch" | "beginGap" | "endGap" | "coordinator" | 
 /** The steps of `--watches`, which has one watch for each of `keyCount` keys. */
 export type WatchProbe =
   | "watchOwnKeys"
+  | "countResets"
   | "closeWatches"
   | "fanOut"
   | "markCursor"

@@ -29,6 +29,7 @@ export interface WatchSample {
   readonly programCpuPercent: number;
   readonly serversCpuPercent: number;
   readonly putsPerSecond: number;
+  readonly resetCount: number;
   readonly longestGetMs: number;
   readonly hasLeaderChanged: boolean;
   readonly medianDelayMs: number;
@@ -62,6 +63,7 @@ export function watchRows(stores: readonly (readonly WatchSample[])[]): string[]
     ["idle: the program's CPU, % of a core", ...cells("programCpuPercent", 1)],
     ["idle: the three servers' CPU, % of a core", ...cells("serversCpuPercent", 1)],
     [`puts a second, ${CALLS_IN_FLIGHT} in flight`, ...cells("putsPerSecond", 0)],
+    ["watches that started over during these puts", ...cells("resetCount", 0)],
     ["resuming: a bystander's longest get, ms", ...cells("longestGetMs", 0)],
     ["resuming: rounds in which the leader changed", ...leaderChanges],
     ["one change reaches the median watcher, ms", ...cells("medianDelayMs", 0)],
@@ -83,6 +85,7 @@ async function takeSample(store: Store, options: BenchOptions): Promise<WatchSam
     cpuPercent(system.pids(), durationMs),
   ]);
   const putsPerSecond = await putRecords(system, { ...command, durationMs });
+  const resetCount = await load.ask<number>({ probe: "countResets" });
   await load.ask({ probe: "closeWatches" });
 
   const delays = spreadOf(await load.ask<number[]>({ ...command, probe: "fanOut" }));
@@ -92,6 +95,7 @@ async function takeSample(store: Store, options: BenchOptions): Promise<WatchSam
     programCpuPercent,
     serversCpuPercent,
     putsPerSecond,
+    resetCount,
     medianDelayMs: delays.median,
     longestDelayMs: delays.max,
     ...await sampleResume(system, command),

@@ -8,16 +8,18 @@ Deno.test("One bad round of three shows in the ranges and in the changes of lead
     programCpuPercent: 1,
     serversCpuPercent: 2,
     putsPerSecond: 3000,
+    resetCount: 0,
     longestGetMs: 40,
     hasLeaderChanged: false,
     medianDelayMs: 50,
     longestDelayMs: 60,
   };
-  const bad = { ...calm, putsPerSecond: 100, longestGetMs: 6000, hasLeaderChanged: true };
+  const bad = { ...calm, putsPerSecond: 100, resetCount: 7, longestGetMs: 6000, hasLeaderChanged: true };
   assertEquals(watchRows([[calm, bad, calm], [calm]]).map(([, ...cells]) => cells), [
     ["1.0 (1.0–1.0)", "1.0 (1.0–1.0)"],
     ["2.0 (2.0–2.0)", "2.0 (2.0–2.0)"],
     ["3000 (100–3000)", "3000 (3000–3000)"],
+    ["0 (0–7)", "0 (0–0)"],
     ["40 (40–6000)", "40 (40–40)"],
     ["1 of 3", "0 of 1"],
     ["50 (50–50)", "50 (50–50)"],

@@ -1,6 +1,7 @@
 /** The clients of `--watches`. Each has its own connection to one server, and stays with that server. @module */
 import { Buffer } from "node:buffer";
 import { createRequire } from "node:module";
+import type { WatchOptions } from "../../../src/client/library/changes.ts";
 import type { connect } from "../../../src/client/library/connect.ts";
 import { LEDGER } from "../dialects.ts";
 import type { LoadCommand } from "../load_command.ts";
@@ -10,12 +11,16 @@ const require = createRequire(import.meta.url);
 /** A serializable get is what etcd has in place of `ONE`. */
 const IS_SERIALIZABLE = true;
 
-/** A watch that fails or starts over ends the process, because the figures would be wrong. */
+/** A watch that fails, or starts over without `onReset`, ends the process, because the figures would be wrong. */
 export interface WatchClient {
   /** Reads the server's own copy, without asking the other servers. */
   get(key: string): Promise<unknown>;
   /** Watches a key from now on, or from the cursor `after`. Resolves to a cursor when the server has answered. */
-  watch(key: string, onChange: () => void, after?: string): Promise<string>;
+  watch(
+    key: string,
+    onChange: () => void,
+    options?: Pick<WatchOptions, "after" | "onReset">,
+  ): Promise<string>;
   close(): unknown;
 }
 
@@ -37,12 +42,12 @@ export function openWatchClients({ store, places }: LoadCommand): Promise<WatchC
 async function openQuartet(address: string): Promise<WatchClient> {
   const quartet: { connect: typeof connect } = require("./quartet/lib/client.js");
   const kv = await quartet.connect({ addresses: [address], discover: false, keyspace: LEDGER });
-  const onReset = (): never => {
+  const failOnReset = (): never => {
     throw new Error("a watch of quartet has started over");
   };
   return {
     get: (key) => kv.get(key, { level: "ONE" }),
-    watch: (key, onChange, after) =>
+    watch: (key, onChange, { after, onReset = failOnReset } = {}) =>
       new Promise((onBegun) => {
         consume(kv.watch({ key, after, onReset, onProgress: ({ next }) => onBegun(next) }), onChange);
       }),
@@ -73,7 +78,7 @@ async function openEtcd(address: string): Promise<WatchClient> {
   });
   return {
     get: (key) => etcd.get(key).serializable(IS_SERIALIZABLE).string(),
-    watch(key, onChange, after): Promise<string> {
+    watch(key, onChange, { after } = {}): Promise<string> {
       const startRevision = after === undefined ? 0 : Number(after) + 1;
       stream.write({ create_request: { key: Buffer.from(key), start_revision: startRevision } });
       return new Promise((onBegun) => unconfirmed.push({ onChange, onBegun }));

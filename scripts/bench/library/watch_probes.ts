@@ -21,23 +21,28 @@ export function watchProbes(
 ): Record<WatchProbe, (command: LoadCommand) => Promise<unknown>> {
   let clients: WatchClient[] = [];
   let cursor: string | undefined;
+  let resetCount = 0;
   let bystander: Bystander | undefined;
 
   async function watchAll(
     command: LoadCommand,
     keyOf: (index: number) => string,
     onChange: () => void,
+    onReset?: () => void,
   ): Promise<void> {
     clients = await open(command);
     let begunCount = 0;
     for (let index = 0; index < command.keyCount; index++) {
-      clients[index % clients.length]!.watch(keyOf(index), onChange).then(() => begunCount++);
+      clients[index % clients.length]!.watch(keyOf(index), onChange, { onReset }).then(() => begunCount++);
     }
     await until(() => begunCount === command.keyCount, "all watches have begun");
   }
 
   return {
-    watchOwnKeys: (command) => watchAll(command, ownKey, () => {}),
+    watchOwnKeys: (command) => watchAll(command, ownKey, () => {}, () => resetCount++),
+
+    /** Resolves to the number of times that a watch of `watchOwnKeys` has started over. */
+    countResets: () => Promise.resolve(resetCount),
 
     closeWatches: async () => void await Promise.all(clients.splice(0).map((client) => client.close())),
 
@@ -70,7 +75,7 @@ export function watchProbes(
       for (let index = keyCount - 1; index >= 0; index -= MISSED_STRIDE) missed.add(index);
       await Promise.all([...missed].map((index) => put(ownKey(index), "v")));
       for (let index = 0; index < keyCount; index++) {
-        clients[0]!.watch(ownKey(index), () => missed.delete(index), cursor);
+        clients[0]!.watch(ownKey(index), () => missed.delete(index), { after: cursor });
       }
       await until(() => missed.size === 0, "the resumed watches have the changes that they missed");
     },
