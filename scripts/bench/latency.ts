@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { join } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { eventually } from "../../src/testing/eventually.ts";
+import { printError } from "../print.ts";
 import { plural } from "../report/plural.ts";
 import { ROOT } from "../repository.ts";
 import { Histogram } from "./histogram.ts";
@@ -23,6 +24,7 @@ const SIGNALS = { killed: "SIGKILL", stopped: "SIGTERM", frozen: "SIGSTOP" } as 
 
 /** The signal comes after a random delay of up to this, so that it is not in step with the store's heartbeats. */
 const SIGNAL_JITTER_MS = 200;
+const STOP_MS_MAX = 10_000;
 
 /** One round on a healthy cluster. */
 type Sample = CallTimes & { readonly watchMs: number[]; readonly stolenShare?: number };
@@ -127,13 +129,24 @@ async function measureGap(store: Store, signal: Deno.Signal, options: BenchOptio
   const victim = pids[system.places.findIndex(({ id }) => id === leader)]!;
   try {
     Deno.kill(victim, signal);
-    if (signal !== "SIGSTOP") {
-      await eventually(() => !isRunning(victim), { withinMs: 30_000, what: "the leader has ended" });
-    }
+    if (signal !== "SIGSTOP") await awaitEnd(victim, store.name);
     return await system.load.ask({ ...command, probe: "endGap" });
   } finally {
     // A graceful stop would wait for the missing server.
     for (const pid of pids.filter(isRunning)) Deno.kill(pid, "SIGKILL");
+  }
+}
+
+/** Waits until a server has ended, and kills one that hangs, as a supervisor would. Why: etcd sometimes does. */
+async function awaitEnd(pid: number, name: string): Promise<void> {
+  const ended = (): Promise<unknown> =>
+    eventually(() => !isRunning(pid), { withinMs: STOP_MS_MAX, what: "the leader has ended" });
+  try {
+    await ended();
+  } catch {
+    printError(`${name}: the leader has not ended within ${STOP_MS_MAX} ms, and is killed`);
+    Deno.kill(pid, "SIGKILL");
+    await ended();
   }
 }
 
