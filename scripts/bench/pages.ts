@@ -15,6 +15,8 @@ const SETUP_FIELDS = ["commit", "deno", "cpu", "cpuCount", "kernel"] as const;
 /** The texts that are derived from saved results. `setup` is the commit and the machine of `ycsb`. */
 const DERIVED = new Map([
   ["summary", () => summaryLines().join("\n")],
+  ["medians", () => mediansText(loadResults<SavedTable>("latency"))],
+  ["fan-out", () => fanOutText(loadResults<SavedTable>("watches"))],
   ["failover", () => failoverText(loadResults<SavedTable>("latency"))],
   ["setup", () => setupLines().map((line) => `- ${line}`).join("\n")],
 ]);
@@ -43,7 +45,10 @@ export function markdownOf(saved: Results | SavedTable, known?: Machine): string
 
 function setupLines(): string[] {
   const { machine, binary } = loadResults<SavedTable>("ycsb");
-  return [`quartet ${machine.commit}, Deno ${machine.deno}`, ...headerLines(machine, binary).slice(1)];
+  return [
+    `quartet ${machine.release} (${machine.commit}), Deno ${machine.deno}`,
+    ...headerLines(machine, binary).slice(1),
+  ];
 }
 
 /** Saves results, and renews each marked table for which there are results. */
@@ -54,16 +59,33 @@ export function publish(name: string, results: Results | SavedTable): void {
   for (const page of PAGES) Deno.writeTextFileSync(page, Deno.readTextFileSync(page).replace(BLOCK, renew));
 }
 
+/** The median latencies of `--latency`, as a sentence. */
+export function mediansText(latency: Table): string {
+  const [put, get] = ["put", "get"].map((op) => besidePeers(latency, `${op}, p50 / p99`));
+  return `At a light load, a strong keyspace's median put takes ${put},\nand its median get ${get}.`;
+}
+
+/** The delay of the slowest watcher in `--watches`, as a sentence. */
+export function fanOutText(watches: Table): string {
+  const count = parseInt(watches.remarks[0]!).toLocaleString("en-US");
+  const delay = besidePeers(watches, "one change reaches the slowest watcher, ms");
+  return `One change reaches the last of ${count} watches after ${delay}.`;
+}
+
 /** The median gaps of `--latency`, as sentences. */
-export function failoverText({ titles, rows }: Table): string {
-  const gaps = (fate: string): string => {
-    const row = rows.find(([name]) => name === `gap, leader ${fate}`)!;
-    const gap = (store: string): string =>
-      `${parseFloat(row[titles.indexOf(store)]!).toLocaleString("en-US")} ms`;
-    return `${gap("strong")} (etcd: ${gap("etcd")}, NATS: ${gap("NATS")})`;
-  };
-  return `When the leader's process is killed, a strong keyspace's puts pause for ${gaps("killed")}.\n` +
-    `When it freezes, as if its machine had died, they pause for ${gaps("frozen")}.`;
+export function failoverText(latency: Table): string {
+  const [killed, frozen] = ["killed", "frozen"].map((fate) => besidePeers(latency, `gap, leader ${fate}`));
+  return `When the leader's process is killed, a strong keyspace's puts pause for ${killed}.\n` +
+    `When it freezes, as if its machine had died, they pause for ${frozen}.`;
+}
+
+/** The first figure of a row for a strong keyspace, and in brackets for the peers. */
+function besidePeers({ titles, rows }: Table, rowName: string): string {
+  const row = rows.find(([name]) => name === rowName)!;
+  const time = (store: string): string =>
+    `${parseFloat(row[titles.indexOf(store)]!).toLocaleString("en-US")} ms`;
+  const peers = ["etcd", "NATS"].filter((peer) => titles.includes(peer));
+  return `${time("strong")} (${peers.map((peer) => `${peer}: ${time(peer)}`).join(", ")})`;
 }
 
 function summaryLines(): string[] {
@@ -83,9 +105,16 @@ function summaryLines(): string[] {
     )!;
     return cells(row.ours.perSecond.median, row.ratio!.median, peer);
   };
-  return table(["load", "values", "calls a second", "compared with"], [
-    ["linearizable gets", "128 B", ...small("etcd", "get", 64, "etcd")],
-    ["linearizable puts", "128 B", ...small("etcd", "put", 64, "etcd")],
-    ["quorums, half gets and half puts (YCSB A)", "1 kB", ...workload("A")],
-  ]);
+  const { release, deno, cpuCount, cpu } = loadResults("etcd").machine;
+  return [
+    `These figures are from quartet ${release} on Deno ${deno}, with TLS off.`,
+    `Three servers and the client share ${cpuCount} cores (${cpu}); the rates depend much on the machine.`,
+    "",
+    ...table(["load", "values", "calls in flight", "calls a second", "compared with"], [
+      ["linearizable gets", "128 B", "64", ...small("etcd", "get", 64, "etcd")],
+      ["linearizable puts", "128 B", "64", ...small("etcd", "put", 64, "etcd")],
+      ["linearizable puts", "128 B", "1", ...small("etcd", "put", 1, "etcd")],
+      ["quorums, half gets and half puts (YCSB A)", "1 kB", "64", ...workload("A")],
+    ]),
+  ];
 }
