@@ -24,6 +24,14 @@ Deno.test("Of two clusters of one replica each, the one that was founded with bo
   assertEquals(straysAmong([statusOf("r1", 1, invited), statusOf("r2", 2, { identity: "a" })]), ["r1"]);
 });
 
+Deno.test("While a member is silent, the rebuild of a stray is the last remedy", () => {
+  const statuses = [statusOf("r1", 4), statusOf("r2", 4), statusOf("r3", 4, { identity: "forced" })];
+  assertEquals(straysAmong(statuses), ["r3"]);
+  const remedies = remediesOf(["r1", "r2", "r3", "r4"], statuses);
+  assertEquals(remedies[0]!.on, ["r4"]);
+  assertMatch(remedies.at(-1)!.command, /--id r3 .*--rebuild$/);
+});
+
 Deno.test("Of two configurations on as many replicas, the one that was started last is the fork", () => {
   const side = (id: string, uptime_ms: number): Status =>
     statusOf(id, 2, { identity: "a", configuration: { number: 2, hash: id }, uptime_ms });
