@@ -32,6 +32,16 @@ Deno.test("While a member is silent, the rebuild of a stray is the last remedy",
   assertMatch(remedies.at(-1)!.command, /--id r3 .*--rebuild$/);
 });
 
+Deno.test("While a member is silent, no replica is rebuilt for another file, or on a tie", () => {
+  const otherFile = [statusOf("r1", 4), statusOf("r2", 4), statusOf("r3", 4, { digest: { members: "r3" } })];
+  const tie = [statusOf("r1", 4), statusOf("r3", 4, { identity: "forced" })];
+  for (const statuses of [otherFile, tie]) {
+    assertEquals(straysAmong(statuses), ["r3"]);
+    const remedies = remediesOf(["r1", "r2", "r3", "r4"], statuses);
+    assertEquals(remedies.filter(({ command }) => command.includes("--rebuild")), []);
+  }
+});
+
 Deno.test("Of two configurations on as many replicas, the one that was started last is the fork", () => {
   const side = (id: string, uptime_ms: number): Status =>
     statusOf(id, 2, { identity: "a", configuration: { number: 2, hash: id }, uptime_ms });
