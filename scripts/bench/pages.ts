@@ -108,7 +108,7 @@ function summaryLines(): string[] {
   const { release, deno, cpuCount, cpu } = loadResults("etcd").machine;
   return [
     `These figures are from quartet ${release} on Deno ${deno}, with TLS off.`,
-    `Three servers and the client share ${cpuCount} cores (${cpu}); the rates depend much on the machine.`,
+    `Three servers and the client share ${cpuCount} cores (${cpu}); the rates depend heavily on the machine.`,
     "",
     ...table(["load", "values", "calls in flight", "calls a second", "compared with"], [
       ["linearizable gets", "128 B", "64", ...small("etcd", "get", 64, "etcd")],

@@ -49,7 +49,7 @@ export interface ScanOptions extends ReadOptions {
   readonly after?: WireKey;
   /** Only keys less than this key. */
   readonly before?: WireKey;
-  /** At most this many keys. In the second argument, a negative number is ignored with a warning. */
+  /** At most this many keys. In `keys(prefix, options)` and the like, a negative number is ignored with a warning. */
   readonly limit?: number;
   /** Lists the same range in descending order. To continue a listing, pass its last key as `before`. */
   readonly reverse?: boolean;
