@@ -33,6 +33,12 @@ const LAST_STRETCH = 8;
  */
 const STRETCH_SHARE = 1 / 5;
 
+/**
+ * The longest stretch that is demanded of a cluster with an eventual keyspace. Beside a full member, each replica tries
+ * to remove tombstones every `TOMBSTONE_PAUSE_MS_MAX`, and they need not do so at the same time.
+ */
+const EVENTUAL_STRETCH_MAX = 12;
+
 /** The idle cluster gets this time to connect and to elect its leaders. It is then measured for `IDLE_SECONDS`. */
 const IDLE_FROM_MS = 4000;
 const IDLE_SECONDS = 4;
@@ -60,9 +66,11 @@ export class RestWatch {
    * time.
    */
   async underFaults(quietMs: number): Promise<Finding[]> {
-    const { world } = this.#run;
+    const { world, config } = this.#run;
     const seconds = await recordUntil(world, world.queue.nowMs + quietMs);
-    const stretch = Math.ceil(STRETCH_SHARE * seconds.length);
+    const hasEventual = [...config.keyspaces.values()].some(({ mode }) => mode === "eventual");
+    const share = Math.ceil(STRETCH_SHARE * seconds.length);
+    const stretch = hasEventual ? Math.min(share, EVENTUAL_STRETCH_MAX) : share;
     const problem = judgeRest(seconds, { idle: await this.#idleSeconds(), stretch });
     return findingsOf("while faults last", problem);
   }

@@ -61,3 +61,14 @@ Deno.test("A lasting partition cuts off less than half of the clients, so that t
     }
   }
 });
+
+Deno.test("Requests to a member that stays paused do not make a run prove nothing", async () => {
+  const drawn = drawLasting(0, "pause");
+  const { findings, okCount, operationCount } = await runScenario({
+    ...drawn,
+    faults: drawn.faults.map((fault) => ({ ...fault, atMs: 3200, replicas: ["r2"] })),
+    steps: drawn.steps.map((step) => ({ ...step, coordinator: step.client === 0 ? "r1" : "r2" })),
+  });
+  assert(2 * okCount < operationCount, `${okCount} of ${operationCount} requests succeeded`);
+  assertEquals(findings, []);
+});
