@@ -160,6 +160,8 @@ export class FakeReplica implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.transport.stop({ drainMs: 0 });
+    // Let a pending turn of the scheduler run. A stop leaves its timer, because the HTTP server shares the scheduler.
+    await new Promise((resolve) => setTimeout(resolve));
   }
 
   #changed(): void {
