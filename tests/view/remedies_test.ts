@@ -24,18 +24,18 @@ Deno.test("Of two clusters of one replica each, the one that was founded with bo
   assertEquals(straysAmong([statusOf("r1", 1, invited), statusOf("r2", 2, { identity: "a" })]), ["r1"]);
 });
 
-Deno.test("While a member is silent, the rebuild of a stray is the last remedy", () => {
-  const statuses = [statusOf("r1", 4), statusOf("r2", 4), statusOf("r3", 4, { identity: "forced" })];
-  assertEquals(straysAmong(statuses), ["r3"]);
-  const remedies = remediesOf(["r1", "r2", "r3", "r4"], statuses);
+Deno.test("While a member is silent, the rebuild of a stray with a new directory is the last remedy", () => {
+  const stray = statusOf("r3", 4, { identity: "forced", directory: "new", recovering: true });
+  const remedies = remediesOf(["r1", "r2", "r3", "r4"], [statusOf("r1", 4), statusOf("r2", 4), stray]);
   assertEquals(remedies[0]!.on, ["r4"]);
   assertMatch(remedies.at(-1)!.command, /--id r3 .*--rebuild$/);
 });
 
-Deno.test("While a member is silent, no replica is rebuilt for another file, or on a tie", () => {
-  const otherFile = [statusOf("r1", 4), statusOf("r2", 4), statusOf("r3", 4, { digest: { members: "r3" } })];
-  const tie = [statusOf("r1", 4), statusOf("r3", 4, { identity: "forced" })];
-  for (const statuses of [otherFile, tie]) {
+Deno.test("While a member is silent, no replica is rebuilt that may only be ahead, or have another file", () => {
+  const ahead = statusOf("r3", 4, { identity: "first change", directory: "complete" });
+  const otherFile = statusOf("r3", 4, { digest: { members: "r3" }, directory: "new", recovering: true });
+  for (const stray of [ahead, otherFile]) {
+    const statuses = [statusOf("r1", 4), statusOf("r2", 4), stray];
     assertEquals(straysAmong(statuses), ["r3"]);
     const remedies = remediesOf(["r1", "r2", "r3", "r4"], statuses);
     assertEquals(remedies.filter(({ command }) => command.includes("--rebuild")), []);
