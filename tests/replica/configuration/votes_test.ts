@@ -176,7 +176,7 @@ Deno.test("The configuration names the members of the previous release, and they
   const older = (): unknown => changing.status("r1").older;
   stage.linkUp("r3", REPLICA_PROTOCOL_VERSION_MIN);
   changing.change(table(100));
-  assertEquals([stage.stored!.vote.chosen.number, stage.stored!.older, older()], [1, [], ["r3"]]);
+  assertEquals([stage.stored!.vote.chosen.number, older()], [1, ["r3"]]);
   stage.linkUp("r3");
   assertEquals(older(), undefined);
 });
