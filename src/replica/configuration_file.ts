@@ -1,7 +1,6 @@
 /** Reads and writes `configuration.json`, for hosts and for the simulator. @module */
 import { type Disk, DiskFullError } from "../ports.ts";
 import { CorruptionError } from "../storage/corruption.ts";
-import { closeWayBack } from "../storage/identity.ts";
 import { replaceFile } from "../storage/sealed_file.ts";
 import { readAll } from "../storage/transfer.ts";
 import { CONFIGURATION_FILE, decodeStored, type StoredConfiguration } from "./configuration/stored.ts";
@@ -34,11 +33,7 @@ export function parseConfiguration(bytes: Uint8Array): StoredConfiguration {
 
 /** Replaces the file. Resolves to false if the disk is full. */
 export async function keepConfiguration(disk: Disk, bytes: Uint8Array): Promise<boolean> {
-  const { chosen, accepted } = parseConfiguration(bytes).vote;
   try {
-    // Version 0.1.0 would misread a configuration that has a `format`. So first mark the directory, to make that
-    // version refuse it.
-    if ((accepted ?? chosen).value.format !== undefined) await closeWayBack(disk);
     await replaceFile(disk, CONFIGURATION_FILE, bytes);
     return true;
   } catch (cause) {

@@ -72,7 +72,8 @@ export function writeClusterToml(
     `[settings]\n${lines(settings)}`,
   ].join("\n");
   const configFile = join(directory, "cluster.toml");
-  Deno.writeTextFileSync(configFile, text);
+  // Keep the file private, because a replica refuses a secret that other users can read.
+  Deno.writeTextFileSync(configFile, text, { mode: 0o600 });
   return { configFile, places };
 }
 

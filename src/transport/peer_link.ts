@@ -307,7 +307,7 @@ export class PeerLink {
 
   /** The longest line that the peer accepts; undefined while its hello is unknown. */
   get lineBytesMax(): number | undefined {
-    return this.#server?.peer_line_bytes_max ?? this.#server?.line_bytes_max;
+    return this.#server?.peer_line_bytes_max;
   }
 
   get #peerVersion(): number | undefined {

@@ -1,14 +1,8 @@
 /** Tests of `src/storage/identity.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { CorruptionError } from "../../src/storage/corruption.ts";
-import {
-  closeWayBack,
-  DirectoryError,
-  type Identity,
-  IDENTITY_FILES,
-  openIdentity,
-} from "../../src/storage/identity.ts";
-import { readSealed } from "../../src/storage/sealed_file.ts";
+import { DirectoryError, type Identity, IDENTITY_FILES, openIdentity } from "../../src/storage/identity.ts";
+import { readSealed, writeSealed } from "../../src/storage/sealed_file.ts";
 import { deriveOneEntry, StoreUnderTest } from "./tested_store.ts";
 
 let drawn = 0;
@@ -52,34 +46,18 @@ Deno.test("a restored directory gets a new epoch, and remembers the former one",
   assertEquals((await restart(store)).epoch, restored.epoch);
 });
 
-Deno.test("a directory that closes the way back keeps its epoch, even after a crash between the two copies", async () => {
+Deno.test("a directory keeps its epoch if one or both copies of its identity have format 2", async () => {
   const store = new StoreUnderTest();
   const { epoch } = await restart(store);
   await store.open();
-  /** For each copy, whether a release that knows only format 1 finds it too new. */
-  const tooNew = async (): Promise<boolean[]> => {
+  for (const file of IDENTITY_FILES) {
     const disk = store.disk.mount();
-    const copies = IDENTITY_FILES.map((file) => readSealed(disk, file, "identity", 1));
-    return (await store.time.finish(Promise.all(copies))).map((copy) =>
-      !copy.ok && copy.failure.isNewer === true
-    );
-  };
-  const disk = store.disk.mount();
-  const rename = disk.rename.bind(disk);
-  disk.rename = (from, to) =>
-    to === IDENTITY_FILES[1] ? Promise.reject(new Error("crash")) : rename(from, to);
-  assert(await failure(store.time.finish(closeWayBack(disk))));
-  store.disk.powerCut();
-  assertEquals([await restart(store), await tooNew()], [{ epoch, formerEpochs: [], isNew: false, said: [] }, [
-    true,
-    false,
-  ]]);
-  await store.time.finish(closeWayBack(store.disk.mount()));
-  store.disk.powerCut();
-  assertEquals([await restart(store), await tooNew()], [{ epoch, formerEpochs: [], isNew: false, said: [] }, [
-    true,
-    true,
-  ]]);
+    const owner = await store.time.finish(readSealed(disk, file, "identity"));
+    assert(owner.ok);
+    await store.time.finish(writeSealed(disk, file, "identity", owner.value, 2));
+    store.disk.powerCut();
+    assertEquals(await restart(store), { epoch, formerEpochs: [], isNew: false, said: [] });
+  }
 });
 
 Deno.test("a directory names its owner when another replica opens it", async () => {
