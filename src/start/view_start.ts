@@ -61,7 +61,7 @@ export function parseView(
   const { places, self } = view.value;
   const count = copyCount(wordOf(env, "K"), places.length);
   if (!count.ok) return count;
-  const faults = allowsFaults(wordOf(env, "QUARTET_FAULTS"));
+  const faults = isSwitchedOn(env, "QUARTET_FAULTS");
   if (!faults.ok) return faults;
   const memberId = ({ host, port }: HostAndPort): string => idOf({ host: spell(host), port });
   const id = memberId(self);
@@ -186,10 +186,12 @@ function placeAt(name: string, text: string, host: string, port: string): Result
   );
 }
 
-function allowsFaults(text: string): Result<boolean, string> {
-  const isAllowed = ["true", "1"].includes(text);
-  if (isAllowed || ["false", "0", ""].includes(text)) return ok(isAllowed);
-  return fail(`QUARTET_FAULTS=${text} is invalid; allowed: true or false`);
+/** Parses a variable that turns something on. It is off if it is not set. */
+export function isSwitchedOn(env: ReadonlyMap<string, string>, name: string): Result<boolean, string> {
+  const text = wordOf(env, name);
+  const isOn = ["true", "1"].includes(text);
+  if (isOn || ["false", "0", ""].includes(text)) return ok(isOn);
+  return fail(`${name}=${text} is invalid; allowed: true or false`);
 }
 
 /** The number of members that hold copies: `K`, or all if `K` is not set or there are fewer members. */

@@ -76,7 +76,9 @@ Deno.test({
     await using containers = await Containers.make("binary");
     const view = ["10.0.0.2:8081", "10.0.1.2:8081", "10.0.2.2:8081"];
     const members = await Promise.all(
-      view.map((own, at) => containers.add(at, ["K=2", `VIEW=${view.join()}`, `IPPORT=${own}`])),
+      view.map((own, at) =>
+        containers.add(at, ["K=2", `VIEW=${view.join()}`, `IPPORT=${own}`, "QUARTET_INSECURE=1"])
+      ),
     );
     const running = await Promise.all(members.map((member) => member.start(ENTRYPOINT)));
     const ask = (line: string): Promise<string> => client(members[0]!, `--connect ${line}`);
@@ -87,7 +89,7 @@ Deno.test({
     assert(page.includes('<div id="root">'), "the shipped program carries the playground");
     for (const member of running) assertEquals(await member.end("SIGTERM"), 0);
 
-    const single = await containers.add(3, ["PORT=7777"]);
+    const single = await containers.add(3, ["PORT=7777", "QUARTET_INSECURE=1"]);
     for (const value of ["one", "two"]) {
       const alone = await single.start(ENTRYPOINT);
       if (value === "two") assertEquals(await ask("10.0.3.2:17777 get k"), "one\n");

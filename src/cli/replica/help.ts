@@ -22,7 +22,7 @@ export const REPLICA_FLAGS: Flags = {
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
   "log-format": { value: "FORMAT", help: "text (the default), or json for one object on each line" },
   local: { value: "N", help: "start N replicas on this machine, or control them with a verb; see above" },
-  insecure: { help: "allow addresses that other machines can reach without a secret" },
+  insecure: { help: "without a secret: serve other accounts and other machines too" },
   check: { help: "check whether the replica can start, without starting it" },
   json: { help: "with --check: print one JSON object" },
   rebuild: { help: "set the data aside and refill the replica from the others" },
@@ -60,6 +60,9 @@ Recovers its data directory, listens on its address, tries to connect to the oth
 line on stdout: ready ID ADDRESS data=DIR epoch=EPOCH. It serves clients and peers until it is stopped.
 At the first start, the cluster files of all replicas must have the same cluster name, replicas and keyspaces.
 
+Without a secret, it serves only its own account on its own machine, unless it is started with --insecure.
+See quartet help security.
+
 SIGTERM and SIGINT stop it gracefully: it answers pending requests and syncs its data. A second signal
 stops it at once. Even SIGKILL loses no acknowledged write.
 
@@ -73,7 +76,7 @@ addresses of all members, IPPORT is the address of this member, and K is the num
 copies: the first K by address; the others forward requests. With fewer than K members, all hold copies.
 Peers and quartet client connect to the HTTP port + 10000. There is one keyspace, kv, with text keys and level
 ONE; over HTTP it is /kv-store and /v1/keyspaces/kv. The data directory is data/IP_PORT in the current
-directory. No secret is required, but the replica warns if other machines can connect. The id of a member
+directory. The id of a member
 is its address padded with zeros (010-000-000-001_08080), so it stays the same when VIEW grows.
 Members can be added and removed over HTTP while the others serve clients: see quartet help configuration.
 
@@ -106,10 +109,15 @@ ${flagLines(REPLICA_FLAGS).join("\n")}
 
 ENVIRONMENT
 ${
-    rowLines([...VIEW_ENVIRONMENT, [
-      "QUARTET_LISTEN",
-      "like --listen; QUARTET_LISTEN_HTTP is like --listen-http",
-    ], ...SECRET_ENVIRONMENT]).join("\n")
+    rowLines([
+      ...VIEW_ENVIRONMENT,
+      [
+        "QUARTET_LISTEN",
+        "like --listen; QUARTET_LISTEN_HTTP is like --listen-http",
+      ],
+      ["QUARTET_INSECURE", "1 is like --insecure, but gives up no secret"],
+      ...SECRET_ENVIRONMENT,
+    ]).join("\n")
   }
 
 FILES
@@ -137,7 +145,7 @@ EXAMPLES
   quartet replica --config cluster.toml --id r1 --rebuild
   quartet replica --config cluster.toml --id r1 --restore
   quartet replica --config cluster.toml --id r1 --accept-loss ledger
-  VIEW=10.0.0.1:80,10.0.0.2:80 IPPORT=10.0.0.1:80 K=2 quartet replica
+  QUARTET_INSECURE=1 VIEW=10.0.0.1:80,10.0.0.2:80 IPPORT=10.0.0.1:80 K=2 quartet replica
   PORT=7777 quartet replica
   quartet replica verify --data data/r1
   quartet replica dump --data data/r1 --keyspace items --limit 20

@@ -5,19 +5,28 @@
  */
 import { dirname, join, resolve } from "@std/path";
 import type { Consents } from "../../start/consent.ts";
-import { hasView, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
-import type { Arguments } from "../text/arguments.ts";
+import { hasView, isSwitchedOn, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
+import { type Arguments, UsageError } from "../text/arguments.ts";
 import { writeNote } from "../text/output.ts";
 import { flagWords, secretWords, shellWord } from "../text/shell.ts";
+import type { Exposure } from "./exposure.ts";
 
 type Flags = Arguments["flags"];
 type Environment = ReadonlyMap<string, string>;
 
-const VARIABLES = ["QUARTET_LISTEN", "QUARTET_LISTEN_HTTP"];
+const VARIABLES = ["QUARTET_LISTEN", "QUARTET_LISTEN_HTTP", "QUARTET_INSECURE"];
 
 /** Whether environment variables replace the cluster file. */
 export function isViewStart(flags: Flags, environment: Environment): boolean {
   return !flags.has("config") && !flags.has("id") && hasView(environment);
+}
+
+/** What allows this start to serve everybody without a secret. Throws `UsageError`. */
+export function insecureIn(flags: Flags, environment: Environment): Exposure["insecureBy"] {
+  const variable = isSwitchedOn(environment, "QUARTET_INSECURE");
+  if (!variable.ok) throw new UsageError(variable.failure);
+  if (flags.has("insecure")) return "flag";
+  return variable.value ? "variable" : undefined;
 }
 
 export function dataDirectoryOf(flags: Flags, path: string, id: string): string {

@@ -43,22 +43,25 @@ export async function findSecret(
   return await readSecret(resolve(dirname(path), given), { by: `${path}: ${name}_file`, given });
 }
 
-/**
- * If no secret is set, reports the addresses that other machines can reach. Any such machine could then read,
- * write and join the cluster.
- */
-export function openAddressProblem(
-  { members, secret }: ClusterConfig,
-  listen: Listen = {},
-): string | undefined {
+/** Names the addresses of the cluster that other machines can reach; undefined if there are none. */
+export function reachableText({ members }: ClusterConfig, listen: Listen = {}): string | undefined {
   const open = members.flatMap(({ id, host, http = { host } }) =>
-    [...new Set([host, http.host])].filter((each) => !isLoopback(each)).map((each) => `${id} ${each}`)
+    [host, http.host].filter((each) => !isLoopback(each)).map((each) => `${id} ${each}`)
   );
   for (const place of Object.values(listen)) {
     if (place !== undefined && !isLoopback(place.host)) open.push(`this replica on ${place.host}`);
   }
-  if (secret !== undefined || open.length === 0) return undefined;
-  return `no secret is set, and other machines can reach ${open.join(", ")}`;
+  return open.length === 0 ? undefined : `other machines can reach ${[...new Set(open)].join(", ")}`;
+}
+
+/**
+ * If no secret is set, reports the addresses that other machines can reach. Any such machine could then read,
+ * write and join the cluster.
+ */
+export function openAddressProblem(config: ClusterConfig, listen: Listen = {}): string | undefined {
+  if (config.secret !== undefined) return undefined;
+  const reachable = reachableText(config, listen);
+  return reachable && `no secret is set, and ${reachable}`;
 }
 
 /** The reason why a replica must not start without a secret, and the fix. */
@@ -73,17 +76,25 @@ export function secretProblem(
   if (text === undefined) return undefined;
   // Fault injection requires a secret even with --insecure. Why: the flag lets unauthenticated clients read
   // and write, but not inject faults.
+  const words = config.isFromEnvironment ? WITHOUT_FILE : WITH_FILE;
   if (config.faults) {
-    return {
-      text: `faults = true, but ${text}: anyone could inject faults`,
-      mend: "set a secret on all replicas, or remove faults",
-    };
+    return { text: `${words.faults}, but ${text}: anyone could inject faults`, mend: words.faultsMend };
   }
-  const mend =
-    'set secret = "…" of at least 16 characters (or secret_file, or QUARTET_SECRET) on all replicas, ' +
-    "or start with --insecure if you trust everyone on the network";
-  return isInsecure ? undefined : { text, mend };
+  return isInsecure ? undefined : { text, mend: `${words.mend} if you trust everyone on the network` };
 }
+
+const WITH_FILE = {
+  faults: "faults = true",
+  faultsMend: "set a secret on all replicas, or remove faults",
+  mend: 'set secret = "…" (or secret_file, or QUARTET_SECRET) from quartet client secret --first, and ' +
+    'tls = "required" under [settings], on all replicas, or start with --insecure',
+};
+
+const WITHOUT_FILE: typeof WITH_FILE = {
+  faults: "QUARTET_FAULTS is set",
+  faultsMend: "set QUARTET_SECRET on all members, or unset QUARTET_FAULTS",
+  mend: "set QUARTET_SECRET on all members, or QUARTET_INSECURE=1",
+};
 
 /**
  * Whether file modes are meaningful here. Windows uses access lists instead, and reports 0666 for every writable
@@ -96,6 +107,14 @@ function hasModes(): boolean {
 /** Whether users other than the owner have any access to a file or directory. */
 export function isOpenToOthers({ mode }: Deno.FileInfo): boolean {
   return hasModes() && mode !== null && (mode & 0o077) !== 0;
+}
+
+/**
+ * Whether the mode of a file is too open for a secret. Mode 0440 is allowed too, because container platforms mount
+ * secrets that way: read-only, owned by root, and readable by the group of the process.
+ */
+export function isReadableSecret(file: Deno.FileInfo): boolean {
+  return isOpenToOthers(file) && (file.mode! & 0o777) !== 0o440;
 }
 
 /** The mode of a file as text, such as `0644`. */
@@ -130,9 +149,7 @@ async function readSecret(
     if (file.isDirectory) {
       return fail(advised(`${by}: ${path} is a directory`, "name the file that holds the secret"));
     }
-    // Allow mode 0440 too, because container platforms mount secrets that way: read-only, owned by root, and
-    // readable by the group of the process.
-    if (isOpenToOthers(file) && (file.mode! & 0o777) !== 0o440) {
+    if (isReadableSecret(file)) {
       return fail(
         advised(
           `${by}: other users have access to ${path} (mode ${modeText(file)})`,

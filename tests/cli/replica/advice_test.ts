@@ -13,7 +13,7 @@ Deno.test("--check does not take the end of a file's name for advice", async () 
       id: "r1",
       dataDirectory: () => "",
       log: undefined,
-      isInsecure: false,
+      insecureBy: undefined,
       listen: {},
     });
     assertEquals([finding!.text, finding!.mend], [

@@ -129,6 +129,12 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
       ["--insecure", "--listen", "0.0.0.0"],
       /^error: QUARTET_FAULTS is set, but no secret is set, .*; set QUARTET_SECRET on all members/,
     ],
+    [
+      { IPPORT: own },
+      ["--listen", "0.0.0.0"],
+      /^error: no secret is set, .*, or QUARTET_INSECURE=1 if you trust/,
+    ],
+    [{ PORT: "7777", QUARTET_HOST: "0.0.0.0" }, [], /^error: no secret is set, and other machines can reach/],
     [{ PORT: "7777" }, ["--check"], /^error: --check needs a cluster file/],
     [{ PORT: "7777" }, ["--id", "r1"], /^error: cluster\.toml: no such file/],
     [{ PORT: "7777" }, ["--config", "none.toml"], /^error: none\.toml: no such file/],
@@ -145,20 +151,18 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
   assertEquals([...Deno.readDirSync(members.directory)], []);
 });
 
-Deno.test("If other machines can connect, a start by environment warns once, and needs no secret", async () => {
-  const open = Deno.networkInterfaces().find(({ family, address }) =>
-    family === "IPv4" && !address.startsWith("127.")
-  );
-  // Without a network, there is nothing to warn about.
-  if (open === undefined) return;
+Deno.test("With QUARTET_INSECURE, a start by environment serves other machines without a secret, and warns once", async () => {
   await using members = new Members();
-  const own = `${open.address}:${pickPort(open.address)}`;
-  const child = members.start({ VIEW: own, IPPORT: own, K: "1" });
+  const [own = ""] = pickView(1);
+  const child = members.start(
+    { VIEW: own, IPPORT: own, K: "1", QUARTET_INSECURE: "1" },
+    "--listen",
+    "0.0.0.0",
+  );
   await met([own]);
   assertEquals((await ask(own, "PUT", "/kv-store/k", { val: "x", causal_payload: "" })).status, 201);
   const { stderr } = await stop(child);
   assertEquals(stderr.split("no secret is set").length, 2, stderr);
-  assertStringIncludes(stderr, "QUARTET_SECRET");
 });
 
 Deno.test("QUARTET_FAULTS holds for its own member after a join, and does not spread to the other", async () => {
@@ -197,7 +201,11 @@ Deno.test({
     await machine.run(here, "ip", "address", "add", "192.0.2.1/32", "dev", "lo");
     const replica = quartetCommand(binaryUnderTest(), ["replica"]).flat();
     const start = (...env: string[]): Promise<unknown> =>
-      machine.startCommand(here, ["env", ...env, ...replica, "--log", `${env[0]}.log`], "ready");
+      machine.startCommand(
+        here,
+        ["env", ...env, "QUARTET_INSECURE=1", ...replica, "--log", `${env[0]}.log`],
+        "ready",
+      );
     await Promise.all([start("PORT=3000", "QUARTET_FAULTS=true"), start("IPPORT=192.0.2.1:3001")]);
     const client = (...words: string[]): ReturnType<typeof runQuartet> =>
       machine.quartet(here, "client", "--connect", "127.0.0.1:13000", ...words);

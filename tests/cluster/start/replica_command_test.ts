@@ -305,7 +305,10 @@ Deno.test("on such addresses faults = true needs a secret, even with --insecure"
     assertEquals(refused.code, 64);
     assertStringIncludes(refused.stderr, `${expected}: anyone could inject faults; set a secret`);
     assertStringIncludes((await run("--id", "r1", "--insecure", "--check")).stdout, expected);
-    await Deno.writeTextFile(configFile, `faults = true\nsecret = "sixteen characters"\n${open}`);
+    await Deno.writeTextFile(
+      configFile,
+      `faults = true\nsecret = "sixteen characters"\n${open}\ntls = "off"`,
+    );
     const allowed = await run("--id", "r1", "--check");
     assertEquals(allowed.code, 5);
     assertStringIncludes(allowed.stdout, "203.0.113.1:7411 of r1 is not an address of this machine");
