@@ -119,7 +119,7 @@ Deno.test({
     outside.mount("/etc/quartet/cluster.toml", file);
     const start = async (number: number): Promise<void> => {
       const container = await containers.add(number, []);
-      container.mount("/etc/quartet/cluster.toml", file);
+      container.mount("/etc/quartet/cluster.toml", file, 0o440);
       await container.start([...ENTRYPOINT, "--id", `r${number}`, "--listen", "0.0.0.0:7411"]);
     };
     await Promise.all([1, 2, 3].map(start));
@@ -238,6 +238,7 @@ Deno.test({
     container.mount(
       "/etc/quartet/cluster.toml",
       (await container.exec("quartet client init --stdout node".split(" "))).stdout,
+      0o440,
     );
     const check = async (hosts: string): Promise<string> => {
       container.mount("/etc/hosts", hosts);
