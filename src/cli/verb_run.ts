@@ -1,6 +1,7 @@
 /** Runs one verb from the shell, on the cluster that the flags name. @module */
 import { Caller } from "../client/caller.ts";
 import { accessOf } from "./cluster/access.ts";
+import { findCoordinator } from "./cluster/present.ts";
 import { type Arguments, type Flags, parseTimeoutMs } from "./text/arguments.ts";
 import type { Output } from "./text/output.ts";
 import type { Verb } from "./text/verb.ts";
@@ -49,6 +50,7 @@ export async function runVerb(verb: Verb, given: Arguments, output: Output): Pro
   await using interrupt = new ProcessInterrupt();
   const caller = new Caller(options);
   try {
+    if (options.coordinator !== undefined) await findCoordinator({ caller, timeoutMs }, options.coordinator);
     return await action({
       caller,
       output,

@@ -1,5 +1,5 @@
 /** Tests of `src/client/tcp_link.ts`: which servers get requests and tokens, over real loopback sockets. @module */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Caller } from "../../src/client/caller.ts";
 import { Client, type Outcome } from "../../src/client/client.ts";
 import { TcpLink, type TcpLinkOptions } from "../../src/client/tcp_link.ts";
@@ -124,4 +124,45 @@ Deno.test("Requests that wait for the same frozen replica end with the first of 
   for (const { result } of await Promise.all(asked)) {
     assertMatch(result.ok ? "" : result.failure.message, /^no answer from \S+ within 500 ms/);
   }
+});
+
+function callerAt(port: number): Caller {
+  const replicas = [{ id: "r1", host: "127.0.0.1", port }];
+  const link = new TcpLink({ cluster: "lab", secret: SECRET });
+  return new Caller({ link, replicas, areAllMembers: true, timeoutMs: 20_000 });
+}
+
+const PUT = { op: "put", key: 1, value: "x" } as const;
+
+Deno.test("Requests that wait for a silent address go to the replica's new one", async () => {
+  using dead = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  await using successor = replicaOf("r1", {});
+  const caller = callerAt(dead.addr.port);
+  const earlier = caller.ask("r1", PUT);
+  using _accepted = await dead.accept();
+  caller.follow(1, [{ id: "r1", host: "127.0.0.1", port: successor.transport.port }]);
+  const outcomes = await Promise.all([earlier, caller.ask("r1", PUT)]).finally(() => caller.close());
+  assertEquals(outcomes.map(({ result }) => result.ok), [true, true]);
+});
+
+Deno.test("A connection to a replaced machine gets no further requests", async () => {
+  await using former = replicaOf("r1", {});
+  await using successor = replicaOf("r1", {});
+  const caller = callerAt(former.transport.port);
+  await caller.ask("r1", PUT);
+  caller.follow(1, [{ id: "r1", host: "127.0.0.1", port: successor.transport.port }]);
+  await caller.ask("r1", PUT).finally(() => caller.close());
+  assertEquals([former.requests.length, successor.requests.length], [1, 1]);
+});
+
+Deno.test("A caller keeps an address that leads to the member, as a forwarded port does", async () => {
+  await using replica = replicaOf("r1", {});
+  const caller = callerAt(replica.transport.port);
+  await caller.ask("r1", PUT);
+  // The replica is configured with port 0, and says so in its hello.
+  caller.follow(1, [{ id: "r1", host: "127.0.0.1", port: 0 }]);
+  const another = caller.another();
+  caller.close();
+  const { result } = await another.ask("r1", PUT).finally(() => another.close());
+  assert(result.ok);
 });

@@ -63,7 +63,7 @@ function rankOf({ number, unjoined }: ConfigStatus): number {
 
 /**
  * Asks each member, except those in `except`, for its newest known configuration. If the answers name members that
- * the client did not know, asks the new members too.
+ * the client did not know, or has asked in vain at a former address, asks those too.
  */
 export async function askConfigurations(
   call: Asking,
@@ -79,8 +79,11 @@ export async function askConfigurations(
   }));
   const newest = newestOf(answered(answers), members.value.map(({ id }) => id));
   const config = newest && configOf(newest);
-  const hasNew = config?.ok && call.caller.follow(newest!.number, config.value.members);
-  return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked], limitMs)] : answers;
+  const changed = config?.ok ? call.caller.follow(newest!.number, config.value.members) : [];
+  if (changed.length === 0) return answers;
+  const settled = asked.filter((id, at) => answers[at]!.ok || !changed.includes(id));
+  const kept = answers.filter((_, at) => settled.includes(asked[at]!));
+  return [...kept, ...await askConfigurations(call, [...except, ...settled], limitMs)];
 }
 
 /** The configurations of the successful answers. */

@@ -107,3 +107,18 @@ export async function presentCluster(
   caller.follow(newest.number, members);
   return ok({ members, config: config && present.value });
 }
+
+/**
+ * Connects to the replica that `--coordinator` names. If it is not at the address in the cluster file, asks the others
+ * for its present address, because `member replace` may have changed it. Leaves any error to the command's own request.
+ */
+export async function findCoordinator(call: Asking, replica: string): Promise<void> {
+  const { caller } = call;
+  const timeoutMs = Math.min(caller.timeoutMs, silenceMs(call, ANSWER_MS));
+  const failure = await new Promise<Failure | undefined>((resolve) => {
+    const options = { replica, timeoutMs, onOpen: () => resolve(undefined) };
+    caller.send({ op: "status" }, options, ({ result }) => resolve(result.ok ? undefined : result.failure));
+  });
+  // The other replicas would refuse wrong credentials too.
+  if (failure !== undefined && failure.code !== "unauthorized") await presentCluster(call);
+}

@@ -13,7 +13,7 @@ import { ancestorsOf } from "../../transport/tls/authority.ts";
 import { certificatesIn, isRoot, parseCertificate } from "../../transport/tls/certificate.ts";
 import { authorityCertificate } from "../../transport/tls/issue.ts";
 import { changeQuietly } from "../cluster/change.ts";
-import { wholeConfiguration } from "../cluster/newest.ts";
+import { askConfigurations, wholeConfiguration } from "../cluster/newest.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -66,6 +66,8 @@ EXAMPLES
   isOfShell: true,
   prepare(): Action {
     return async (call) => {
+      // Learn the present members first, because the cluster file may have the addresses of replaced machines.
+      await askConfigurations(call);
       const certificate = await authorityOf(call);
       if (certificate === undefined) {
         throw new UsageError(
