@@ -39,8 +39,9 @@ export function plainCall(
   for (const verb of verbs.filter(({ name }) => args.includes(name))) {
     try {
       const known = { ...CLIENT_FLAGS, ...verb.flags };
-      const { words: [name, ...words], flags } = parseArguments(args, known, { overridable: CLIENT_FLAGS });
-      if (name === verb.name && !flags.has("help")) return { verb, given: { words, flags } };
+      const given = parseArguments(args, known, { overridable: CLIENT_FLAGS });
+      const [name, ...words] = given.words;
+      if (name === verb.name && !given.flags.has("help")) return { verb, given: { ...given, words } };
     } catch (cause) {
       // Ignore a usage error here. `runAnyCommand` reports it with all verbs loaded, so that the hint can name a flag
       // of another verb.

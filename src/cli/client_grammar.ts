@@ -41,7 +41,7 @@ export async function runAnyCommand(
   refuseSwallowedVerb(given);
   const local = LOCAL_VERBS.find((verb) => verb.name === name);
   if (local !== undefined) return await local.run({ words, flags: given.flags }, output);
-  const ofVerb = { words, flags: given.flags };
+  const ofVerb = { ...given, words };
   if (name !== undefined) return await runVerb(checkedVerb(name, ofVerb), ofVerb, output);
   refuseVerbFlags(given);
   const timeoutMs = timeoutIn(given.flags);

@@ -50,6 +50,8 @@ export interface Contents {
   /** By keyspace: the bytes of all values, and the greatest sizes of any entry. Absent for an empty keyspace. */
   readonly measured: ReadonlyMap<string, Sizes & { readonly bytes: number }>;
   readonly sha256: string;
+  /** Whether the run that saved the file has failed, because it could not read all that it was asked for. */
+  readonly isInDoubt: boolean;
 }
 
 export class BackupWriter {
@@ -65,7 +67,7 @@ export class BackupWriter {
 
   /**
    * Adds a keyspace. `copy` must pass the keyspace's entries to the given sink. With `hasTimes`, entries keep their
-   * `written_ms`.
+   * `written_ms`. If `copy` throws, the backup goes back to its state before the call.
    */
   async add(name: string, copy: (sink: Sink) => Promise<Reading>, { hasTimes = false } = {}): Promise<void> {
     this.#flush();
@@ -74,14 +76,15 @@ export class BackupWriter {
     const head = `{"keyspace":${JSON.stringify(name)},`;
     let keys = 0;
     let expiring = 0;
+    const begin = (): void => {
+      this.#draft.truncate(size);
+      this.#hash = hash.copy();
+      this.#block = "";
+      keys = 0;
+      expiring = 0;
+    };
     const reading = await copy({
-      begin: () => {
-        this.#draft.truncate(size);
-        this.#hash = hash.copy();
-        this.#block = "";
-        keys = 0;
-        expiring = 0;
-      },
+      begin,
       add: (entries) => {
         for (const entry of entries) {
           const time = hasTimes && entry.written_ms ? `,"written_ms":${entry.written_ms}` : "";
@@ -91,15 +94,19 @@ export class BackupWriter {
         keys += entries.length;
         if (this.#block.length >= BLOCK_CHARS) this.#flush();
       },
+    }).catch((error) => {
+      begin();
+      throw error;
     });
     this.#keyspaces.push({ name, keys, ...expiring > 0 && { expiring }, ...reading });
   }
 
-  end(): void {
+  /** Writes the last line. For `isInDoubt`, see `Contents`. */
+  end({ isInDoubt = false } = {}): void {
     this.#flush();
-    this.#block = `${
-      JSON.stringify({ keyspaces: this.#keyspaces, sha256: this.#hash.copy().digest("hex") })
-    }\n`;
+    const sha256 = this.#hash.copy().digest("hex");
+    const last = { keyspaces: this.#keyspaces, ...isInDoubt && { in_doubt: true }, sha256 };
+    this.#block = `${JSON.stringify(last)}\n`;
     this.#flush();
   }
 
@@ -222,7 +229,8 @@ class BackupCheck {
       keyspaces.filter(({ keys }) => keys > 0).map(({ name }) => name).join() ===
         [...this.#measured.keys()].join();
     if (!isRight) throw damaged("the counts in its last line are wrong");
-    return { ...this.#first, keyspaces, measured: this.#measured, sha256: sha256 as string };
+    const isInDoubt = this.#last.in_doubt === true;
+    return { ...this.#first, keyspaces, measured: this.#measured, sha256: sha256 as string, isInDoubt };
   }
 
   #count(fields: Readonly<Record<string, unknown>>): void {

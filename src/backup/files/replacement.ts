@@ -1,7 +1,7 @@
 /**
- * Keeps both files when a new backup would replace one that has much more data, or comes from another cluster. One
- * of the two gets the name FILE. The other gets the next number of a series: `FILE.kept-N` if it is the old backup,
- * and `FILE.new-N` if it is the new one.
+ * Keeps both files when a new backup would replace one that has much more data, or comes from another cluster, or
+ * when the new backup is in doubt. One of the two gets the name FILE. The other gets the next number of a series:
+ * `FILE.kept-N` if it is the old backup, and `FILE.new-N` if it is the new one.
  *
  * A keyspace that is emptied regularly, such as a queue, would add numbered files without end. Keeping only the
  * newest few would be unsafe, because the files caused by the queue could displace the only backup from before an
@@ -49,6 +49,14 @@ export async function setAside(
     ? leftOutBetween(listed, next.keyspaces) !== undefined
     : leftOutLines(next).length > 0;
   return await keepBoth(draft, { loss, isAlarm: leavesOut || hasDoubt(next.keyspaces) });
+}
+
+/**
+ * Gives `draft`, which is in doubt, another name. This is done even if there is no old file, because a script that
+ * keeps the newest few files would otherwise delete a good backup in favour of this one.
+ */
+export function setAsideInDoubt(draft: Draft): Promise<SetAside> {
+  return keepBoth(draft, { loss: "what the new backup could not read", isAlarm: true });
 }
 
 /** Gives `draft` another name if `old`, the file at its target, is a backup of another cluster. */
@@ -107,7 +115,6 @@ export async function removeSuperseded({ path, earlier }: SetAside): Promise<str
 }
 
 function supersedes(next: readonly Saved[], old: readonly Saved[]): boolean {
-  if (hasDoubt(next) && !hasDoubt(old)) return false;
   // Compare each keyspace alone. `lossBetween` tolerates the loss of a few keys if the total stays large, so a
   // large keyspace would otherwise hide that a small one has lost all its keys.
   return old.every((saved) =>

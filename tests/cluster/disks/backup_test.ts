@@ -150,7 +150,7 @@ clusterTest(
         await run(cluster, line);
       }
       await cluster.stop("r3");
-      await runUntilItSays(cluster, `backup ${file} --timeout 500ms`, 5, "add --allow-doubt");
+      await runUntilItSays(cluster, `backup ${file} --timeout 500ms`, 5, "bring the replicas back");
       // Only the siblings of carts need r3.
       await runUntilItSays(cluster, `restore ${file} --timeout 1s`, 6, "run the same command again");
       await runUntilItSays(cluster, "status", 0, "the restore of main, carts, ledger is incomplete");
@@ -158,9 +158,10 @@ clusterTest(
       await cluster.waitUp();
       await run(cluster, `restore ${file} --keyspace main --prefix a --merge`);
       assertStringIncludes(
-        await run(cluster, `backup ${file}.2`),
-        "doubt: main was read while its restore was incomplete",
+        await run(cluster, `backup ${file} --replace`, 5),
+        "main was read while its restore was incomplete",
       );
+      await run(cluster, `backup ${file}.2 --allow-doubt`);
       assertStringIncludes(await run(cluster, `restore ${file}.2 --replace`, 2), "add --allow-doubt");
       assertStringIncludes(await run(cluster, `restore ${file}`), "main: 1 written\ncarts: 1 written");
       assert(!(await run(cluster, "status")).includes("incomplete"));

@@ -1,6 +1,5 @@
 /** `backup`: copies a running cluster into a file, and verifies such files. @module */
-import { causeOf } from "../../../base/problem.ts";
-import { hiddenText, leftOut, leftOutLines } from "../../../backup/files/coverage.ts";
+import { leftOut, leftOutLines } from "../../../backup/files/coverage.ts";
 import {
   BackupWriter,
   type Contents,
@@ -14,13 +13,12 @@ import {
   setAside,
   setAsideIfOtherCluster,
   setAsideIfUnknownCluster,
+  setAsideInDoubt,
 } from "../../../backup/files/replacement.ts";
 import { InputError } from "../../../backup/files/text.ts";
-import { isPassing } from "../../../backup/cluster.ts";
 import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
-import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
-import { type Arguments, UsageError, wordCountError } from "../../text/arguments.ts";
+import { type Arguments, refuseRepeatedList, UsageError, wordCountError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
 import type { Progress } from "../../text/progress.ts";
@@ -33,13 +31,13 @@ import {
   type Job,
   keysText,
   openInput,
-  operatorAdvice,
   REPLACE_FILE_FLAG,
   replacedBytes,
   reportingErrors,
   runJob,
   writeOutput,
 } from "./job.ts";
+import { saveKeyspaces, type Shortfall, shortfallError } from "./save_keyspaces.ts";
 
 export const BACKUP: Verb = defineVerb({
   name: "backup",
@@ -48,20 +46,22 @@ export const BACKUP: Verb = defineVerb({
   details:
     `Saves all keyspaces, or those in --keyspace A,B, and the configuration without the secret. A strong keyspace is read at
 one point of its log. An eventual one has every write that was acknowledged before the backup began, which takes all its
-replicas. If one is away, the command waits for --timeout (30s) and fails; with --allow-doubt it then goes on, and records
-in the file what may be missing. While other clients are busy, backup and export slow down; a token needs the right
-monitor for that.
+replicas. While other clients are busy, backup and export slow down; a token needs the right monitor for that.
+
+If a replica is still away after --timeout (30s), or a token cannot read a keyspace, the command saves what it can read
+as FILE.new-N, marks that file as in doubt, and fails. Every exit code but 0 is an alarm.
 
 FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
 kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
 with exit code 2. The latter also happens if the client had to look for a cluster, and FILE is a backup of another one.
 
-"Much more" means that a keyspace has lost over half of its keys. If the new backup may be incomplete, a tenth is enough,
-and so is an earlier point in the log of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten
-keys, unless the whole backup has lost over half. Further files are numbered, and the first of each series is never deleted.
+"Much more" means that a keyspace has lost over half of its keys. With --allow-doubt, any complete keyspace is much more than
+one that may be incomplete; between two of the latter, a tenth of the keys is enough, and so is an earlier point in the log
+of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten keys, unless the whole backup has lost
+over half. Further files are numbered, and the first of each series is never deleted.
 
-A FILE of - is stdout, and needs room in TMPDIR. backup verify reads a whole file and shows what it contains and leaves out; it needs no cluster, and
-exits with 2 if the file is damaged. quartet help backup has more.
+A FILE of - is stdout, needs room in TMPDIR, and gets no backup that is in doubt. backup verify reads a whole file and shows
+what it contains and leaves out; it needs no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
 
 EXAMPLES
   quartet client backup lab.ndjson.gz
@@ -70,11 +70,12 @@ EXAMPLES
   zcat lab.ndjson.gz | grep '"key":"user:7"'`,
   operands: { path: WORD },
   flags: {
-    "allow-doubt": { help: "after --timeout, go on without replicas that are away, and record that" },
+    "allow-doubt": { help: "succeed although replicas are away; the file records what may be missing" },
     ...REPLACE_FILE_FLAG,
   },
   isOfShell: true,
-  prepare({ path }, { "allow-doubt": acceptsDoubt, replace }): Action {
+  prepare({ path }, { "allow-doubt": acceptsDoubt, replace }, given): Action {
+    refuseRepeatedList(given, "keyspace");
     return (call) => {
       if (path === "-" && (call.output.isJson || Deno.stdout.isTerminal())) {
         throw new UsageError("a backup to - needs stdout for itself: use a pipe, and leave out --json");
@@ -100,9 +101,7 @@ EXAMPLES
       for (const line of contentsLines(backup.contents)) output.line(printable(line));
       const about =
         `cluster ${backup.contents.config.cluster}, made ${head.created} by quartet ${head.version}`;
-      const state = leftOutLines(backup.contents).length > 0
-        ? "intact, but covers only these keyspaces"
-        : "intact";
+      const state = stateText(backup.contents);
       output.note(`${output.paintErr.green("ok")}  the backup is ${state}: ${printable(about)}`);
     });
   },
@@ -119,7 +118,7 @@ async function backUp(
   if (await isBackup(path) === false) {
     throw new InputError("this file exists, and is no backup; remove it, or choose another name");
   }
-  const [contents, bytes, aside] = await writeOutput(job, path, async (draft) => {
+  const { contents, bytes, aside, shortfalls } = await writeOutput(job, path, async (draft) => {
     const created = new Date(job.cluster.wallMs()).toISOString();
     const writer = new BackupWriter(draft, {
       created,
@@ -128,28 +127,15 @@ async function backUp(
       hidden_keyspaces: job.hiddenKeyspaces,
       provenance: job.provenance,
     });
-    for (const keyspace of keyspaces) {
-      await writer.add(keyspace.name, async (sink) => {
-        const { index, doubt } = await job.copy("backup", { keyspace, acceptsDoubt }, sink).catch((error) => {
-          if (!isPassing(error)) throw error;
-          const first = operatorAdvice(error.failure) ??
-            "bring the replicas back, wait longer with --timeout";
-          const advice = acceptsDoubt ? "" : `; ${first}, or add --allow-doubt`;
-          const message = `no backup was made: ${keyspace.name}: ${causeOf(error.failure)}${advice}`;
-          throw new QuartetError({ code: error.code, message, definite: true });
-        });
-        // Once the wait for missing replicas has timed out, shorten that wait for all later keyspaces. Otherwise each
-        // keyspace could cost the whole `--timeout` again.
-        if (doubt !== undefined) {
-          job.cluster = { ...job.cluster, patienceMs: Math.min(job.cluster.patienceMs, 3000) };
-        }
-        const isHalf = job.isHalfRestored(keyspace);
-        return { index, doubt: doubt ?? (isHalf ? "was read while its restore was incomplete" : undefined) };
-      }, { hasTimes: acceptsDoubt });
-    }
+    const shortfalls = await saveKeyspaces(job, writer, { keyspaces, acceptsDoubt });
+    const isInDoubt = shortfalls.length > 0;
+    // Write nothing to stdout, because whatever reads it may put it in the place of a good backup.
+    if (isInDoubt && path === "-") throw shortfallError("no backup was made", shortfalls);
     await job.checkSameCluster();
-    writer.end();
+    writer.end({ isInDoubt });
     const contents = await verified(draft.file, job.progress);
+    const result = { contents, bytes: draft.size, shortfalls };
+    if (isInDoubt) return { ...result, aside: await setAsideInDoubt(draft) };
     const isCompared = !replace || job.call.isGuessed;
     using old = isCompared && replacedBytes(path) > 0 ? await openInput(path) : undefined;
     // If the client has found the cluster by itself, keep an existing backup of another cluster even with --replace.
@@ -158,15 +144,9 @@ async function backUp(
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
     if (old && !replace) aside ??= await setAside(old, draft, contents);
     if (old && job.call.isGuessed) aside ??= await setAsideIfUnknownCluster(old, draft, contents);
-    return [contents, draft.size, aside] as const;
+    return { ...result, aside };
   });
-  if (aside !== undefined) await finishSetAside(job, aside);
-  const hidden = hiddenText(contents.head);
-  if (hidden !== undefined && job.call.keyspace === undefined) {
-    job.note(
-      `warning: the backup lacks ${hidden}; use the secret or a token that reads all, or choose with --keyspace`,
-    );
-  }
+  if (aside !== undefined) await finishSetAside(job, aside, shortfalls);
   const lines = contentsLines(contents);
   if (path === "-") { for (const line of lines) job.note(line); }
   const count = contents.keyspaces.reduce((sum, { keys }) => sum + keys, 0);
@@ -181,12 +161,15 @@ async function backUp(
 /**
  * Ends a run that has kept both the old and the new backup, one of them under a numbered name (see `SetAside`). Removes
  * earlier numbered files that are superseded, and says where the two backups are. If the new backup is the one with the
- * numbered name, throws `InputError`, so that the command fails.
+ * numbered name, throws, so that the command fails.
  */
-async function finishSetAside(job: Job, aside: SetAside): Promise<void> {
+async function finishSetAside(job: Job, aside: SetAside, shortfalls: readonly Shortfall[]): Promise<void> {
   const { loss, isAlarm, path } = aside;
   for (const removed of await removeSuperseded(aside)) {
     job.note(`removed ${removed}; ${path} takes its place`);
+  }
+  if (shortfalls.length > 0) {
+    throw shortfallError(`the backup is in doubt, and was saved as ${path}`, shortfalls);
   }
   if (isAlarm) {
     const advice = aside.isOfOtherCluster
@@ -251,6 +234,13 @@ function verified(file: Deno.FsFile, progress: Progress): Promise<Contents> {
   return verifyBackup(file, progress.begin({ title: "verify", unit: "bytes", total: file.statSync().size }));
 }
 
+/** What `backup verify` says of a file that is not damaged. */
+function stateText(contents: Contents): string {
+  const mayLackWrites = contents.keyspaces.some(({ doubt }) => doubt !== undefined);
+  if (contents.isInDoubt || mayLackWrites) return "intact, but in doubt";
+  return leftOutLines(contents).length > 0 ? "intact, but covers only these keyspaces" : "intact";
+}
+
 function keyspaceRows(
   { keyspaces, config, measured }: Contents,
 ): (Contents["keyspaces"][0] & { kind: string; bytes: number })[] {
@@ -275,6 +265,7 @@ function contentsObject(contents: Contents): Record<string, unknown> {
     keyspaces: keyspaceRows(contents),
     left_out: leftOut(contents),
     hidden_keyspaces,
+    ...contents.isInDoubt && { in_doubt: true },
     sha256,
   };
 }
