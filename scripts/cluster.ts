@@ -6,8 +6,7 @@ import { checkDeno } from "../src/cli/deno_version.ts";
 import { ClusterFileError, localCommand } from "../src/cli/local/local_command.ts";
 import { LOCAL_FLAGS } from "../src/cli/local/help.ts";
 import { typedDeno } from "../src/cli/local/program.ts";
-import { warnOfRepeatedConsent } from "../src/cli/replica/start_line.ts";
-import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
+import { parseArguments, refuseRepeatedList, UsageError } from "../src/cli/text/arguments.ts";
 import { printError } from "./print.ts";
 import { quartetProgram } from "../src/testing/quartet_command.ts";
 import { ROOT } from "./repository.ts";
@@ -16,7 +15,9 @@ if (import.meta.main) {
   checkDeno({ runsReplicas: true });
   keepDebuggerClosed();
   try {
-    await localCommand(parseArguments(Deno.args, LOCAL_FLAGS, { onOverride: warnOfRepeatedConsent }), {
+    const given = parseArguments(Deno.args, LOCAL_FLAGS);
+    refuseRepeatedList(given, "accept-loss");
+    await localCommand(given, {
       typed: `${typedDeno()} task cluster`,
       typedClient: `${typedDeno()} task client`,
       self: [Deno.execPath(), "run", "-A", join(ROOT, "scripts/cluster.ts")],

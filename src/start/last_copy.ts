@@ -103,7 +103,7 @@ function refusal(
   const why = isDropped
     ? `${names} is dropped, and is not copied from the others; to keep its keys, first create it again`
     : missingCopiesText(needed);
-  // Name all keyspaces in one flag, because a second `--accept-loss` would replace the first.
+  // Name all keyspaces in one flag, because a second `--accept-loss` is refused.
   const how = acceptLoss.length === 0 ? "add" : "replace the flag with";
   return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
     `${why}. ${keeping}To give up this copy anyway, ${how} --accept-loss ${

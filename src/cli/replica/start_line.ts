@@ -7,7 +7,6 @@ import { dirname, join, resolve } from "@std/path";
 import type { Consents } from "../../start/consent.ts";
 import { hasView, isSwitchedOn, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
-import { writeNote } from "../text/output.ts";
 import { flagWords, secretWords, shellWord } from "../text/shell.ts";
 import type { Exposure } from "./exposure.ts";
 
@@ -36,18 +35,6 @@ export function dataDirectoryOf(flags: Flags, path: string, id: string): string 
 export function consentsIn(flags: Flags): Consents {
   const acceptLoss = flags.get("accept-loss")?.split(",").map((name) => name.trim()) ?? [];
   return { isRebuilt: flags.has("rebuild"), acceptLoss };
-}
-
-/**
- * Warns that a repeated `--accept-loss` replaces the earlier one. The values are not joined, because a command line
- * that is already in use would then give up more data than it did before.
- */
-export function warnOfRepeatedConsent(flag: string, earlier: string, later: string): void {
-  if (flag !== "accept-loss") return;
-  writeNote(
-    `warning: --accept-loss ${earlier} is ignored, because only the last --accept-loss counts; ` +
-      `to name several keyspaces, write --accept-loss ${earlier},${later}`,
-  );
 }
 
 /**

@@ -161,14 +161,11 @@ Deno.test("--accept-loss refuses a keyspace that is not strong, before anything 
   });
 });
 
-Deno.test("A repeated --accept-loss counts only once, and the warning names the form with commas", async () => {
+Deno.test("A repeated --accept-loss is refused, and the error names the form with commas", async () => {
   await withGround(async ({ run }) => {
-    const { stderr } = await run("--id", "r1", "--accept-loss", "items", "--accept-loss", "main");
-    assertEquals(stderr.split("\n").slice(0, 2), [
-      "warning: --accept-loss items is ignored, because only the last --accept-loss counts; " +
-      "to name several keyspaces, write --accept-loss items,main",
-      "error: --accept-loss main: not a strong keyspace; the cluster has none",
-    ]);
+    const { code, stderr } = await run("--id", "r1", "--accept-loss", "items", "--accept-loss", "main");
+    assertEquals(code, 64);
+    assertStringIncludes(stderr, "--accept-loss is given twice; keep one, or write --accept-loss items,main");
   });
 });
 
