@@ -228,16 +228,15 @@ export const MOVE_BUGS = {
     test: "tests/placement/changes_test.ts",
     testName: "stays forgotten",
   },
-  /** A wiped replica with the file of its first days founds a second Raft group at once. */
-  second_cluster_founded: {
+  /** The only member grows although its cluster file lists no other. */
+  lone_file_grows: {
     changes: [{
-      file: "replica/directory/lineage.ts",
-      find: "agreement === undefined || runMs >= 2 * settings.redialCapMs",
+      file: "replica/configuration/initiator.ts",
+      find: "readListing === undefined || !this.#getsFirstPeer(next)",
       put: "true",
     }],
-    draw: { moves: true, founder: true },
-    test: "tests/replica/directory/directory_test.ts",
-    testName: "creates no group before",
+    test: "tests/replica/configuration/lone_file_test.ts",
+    testName: "refuses to grow",
   },
   /** A copy from the time when a replica was alone takes its cluster for another one. */
   old_copy_stays_alone: {

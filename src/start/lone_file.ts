@@ -1,36 +1,65 @@
 /**
- * Advice for a replica whose cluster file lists only itself, although its cluster has grown.
- *
- * With an empty data directory, such a replica knows of no peer to ask. It begins a new cluster, and acknowledges
- * writes alone until a peer connects. Only a corrected file prevents that.
+ * Refuses to start a member of a grown cluster from a cluster file that lists only that member, and reads the file
+ * again for a running replica. `replica/configuration/lone_file.ts` has the reason.
  * @module
  */
-import { memberTables } from "../config/agreed.ts";
+import { dirname, join } from "@std/path";
+import { fail, ok } from "../base/failure.ts";
+import type { Problem } from "../base/problem.ts";
+import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
+import { parseConfigText } from "../config/file/config_file.ts";
+import { textOf } from "../config/file/text_file.ts";
+import { withPlainComments } from "../config/file/toml_text.ts";
+import { reasonOf } from "../host/disk_error.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import type { Agreed } from "../protocol/agreed.ts";
+import { type Listing, listingProblem } from "../replica/configuration/lone_file.ts";
+import type { StoredConfiguration } from "../replica/configuration/stored.ts";
 
-/** What to do about the file of `id`, which lacks the members `others`, and why. */
-export function loneFileAdvice(id: ReplicaId, others: readonly ReplicaId[]): string {
-  const tables = others.length === 1 ? "table" : "tables";
-  return `copy the [[replica]] ${tables} of ${others.join(" ")} from the output of quartet client config ` +
-    `to the end of that file; otherwise ${id} begins a new cluster if it loses its data, ` +
-    "and acknowledges writes that the other members lack";
+/** A replica, the cluster file with which it starts, and its data directory. */
+interface Launched {
+  readonly id: ReplicaId;
+  readonly file: ClusterConfig;
+  readonly dataDirectory: string;
 }
 
-/** The warning for a start of `id` with this cluster file; undefined if the file needs no correction. */
-export function loneFileWarning(
-  id: ReplicaId,
-  file: ClusterConfig,
-  { content }: Pick<Agreed, "content">,
-): string | undefined {
-  if (file.isFromEnvironment) return undefined;
-  // Give no advice in a local cluster. `--local` runs every replica in the file, and so would start the added members
-  // a second time, with empty data directories.
-  if (file.local?.mark !== undefined) return undefined;
-  if (file.members.some((member) => member.id !== id)) return undefined;
-  const members = memberTables(content).map((table) => String(table.id));
-  const others = members.filter((member) => member !== id);
-  if (!members.includes(id) || others.length === 0) return undefined;
-  return `the cluster file lists only ${id}: ${loneFileAdvice(id, others)}`;
+/** Why the replica must not start with its file, given what its directory has stored; undefined if it may. */
+export function loneFileProblem(
+  launched: Launched,
+  stored: StoredConfiguration | undefined,
+): Problem | undefined {
+  const { id, file } = launched;
+  if (file.isFromEnvironment || stored === undefined) return undefined;
+  const agreed = stored.vote.chosen.value;
+  if (isWithout(agreed, id)) return undefined;
+  const listing = { path: file.local?.mark?.file, ids: ok(idsIn(file)), ...localPlaces(launched) };
+  return listingProblem(id, listing, agreed.content);
+}
+
+/** Returns a function that reads the cluster file at `path` again; undefined for a replica without a file. */
+export function listingReader(launched: Launched, path: string): (() => Listing) | undefined {
+  if (launched.file.isFromEnvironment) return undefined;
+  return () => ({ path, ids: readIds(path), ...localPlaces(launched) });
+}
+
+function readIds(path: string): Listing["ids"] {
+  let text: string;
+  try {
+    text = textOf(withPlainComments(Deno.readFileSync(path)));
+  } catch (cause) {
+    return fail(`${path} cannot be read: ${reasonOf(cause)}`);
+  }
+  const config = parseConfigText(text, path);
+  // Leave out what is wrong. The refusal goes to a client, and the problem may quote a secret in the file.
+  return config.ok ? ok(idsIn(config.value)) : fail(`${path} is invalid (quartet replica --check says why)`);
+}
+
+function idsIn({ members }: ClusterConfig): ReplicaId[] {
+  return members.map(({ id }) => id);
+}
+
+/** `--local` keeps the data directories of its replicas side by side. */
+function localPlaces({ file, dataDirectory }: Launched): Pick<Listing, "localDirectoryOf"> {
+  if (file.local?.mark === undefined) return {};
+  return { localDirectoryOf: (id) => join(dirname(dataDirectory), id) };
 }

@@ -7,8 +7,9 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import type { Disk } from "../ports.ts";
 import { type ConfigurationStart, runningConfig } from "../replica/configuration/stored.ts";
 import { type Consents, keepOnly, siftConsents, withConsents } from "./consent.ts";
-import { findStart, type Starting, type StartProblem } from "./find_cluster.ts";
+import { findStart, readStoredUnlessLost, type Starting, type StartProblem } from "./find_cluster.ts";
 import { lastCopyProblem } from "./last_copy.ts";
+import { loneFileProblem } from "./lone_file.ts";
 import { foreignProblem } from "./owner.ts";
 import { namesAt } from "./site.ts";
 
@@ -39,6 +40,10 @@ export async function prepareStart(
   // Report a foreign directory first, because it may be the real cause: another replica's directory may hold a
   // configuration that does not list this replica.
   if (!found.ok) return fail(foreign ?? found.failure);
+  // `--rebuild` starts as if nothing were stored, so ask the directory that it is about to set aside.
+  const stored = isRebuilt ? await readStoredUnlessLost(site) : found.value.stored;
+  const loneFile = loneFileProblem({ id, file, dataDirectory: site.directory }, stored);
+  if (loneFile !== undefined && foreign === undefined) return fail(loneFile);
   const start = withConsents(found.value, consents);
   if (!start.ok) return start;
   await ports.onFound?.(start.value);

@@ -17,6 +17,7 @@ import type { Level } from "../../src/protocol/level.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Status } from "../../src/protocol/status.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
+import type { Listing } from "../../src/replica/configuration/lone_file.ts";
 import {
   type ConfigurationStart,
   decodeStored,
@@ -72,6 +73,8 @@ export interface StageOptions {
   readonly lifeCount?: number;
   /** See `ReplicaOptions`. */
   readonly command?: string;
+  /** See `ReplicaOptions`. */
+  readonly readListing?: () => Listing;
 }
 
 /** `--accept-loss` and `--restore`. */
@@ -117,6 +120,7 @@ export class ReplicaStage {
   readonly #joined: Known | undefined;
   readonly #isFromEnvironment: true | undefined;
   readonly #command: string | undefined;
+  readonly #readListing: (() => Listing) | undefined;
   #replica!: Replica;
   #runner!: Runner;
 
@@ -130,6 +134,7 @@ export class ReplicaStage {
     this.#joined = options.joined;
     this.#isFromEnvironment = options.isFromEnvironment;
     this.#command = options.command;
+    this.#readListing = options.readListing;
     this.restart();
   }
 
@@ -181,6 +186,7 @@ export class ReplicaStage {
       store: this.disk.reader,
       version: "stage",
       command: this.#command,
+      readListing: this.#readListing,
       acceptLoss,
       isRestored,
       memory: () => this.memory,

@@ -40,7 +40,8 @@ export const MEMBER: Verb = defineVerb({
   member forget ID                    stop waiting for a removed replica that never returns
 
 Start a new replica before or after the command, with a file that has the addresses and the secret of the cluster:
-quartet replica --config FILE --id ID --data DIR. If the replica that you remove is down, the change waits until it is back.
+quartet replica --config FILE --id ID --data DIR. A cluster of one grows only if the file of its replica lists another.
+If the replica that you remove is down, the change waits until it is back.
 Add --gone if it never returns, because its machine is lost; writes that only this replica has acknowledged are lost too.
 If a keyspace has more copies than replicas remain, add --fewer-copies. If most replicas are lost, name them all and add --force.
 

@@ -29,7 +29,7 @@ interface Below {
   readonly strong: Strong;
   readonly eventual: Eventual;
   readonly historyMemory: HistoryMemory;
-  readonly options: Pick<ReplicaOptions, "start" | "formerEpochs" | "tlsProblem">;
+  readonly options: Pick<ReplicaOptions, "start" | "formerEpochs" | "tlsProblem" | "readListing">;
 }
 
 /** The calls from this layer to the `Replica` that owns it. */
@@ -110,6 +110,7 @@ export class Top implements Layer {
       formerEpochs: options.formerEpochs ?? [],
       take,
       tlsProblem: () => options.tlsProblem?.(),
+      readListing: options.readListing,
       isEmpty: () => this.#isEmpty(),
       keeps: () => disposal.remaining,
       handedOver: () => groups.handedOver,

@@ -1,17 +1,6 @@
-/**
- * Makes a cluster grow from a single replica, the founder. The founder keeps its original cluster file, which
- * lists no other member, and later loses its data directory.
- * @module
- */
+/** Makes a cluster grow from a single replica, the founder, which later loses its data directory. @module */
 import { Random } from "../../base/random.ts";
-import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
-
-/**
- * The options of a scenario with a founder. After losing its directory, the founder can learn only from its peers
- * that it belongs to a larger cluster, so no fault may keep the peers away. All keyspaces are strong, because only a
- * strong keyspace waits for such peers to connect before it accepts writes.
- */
-export const FOUNDER = { mode: "strong", faults: ["slow_disk", "short_writes"] } as const;
+import { NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 const GROWTH_MS = 2500;
 
@@ -20,9 +9,6 @@ const FIRST_GROWTH_MAX = 3;
 
 /** The time by which the cluster has grown to its full size. The scenario's earlier steps and faults are dropped. */
 const GROWN_MS = 6000;
-
-/** The time after its start within which the peers have connected to the wiped founder. */
-const FOUND_AGAIN_MS = 3000;
 
 /**
  * Changes a scenario so that its cluster begins with `r1` alone, grows to the drawn members, and later wipes
@@ -34,8 +20,9 @@ export function withFounder(scenario: Scenario): Scenario {
   const withCopies = (most: number): typeof keyspace =>
     Object.fromEntries(
       Object.entries(keyspace).map(([name, table]) => {
-        const { replication = most } = table as { readonly replication?: number };
-        return [name, { ...table as object, replication: Math.min(replication, most) }];
+        // Leave out the default level, which may need more copies.
+        const { replication = most, default_level: _level, ...rest } = table as Record<string, unknown>;
+        return [name, { ...rest, replication: Math.min(Number(replication), most) }];
       }),
     );
   const members = Array.from({ length: replicas }, (_, index) => replicaName(index));
@@ -46,10 +33,7 @@ export function withFounder(scenario: Scenario): Scenario {
   } as const;
   const first = { members: members.slice(0, FIRST_GROWTH_MAX), keyspace: withCopies(FIRST_GROWTH_MAX) };
   const growth = [...replicas > FIRST_GROWTH_MAX ? [first] : [], { members, keyspace }];
-  // Leave out a restart of all replicas soon after the wipe, because it would keep the peers away from the founder.
-  const keepsPeersAway = ({ kind, atMs }: Fault): boolean =>
-    kind === "reconfigure" && wipe.atMs <= atMs && atMs < wipe.atMs + wipe.forMs + FOUND_AGAIN_MS;
-  const later = scenario.faults.filter((fault) => fault.atMs >= GROWN_MS && !keepsPeersAway(fault));
+  const later = scenario.faults.filter((fault) => fault.atMs >= GROWN_MS);
   return {
     ...scenario,
     cluster: { ...cluster, replicas: 1, spares: spares + replicas - 1, keyspace: withCopies(1) },

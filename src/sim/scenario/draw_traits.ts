@@ -8,7 +8,7 @@ import { DRAWN_FAULTS } from "../faults/draw.ts";
 import { drawBase } from "./draw_base.ts";
 import { withClockSteps } from "./draw_clock_steps.ts";
 import { withExpiry } from "./draw_expiry.ts";
-import { FOUNDER, withFounder } from "./draw_founder.ts";
+import { withFounder } from "./draw_founder.ts";
 import { withLocks } from "./draw_locks.ts";
 import type { DrawOptions } from "./draw_options.ts";
 import { withCounters, withPrograms } from "./draw_programs.ts";
@@ -111,7 +111,6 @@ export function drawWithOptions(seed: number, given: DrawOptions, { stepFactor =
   const options = {
     copiesMin: isOpen(given) ? drawCopiesMin(seed, traits) : undefined,
     ...traits.withoutFile && WITHOUT_FILE,
-    ...traits.founder && FOUNDER,
     ...given,
     ...traits,
   };

@@ -189,6 +189,9 @@ clusterTest("member: a new replica of a cluster of one that never starts can be 
     for await (const connection of listener) connection.close();
   })().catch(() => {});
   const address = `127.0.0.1:${(listener.addr as Deno.NetAddr).port}`;
+  await Deno.writeTextFile(cluster.config, `\n[[replica]]\nid = "r2"\naddress = "${address}"\n`, {
+    append: true,
+  });
   const added = await cluster.client("--timeout", "3s", "member", "add", "r2", address, "--yes");
   assertStringIncludes(added.stderr, "waits for r2");
   const removed = await cluster.client("--timeout", "20s", "member", "remove", "r2", "--gone", "--yes");

@@ -272,13 +272,15 @@ guardTest("restore: --since takes nothing from an earlier state of the same log"
   await run("restore @/left --merge --since @/lost", "ledger: 1 written");
 });
 
-guardTest("restore: a move that waits for a member is no obstacle", async (run) => {
+guardTest("restore: a move that waits for a member is no obstacle", async (run, _at, cluster) => {
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = silent.addr;
   void (async () => {
     for await (const connection of silent) connection.close();
   })();
   for (const line of ["put a 1", "backup @/b --keyspace main", "delete a"]) await run(line);
+  const table = `\n[[replica]]\nid = "r2"\naddress = "127.0.0.1:${port}"\n`;
+  await Deno.writeTextFile(cluster.config, table, { append: true });
   await run(`member add r2 127.0.0.1:${port} --yes --timeout 500ms`, "", 6);
   await run("restore @/b --merge", "main: 1 written");
   await run("restore @/b --into copy", "copy: 1 written");

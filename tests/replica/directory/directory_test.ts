@@ -175,7 +175,7 @@ Deno.test("A new directory creates no group before it has listened to its peers 
     single("r1 r2").hear("r2"),
   ];
   assertEquals(stages.map((r1) => r1.after(100).status().groups![0]!.voter), [
-    false,
+    true,
     false,
     false,
     false,

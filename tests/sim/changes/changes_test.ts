@@ -154,7 +154,7 @@ async function violationsIn(
 const ALONE = { replicas: 1, spares: 2 };
 const GROWTH = [{ members: ["r1", "r2", "r3"] }];
 
-Deno.test("A wiped first replica with the file of its first days founds no second cluster", async () => {
+Deno.test("A wiped first replica founds no second cluster", async () => {
   const fault = [{ kind: "move", change: 1, at_ms: 5000 }, {
     kind: "wipe",
     replicas: ["r1"],
