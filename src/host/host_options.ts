@@ -4,6 +4,7 @@ import type { Backend, LiveView } from "../http/routes/route.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Log } from "../ports.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
+import type { Listing } from "../replica/configuration/lone_file.ts";
 import type { ConfigurationStart } from "../replica/configuration/stored.ts";
 import type { HostNews } from "../replica/core/event.ts";
 
@@ -34,6 +35,8 @@ export interface HostOptions {
   readonly onNews?: (news: Exclude<HostNews, "configured">) => void;
   /** Adds and removes members while the cluster runs; absent if a cluster file lists the members. */
   readonly view?: LiveView;
+  /** See `ReplicaOptions`. */
+  readonly readListing?: (() => Listing) | undefined;
   /** See `Backend`. */
   readonly loadHelp?: Backend["loadHelp"];
   /** Called once when the data directory is lost. All later requests are refused with this message. */
