@@ -1,10 +1,9 @@
 /**
  * Treats versions whose values have expired as deletes.
  *
- * A coordinator that has heard the clock readings of too few replicas cannot trust its own clock, and so cannot
- * know when a TTL ends (HAZARD H34). It writes its best guess as a *provisional* deadline, together with the
- * TTL. A value with a provisional deadline does not expire. When that deadline has passed, each replica that
- * can trust its clock starts the TTL again, which gives the final deadline.
+ * Releases up to 0.14.0 stored a *provisional* deadline, together with the TTL, if the coordinator knew too few
+ * clocks to tell when the TTL ends (HAZARD H34). Such a guess may be too early, so its value does not expire. When
+ * that deadline has passed, each replica that can trust its clock starts the TTL again, which gives the final deadline.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";

@@ -7,7 +7,7 @@ import type { VersionName } from "../protocol/version_name.ts";
 const SENTENCES: Readonly<Record<TraceWord, (step: TraceStep) => string>> = {
   received: ({ level, required }) => `received the request: ${level} needs ${copies(required ?? 0)}`,
   forwarded: (step) => `forwarded the request to ${names(step)}, the coordinator`,
-  parked: () => "waits until its clock is saved to disk",
+  parked: () => "waits until its clock is ready",
   logged: () => "appended the write to the log, as the leader",
   confirmed: ({ message = "with a majority" }) => `confirmed its leadership ${message}`,
   stamped: (step) => `assigned version ${held(step)}`,

@@ -3,8 +3,8 @@ import type { ByteString } from "../../base/bytes.ts";
 import { siblingBytesMax } from "../../config/cluster.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { decodeRecord, encodeRecord, ttlField } from "../../versions/record.ts";
-import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
+import { decodeRecord, encodeRecord } from "../../versions/record.ts";
+import type { Stamp } from "../../versions/stamp.ts";
 import { type Origin, originOf, startOrigin, type Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import type { Directory } from "../directory/directory.ts";
@@ -46,7 +46,7 @@ export class NewVersions {
       stamp,
       origin,
       ...(value === undefined ? {} : { value }),
-      ...(ttlMs === undefined ? {} : this.#deadlineOf(ttlMs, causal, stamp)),
+      ...(ttlMs === undefined ? {} : { expires: this.#expiryOf(ttlMs, causal) }),
       ...(keyspace.config.siblings ? this.#seenOf(keyspace, key, causal) : {}),
       ...depsOf(causal),
     };
@@ -57,14 +57,9 @@ export class NewVersions {
    * than that time. The session's reads hide all values that expire up to that time, so they could otherwise hide the
    * new value at once.
    */
-  #deadlineOf(ttlMs: number, { session }: CausalTokens, stamp: Stamp): Pick<Version, "expires" | "extra"> {
-    const { wallMs, isCertain } = this.#core.peers.clocks.ttlStart();
-    const startMs = Math.max(wallMs, session?.expiredMs ?? 0);
-    if (isCertain) return { expires: startMs + ttlMs };
-    // The clocks of too few members are known to trust the time. So write a provisional expiry time together with the
-    // TTL, from which the replicas later compute the final one (`versions/expiry.ts`). The wall clock may be behind
-    // after startup. Stamps never decrease, so use the stamp's time if that is later.
-    return { expires: Math.max(startMs, wallMsOf(stamp)) + ttlMs, extra: ttlField(ttlMs) };
+  #expiryOf(ttlMs: number, { session }: CausalTokens): number {
+    const { wallMs } = this.#core.peers.clocks.ttlStart();
+    return Math.max(wallMs, session?.expiredMs ?? 0) + ttlMs;
   }
 
   /** Returns a failure if the key has no room for another sibling; otherwise undefined. */

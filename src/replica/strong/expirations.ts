@@ -12,6 +12,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
+import { tooFewClocks } from "../core/failures.ts";
 import type { ExpiryIndex } from "../expiry/expiry_index.ts";
 import type { Decision, Proposal } from "../../messages/command.ts";
 import type { Group } from "./group.ts";
@@ -96,14 +97,7 @@ export class Expirations {
   refusalOf(proposal: Proposal, { isOpen }: { readonly isOpen: boolean }): Failure | undefined {
     const { peers, selfId } = this.#core;
     if (!hasDeadline(proposal) || peers.clocks.ttlStart().isCertain) return undefined;
-    return {
-      code: "clock_skew",
-      message: `${selfId} needs the clocks of most members to set an expiry time, and has not heard ` +
-        `${
-          peers.clocks.unheardClocks().join(" ")
-        } since it started; start those replicas, or write without a TTL`,
-      ...(isOpen && { definite: false }),
-    };
+    return { ...tooFewClocks(selfId, peers.clocks.unheardClocks()), ...(isOpen && { definite: false }) };
   }
 
   /** Removes some expired values in each group that this replica leads. */

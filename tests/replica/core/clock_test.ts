@@ -4,7 +4,7 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import * as fc from "fast-check";
-import { Clock } from "../../../src/replica/core/clock.ts";
+import { Clock, WAIT_MS_MAX } from "../../../src/replica/core/clock.ts";
 import { encodeStamp, STAMP_CEILING_KEY } from "../../../src/placement/store_keys.ts";
 import { roundTripMessages } from "../../../src/transport/codec/message.ts";
 import { STAMP_MAX, stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
@@ -34,6 +34,7 @@ function stampsSent(stage: ReplicaStage): number[] {
 function meetAll(stage: ReplicaStage): void {
   stage.tick();
   for (const peer of stage.peers()) stage.meet(peer);
+  stage.tick(WAIT_MS_MAX);
   stage.takeAll();
 }
 
@@ -263,7 +264,7 @@ Deno.test("A directory whose ceiling is past the last stamp gives no stamps, and
   stage.restart();
   stage.tick();
   for (const peer of stage.peers()) stage.meet(peer);
-  stage.tick(1000);
+  stage.tick(WAIT_MS_MAX);
   const heartbeats = stage.takeSent("heartbeat").map(({ message }) => message);
   assert(heartbeats.length > 0);
   assertEquals(roundTripMessages(heartbeats, stage.config.settings.lineBytesMax), heartbeats);
@@ -319,7 +320,7 @@ Deno.test("After a restart stamps are greater than those of all versions that we
   stage.restart();
   stage.tick();
   for (const peer of stage.peers()) stage.meet(peer);
-  stage.tick(100);
+  stage.tick(WAIT_MS_MAX);
   stage.put(7, "new", "ONE");
   assertEquals(stage.values(7), ["new"]);
 });

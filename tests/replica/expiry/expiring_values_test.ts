@@ -143,9 +143,11 @@ Deno.test("A value that is put while the clock is behind after a start lives as 
   stage.skewMs = -3_600_000;
   stage.tick();
   const asked = stage.request({ op: "put", key: 7, value: "x", ttl_ms: 60_000, level: "ONE" });
+  assertEquals(stage.outcome(asked), "waiting");
+  cluster.start("r1");
+  cluster.tick(1500);
   assertMatch(stage.outcome(asked), /^written/);
   stage.skewMs = 0;
-  cluster.start("r1");
   cluster.tick(30_000);
   assertEquals(cluster.values(7), ["r1=x", "r2=x", "r3=x"]);
 });

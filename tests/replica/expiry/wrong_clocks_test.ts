@@ -2,6 +2,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { Request } from "../../../src/protocol/request.ts";
 import { encodeSession } from "../../../src/protocol/tokens.ts";
+import { ttlField } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -117,13 +118,15 @@ Deno.test("H34: a replica that starts alone with a clock that is ahead expires n
   assertEquals([isThere(cluster), cluster.values(7)[0]], [true, "r1=x"]);
 });
 
-Deno.test("H34: a put at ONE to a replica that has heard no other clock lives for its TTL, and then expires", () => {
+Deno.test("H34: a stored value with a provisional expiry time lives for its TTL, and then expires", () => {
   for (const main of [{}, { siblings: true }]) {
     const cluster = started(3, main);
+    // The cluster has been down for an hour, and the clock of r1, which has guessed the expiry time, has not noticed.
+    const wallMs = STAGE_WALL_MS + cluster.stage("r1").nowMs;
+    const guess = { expires: wallMs + TTL_MS, extra: ttlField(TTL_MS) };
+    cluster.stage("r1").plant(7, [{ stamp: stampOf(wallMs), origin: "r1.e1", value: "x", ...guess }]);
     restartAlone(cluster, 0);
-    // The cluster has been down for an hour, and the clock of r1 has not noticed.
     skew(cluster, ["r2", "r3"], HOUR);
-    assertMatch(ask(cluster, { ...PUT, level: "ONE" }), /^written/);
     for (const id of ["r2", "r3"]) cluster.start(id);
     cluster.tick(TTL_MS - 500);
     assertEquals(cluster.values(7), ["r1=x", "r2=x", "r3=x"]);

@@ -1,5 +1,6 @@
 /** Tests of the log of a feed, on real replicas: `src/replica/feed/feed_log.ts` (H8). @module */
 import { assert, assertEquals } from "@std/assert";
+import { WAIT_MS_MAX } from "../../../src/replica/core/clock.ts";
 import { type ByteString, utf8ByteString } from "../../../src/base/bytes.ts";
 import { feedLogKey, hintKey } from "../../../src/placement/store_keys.ts";
 import { encodeHint } from "../../../src/replica/feed/old_hint.ts";
@@ -175,6 +176,7 @@ Deno.test("The log has at most twice the missed keys, and after restarts each ke
     if (round % 40 !== 39) continue;
     cluster.crash("r1");
     cluster.start("r1");
+    cluster.tick(WAIT_MS_MAX);
   }
   cluster.tick(1000);
   assertEquals([r1.hints(), r1.counter("hints_dropped")], [[0, 120], 0]);

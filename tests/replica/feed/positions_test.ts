@@ -1,5 +1,6 @@
 /** Tests of cursors and gaps: `src/replica/feed/positions.ts` (H12). @module */
 import { assert, assertEquals } from "@std/assert";
+import { WAIT_MS_MAX } from "../../../src/replica/core/clock.ts";
 import type { Heartbeat } from "../../../src/messages/heartbeat.ts";
 import { encodeSession } from "../../../src/protocol/tokens.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
@@ -52,7 +53,7 @@ Deno.test("H12: no stamp above the clock's ceiling on disk is reported, since th
   stage.restart();
   stage.tick();
   for (const peer of stage.peers()) stage.meet(peer);
-  stage.tick();
+  stage.tick(WAIT_MS_MAX);
   assert(put(stage, 8, others) > told);
 });
 

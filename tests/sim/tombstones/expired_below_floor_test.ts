@@ -5,6 +5,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { isProvisional } from "../../../src/versions/expiry.ts";
+import { ttlField } from "../../../src/versions/record.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { STAGE_WALL_MS } from "../../harness/replica_stage.ts";
@@ -79,13 +80,13 @@ for (const [name, onPeers] of Object.entries(ON_PEERS)) {
 Deno.test("H14: an expired value does not return from a replica that was down at its provisional deadline", () => {
   const cluster = new StagedCluster({ memberCount: 3 });
   raiseFloors(cluster);
-  // r1 starts alone, and so cannot trust its clock when it takes the put.
-  for (const id of cluster.stages.keys()) cluster.crash(id);
-  cluster.start("r1");
-  cluster.tick(8000);
-  cluster.stage("r1").request({ op: "put", key: KEY, value: "x", level: "ONE", ttl_ms: TTL_MS });
+  const wallMs = STAGE_WALL_MS + cluster.stage("r1").nowMs;
+  const guess = { expires: wallMs + TTL_MS, extra: ttlField(TTL_MS) };
+  for (const stage of cluster.stages.values()) {
+    stage.plant(KEY, [{ stamp: stampOf(wallMs), origin: "r1.e1", value: "x", ...guess }]);
+  }
+  for (const id of cluster.stages.keys()) cluster.restart(id);
   cluster.tick(1000);
-  for (const id of ["r2", "r3"]) cluster.start(id);
   raiseFloors(cluster);
   const version = cluster.stage("r3").held(KEY)[0]!;
   assert(isProvisional(version));
