@@ -273,7 +273,6 @@ export class RealCluster implements AsyncDisposable {
   async restart(...ids: string[]): Promise<void> {
     const down = ids.filter((id) => !this.#processes.isRunning(id));
     await Promise.all(down.map(async (id) => {
-      this.#record.onRestart();
       await this.#processes.start(id);
       this.#away.delete(id);
     }));

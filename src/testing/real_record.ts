@@ -9,8 +9,8 @@ import {
   type FinalState,
   type History,
   type HistoryFault,
+  libraryLeadMs,
   type Operation,
-  RESTART_SPREAD_MS,
   type Snapshot,
 } from "../checker/history/history.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
@@ -22,7 +22,6 @@ export class RealRecord {
   readonly #operations = new Map<string, Operation[]>();
   readonly #diskLosses: DiskLoss[] = [];
   readonly #faults: HistoryFault[] = [];
-  #startCount = 1;
   /** The smallest and the greatest clock skew of all faults. */
   #skewMs = { least: 0, greatest: 0 };
 
@@ -59,11 +58,6 @@ export class RealRecord {
     this.#diskLosses.push({ replica, atMs: this.nowMs });
   }
 
-  /** Records that a replica restarts. */
-  onRestart(): void {
-    this.#startCount++;
-  }
-
   /**
    * The history of one keyspace. `states` contains the versions that its replicas store now. Throws
    * `TypeError` if the keyspace has no operations.
@@ -80,7 +74,7 @@ export class RealRecord {
       operations: [...operations],
       copies: replication,
       diskLosses: [...this.#diskLosses],
-      clockSpreadMs: this.#skewMs.greatest - this.#skewMs.least + RESTART_SPREAD_MS * this.#startCount,
+      clockSpreadMs: this.#skewMs.greatest - this.#skewMs.least + libraryLeadMs(operations),
       keyspace,
       replicas,
       faults: [...this.#faults],

@@ -3,12 +3,19 @@
  * replicas. A history is recorded during a run or read from a file (`histories.md`).
  * @module
  */
+import { AFTER_STAMP_AHEAD_MS } from "../../protocol/limits.ts";
+
+/** The part of `clockSpreadMs` that allows for clients that move stamps ahead of the clocks, unseen by the history. */
+export const UNSEEN_LEAD_MS = 1100;
 
 /**
- * The most that one restart adds to the `clockSpreadMs` of a history. A restarted replica issues stamps up to a second
- * ahead of its clock, so that it never issues a stamp twice (`replica/core/clock.ts`).
+ * How far the library may have moved stamps ahead of the clocks. It does so only after a write with an unknown outcome
+ * (`client/library/key_order.ts`).
  */
-export const RESTART_SPREAD_MS = 1100;
+export function libraryLeadMs(operations: readonly Operation[]): number {
+  const hasUnknownWrite = operations.some(({ op, outcome }) => op !== "get" && outcome === "info");
+  return hasUnknownWrite ? AFTER_STAMP_AHEAD_MS : UNSEEN_LEAD_MS;
+}
 
 /** Identifies a version of a key. */
 export interface HistoryVersion {

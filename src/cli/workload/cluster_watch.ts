@@ -5,7 +5,7 @@
  */
 import { causeOf } from "../../base/problem.ts";
 import { encodeDiskLoss, encodeFault } from "../../checker/history/encoder.ts";
-import { RESTART_SPREAD_MS } from "../../checker/history/history.ts";
+import { UNSEEN_LEAD_MS } from "../../checker/history/history.ts";
 import { ask, silenceMs } from "../../client/ask.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -53,7 +53,6 @@ export class ClusterWatch {
   /** Lower and upper bounds on the offset of the replicas' wall clocks from the history's clock. */
   #leastMs = Infinity;
   #greatestMs = -Infinity;
-  #restarts = 0;
 
   constructor(call: Asking, cluster: WorkloadCluster, history: HistoryWriter) {
     this.#call = call;
@@ -66,7 +65,7 @@ export class ClusterWatch {
    */
   get clockSpreadMs(): number | undefined {
     if (this.#leastMs > this.#greatestMs) return undefined;
-    return Math.ceil(this.#greatestMs - this.#leastMs + RESTART_SPREAD_MS * (this.#restarts + 1));
+    return Math.ceil(this.#greatestMs - this.#leastMs + UNSEEN_LEAD_MS);
   }
 
   /** Replicas that did not answer the last poll. */
@@ -173,7 +172,6 @@ export class ClusterWatch {
     }
     // Detect a restart by the uptime: without a restart, the replica has been up at least since its last answer.
     const isRestarted = uptime_ms < askedMs - watched.answeredMs;
-    if (isRestarted) this.#restarts++;
     if (watched.epoch !== undefined && watched.epoch !== epoch) {
       this.#history.write(encodeDiskLoss({ replica: id, atMs: answeredMs }));
     }

@@ -1,11 +1,17 @@
 /** Starts and ends the faults that need no operator: those of processes, links, clocks and disks. @module */
-import { type HistoryFault, RESTART_SPREAD_MS } from "../../checker/history/history.ts";
+import type { HistoryFault } from "../../checker/history/history.ts";
 import type { Fault, FaultKind } from "../scenario/scenario.ts";
 import type { SimNetwork } from "../world/sim_network.ts";
 import type { Death, SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import type { Disturbances } from "./disturbances.ts";
 import { isRole, resolveRoles } from "./roles.ts";
+
+/** Allows for the rounding of stamps, and for the small headroom that a waiting clock stores (`replica/core/clock.ts`). */
+const STAMP_MARGIN_MS = 100;
+
+/** After each start, a replica of 0.14.0 may issue stamps this much further ahead of its wall clock. */
+const LAST_RELEASE_SKIP_MS = 1100;
 
 /** Interval between two checks while a fault waits, for example for a leader to be elected. */
 export const LOOK_MS = 25;
@@ -70,19 +76,21 @@ export class Accidents {
     this.#options = options;
   }
 
-  /**
-   * An upper bound for the difference between two replicas' hybrid clocks. It is the skew of their wall clocks, plus
-   * `RESTART_SPREAD_MS` for each restart, because a restarted replica issues stamps ahead of its wall clock. Another
-   * `RESTART_SPREAD_MS` is added as a margin.
-   */
-  get clockSpreadMs(): number {
+  /** An upper bound for the difference between two replicas' wall clocks. */
+  get wallSpreadMs(): number {
     const { world, replicas } = this.#options;
     const bounds = replicas.map(({ clock }) => clock.bounds(world.queue.nowMs));
-    // Count each start but the first. The count must not be negative for a spare replica that has never
-    // started.
-    const restartCount = replicas.reduce((sum, { startCount }) => sum + Math.max(0, startCount - 1), 0);
     return Math.max(...bounds.map(({ greatestMs }) => greatestMs)) -
-      Math.min(...bounds.map(({ leastMs }) => leastMs)) + RESTART_SPREAD_MS * (restartCount + 1);
+      Math.min(...bounds.map(({ leastMs }) => leastMs));
+  }
+
+  /** An upper bound for the difference between the stamps that two replicas issue, unless a client moves them ahead. */
+  get clockSpreadMs(): number {
+    const { world, replicas } = this.#options;
+    const spreadMs = this.wallSpreadMs + STAMP_MARGIN_MS;
+    if (world.releaseOf === undefined) return spreadMs;
+    const startCount = replicas.reduce((sum, { startCount }) => sum + Math.max(0, startCount - 1), 1);
+    return spreadMs + LAST_RELEASE_SKIP_MS * startCount;
   }
 
   /** Schedules all faults. */
