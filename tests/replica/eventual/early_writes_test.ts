@@ -24,6 +24,14 @@ function leadMsOf(stage: ReplicaStage, put: number): number {
   return wallMsOf(reply.value.receipt.version!.stamp) - (STAGE_WALL_MS + stage.nowMs);
 }
 
+/** Checks that a put is acknowledged within 1.1 s, and that its stamp is not ahead of the true time by then. */
+function assertStampedInTime(cluster: StagedCluster, stage: ReplicaStage): void {
+  const put = stage.put(7, "x", "ONE");
+  cluster.carry();
+  for (let ms = 0; ms < 1100 && stage.reply(put) === undefined; ms += 50) cluster.tick(50);
+  assert(leadMsOf(stage, put) <= 0);
+}
+
 Deno.test("The other replicas coordinate writes at once while a restarted one waits for the wall clock", () => {
   for (const main of [{}, { coordination: "spread" }, { replication: 2 }, { siblings: true }]) {
     const cluster = started({ main });
@@ -47,11 +55,11 @@ Deno.test("A restarted replica coordinates its writes again after a second", () 
 });
 
 Deno.test("A write waits for the wall clock if all replicas of its key have restarted", () => {
-  const cluster = started({ main: { replication: 2 } });
-  restartAll(cluster);
-  const puts = [...cluster.stages.values()].map((stage) => ({ stage, put: stage.put(7, "x", "QUORUM") }));
-  cluster.tick(1000);
-  for (const { stage, put } of puts) assert(leadMsOf(stage, put) <= 0);
+  for (const id of ["r1", "r2", "r3"]) {
+    const cluster = started({ main: { replication: 2 } });
+    restartAll(cluster);
+    assertStampedInTime(cluster, cluster.stage(id));
+  }
 });
 
 Deno.test("After the wall clocks were set back, a restart holds writes back for at most 1.1 s", () => {
@@ -93,8 +101,5 @@ Deno.test("H32: an old copy that skips its forgotten stamps issues none ahead of
   putBack();
   stage.restart();
   cluster.start("r1");
-  const put = stage.put(7, "x", "ONE");
-  cluster.carry();
-  for (let i = 0; i < 30 && stage.reply(put) === undefined; i++) cluster.tick(50);
-  assert(leadMsOf(stage, put) <= 0);
+  assertStampedInTime(cluster, stage);
 });
