@@ -3,7 +3,9 @@
  * replicas. A history is recorded during a run or read from a file (`histories.md`).
  * @module
  */
-import { AFTER_STAMP_AHEAD_MS } from "../../protocol/limits.ts";
+
+/** The library moves stamps at most this far ahead of the clocks, as `guarantees.md` promises. */
+const LIBRARY_LEAD_MS = 2500;
 
 /** The part of `clockSpreadMs` that allows for clients that move stamps ahead of the clocks, unseen by the history. */
 export const UNSEEN_LEAD_MS = 1100;
@@ -14,7 +16,7 @@ export const UNSEEN_LEAD_MS = 1100;
  */
 export function libraryLeadMs(operations: readonly Operation[]): number {
   const hasUnknownWrite = operations.some(({ op, outcome }) => op !== "get" && outcome === "info");
-  return hasUnknownWrite ? AFTER_STAMP_AHEAD_MS : UNSEEN_LEAD_MS;
+  return hasUnknownWrite ? LIBRARY_LEAD_MS : UNSEEN_LEAD_MS;
 }
 
 /** Identifies a version of a key. */
