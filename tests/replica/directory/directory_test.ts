@@ -1,5 +1,6 @@
 /** Tests of `src/replica/directory/`: when a directory counts, and what it makes of its past. @module */
 import { assert, assertEquals } from "@std/assert";
+import { WAIT_MS_MAX } from "../../../src/replica/core/clock.ts";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import { decodeLayout, highestRun } from "../../../src/placement/layout.ts";
 import { FILLED_KEY, LINEAGE_KEY } from "../../../src/placement/store_keys.ts";
@@ -114,7 +115,7 @@ Deno.test("H32: an old copy gives greater stamps than each peer has seen", () =>
   const r1 = founder();
   for (const [peer, aheadMs] of [["r2", 5000], ["r3", 9000]] as const) {
     const ceiling = stampOf(STAGE_WALL_MS + aheadMs);
-    r1.hear(peer, { known_start: { ...WENT_BACK.known_start, ceiling } }).put(7, peer);
+    r1.hear(peer, { known_start: { ...WENT_BACK.known_start, ceiling } }).after(WAIT_MS_MAX).put(7, peer);
     assert(r1.held(7)[0]!.stamp > ceiling);
   }
 });
@@ -157,10 +158,10 @@ Deno.test("H32: the furthest point of a peer is remembered until the peer has ch
 Deno.test("H32: after a restart, siblings have another origin until the keys are compared", () => {
   const r1 = founder(table("r1 r2 r3", { siblings: true }));
   r1.put(1, "a");
-  r1.restarted().hear("r2 r3").put(2, "b");
+  r1.restarted().after(WAIT_MS_MAX).hear("r2 r3").put(2, "b");
   assertEquals([1, 2].map((key) => r1.held(key)[0]!.origin === "r1.e1"), [true, false]);
   const only = founder(table("r1 r2", { siblings: true, partitioner: "byte-ordered", replication: 1 }));
-  only.restarted().put(1, "a");
+  only.restarted().after(WAIT_MS_MAX).put(1, "a");
   only.hear("r2").put(2, "b");
   assertEquals([1, 2].map((key) => only.held(key)[0]!.origin === "r1.e1"), [false, true]);
 });
