@@ -1,6 +1,6 @@
 /** The entry point of the `quartet` command. @module */
 import { preserveNohup } from "./src/cli/nohup.ts";
-import { keepDebuggerClosed } from "./src/cli/debugger.ts";
+import { ignoreDebugSignal, keepDebuggerClosed } from "./src/cli/debugger.ts";
 import { checkDeno } from "./src/cli/deno_version.ts";
 
 checkDeno({ runsReplicas: Deno.args[0] === "replica" });
@@ -10,7 +10,8 @@ checkDeno({ runsReplicas: Deno.args[0] === "replica" });
 // killing the process.
 if (Deno.args[0] !== "replica") preserveNohup();
 else if (Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => {});
-keepDebuggerClosed();
+if (Deno.args[0] === "replica") ignoreDebugSignal();
+else keepDebuggerClosed();
 
 // Report a failure if the event loop runs empty before the command is done. Otherwise Deno would exit with 0 when
 // the command waits for something that can no longer happen. A top-level `await` would detect that, but the bundle

@@ -1,7 +1,7 @@
 /** `deno task cluster`: `quartet replica --local` under the name, and with the exit codes, of a task. @module */
 import "../src/cli/nohup.ts";
 import { join } from "@std/path";
-import { keepDebuggerClosed } from "../src/cli/debugger.ts";
+import { ignoreDebugSignal } from "../src/cli/debugger.ts";
 import { checkDeno } from "../src/cli/deno_version.ts";
 import { ClusterFileError, localCommand } from "../src/cli/local/local_command.ts";
 import { LOCAL_FLAGS } from "../src/cli/local/help.ts";
@@ -13,7 +13,7 @@ import { ROOT } from "./repository.ts";
 
 if (import.meta.main) {
   checkDeno({ runsReplicas: true });
-  keepDebuggerClosed();
+  ignoreDebugSignal();
   try {
     const given = parseArguments(Deno.args, LOCAL_FLAGS);
     refuseRepeatedList(given, "accept-loss");

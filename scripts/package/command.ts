@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { keepDebuggerClosed } from "../../src/cli/debugger.ts";
+import { ignoreDebugSignal, keepDebuggerClosed } from "../../src/cli/debugger.ts";
 import { runArguments } from "../../src/cli/local/program.ts";
 import { findDeno, missingDeno } from "./find_deno.ts";
 
@@ -38,9 +38,12 @@ child.on("error", (error) => {
 // Windows, `kill` would end the child at once.
 process.on("SIGINT", () => process.platform === "win32" || child.kill("SIGINT"));
 for (const signal of ["SIGTERM", "SIGHUP"] as const) process.on(signal, () => child.kill(signal));
-// Without a listener, Node would open its debugger. Passing the signal on would kill a replica on Deno 2.8.
+// Without a listener, Node would open its debugger.
 if (process.platform !== "win32") process.on("SIGUSR1", () => {});
-if ("Deno" in globalThis) keepDebuggerClosed();
+if ("Deno" in globalThis) {
+  if (process.argv[2] === "replica") ignoreDebugSignal();
+  else keepDebuggerClosed();
+}
 child.on("exit", (code, signal) => {
   if (signal === null) process.exit(code ?? 1);
   process.removeAllListeners(signal);

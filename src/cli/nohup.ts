@@ -7,6 +7,7 @@
  * @module
  */
 import { attempt } from "../base/attempt.ts";
+import { ifPermitted } from "../base/permission.ts";
 
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2 } as const;
 const SIG_IGN = 1n;
@@ -31,10 +32,10 @@ export function ignoresSignal(pid: number | "self", name: keyof typeof SIGNAL_NU
 export function preserveNohup(): void {
   if (!IS_UNDER_NOHUP) return;
   preserveIgnoredInterrupt();
-  // Add a listener first, because Deno installs its signal handler only once, and so will not undo `ignoreHangup`
+  // Add a listener first, because Deno installs its signal handler only once, and so will not undo `ignoreSignal`
   // later. If libc cannot be loaded, the listener still keeps SIGHUP from ending this process.
   Deno.addSignalListener("SIGHUP", doNothing);
-  attempt(ignoreHangup);
+  ignoreSignal(SIGNAL_NUMBERS.SIGHUP);
 }
 
 /**
@@ -48,13 +49,17 @@ export function preserveIgnoredInterrupt(): void {
 function doNothing(): void {}
 
 /**
- * Sets SIGHUP to be ignored, so that child processes ignore it too. Calls libc, because Deno has no API for this.
+ * Sets a signal to be ignored, so that child processes ignore it too. Calls libc, because Deno has no API for this, and
+ * does nothing if libc cannot be loaded.
  *
  * Starting each child through `nohup` or `sh` is no alternative: that would change the child's streams or
  * environment, and the exit code if the child cannot be run.
  */
-function ignoreHangup(): void {
-  const libc = Deno.dlopen("libc.so.6", { signal: { parameters: ["i32", "usize"], result: "usize" } });
-  libc.symbols.signal(SIGNAL_NUMBERS.SIGHUP, SIG_IGN);
-  libc.close();
+export function ignoreSignal(number: number): void {
+  ifPermitted({ name: "ffi" }, () => {
+    const name = Deno.build.os === "darwin" ? "libSystem.B.dylib" : "libc.so.6";
+    const libc = Deno.dlopen(name, { signal: { parameters: ["i32", "usize"], result: "usize" } });
+    libc.symbols.signal(number, SIG_IGN);
+    libc.close();
+  });
 }

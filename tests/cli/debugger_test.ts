@@ -1,4 +1,4 @@
-/** `cluster/start/signals_test.ts` tries a replica on a Deno that opens the debugger itself. @module */
+/** `cluster/start/signals_test.ts` shows that a replica ignores the signal. @module */
 import { assertEquals } from "@std/assert";
 import { opensDebugger } from "../../src/cli/debugger.ts";
 import { unless } from "../harness/abilities.ts";

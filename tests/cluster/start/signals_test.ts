@@ -1,14 +1,14 @@
 /** Tests of SIGTERM, SIGINT and SIGHUP, and of a replica with a disk error. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { opensDebugger } from "../../../src/cli/debugger.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { isDefinite } from "../../../src/protocol/failure.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
-import { unless, whyNoProgram } from "../../harness/abilities.ts";
+import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { clusterTest, LocalCluster, runCommand } from "../../harness/processes.ts";
+import { clusterTest, LocalCluster } from "../../harness/processes.ts";
 
 const STOPPED_WITHIN_MS = 3000;
+const SIGUSR1_BIT = 1n << 9n;
 
 for (const signal of ["SIGTERM", "SIGINT"] as const) {
   clusterTest(
@@ -183,22 +183,16 @@ Deno.test({
 });
 
 clusterTest(
-  unless(
-    opensDebugger(Deno.version.deno) ? await whyNoProgram("ss") : "this Deno opens no debugger on a signal",
-    "After SIGUSR1 a replica serves on, and keeps no debugger open",
-  ),
+  unless(WHY_NOT_LINUX, "A replica ignores SIGUSR1, and so opens no debugger"),
   { replicas: 1 },
   async (cluster) => {
     const pid = cluster.pid("r1");
-    const debuggerPort = new RegExp(`:9229 .*pid=${pid},`);
     // Deno begins to listen for the signal half a second after its start.
     for (const endMs = performance.now() + 1000; performance.now() < endMs;) {
       Deno.kill(pid, "SIGUSR1");
       await cluster.expectExit("put 7 hello");
     }
-    await eventually(async () => !debuggerPort.test((await runCommand("ss", ["-ltnp"])).stdout), {
-      withinMs: 10_000,
-      what: "the debugger is closed",
-    });
+    const [, mask] = /^SigIgn:\s*(\w+)/m.exec(await Deno.readTextFile(`/proc/${pid}/status`))!;
+    assert(BigInt(`0x${mask}`) & SIGUSR1_BIT, `the ignored signals are ${mask}`);
   },
 );
