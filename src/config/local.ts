@@ -1,7 +1,7 @@
 /**
  * Tells apart the local clusters that `quartet replica --local` starts. On a shared machine, these clusters have
  * the same name, replica ids and default ports. So each replica also sends a mark in its hello, which names the
- * cluster's owner and cluster file. The mark only prevents mistakes; it takes a secret to keep other users out.
+ * cluster's owner and cluster file. The mark only prevents mistakes; `host/admission.ts` or a secret keeps others out.
  *
  * @module
  */

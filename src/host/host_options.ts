@@ -7,6 +7,7 @@ import type { ActiveFault } from "../protocol/fault.ts";
 import type { Listing } from "../replica/configuration/lone_file.ts";
 import type { ConfigurationStart } from "../replica/configuration/stored.ts";
 import type { HostNews } from "../replica/core/event.ts";
+import type { ConnectionCheck } from "../transport/transport_options.ts";
 
 /** Options of `Host.start`. */
 export interface HostOptions {
@@ -17,6 +18,8 @@ export interface HostOptions {
   readonly id: ReplicaId;
   readonly dataDirectory: string;
   readonly listen?: Listen;
+  /** Checks each new connection on both ports; see `Admission`. */
+  readonly checkConnection?: ConnectionCheck | undefined;
   readonly log: Log & { readonly droppedCount?: number };
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];

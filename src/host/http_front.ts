@@ -20,7 +20,7 @@ import type { HostOptions } from "./host_options.ts";
 const START_WAIT_MS = 2000;
 
 /** What the front needs from its host. */
-interface HttpFrontOptions extends Pick<HostOptions, "config" | "id" | "log" | "halt"> {
+interface HttpFrontOptions extends Pick<HostOptions, "config" | "id" | "log" | "halt" | "checkConnection"> {
   /** The address to listen on; by default, the replica's HTTP address in the configuration. */
   readonly place: HostAndPort | undefined;
   readonly connectionsMax: number;
@@ -58,6 +58,7 @@ export class HttpFront {
     const warningLog = new WarningLog(log, () => performance.now());
     this.#server = await HttpServer.start({
       place: this.#options.place ?? place,
+      checkConnection: this.#options.checkConnection,
       refusal,
       halt,
       connectionsMax,

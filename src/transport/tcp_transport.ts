@@ -55,6 +55,8 @@ const ACCEPT_PAUSE_MS = 50;
  * in a row, so that a lasting error cannot use a whole core.
  */
 const FAILURES_PER_PAUSE = 256;
+/** How long a connection that was not admitted stays open, so that the other side can read why. */
+const REFUSAL_LINGER_MS = 200;
 
 /**
  * When TLS is switched on, the cluster's links do not all reconnect at once. They are spread over this many time slots,
@@ -101,6 +103,8 @@ export class TcpTransport {
   /** The value of the setting `tls` that was last applied to the links. */
   #tls = "";
   #nextRequestId = 1;
+  /** The number of open connections that were not admitted. */
+  #keptOutCount = 0;
   #isStopping = false;
 
   private constructor(options: TransportOptions, listener: Deno.TcpListener) {
@@ -366,6 +370,9 @@ export class TcpTransport {
   }
 
   #admit(socket: Deno.TcpConn): void {
+    // Check this before the limits, so that no connection is closed to make room for one that is refused.
+    const refusal = this.#options.checkConnection?.({ remote: socket.remoteAddr, local: socket.localAddr });
+    if (refusal !== undefined) return this.#track(this.#keepOut(socket, refusal));
     const { socketsMax = 2 * this.#room.usualMax + CONNECTIONS_BEYOND_MAX } = this.#options;
     if (this.#isStopping || this.#connections.size + this.#lingering.size >= socketsMax) {
       return this.#turnAway(socket);
@@ -396,6 +403,27 @@ export class TcpTransport {
     const line = encodeText(`${encodeReply(null, fail(this.#room.fullFailure))}\n`);
     // One short line fits in any socket buffer. An error means that the connection is broken.
     socket.write(line).catch(() => {}).finally(() => socket.close());
+  }
+
+  /**
+   * Sends the refusal in place of the hello, and like `#turnAway` never reads. The line has the hello's field `local`,
+   * from which a client learns that it has reached another local cluster than its own.
+   */
+  async #keepOut(socket: Deno.TcpConn, refusal: Failure): Promise<void> {
+    this.counters.refused++;
+    const fields = {
+      ...JSON.parse(encodeReply(null, fail(refusal))),
+      local: this.#options.config.local?.mark,
+    };
+    const mayLinger = this.#keptOutCount < this.#beyondMax;
+    this.#keptOutCount++;
+    await socket.write(encodeText(`${JSON.stringify(fields)}\n`)).then(() => socket.closeWrite()).catch(
+      () => {},
+    );
+    // Wait before closing, because unread input makes `close` reset the connection, and `nc` then prints nothing.
+    if (mayLinger) await new Promise((resolve) => setTimeout(resolve, REFUSAL_LINGER_MS));
+    this.#keptOutCount--;
+    socket.close();
   }
 
   async #serve(connection: InboundConnection, isFull: boolean): Promise<void> {

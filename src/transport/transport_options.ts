@@ -13,6 +13,15 @@ import type { OldSecretUsers } from "./secret_users.ts";
 import type { SecureContext } from "./tls/stream.ts";
 import type { Repeat } from "./repeat.ts";
 
+/** The two addresses of an accepted connection. */
+export interface ConnectionEnds {
+  readonly remote: { readonly hostname: string; readonly port: number };
+  readonly local: { readonly hostname: string; readonly port: number };
+}
+
+/** Returns why a new connection is refused, or undefined to admit it. */
+export type ConnectionCheck = (ends: ConnectionEnds) => Failure | undefined;
+
 /** The options of a transport, including its callbacks to the host. */
 export interface TransportOptions {
   readonly config: ClusterConfig;
@@ -28,6 +37,8 @@ export interface TransportOptions {
    * serving, so that no peer relies on it.
    */
   readonly peerRefusal?: Failure;
+  /** By default every connection is admitted. */
+  readonly checkConnection?: ConnectionCheck | undefined;
   /** Injected faults, if the configuration allows them. Requires: `onFaults` is called after each change. */
   readonly faults?: LineFaults;
   /** The scheduler that decides which client's request starts next. By default the transport creates one. */
@@ -81,7 +92,7 @@ export interface TransportCounters {
   dropped: number;
   /** Messages from peers that this version could not parse. */
   skipped: number;
-  /** Refused hellos, and connections beyond the limit, except those of accepted peers. */
+  /** Refused hellos and accounts, and connections beyond the limit, except those of accepted peers. */
   refused: number;
   /** Connections closed because this replica held too much memory for clients. */
   evicted: number;

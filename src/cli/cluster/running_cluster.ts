@@ -29,9 +29,11 @@ export interface RunningCluster {
   readonly place: HostAndPort;
   /**
    * Whether the server counts as a service: it runs under this account or a system account, or has accepted our
-   * secret. Replicas that this account has started with `quartet replica --local` are not services.
+   * secret. Replicas that were started with `quartet replica --local` are not services.
    */
   readonly isService: boolean;
+  /** Set if the server belongs to a local cluster. */
+  readonly mark?: LocalMark | undefined;
   /** Set if the server did not answer the handshake. A silent server is reported only if it is a service. */
   readonly isSilent?: true;
   /**
@@ -40,7 +42,6 @@ export interface RunningCluster {
    */
   readonly known?: {
     readonly cluster: string;
-    readonly mark?: LocalMark | undefined;
     readonly members: readonly ReplicaAddress[];
   };
 }
@@ -69,19 +70,23 @@ export async function findServicePorts(localPaths: readonly string[]): Promise<n
 
 /**
  * Finds the service (see `RunningCluster.isService`) on the lowest default port. If there is no service, finds the
- * server on the lowest default port that answers.
+ * server on the lowest default port that answers. The local cluster of another account comes last.
  */
 export async function findRunningCluster(search: PortSearch): Promise<RunningCluster | undefined> {
   const all = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, search, ANSWER_MS)));
   const found = all.filter((each) => each !== undefined);
   const services = found.filter(({ isService }) => isService);
   const [first] = services;
-  if (first === undefined) return found[0];
+  if (first === undefined) return found.find(({ mark }) => !isOfOtherAccount(mark)) ?? found[0];
   if (!first.isSilent) return first;
   // The first service has not answered the handshake. Use another service that lists the silent port as a member of its
   // cluster, or else try the silent port again with the full timeout.
   const peer = services.find(({ known }) => known?.members.some(({ port }) => port === first.place.port));
   return peer ?? await look(first.place, search, search.timeoutMs) ?? first;
+}
+
+export function isOfOtherAccount(mark: LocalMark | undefined): boolean {
+  return mark !== undefined && mark.account !== ownAccount();
 }
 
 /**
@@ -97,30 +102,32 @@ async function look(
   timeoutMs: number,
 ): Promise<RunningCluster | undefined> {
   let isService = servicePorts.includes(place.port);
+  let mark: LocalMark | undefined;
   const onHello = ({ local }: Sender): void => {
-    if (local !== undefined && local.account === ownAccount()) isService = false;
+    mark = local;
+    if (local !== undefined) isService = false;
   };
   let connection: Connection;
   try {
     connection = await Connection.open({ ...place, ...credentials, timeoutMs, onHello });
   } catch (cause) {
     if (!(cause instanceof ConnectError)) throw cause;
-    if (cause.failure !== undefined) return { place, isService };
+    if (cause.failure !== undefined) return { place, isService, mark };
     const isSilent = isService && (cause.kind === "timeout" || await acceptsConnections(place));
     return isSilent ? { place, isService, isSilent } : undefined;
   }
-  const { cluster, local: mark } = connection.hello;
+  const { cluster } = connection.hello;
   isService ||= isOfService(connection.hello, credentials);
   const result = await connection.request({ op: "status" }, { timeoutMs })
     .finally(() => connection.close());
-  if (!result.ok || result.value.kind !== "status") return { place, isService };
+  if (!result.ok || result.value.kind !== "status") return { place, isService, mark };
   const { id, peers } = result.value.status;
   const members = [
     { id, ...place },
     ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) })),
   ];
   members.sort((a, b) => a.id < b.id ? -1 : 1);
-  return { place, isService, known: { cluster, mark, members } };
+  return { place, isService, mark, known: { cluster, members } };
 }
 
 /**

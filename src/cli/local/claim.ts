@@ -24,6 +24,7 @@ import {
   isNewCluster,
   leftoverText,
   replicaDirectories,
+  startsInsecure,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
 import { newestStored } from "./newest_stored.ts";
@@ -164,7 +165,9 @@ function secondClusterProblem({ config, configFile, dataDirectory }: ClusterSetu
   return byHand && `${running} (process ${byHand.pid}); ${way}`;
 }
 
-function openProblem({ config, configFile, isPrivate }: ClusterSetup): string | undefined {
+function openProblem(setup: ClusterSetup): string | undefined {
+  if (startsInsecure(setup)) return undefined;
+  const { config, configFile, isPrivate } = setup;
   const open = openAddressProblem(config);
   if (open === undefined || (isPrivate && isOnLoopback(config))) return undefined;
   return `${open}; all replicas run on this machine: set addresses such as 127.0.0.1 in ${

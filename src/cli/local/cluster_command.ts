@@ -95,7 +95,12 @@ async function control(
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
     if (setup.isPrivate && config.secret === undefined) {
-      throw new Error(`the running cluster is open; stop it first: ${clusterCommand} stop`);
+      throw new Error(`the running cluster has no secret; stop it first: ${clusterCommand} stop`);
+    }
+    if (setup.isInsecure) {
+      throw new Error(
+        `a running cluster keeps the flags of its start; leave out --insecure, or stop it first: ${clusterCommand} stop`,
+      );
     }
     if (file.configFile !== configFile) {
       writeNote(`the cluster in ${shortPath(dataDirectory)} was started from ${file.configFile}`);

@@ -21,6 +21,7 @@ export const LOCAL_FLAGS: Flags = {
   binary: { value: "FILE", help: "run the replicas with this compiled quartet" },
   from: { value: "FILE", help: "make a new cluster with the keyspaces and settings of this backup" },
   private: { help: "give the cluster a secret that only you can read; later starts keep it" },
+  insecure: { help: "let every account of this machine use the cluster, until it stops" },
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },
   rebuild: { help: "with restart: set the data aside and refill the replica from the others" },

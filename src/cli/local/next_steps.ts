@@ -6,9 +6,10 @@
 import { join } from "@std/path";
 import { placeText } from "../../config/cluster.ts";
 import { findRecord, SECRET_FILE } from "../../config/file/local_record.ts";
+import { admissionNote } from "../../host/admission.ts";
 import { WIRE_PORT } from "../cluster/new_file.ts";
 import type { Claim } from "./claim.ts";
-import type { ClusterSetup } from "./data_directory.ts";
+import { type ClusterSetup, startsInsecure } from "./data_directory.ts";
 import { isListingCostly } from "./os_process.ts";
 import { portHolderText } from "./other_cluster.ts";
 import { placesOf } from "./ports.ts";
@@ -56,11 +57,8 @@ export function privateSecretFile({ config, configFile }: ClusterSetup): string 
 }
 
 function accessLines(setup: ClusterSetup): string[] {
-  if (setup.config.secret === undefined) {
-    return [
-      "Every account on this machine can read and change this cluster; to prevent that, start it with --private.",
-    ];
-  }
+  const note = admissionNote(setup.config, { isInsecure: startsInsecure(setup) });
+  if (note !== undefined) return [`${note.text[0]!.toUpperCase()}${note.text.slice(1)}.`];
   const file = privateSecretFile(setup);
   return file === undefined
     ? []

@@ -10,33 +10,16 @@ import { ROOT } from "../../../scripts/repository.ts";
 import { Random } from "../../../src/base/random.ts";
 import { findCluster } from "../../../src/cli/local/data_directory.ts";
 import { requiredInCi, whyNoProgram } from "../../harness/abilities.ts";
+import { asRoot, commandAs, install } from "../../harness/accounts.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { LoneMachine } from "../../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../../harness/namespaces.ts";
-import { binaryUnderTest, type CommandResult, runCommand } from "../../harness/processes.ts";
+import type { CommandResult } from "../../harness/processes.ts";
 
 const ACCOUNTS = Number(Deno.env.get("QUARTET_CLASS_ACCOUNTS") ?? 2);
 const SECONDS = Number(Deno.env.get("QUARTET_CLASS_SECONDS") ?? 0);
 const FIRST_UID = 61_000;
 const STEPS = ["put", "kill", "restart", "create", "stop", "log out"] as const;
-
-async function asRoot(script: string, ...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await runCommand("sh", ["-ec", script, "sh", ...args]);
-  assertEquals(code, 0, stderr);
-  return stdout;
-}
-
-/** Installs Deno and the shipped program where all accounts can run them. */
-async function install(machine: LoneMachine): Promise<void> {
-  const shipped = binaryUnderTest();
-  await asRoot(
-    `chmod 755 "$1"; cp "$2" "$1/deno"
-    if [ -n "$3" ]; then cp "$3" "$1/quartet"; else "$2" task compile --script --output "$1/quartet"; fi`,
-    machine.directory,
-    Deno.execPath(),
-    shipped ?? "",
-  );
-}
 
 /** Every second student has a clone, and the others have the shipped program. Every third cluster is private. */
 class Student {
@@ -155,13 +138,7 @@ class Student {
   }
 
   #command(line: string): string[] {
-    const uid = FIRST_UID + this.index;
-    return [
-      ...["setpriv", `--reuid=${uid}`, `--regid=${uid}`, "--clear-groups"],
-      ...["env", "-u", "QUARTET_BINARY", "-u", "QUARTET_BUNDLE", "-u", "DENO_COVERAGE_DIR", "SHELL=/bin/sh"],
-      ...[`HOME=${this.home}`, `DENO_DIR=${this.home}/deno`, `PATH=${this.machine.directory}:/usr/bin:/bin`],
-      ...["sh", "-c", line],
-    ];
+    return commandAs({ machine: this.machine, uid: FIRST_UID + this.index, home: this.home }, line);
   }
 }
 
