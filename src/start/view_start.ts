@@ -28,6 +28,8 @@ const WIRE_PORT_OFFSET = 10_000;
 const KEYSPACE = "kv";
 const CLUSTER = "view";
 
+type Variables = Pick<ReadonlyMap<string, string>, "get">;
+
 /** The startup options of a replica that has no cluster file. */
 export interface ViewStart {
   readonly config: ClusterConfig;
@@ -94,7 +96,7 @@ export function parseView(
 }
 
 /** The value of a variable, without the spaces and the carriage return that an env file may add. */
-function wordOf(env: ReadonlyMap<string, string>, name: string): string {
+function wordOf(env: Variables, name: string): string {
   return (env.get(name) ?? "").trim();
 }
 
@@ -187,7 +189,7 @@ function placeAt(name: string, text: string, host: string, port: string): Result
 }
 
 /** Parses a variable that turns something on. It is off if it is not set. */
-export function isSwitchedOn(env: ReadonlyMap<string, string>, name: string): Result<boolean, string> {
+export function isSwitchedOn(env: Variables, name: string): Result<boolean, string> {
   const text = wordOf(env, name);
   const isOn = ["true", "1"].includes(text);
   if (isOn || ["false", "0", ""].includes(text)) return ok(isOn);
