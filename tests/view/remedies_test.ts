@@ -42,6 +42,42 @@ Deno.test("While a member is silent, no replica is rebuilt that may only be ahea
   }
 });
 
+/** The causes and commands that name `--rebuild`. */
+function rebuildAdvice(asked: readonly string[], statuses: readonly Status[]): string[] {
+  const { causes, remedies = [] } = healthOf(asked, statuses);
+  const advice = [...causes.map(({ remedy = "" }) => remedy), ...remedies.map(({ command }) => command)];
+  return advice.filter((each) => each.includes("--rebuild"));
+}
+
+Deno.test("A replica that has missed the first change makes no stray of another while a member is silent", () => {
+  const { causes } = healthOf(["r1", "r2", "r3"], [statusOf("r1", 3, { identity: "a" }), statusOf("r3", 3)]);
+  assertEquals(causes.map(({ kind }) => kind), ["down"]);
+});
+
+Deno.test("While a member is silent, status picks no side among clusters or configurations", () => {
+  const differences: Record<string, (side: string) => Partial<Status>> = {
+    stray: (side) => ({ identity: side }),
+    fork: (side) => ({ identity: "a", configuration: { number: 2, hash: side } }),
+  };
+  for (const [kind, fieldsOf] of Object.entries(differences)) {
+    const all = ["r1", "r2", "r3", "r4"].map((id) => statusOf(id, 4, fieldsOf(id === "r3" ? "b" : "a")));
+    const ids = all.map(({ id }) => id);
+    assertEquals(rebuildAdvice(ids, all).length, 2, "with all answers, the cause and a remedy name it");
+    const answered = all.slice(0, 3).map((status) => ({
+      ...status,
+      peers: status.peers.map((peer) => ({ ...peer, alive: peer.id !== "r4" })),
+    }));
+    // The client's cluster file need not list the silent member.
+    for (const asked of [ids, ids.slice(0, 3)]) {
+      assertEquals(rebuildAdvice(asked, answered), []);
+      const { causes: [cause], remedies } = healthOf(asked, answered);
+      assertEquals([cause!.kind, cause!.replicas], [kind, ["r1", "r2", "r3"]]);
+      assertMatch(cause!.remedy!, /^first start r4/);
+      assertEquals(remedies![0]!.on, ["r4"]);
+    }
+  }
+});
+
 Deno.test("Of two configurations on as many replicas, the one that was started last is the fork", () => {
   const side = (id: string, uptime_ms: number): Status =>
     statusOf(id, 2, { identity: "a", configuration: { number: 2, hash: id }, uptime_ms });
@@ -62,7 +98,7 @@ Deno.test("Split groups and forks are the first causes, also on a replica that a
   });
   const { state, causes } = healthOf(["r1", "r2", "r3", "r4"], statuses);
   assertEquals([state, ...causes.map(({ kind }) => kind)], ["failing", "split", "fork", "down", "injected"]);
-  for (const { remedy } of causes.slice(0, 2)) assertMatch(remedy!, /--rebuild$/);
+  for (const { remedy } of causes.slice(0, 2)) assertMatch(remedy!, /^first start r4/);
 });
 
 Deno.test("A new directory that waits for a member that the client does not know may have a wrong file", () => {

@@ -28,7 +28,6 @@ const SKIPPED_GENERATIONS_MAX = 10_000;
 interface MissedRestore {
   readonly group: string;
   readonly generation: number;
-  readonly bases: Bases | undefined;
 }
 
 /** The identity of one member. */

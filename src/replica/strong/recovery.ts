@@ -6,6 +6,7 @@
 import type { Raft } from "../../consensus/raft.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
+import type { Stamp } from "../../versions/stamp.ts";
 import type { GroupOptions } from "./options.ts";
 import { withBase } from "./restored_copies.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
@@ -20,6 +21,7 @@ export class Recovery {
    * this copy however old it is. So the next attempt cancels the exclusion too.
    */
   #overrulesExclusion = false;
+  #comparedStamps: readonly Stamp[] = [];
 
   constructor(member: Member, options: GroupOptions) {
     this.#member = member;
@@ -35,8 +37,10 @@ export class Recovery {
     } else if (hasWaitedForLeader) this.choose();
   }
 
-  choose(): void {
+  /** A restore passes the stamps of the last writes of the copies that it has compared with this one. */
+  choose(comparedStamps: readonly Stamp[] = []): void {
     if (this.#member.awaitsExclusion) return;
+    this.#comparedStamps = comparedStamps;
     this.#member.enter("chosen");
     this.#member.identity.onChosen();
   }
@@ -81,10 +85,11 @@ export class Recovery {
     const { identity, rank } = this.#member;
     const { core: { queue }, seed } = this.#options;
     const generation = identity.generationAt(queue.now.wallMs, seed);
-    // A restore records a *base*, the end of the log from which the group continues. A replica that starts later
-    // with entries beyond the base then keeps its copy. With `--accept-loss` the operator has given up such
-    // entries, so all bases are dropped.
-    const bases = this.#options.acceptsLoss ? undefined : withBase(rank, identity.bases);
+    // A restore records a *base*, which says whose writes the group has. Any other copy is kept when its replica
+    // starts. With `--accept-loss` the operator has given up such copies, so all bases are dropped.
+    const bases = this.#options.acceptsLoss
+      ? undefined
+      : withBase(rank, this.#comparedStamps, identity.bases);
     return { ...identity.record(state, generation), bases };
   }
 }

@@ -58,4 +58,6 @@ export type CopyState =
 export interface Problem {
   readonly reason: string;
   readonly remedy: Remedy | undefined;
+  /** An operator must choose a copy. There is no `remedy` then, because each choice may lose writes. */
+  readonly isChoice?: true;
 }

@@ -7,6 +7,7 @@ import { acceptLoss, type Remedy } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
+import { chooseCopies } from "./copy_choice.ts";
 
 const POLL_MS = 500;
 
@@ -44,6 +45,8 @@ export class Operator {
     const members = this.#replicas.filter(({ isMember }) => isMember);
     const statuses = members.flatMap(({ status }) => status ?? []);
     const remedies = statuses.flatMap(({ remedies = [] }) => remedies);
+    const choices = chooseCopies(statuses);
+    remedies.push(...choices);
     const contradictions = statuses.flatMap(adviceOnContradictions);
     this.#contradictedMs = contradictions.length > 0 ? this.#contradictedMs + POLL_MS : 0;
     const isContradicted = remedies.length === 0 && this.#contradictedMs >= CONTRADICTED_MS;
@@ -51,12 +54,16 @@ export class Operator {
     const isStuck = statuses.some(({ directory }) => directory === "left out") ||
       remedies.some((remedy) => wordsFrom("--restore", remedy).length > 0);
     const loss = remedies.find((remedy) => wordsFrom("--accept-loss", remedy).length > 0);
-    const isAdvised = statuses.length === members.length && (isStuck || loss !== undefined);
+    const isAdvised = statuses.length === members.length &&
+      (isStuck || loss !== undefined || choices.length > 0);
     this.#advisedMs = isAdvised ? this.#advisedMs + POLL_MS : 0;
     if (this.#advisedMs < PATIENCE_MS) return;
     this.#advisedMs = this.#contradictedMs = 0;
     this.#actedMs = this.#world.queue.nowMs;
     this.#onRestoreAll();
+    if (loss === undefined && !isStuck) {
+      return rebuildReplica(members.find(({ id }) => choices[0]!.on!.includes(id))!);
+    }
     if (loss === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
     const replica = members.find(({ id }) => loss.on!.includes(id))!;
     // Pass `--accept-loss` for all keyspaces in a single restart, because a second restart would interrupt the
@@ -76,6 +83,11 @@ export class Operator {
     };
     this.#world.queue.after(POLL_MS, look);
   }
+}
+
+function rebuildReplica(replica: SimReplica): void {
+  replica.crash("wipe");
+  replica.start();
 }
 
 /**

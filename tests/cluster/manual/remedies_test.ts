@@ -149,10 +149,15 @@ async function stopAllAndRestore(site: Site): Promise<void> {
   await site.follow("startWith");
   // The replicas may find that the copies contradict each other, and then ask for a choice.
   const verdict = await eventually(
-    () => site.shell(`${CLIENT} status | grep -E '^healthy|copies of ledger contradict'`),
+    () => site.shell(`${CLIENT} status | grep -E '^healthy|copies of ledger may contradict'`),
     { ...WAITING, what: "the end of the restore" },
   );
-  if (!verdict.startsWith("healthy")) await site.follow("acceptLoss");
+  if (!verdict.startsWith("healthy")) {
+    await site.start(
+      "r1",
+      filledIn("quartet replica --config FILE --id ID --data DIR --accept-loss ledger", "r1"),
+    );
+  }
   await site.expectWell();
 }
 

@@ -249,7 +249,7 @@ Deno.test("A restore does not choose between a keyspace that began again and a c
   story.restart(ALL, { isRestored: true });
   assertMatch(story.get(), /^no_leader/);
   assertMatch(story.cluster.stage("r1").status().reason!, /contradict each other.*another group than .* r3/);
-  assertEquals(lossyAdvice(story), ["locks goes on from the copy of r1"]);
+  assertEquals(lossyAdvice(story), []);
   story.cluster.restart("r1", { acceptLoss: ["locks"] });
   story.cluster.tick(10_000);
   assertMatch(story.get(), /^value new/);
@@ -320,7 +320,7 @@ Deno.test("A copy that comes late for a restore is kept if the restored group is
   const { from, to, message } = appendOfPut(story);
   const late = story.cluster.stage(to);
   const [before] = late.status().groups!;
-  // Within one group, such a base would prove that the restore has every entry of the copy.
+  // The term and the index of a base prove nothing.
   const bases = [{ generation: 0, term: 99, index: 999 }];
   late.deliver(from, { ...message, group: "other", generation: 1, bases });
   late.tick();
@@ -498,7 +498,7 @@ Deno.test("H32: a restore that an alarm and a crash have interrupted does not ma
   disk.isHeld = false;
   putBackNewer();
   story.restart(ALL, { isRestored: true });
-  assertMatch(story.cluster.stage("r3").status().reason ?? "", /has later entries/);
+  assertMatch(ALL.map((id) => story.cluster.stage(id).status().reason).join(), /may lack writes of r3/);
 });
 
 Deno.test("H32: a copy that an earlier restore went on without warns of the loss of every write that it lacks", () => {
@@ -514,8 +514,9 @@ Deno.test("H32: a copy that an earlier restore went on without warns of the loss
   for (const id of ALL) story.cluster.crash(id);
   putBackLonger();
   story.restart(ALL, { isRestored: true });
-  assertMatch(story.get(), /^value between the restores/);
-  assertMatch(story.cluster.stage("r3").status().reason ?? "", /lose every write that this copy lacks/);
+  assertMatch(story.get(), /^no_leader/);
+  const { reason = "" } = story.cluster.stage("r1").status();
+  assertMatch(reason, /may lack writes of r3.*lose every write that this copy lacks/);
 });
 
 /**
@@ -555,7 +556,7 @@ for (const values of [["one"], ["one", "two", "three"]]) {
   });
 }
 
-Deno.test("H32: a late copy is kept if a restore went on from another write with the same term and index", () => {
+Deno.test("H32: a second restore asks if the first went on from another write with the same term and index", () => {
   const story = twoHistories(["one", "two"]);
   const { cluster } = story;
   const putBackNewer = cluster.stage("r1").copyDirectory();
@@ -565,7 +566,7 @@ Deno.test("H32: a late copy is kept if a restore went on from another write with
   for (const id of ALL) cluster.crash(id);
   putBackNewer();
   story.restart(ALL, { isRestored: true });
-  assertMatch(cluster.stage("r1").status().reason ?? "", /restored without the copy of r1/);
+  assertMatch(ALL.map((id) => cluster.stage(id).status().reason).join(), /may lack writes of r1/);
 });
 
 Deno.test("H32: a restore ends although an alarm comes during its write, which the disk refuses", () => {

@@ -51,10 +51,9 @@ export function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "i
 }
 
 /** The writes that a log still has, oldest first. */
-export function keptWrites(log: RaftLog<Command>): { readonly index: number; readonly stamp: Stamp }[] {
-  const first = log.begin.index + 1;
-  return log.entriesFrom(first).flatMap(({ command }, at) =>
-    command !== undefined && "stamp" in command ? [{ index: first + at, stamp: command.stamp }] : []
+export function keptWrites(log: RaftLog<Command>): { readonly term: number; readonly stamp: Stamp }[] {
+  return log.entriesFrom(log.begin.index + 1).flatMap(({ term, command }) =>
+    command !== undefined && "stamp" in command ? [{ term, stamp: command.stamp }] : []
   );
 }
 
