@@ -15,13 +15,15 @@ import { endOf } from "../../placement/store_pages.ts";
 import type { StoreReader } from "../../ports.ts";
 import type { Offers } from "../repair/offers.ts";
 
-/** The limits on what the audit reads at a time: in one tick, or after one answer of a peer. */
+/** The limits on what the audit reads in one step. */
 const PAGE = { countMax: 2048, bytesMax: 2 * 1024 * 1024, passedMax: 2048, mayShare: true };
 
 interface AuditOptions {
   readonly selfId: ReplicaId;
   readonly store: StoreReader;
   readonly offers: Offers;
+  /** The time of the present step. */
+  readonly nowMs: () => number;
   /** The eventual keyspaces that are being handed over. */
   readonly keyspaces: readonly Keyspace[];
   /** The peers that the step waits for. All other peers are gone or silent, and are offered no records. */
@@ -33,6 +35,8 @@ export class Audit {
   readonly #unread: Keyspace[];
   /** Where the scan of the first unread keyspace goes on. */
   #next: ByteString | undefined;
+  /** What is left of `PAGE` in the step at `atMs`. */
+  #budget = { atMs: -Infinity, left: { ...PAGE } };
 
   constructor(options: AuditOptions) {
     const { selfId, keyspaces, offers } = options;
@@ -62,9 +66,11 @@ export class Audit {
   }
 
   tick(): void {
-    const { offers } = this.#options;
-    // Use one budget for all keyspaces, so that a single tick can read many small keyspaces.
-    const left = { ...PAGE };
+    const { offers, nowMs } = this.#options;
+    // Use one budget for the whole step. A tick can then read many small keyspaces, and several answers that arrive
+    // together do not read a page each.
+    if (this.#budget.atMs !== nowMs()) this.#budget = { atMs: nowMs(), left: { ...PAGE } };
+    const { left } = this.#budget;
     while (this.#unread.length > 0 && !offers.isBacklogged && left.countMax > 0 && left.bytesMax > 0) {
       this.#read(left);
     }
