@@ -46,8 +46,7 @@ export function leftOutBetween(old: readonly Saved[], next: readonly Saved[]): S
 
 /**
  * Describes what would be lost if the backup `next` replaced the backup `old`; undefined if the loss is small. Keys
- * of `old` that have an expiry time do not count towards the number of lost keys. It is always a loss to give up a
- * complete copy of a keyspace for one that may lack writes.
+ * of `old` that have an expiry time do not count towards the number of lost keys.
  */
 export function lossBetween(old: readonly Saved[], next: readonly Saved[]): string | undefined {
   const missing = leftOutBetween(old, next);
@@ -60,7 +59,6 @@ export function lossBetween(old: readonly Saved[], next: readonly Saved[]): stri
     const has = `${counted(before.keys, "key")} of ${before.name}`;
     if (after === undefined) continue;
     const isDoubted = after.doubt !== undefined;
-    if (isDoubted && before.doubt === undefined) return `all of ${before.name}, and the new backup may not`;
     const lost = lasting(before) - after.keys;
     if (lost > Math.max(tolerated, lasting(before) * (isDoubted ? 0.1 : 0.5))) {
       return `${has}, and the new backup has ${after.keys}`;

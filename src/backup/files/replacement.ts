@@ -117,9 +117,11 @@ export async function removeSuperseded({ path, earlier }: SetAside): Promise<str
 function supersedes(next: readonly Saved[], old: readonly Saved[]): boolean {
   // Compare each keyspace alone. `lossBetween` tolerates the loss of a few keys if the total stays large, so a
   // large keyspace would otherwise hide that a small one has lost all its keys.
-  return old.every((saved) =>
-    lossBetween([saved], next.filter(({ name }) => name === saved.name)) === undefined
-  );
+  return old.every((saved) => {
+    const same = next.filter(({ name }) => name === saved.name);
+    if (hasDoubt(same) && !hasDoubt([saved])) return false;
+    return lossBetween([saved], same) === undefined;
+  });
 }
 
 function hasDoubt(keyspaces: readonly Saved[]): boolean {

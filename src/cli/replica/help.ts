@@ -145,7 +145,7 @@ EXAMPLES
   quartet replica --config cluster.toml --id r1 --rebuild
   quartet replica --config cluster.toml --id r1 --restore
   quartet replica --config cluster.toml --id r1 --accept-loss ledger
-  QUARTET_INSECURE=1 VIEW=10.0.0.1:80,10.0.0.2:80 IPPORT=10.0.0.1:80 K=2 quartet replica
+  VIEW=10.0.0.1:80,10.0.0.2:80 IPPORT=10.0.0.1:80 quartet replica --insecure
   PORT=7777 quartet replica
   quartet replica verify --data data/r1
   quartet replica dump --data data/r1 --keyspace items --limit 20

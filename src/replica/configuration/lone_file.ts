@@ -47,7 +47,7 @@ export function listingProblem(id: ReplicaId, listing: Listing, content: Cluster
   if (localDirectoryOf === undefined) return advised(cause, edit);
   const places = peers.map((peer) => `of ${peer.id} in ${localDirectoryOf(peer.id)}`).join(", and ");
   const handOver =
-    "quartet replica --local runs every replica of its file, so hand each member and its data to " +
+    "quartet replica --local runs every replica of its file from its next start on, so hand each member and its data to " +
     `--local: it expects the data ${places}. If a member has its data elsewhere, stop it and move the data there`;
   return advised(cause, `${handOver}. Then ${edit}`);
 }

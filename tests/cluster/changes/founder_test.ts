@@ -92,3 +92,18 @@ Deno.test("A local cluster of one grows by the advice of its refusals, and --loc
     await local("stop");
   }
 });
+
+Deno.test("An unchanged cluster of one that restarts with a second member in its file asks for apply, and then grows", async () => {
+  await using cluster = await create();
+  const whole = await Deno.readTextFile(cluster.config);
+  await removeReplicas(cluster.config, "r2");
+  await cluster.start("r1");
+  await cluster.expectExit("put a 1");
+  await cluster.stop("r1");
+  await Deno.writeTextFile(cluster.config, whole);
+  await Promise.all([cluster.start("r1"), cluster.start("r2")]);
+  assertStringIncludes(await cluster.log("r1"), "takes effect when you run quartet client apply");
+  await cluster.expectExit("--timeout 60s apply --yes");
+  await cluster.waitUp();
+  assertEquals((await cluster.expectExit("--coordinator r2 get a")).stdout, "1\n");
+});

@@ -42,10 +42,8 @@ clusterTest("backup: while a replica is down, the others' keys are saved beside 
   await run(cluster, `${restore} --allow-doubt`);
   await run(cluster, `${restore} --since ${file}`);
 
-  const allowing = `backup ${file} --timeout 1s --allow-doubt`;
-  assertStringIncludes(await run(cluster, allowing, 2), `${file}.new-2`);
   assertEquals(Deno.readFileSync(file), good);
-  await run(cluster, `${allowing} --replace`);
+  await run(cluster, `backup ${file} --timeout 1s --allow-doubt`);
 
   await run(cluster, `backup ${file}2 --timeout 1s`, 5);
   assert(!exists(cluster, "b2") && exists(cluster, "b2.new-1"), "a script could rotate b2 as a good file");

@@ -43,7 +43,6 @@ const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
   repair: [{}],
   compact: [{}],
   configure: [{ number: 0, content: {}, force: true }],
-  vote: [{ question: {} }],
   fault: [{ action: "list" }, { action: "set", fault: { kind: "skew", skew_ms: 1 } }],
 };
 
@@ -51,7 +50,7 @@ const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
 const SECRET_ROUTES = /\/faults$|view$|^POST \/peers$/;
 
 const ADMINISTRATION =
-  /^(transfer|repair|compact|configure|vote|fault) |^config 1|\/(faults|status|metrics|cluster|show)$|view$|^POST \/peers/;
+  /^(transfer|repair|compact|configure|fault) |^config 1|\/(faults|status|metrics|cluster|show)$|view$|^POST \/peers/;
 
 /** The end of the path, and the query and body that make the route do something. */
 const FORMS: readonly (readonly [end: string, query: string, body?: object])[] = [
@@ -90,7 +89,7 @@ function wireAttempts(cluster: LocalCluster): Attempt[] {
     samples.flatMap((fields, index) =>
       GUARDED.map((keyspace): Attempt => [`${op} ${index} ${keyspace}`, async (credential) => {
         const caller = callerOf(cluster, credential);
-        const isOfKeyspace = !/^(status|config|configure|compact|vote|fault)$/.test(op);
+        const isOfKeyspace = !/^(status|config|configure|compact|fault)$/.test(op);
         const { result } = await caller.ask(
           "r1",
           { op, ...fields, ...isOfKeyspace && { keyspace } } as Request,

@@ -55,10 +55,9 @@ FILE is replaced only by a backup that is complete, verified and synced. If it h
 kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
 with exit code 2. The latter also happens if the client had to look for a cluster, and FILE is a backup of another one.
 
-"Much more" means that a keyspace has lost over half of its keys. With --allow-doubt, any complete keyspace is much more than
-one that may be incomplete; between two of the latter, a tenth of the keys is enough, and so is an earlier point in the log
-of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten keys, unless the whole backup has lost
-over half. Further files are numbered, and the first of each series is never deleted.
+"Much more" means that a keyspace has lost over half of its keys. If the new backup may be incomplete, a tenth is enough,
+and so is an earlier point in the log of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten
+keys, unless the whole backup has lost over half. Further files are numbered, and the first of each series is never deleted.
 
 A FILE of - is stdout, needs room in TMPDIR, and gets no backup that is in doubt. backup verify reads a whole file and shows
 what it contains and leaves out; it needs no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
