@@ -10,7 +10,6 @@ import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { parseConfigText } from "../config/file/config_file.ts";
 import { textOf } from "../config/file/text_file.ts";
-import { withPlainComments } from "../config/file/toml_text.ts";
 import { reasonOf } from "../host/disk_error.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import { type Listing, listingProblem } from "../replica/configuration/lone_file.ts";
@@ -45,7 +44,7 @@ export function listingReader(launched: Launched, path: string): (() => Listing)
 function readIds(path: string): Listing["ids"] {
   let text: string;
   try {
-    text = textOf(withPlainComments(Deno.readFileSync(path)));
+    text = textOf(Deno.readFileSync(path));
   } catch (cause) {
     return fail(`${path} cannot be read: ${reasonOf(cause)}`);
   }

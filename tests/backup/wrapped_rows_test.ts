@@ -20,7 +20,7 @@ Deno.test("The warning names the rows of common APIs, and a field that tells the
     ['{"took":1,"hits":{"hits":[{"_id":"a"}]}}', "'.hits.hits'", "_id"],
     ['{"data":[{"id":"1"}],"included":[{"id":"8"},{"id":"9"}]}', "'.data'", "id"],
     ['{"offset":0,"rows":[{"id":"a","key":"x"},{"id":"a","key":"y"}]}', "'.rows'", "key"],
-    ['{"Items":[{"id":{"S":"a"}}],"Count":1}', "'.Items'", "NAME"],
+    ['{"Items":[{"id":["a"]}],"Count":1}', "'.Items'", "NAME"],
     ['{"next":null,"results":[{"id":1},{"id":2}]}', "'.results'", "id"],
   ] as const;
   for (const [text, filter, column] of cases) {

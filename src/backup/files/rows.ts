@@ -21,13 +21,15 @@ export interface RowOptions {
   readonly hasHeader?: true | undefined;
   readonly hasNoHeader?: true | undefined;
   readonly spaces?: "keep" | "trim" | undefined;
-  readonly quotes?: "csv" | "none" | undefined;
+  readonly quotes?: "csv" | "none" | "backslash" | undefined;
   /** Whether cells that are missing at the end of a row count as empty. */
   readonly padsRows?: true | undefined;
   /** The prefix of the keys to import. Rows with other keys are not validated, and may be yielded without values. */
   readonly prefix?: string | undefined;
   /** Whether keys that the file lacks will be deleted. */
   readonly replaces?: boolean | undefined;
+  /** Whether keys with a lease of etcd may be imported, although they will never expire. */
+  readonly dropsExpiry?: boolean | undefined;
   /** Reports a warning. May be called many times with the same text. */
   readonly warn?: (text: string) => void;
   /** The number of lines at the start of the file that `--skip-lines` has removed before parsing. */

@@ -102,7 +102,9 @@ clusterTest(
         );
       }
       assertStringIncludes(await run(cluster, `export ${csv} --keyspace carts`, 2), "has 2 siblings");
-      assertStringIncludes(await run(cluster, `export ${csv}`), "1 expiry time dropped");
+      assertStringIncludes(await run(cluster, `export ${csv}`, 2), "has an expiry time");
+      assertStringIncludes(await run(cluster, "export --drop-expiry", 2), "ndjson keeps");
+      await run(cluster, `export ${csv} --drop-expiry`);
       assertStringIncludes(await Deno.readTextFile(csv), "t,x\r\nuser:1,one\r\nuser:2,'=1\r\nz,last\r\n");
 
       const init = await runInProcess(
