@@ -194,6 +194,7 @@ export class RealCluster implements AsyncDisposable {
 
   /** Sends a request as a new client, and waits for its outcome. A failed request does not throw. */
   async ask(request: KeyRequest, options: Pick<AskOptions, "through"> = {}): Promise<Operation> {
+    requireFields("ask", options, { through: "string" });
     return (await this.#ask(request, options)).operation;
   }
 

@@ -5,7 +5,7 @@
  */
 import { type FaultPlan, parseFaultPlan } from "../cli/verbs/fault_words.ts";
 import type { Fault } from "../protocol/fault.ts";
-import { type Fields, requireFields } from "../sim/scenario/given_options.ts";
+import { type Fields, requireFaultFields } from "../sim/scenario/given_options.ts";
 
 /** The kinds of faults. `src/manual/proving.md` describes them. */
 export const REAL_FAULT_KINDS = [
@@ -71,7 +71,7 @@ export function planFault(planned: RealFault, memberIds: readonly string[]): Fau
   if (!REAL_FAULT_KINDS.includes(kind)) {
     throw new TypeError(`a real cluster has no fault "${kind}"; it has: ${REAL_FAULT_KINDS.join(", ")}`);
   }
-  requireFields(`fault "${kind}"`, planned, FIELDS);
+  requireFaultFields(planned, FIELDS);
   if (replicas.length === 0) throw new TypeError(`fault "${kind}" needs replicas`);
   const stranger = [...replicas, ...peers].find((id) => !memberIds.includes(id));
   if (stranger !== undefined) {

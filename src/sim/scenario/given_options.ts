@@ -4,8 +4,10 @@
  */
 import { type Level, LEVELS } from "../../protocol/level.ts";
 
-/** The `typeof` of the value of each option. */
-export type Fields = Readonly<Record<string, "string" | "number" | "object" | "boolean" | "function">>;
+/** The `typeof` of the value of each option, or "key" for a string or a number. */
+export type Fields = Readonly<
+  Record<string, "string" | "number" | "object" | "boolean" | "function" | "key">
+>;
 
 /** Options of `until`. */
 export const UNTIL_FIELDS: Fields = { withinMs: "number", what: "string" };
@@ -14,6 +16,28 @@ export const UNTIL_FIELDS: Fields = { withinMs: "number", what: "string" };
 export const CONVERGENCE_FIELDS: Fields = { withinMs: "number" };
 
 const ASK_FIELDS: Fields = { level: "string", keyspace: "string", through: "string" };
+
+/** The kinds of faults, simulated or real, that use each field. All kinds use the fields that are missing here. */
+const KINDS_USING: Readonly<Record<string, readonly string[]>> = {
+  peers: ["partition", "one_way", "slow_link", "reset"],
+  delayMs: ["slow_link", "copy", "delay"],
+  skewMs: ["clock"],
+  firstMs: ["slow_disk"],
+  lastMs: ["slow_disk"],
+  perMille: ["short_writes", "drop"],
+  bytes: ["full_disk"],
+  growthBytes: ["full_disk"],
+  count: ["failed_sync", "copy", "restore"],
+  change: ["reconfigure", "move"],
+  seed: ["rot"],
+};
+
+/** Like `requireFields`, but accepts only those `fields` that the kind of the fault uses, or that are 0 or empty. */
+export function requireFaultFields(fault: { readonly kind: string }, fields: Fields): void {
+  const used = Object.entries(fields).filter(([name]) => KINDS_USING[name]?.includes(fault.kind) ?? true);
+  const given = Object.entries<unknown>(fault).filter(([, value]) => value !== 0 && String(value) !== "");
+  requireFields(`fault "${fault.kind}"`, Object.fromEntries(given), Object.fromEntries(used));
+}
 
 /** Derives `Fields` from an object in which every option is set. */
 export function fieldsOf(whole: object): Fields {
@@ -26,10 +50,13 @@ export function requireFields(call: string, given: unknown, fields: Fields): voi
   const refuse = (what: string): never => {
     throw new TypeError(`${call} accepts the options { ${names.join(", ")} }, but ${what}`);
   };
-  if (typeof given !== "object" || given === null) refuse(`got ${show(given)}`);
+  if (Object.prototype.toString.call(given) !== "[object Object]") refuse(`got ${show(given)}`);
   for (const [name, value] of Object.entries(given as object)) {
+    // An undefined option counts as left out, except for the name of a keyspace.
+    if (value === undefined && !(name === "keyspace" && fields[name] === "string")) continue;
     if (!Object.hasOwn(fields, name)) refuse(`"${name}" is not one of them`);
-    if (value !== undefined && typeof value !== fields[name]) refuse(`${name} is ${show(value)}`);
+    const types: unknown[] = fields[name] === "key" ? ["string", "number"] : [fields[name]];
+    if (!types.includes(typeof value)) refuse(`${name} is ${show(value)}`);
   }
 }
 

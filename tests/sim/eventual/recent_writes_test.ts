@@ -47,7 +47,7 @@ Deno.test("A replica without a copy shows its forwarded write to a get and to a 
   const { coordinator } = await ask(cluster, "r4", { op: "put", key: "k", value: "first" });
   const others = ["r1", "r2", "r3"].filter((id) => id !== coordinator);
   cluster.fault({ kind: "slow_disk", replicas: others, firstMs: 200, lastMs: 200 });
-  cluster.fault({ kind: "slow_link", replicas: [coordinator], peers: ["r4"], firstMs: 2, lastMs: 2 });
+  cluster.fault({ kind: "slow_link", replicas: [coordinator], peers: ["r4"], delayMs: 2 });
   for (let round = 0; round < 4; round++) {
     await ask(cluster, "r4", { op: "put", key: "k", value: `v${round}` });
     if (round % 2 === 0) assertEquals(await cluster.get("k", { through: "r4" }), `v${round}`);

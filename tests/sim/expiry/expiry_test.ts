@@ -119,7 +119,7 @@ class Play {
       const kind = random.pick(["partition", "power", "wipe", "clock", "kill"] as const);
       const skewMaxMs = kind !== "clock" ? 0 : random.pick([SKEW_MAX_MS / 2, JUMP_MS]);
       const skewMs = random.between(0, 2 * skewMaxMs) - skewMaxMs;
-      cluster.fault({ kind, replicas, forMs, skewMs });
+      cluster.fault(kind === "clock" ? { kind, replicas, skewMs } : { kind, replicas, forMs });
       await cluster.advance(random.between(500, 3000));
     }
     cluster.heal();

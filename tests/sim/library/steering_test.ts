@@ -29,7 +29,7 @@ async function load(cluster: SimCluster, kv: KvClient, forMs: number, faults: Fa
     const [key, isPut, beginMs] = [`k${calls.length % 997}`, calls.length % 2 === 0, cluster.nowMs];
     const ended = (hasFailed: boolean): Call => ({ atMs, isPut, hasFailed, tookMs: cluster.nowMs - beginMs });
     calls.push((isPut ? kv.put(key, "v") : kv.get(key)).then(() => false, () => true).then(ended));
-    for (const fault of faults) if ((fault.atMs ?? 0) === atMs) cluster.fault(fault);
+    for (const { atMs: dueMs = 0, ...fault } of faults) if (dueMs === atMs) cluster.fault(fault);
     await cluster.advance(10);
   }
   return await Promise.all(calls);
