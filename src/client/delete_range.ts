@@ -53,6 +53,8 @@ export async function deletePrefix(
  * empties the keyspace.
  */
 export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<Deletion> {
+  const message = boundOutsidePrefix(range);
+  if (message !== undefined) return { deleted: 0, failure: { code: "malformed_request", message } };
   let deleted = 0;
   let mayHaveDeleted = false;
   try {
@@ -77,7 +79,7 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
   }
 }
 
-/** A warning if a bound lies outside the prefix, which is valid, but probably a slip. */
+/** The reason to refuse a delete, if one of its bounds lies outside its prefix. */
 export function boundOutsidePrefix(
   { prefix, after, before }: Pick<Range, "prefix" | "after" | "before">,
 ): string | undefined {
@@ -86,7 +88,7 @@ export function boundOutsidePrefix(
   if (bound === undefined) return undefined;
   return `the bound ${show(bound)} does not start with the prefix ${
     show(prefix)
-  }, so it selects all keys of the ` +
+  }, so it would select all keys of the ` +
     `prefix or none; a bound is a whole key, such as ${show(prefix + bound)}`;
 }
 

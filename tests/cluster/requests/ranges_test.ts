@@ -42,18 +42,15 @@ clusterTest("A delete of a range names its bounds, and a slip deletes nothing", 
   assertEquals((await cluster.expectExit("keys", 0)).stdout, "0\n255\n");
 });
 
-clusterTest("delete warns of a bound outside its prefix, and apply of a --keyspace", {
+clusterTest("delete refuses a bound outside its prefix, and apply warns of a --keyspace", {
   ...OPTIONS,
   keyspaces: { main: { keys: "text", replication: 1 } },
 }, async (cluster) => {
   await cluster.expectExit("put log/2026 x", 0);
-  const warning = 'warning: the bound "2027" does not start with the prefix "log/"';
-  assertStringIncludes((await cluster.expectExit("delete --prefix log/ --after 2027", 2)).stderr, warning);
-  const proper = await cluster.expectExit("delete --prefix log/ --after log/2027 --yes", 0);
-  assertMatch(proper.stderr, /^ok +deleted 0 keys/);
-  const { stderr } = await cluster.expectExit("delete --prefix log/ --after 2027 --yes", 0);
-  assertStringIncludes(stderr, warning);
-  assertStringIncludes(stderr, "deleted 1 key");
+  const { stderr } = await cluster.expectExit("delete --prefix log/ --after 2027 --yes", 2);
+  assertStringIncludes(stderr, 'the bound "2027" does not start with the prefix "log/"');
+  const proper = await cluster.expectExit("delete --prefix log/ --after log/2025 --yes", 0);
+  assertMatch(proper.stderr, /^ok +deleted 1 key/);
   const applied = await cluster.expectExit("--keyspace main apply --yes", 0);
   assertStringIncludes(applied.stderr, "warning: apply ignores --keyspace");
 });

@@ -97,6 +97,8 @@ export const DELETE: Verb = defineVerb({
     if (foreign !== undefined) {
       throw new UsageError(`--${foreign} is for one key, and cannot be used with --${selector}`);
     }
+    const outside = boundOutsidePrefix({ prefix, after, before });
+    if (outside !== undefined) throw new UsageError(outside);
     const level = levelBeside(selector, words);
     if (all && !given.flags.has("keyspace")) {
       throw new UsageError("--all deletes all keys of a keyspace; name that keyspace with --keyspace");
@@ -136,8 +138,6 @@ function confirmAndDelete(
     const keyspace = job.keyspace();
     const usedLevel = level ?? job.call.level ?? writeLevel({ keyspace }) ?? "LINEARIZABLE";
     const part = { ...askedPart(job, prefix, usedLevel), after, before };
-    const doubt = boundOutsidePrefix(part);
-    if (doubt !== undefined) call.output.note(`${call.output.paintErr.yellow("warning")}: ${doubt}`);
     const total = isAgreed ? undefined : await countKeys(job, part);
     job.progress.clear();
     if (total !== undefined && total > 0) {
