@@ -28,16 +28,6 @@ function unavailable(): never {
   throw new Error("not available");
 }
 
-class Private {
-  readonly #fields: object;
-  constructor(fields: object) {
-    this.#fields = fields;
-  }
-  toJSON(): object {
-    return this.#fields;
-  }
-}
-
 /** Each makes an object that stands for these fields. */
 const KINDS: Record<string, Make> = {
   "plain": (fields) => ({ ...fields }),
@@ -49,35 +39,18 @@ const KINDS: Record<string, Make> = {
   "non-enumerable fields": (fields) => getters(fields),
   "proxy": (fields) => new Proxy({ ...fields }, {}),
   "proxy without keys": (fields) => new Proxy({}, { get: (_, name) => Reflect.get(fields, name) }),
-  "private fields and toJSON": (fields) => new Private(fields),
   "getters and toJSON": (fields) => instance(getters(fields, { toJSON: () => fields })),
-  "only an own toJSON": (fields) => ({ toJSON: () => fields }),
-  "other own fields and toJSON": (fields) => instance({ toJSON: () => fields }, { fields }),
-  "extra own field and toJSON": (fields) => instance({ toJSON: () => fields }, { ...fields, note: 1n }),
-  "own field that throws, and toJSON": (fields) =>
-    Object.defineProperty(new Private(fields), "note", { get: unavailable, enumerable: true }),
   "redacting toJSON": (fields) => instance(redacting(fields), fields),
   "redacting own toJSON": (fields) => ({ ...fields, ...redacting(fields) }),
   "getters and redacting toJSON": (fields) => instance(getters(fields, redacting(fields))),
   "toJSON that gives a text": (fields) => instance({ toJSON: () => "text" }, fields),
   "toJSON that throws": (fields) => instance({ toJSON: unavailable }, fields),
-  "getters of other kinds": (fields) => instance(getters({ absent: false, exists: true }), fields),
 };
-
-/** `batch` has never taken these. */
-const NOT_FOR_BATCHES: Record<string, Make> = {
-  "own method": (fields) => ({ ...fields, describe: unavailable }),
-  "value with toJSON": (fields) => instance(redacting(fields), { ...fields, value: jsonOf(fields.value) }),
-};
-
-function jsonOf(value: unknown): object {
-  return { toJSON: () => value };
-}
 
 Deno.test("Operations, conditions and expectations may be any object that stands for their fields", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();
-  for (const [key, kind] of Object.entries({ ...KINDS, ...NOT_FOR_BATCHES })) {
+  for (const [key, kind] of Object.entries(KINDS)) {
     const make = kind as (fields: object) => never;
     await kv.put(key, "1");
     const { succeeded } = await kv.transaction({
@@ -107,12 +80,19 @@ Deno.test("A batch stores what a transaction stores", async () => {
   }
 });
 
-Deno.test("A batch refuses an unknown field rather than store the value that toJSON shows", async () => {
+Deno.test("The toJSON of an operation or a condition is never called", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();
-  const put = { op: "put", key: "k", value: "v" };
-  const [result] = await kv.batch([instance(redacting(put), { ...put, note: 1 }) as never]);
-  assertEquals([result?.error?.code, await kv.get("k")], ["malformed_request", undefined]);
+  const put = { op: "put", key: "k", value: "v" } as const;
+  const hidden = (fields: object): never => instance({ toJSON: () => fields }) as never;
+  await assertRejects(() => kv.batch([hidden(put)]), QuartetError);
+  await assertRejects(() => kv.transaction({ then: [hidden(put)] }), QuartetError);
+  await assertRejects(
+    () => kv.transaction({ if: [hidden({ key: "k", absent: true })], then: [put] }),
+    QuartetError,
+  );
+  await assertRejects(() => kv.cas("k", hidden({ absent: true }), "v"), QuartetError);
+  assertEquals(await kv.get("k"), undefined);
 });
 
 Deno.test("A getter may return null for a field that is not set", async () => {
@@ -141,7 +121,6 @@ Deno.test("A misspelt field is refused", async () => {
   const kinds = [
     "plain",
     "own fields",
-    "private fields and toJSON",
     "redacting toJSON",
     "toJSON that gives a text",
   ];
@@ -151,7 +130,7 @@ Deno.test("A misspelt field is refused", async () => {
       () => kv.transaction({ then: [make({ ...put, tll: "1s" })] }),
       () => kv.transaction({ if: [make({ key: "k", absent: true, tll: 1 })], then: [put] }),
       () => kv.cas("k", make({ tll: true }), "v"),
-      () => kv.batch([make({ ...put, tll: "1s" })]).then(([result]) => Promise.reject(result?.error)),
+      () => kv.batch([make({ ...put, tll: "1s" })]),
     ];
     for (const call of calls) await assertRejects(call, QuartetError, "tll");
   }

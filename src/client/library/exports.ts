@@ -2,7 +2,6 @@
 export { connect, type ConnectOptions } from "./connect.ts";
 export type { KvClient } from "./kv_client.ts";
 export type {
-  BatchResult,
   DeleteRangeOptions,
   Entry,
   IncrementOptions,
@@ -22,7 +21,7 @@ export type { Lease } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";
 export type { Registration } from "./registration.ts";
 export type { Updater } from "./update.ts";
-export { QuartetError } from "./quartet_error.ts";
+export { type BatchResult, QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";
 export type { Change, OperationResult, Receipt } from "../../protocol/reply.ts";

@@ -4,7 +4,6 @@ import type { OperationResult, Sibling } from "../../protocol/reply.ts";
 import type { Condition, Operation as WireOperation, WireKey } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import type { CallOptions } from "./call.ts";
-import type { QuartetError } from "./quartet_error.ts";
 
 /** Options of a read. */
 export interface ReadOptions extends CallOptions {
@@ -49,7 +48,7 @@ export interface ScanOptions extends ReadOptions {
   readonly after?: WireKey;
   /** Only keys less than this key. */
   readonly before?: WireKey;
-  /** At most this many keys. In `keys(prefix, options)` and the like, a negative number is ignored with a warning. */
+  /** At most this many keys. */
   readonly limit?: number;
   /** Lists the same range in descending order. To continue a listing, pass its last key as `before`. */
   readonly reverse?: boolean;
@@ -66,7 +65,7 @@ export interface KeysOptions extends ScanOptions {
 
 /**
  * The keys that `deleteRange` deletes. Leave a bound out to make the range open on that side. A bound that is
- * `undefined`, `null` or "" is refused.
+ * `undefined`, `null` or "" is refused, and so is one that does not start with the prefix.
  */
 export interface DeleteRangeOptions extends ReadOptions {
   /** Only keys that start with this text; for text keys. */
@@ -123,10 +122,4 @@ export interface TransactionResult {
   readonly succeeded: boolean;
   /** One result for each operation that was carried out. */
   readonly results: readonly OperationResult[];
-}
-
-/** The result of one operation of a batch. `version` is absent for deletes and increments. */
-export interface BatchResult extends OperationResult {
-  /** Set if this operation failed. Other operations of the batch may have succeeded. */
-  readonly error?: QuartetError;
 }

@@ -3,6 +3,13 @@ import { isErrorOf } from "../../base/error_class.ts";
 import type { Result } from "../../base/failure.ts";
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import type { OperationResult } from "../../protocol/reply.ts";
+
+/** The result of one operation of a batch. `version` is absent for deletes and increments. */
+export interface BatchResult extends OperationResult {
+  /** Set if this operation failed; occurs only in the `results` of the error of a batch. */
+  readonly error?: QuartetError;
+}
 
 /** The error of a failed call. Programs should check `code` and `definite`; the message is for people. */
 export class QuartetError extends Error {
@@ -21,13 +28,19 @@ export class QuartetError extends Error {
    * outage.
    */
   readonly held: boolean;
+  /** If operations of a `batch` have failed: the results of all its operations, in their order. */
+  declare readonly results?: readonly BatchResult[];
 
-  constructor(failure: Failure, { held = false }: { readonly held?: boolean } = {}) {
+  constructor(
+    failure: Failure,
+    { held = false, results }: Partial<Pick<QuartetError, "held" | "results">> = {},
+  ) {
     super(failure.message);
     this.code = failure.code;
     this.definite = isDefinite(failure);
     this.failure = failure;
     this.held = held;
+    if (results !== undefined) this.results = results;
   }
 
   /** Makes `instanceof QuartetError` also true for errors from another copy of this package. */

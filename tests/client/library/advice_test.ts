@@ -1,39 +1,45 @@
-/** What the library says when a program would lose data, or has the habits of another store. @module */
-import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+/** What the library says when a program would lose data. @module */
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import { manualPage } from "../../../src/manual/manual.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { warningsOf } from "../../harness/warnings.ts";
 
 const SETUP = { replicas: 1, keyspace: { ledger: { keys: "text", mode: "strong" } } };
 
-Deno.test("updateJson warns once of a change that its function does not return", async () => {
+Deno.test("updateJson refuses a change that its function does not return", async () => {
   await using cluster = await SimCluster.start(SETUP);
   const kv = await cluster.connect();
-  const update = (change: (list: unknown[]) => unknown[] | void): Promise<string[]> =>
-    warningsOf(() => kv.updateJson<unknown[]>("list", (list) => change(list!)));
-  assertEquals(await update(() => {}), [], "the key is missing");
+  const update = (change: (list: unknown[]) => unknown): Promise<unknown> =>
+    kv.updateJson("list", (list) => change(list as unknown[]));
+  assertEquals(await update(() => {}), undefined, "the key is missing");
+  // Another writer may format a value differently.
   await kv.put("list", '[ 1.0, 1e999, {"b": "\\u0041", "1": -0} ]');
-  assertEquals(await update(() => {}), [], "another writer has formatted the value");
-  assertEquals(await update((list) => list.fill(0)), [], "the change is returned");
-  assertMatch((await update((list) => void list.push(1))).join(), /nothing was written; return the/);
-  assertEquals(await update((list) => void list.push(list, 1n)), [], "once, and a cycle does not throw");
+  await update(() => {});
+  await update((list) => list.fill(0));
+  await assertRejects(() => update((list) => void list.push(1)), TypeError, "nothing was written");
+  await assertRejects(() => update((list) => void list.push(list, 1n)), TypeError, "nothing was written");
+  await assertRejects(() => update((list) => list.push(1)), TypeError, "returned 4");
   assertEquals(await kv.get("list"), "[0,0,0]");
+  assertEquals(await update((list) => list.pop() === 0 ? null : list), undefined);
 });
 
-Deno.test("The JSON methods warn once of each built-in type that they store as {}", async () => {
+Deno.test("The JSON methods refuse an object whose content they would store as {}", async () => {
   await using cluster = await SimCluster.start(SETUP);
   const kv = await cluster.connect();
   const empty = [{}, [], Object.create(null), new (class {})(), ...["", 1, true].map(Object)];
   const converted = [new Date(0), new URL("file:///a"), { [Symbol.toStringTag]: "Money", cents: 1 }];
-  assertEquals(await warningsOf(() => kv.putJson("k", { empty, converted })), []);
-  for (const value of [new URLSearchParams("a=b"), new FormData(), new Response(), [1].values()]) {
-    assertEquals((await warningsOf(() => kv.putJson("k", [value, { value }]))).length, 1, String(value));
-    assertEquals(await kv.get("k"), '[{},{"value":{}}]');
+  await kv.putJson("kept", { empty, converted });
+  const hidden = new (class {
+    get cents(): number {
+      return 1;
+    }
+  })();
+  for (const value of [new URLSearchParams("a=b"), new FormData(), new Response(), [1].values(), hidden]) {
+    await assertRejects(() => kv.putJson("k", [{ value }]), TypeError, '"value"');
   }
-  const warnings = await warningsOf(() => kv.updateJson("k", () => ({ sent: new Headers({ a: "b" }) })));
-  assertMatch(warnings.join(), /the Headers in "sent" as \{\}.*Object.fromEntries/);
+  const withHeaders = (): object => ({ sent: new Headers({ a: "b" }) });
+  await assertRejects(() => kv.updateJson("k", withHeaders), TypeError, "Object.fromEntries");
+  assertEquals(await kv.get("k"), undefined);
 });
 
 Deno.test("The error for a value that is not text names the method that takes it", async () => {
@@ -52,34 +58,4 @@ Deno.test("The error for a value that is not text names the method that takes it
   }
   await put(new Date(0));
   assertEquals(await kv.get("k"), "1970-01-01T00:00:00.000Z");
-});
-
-Deno.test("A listing with an option of another store points to a recipe", async () => {
-  await using cluster = await SimCluster.start(SETUP);
-  const kv = await cluster.connect();
-  const cases: [object, string][] = [
-    [{ descending: true }, "reverse: true"],
-    [{ offset: 10 }, "Paging"],
-    [{ MATCH: "a*z" }, "Keys by pattern"],
-  ];
-  for (const [options, advice] of cases) {
-    const { message } = await assertRejects(
-      () => kv.scan({ prefix: "a", ...options, limit: 1 }).next(),
-      QuartetError,
-    );
-    assertStringIncludes(message, advice);
-    assertStringIncludes(manualPage("recipes")!, `# ${/see "(.*?)"/.exec(message)![1]}\n`);
-    await assertRejects(() => kv.keys(options).next(), QuartetError, advice);
-  }
-});
-
-Deno.test("The bounds of LevelDB point to after and before", async () => {
-  await using cluster = await SimCluster.start(SETUP);
-  const kv = await cluster.connect();
-  for (const [name, meant] of Object.entries({ lt: "before", lte: "before", gt: "after", gte: "after" })) {
-    await assertRejects(() => kv.count({ [name]: "a" }), QuartetError, `did you mean ${meant}?`);
-  }
-  for (const name of ["lte", "gte"]) {
-    await assertRejects(() => kv.count({ [name]: "a" }), QuartetError, "excludes the bound itself");
-  }
 });

@@ -6,6 +6,7 @@ import type { Operation } from "../../../src/protocol/request.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
 import { PATIENT } from "../../../src/testing/cluster_toml.ts";
+import { resultsOfFailed } from "../../harness/batches.ts";
 
 const STRONG = { ...RECEIPT, level: "LINEARIZABLE" } as const;
 
@@ -117,7 +118,9 @@ Deno.test("A put without a value is refused, and does not affect the calls besid
   await using kv = await connect({ addresses: replica.address });
   await kv.put("a", "1");
   const none = undefined as unknown as string;
-  const results = await kv.batch([{ op: "put", key: "a", value: "2" }, { op: "put", key: "b", value: none }]);
+  const results = await resultsOfFailed(
+    kv.batch([{ op: "put", key: "a", value: "2" }, { op: "put", key: "b", value: none }]),
+  );
   assertEquals(results.map(({ error }) => error?.code), [undefined, "malformed_request"]);
 });
 

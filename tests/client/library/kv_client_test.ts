@@ -12,6 +12,7 @@ import type { Operation } from "../../../src/protocol/request.ts";
 import { encodeSession, parseSession } from "../../../src/protocol/tokens.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
+import { resultsOfFailed } from "../../harness/batches.ts";
 
 const VERSION = RECEIPT.version;
 
@@ -240,14 +241,16 @@ Deno.test("a scan continues after the last key of a page, even if the page is em
 
 Deno.test("a batch has a result for each operation, and one failure does not affect the others", () =>
   withReplica([{ ...RECEIPT, value: "x" }, RECEIPT, errorOf("too_large")], {}, async (kv) => {
-    const [got, put, failed] = await kv.batch([
+    const [got, put, failed] = await resultsOfFailed(kv.batch([
       { op: "get", key: "a" },
       { op: "put", key: "b", value: "1" },
       { op: "put", key: "c", value: "2" },
-    ]);
+    ]));
     assertEquals([got, put], [{ key: "a", value: "x", version: VERSION }, { key: "b", version: VERSION }]);
     assertEquals([failed?.key, failed?.error?.code], ["c", "too_large"]);
-    const [unknown] = await kv.batch([{ op: "PUT", key: "a", value: "1" } as unknown as Operation]);
+    const [unknown] = await resultsOfFailed(
+      kv.batch([{ op: "PUT", key: "a", value: "1" } as unknown as Operation]),
+    );
     assertStringIncludes(unknown!.error!.message, '"op" is "PUT"; allowed: get, put');
   }));
 
@@ -408,7 +411,7 @@ Deno.test("ttl is sent as ttl_ms, and a transaction with an unknown field is not
     assertEquals(received, []);
     await assertRejects(() => kv.put("a", "x", { ttl: put.ttl }));
     await kv.cas("a", "w", "x", { ttl: put.ttl });
-    await kv.batch([put]);
+    await assertRejects(() => kv.batch([put]));
     await assertRejects(() => kv.transaction({ then: [put] }));
     const ttls = JSON.stringify(received).match(/"ttl\w*":[^,}]*/g);
     assertEquals(ttls, Array(4).fill('"ttl_ms":5400000'));

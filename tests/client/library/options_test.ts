@@ -1,5 +1,5 @@
-/** Options without an effect, second arguments, and clients that connect later. @module */
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+/** A call uses each of its options, or fails. Also clients that connect later. @module */
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
 import { KvClient } from "../../../src/client/library/kv_client.ts";
 import { type Method, OPTIONS_OF } from "../../../src/client/library/options.ts";
@@ -7,16 +7,12 @@ import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { SimSockets } from "../../../src/sim/world/sim_sockets.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { warningsOf } from "../../harness/warnings.ts";
 import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
 
-/** A call of each method that leaves the client open, with these options. `deleteRange` and `withLock` refuse instead of warning. */
-function callsWith(
-  kv: KvClient,
-  options: object,
-): Record<Exclude<Method, "connect" | "drain" | "deleteRange" | "withLock">, () => unknown> {
+/** A call of each method of a client, with these options. */
+function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "connect">, () => unknown> {
   return {
     keyspace: () => kv.keyspace("ledger", options),
     session: () => Reflect.apply(kv.session, kv, ["", options]),
@@ -38,6 +34,8 @@ function callsWith(
     transaction: () => kv.transaction({ then: [{ op: "get", key: "k" }] }, options),
     expire: () => kv.expire("k", "1h", options),
     deletePrefix: () => kv.deletePrefix("k", options),
+    deleteRange: () => kv.deleteRange(options),
+    withLock: () => kv.withLock("l", options, () => {}),
     lock: async () => await (await kv.lock("l", options)).release(),
     tryLock: async () => await (await kv.tryLock("l", options))!.release(),
     keepAlive: async () => await (await kv.keepAlive("a", "v", options)).release(),
@@ -46,28 +44,64 @@ function callsWith(
     scan: () => Array.fromAsync(kv.scan(options)),
     count: () => kv.count(options),
     watch: () => kv.watch(options).return(),
+    drain: () => kv.drain(options),
   };
 }
 
-Deno.test("Each method warns once, under its own name, of an option that only others take", async () => {
+Deno.test("Each method refuses an option that it does not take, and names those that it takes", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const kv = await cluster.connect();
   const methods = Object.getOwnPropertyNames(KvClient.prototype);
   assertEquals(methods.filter((name) => !(name in OPTIONS_OF)), ["sessionToken", "close"]);
-  for (const [method, call] of Object.entries(callsWith(kv, { discover: false }))) {
-    const expected = `${method}: discover has no effect; it is an option of connect`;
-    assertEquals([await warningsOf(call), await warningsOf(call)], [[expected], []]);
+  for (const name of new Set([...Object.values(OPTIONS_OF).flat(), "filter"])) {
+    for (const options of [{ [name]: "1h" }, Object.create({ [name]: "1h" })]) {
+      for (const [method, call] of Object.entries(callsWith(kv, options))) {
+        const taken: readonly string[] = OPTIONS_OF[method as Method];
+        if (taken.includes(name)) continue;
+        const { message } = await assertRejects(async () => await call(), QuartetError, `"${name}"`);
+        assert(message.includes(`${method} takes ${taken.join(", ")}`), message);
+      }
+    }
   }
-  const warnings = await warningsOf(async () => {
-    for (const call of Object.values(callsWith(kv, { ttl: "1h" }))) await call();
-  });
-  assertEquals(
-    warnings.map((text) => text.split(":")[0]).join(" "),
-    "keyspace session delete transaction expire deletePrefix keys scan count watch",
-  );
+  assertEquals(await kv.count(), 0);
 });
 
-Deno.test("A listing or a watch uses its second argument, and warns of the rest", async () => {
+Deno.test("Each method refuses options that it cannot read, or that a request would drop", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  const unread = [new Date(0), AbortSignal.abort(), Promise.resolve({}), new Headers({ ttl: "1h" })];
+  const dropped = [{ ttl_ms: () => 5 }, { level: Symbol() }, { signal: new AbortController() }, {
+    ttl: null,
+  }];
+  for (const options of [...unread, ...dropped, { keyspace: undefined }]) {
+    for (const [method, call] of Object.entries(callsWith(kv, options))) {
+      const name = `${method} with ${Deno.inspect(options)}`;
+      const { code } = await assertRejects(async () => await call(), QuartetError);
+      assertEquals(code, "malformed_request", name);
+    }
+  }
+  await assertRejects(() => kv.increment("n", (() => 5) as never), QuartetError, "a function");
+  assertThrows(() => kv.session((() => "") as never), QuartetError, "a function");
+  assertEquals(await kv.count(), 0);
+});
+
+Deno.test("Options may be getters, and an undefined option counts as left out", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  const carts = kv.keyspace("carts");
+  const options = new (class {
+    get ttl(): string {
+      return "1h";
+    }
+  })();
+  await carts.resolve("k", () => "v", options);
+  assert((await carts.entry("k"))!.version.expires_ms !== undefined);
+  await assertRejects(() => kv.transaction({ then: [] }, options as object), QuartetError, '"ttl"');
+  assertEquals(await carts.deleteRange({ prefix: "k", limit: undefined } as object), 1);
+  assertEquals(await kv.withLock("l", { level: undefined } as object, () => 1), 1);
+});
+
+Deno.test("A listing or a watch uses its second argument", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const kv = await cluster.connect();
   for (const key of ["u/1", "u/2", "v"]) await kv.put(key, "x");
@@ -75,50 +109,6 @@ Deno.test("A listing or a watch uses its second argument, and warns of the rest"
   assertEquals((await Array.fromAsync(kv.scan({ prefix: "u/" }, { after: "u/1" }))).length, 1);
   assertEquals(await kv.count("u/", { before: "u/2" }), 1);
   assert((await kv.watch("u/", { signal: AbortSignal.abort() }).next()).done);
-  const wrong = [
-    3,
-    "ONE",
-    [],
-    { tmeout_ms: 1 },
-    { limit: -1, key: "", prefix: "u", keyspace: null, after: 0 },
-    { level: "SOME", timeout_ms: 0, signal: 1, separator: "", before: null, renewals: 1, onReset: 1 },
-  ] as object[];
-  const warnings = await warningsOf(async () => {
-    for (const second of wrong) {
-      assertEquals(await Array.fromAsync(kv.keys("u/", second)), ["u/1", "u/2"]);
-      assertEquals((await Array.fromAsync(kv.scan("u/", second))).length, 2);
-      assertEquals(await kv.count("u/", second), 2);
-      const changes = kv.watch({ prefix: "u/", after: "0" }, second);
-      assertEquals((await changes.next()).value?.key, "u/1");
-      await changes.return();
-    }
-  });
-  assertStringIncludes(warnings.join("\n"), "keys: tmeout_ms has no effect; did you mean timeout_ms?");
-  assertEquals(warnings.filter((text) => text.startsWith("count")).length, 14);
-});
-
-Deno.test("A listing leaves out what its keyspace refuses in the second argument", async () => {
-  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const kv = await cluster.connect();
-  for (const key of ["u/1", "u/2"]) await kv.put(key, "x");
-  const warnings = await warningsOf(async () => {
-    assertEquals(await Array.fromAsync(kv.keys("u/", { level: "QUORUM", after: "u/1" })), ["u/2"]);
-    assertEquals(await kv.count("u/", { level: "QUORUM" }), 2);
-    assertEquals((await Array.fromAsync(kv.scan("", { after: 0, limit: 1 }))).length, 1);
-    await assertRejects(() => kv.keys({ level: "QUORUM" }, { after: "u/1" }).next(), QuartetError);
-  });
-  assertEquals(warnings.length, 3);
-  assertStringIncludes(warnings[0]!, "allowed: LINEARIZABLE, ONE");
-});
-
-Deno.test("A signal or a date in the place of the options causes a warning", async () => {
-  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const kv = await cluster.connect();
-  const warnings = await warningsOf(async () => {
-    await kv.watch("u/", AbortSignal.abort() as object).return();
-    await kv.put("k", "v", new Date() as object);
-  });
-  assertEquals(warnings.map((text) => text.split(" has")[0]), ["watch: the AbortSignal", "put: the Date"]);
 });
 
 Deno.test("A lazy client is made while the cluster is down, fails within its limit, and connects later", async () => {
@@ -158,19 +148,13 @@ Deno.test("A call of a lazy client names a missing secret", async () => {
   assertEquals((await assertRejects(() => kv.get("k"), QuartetError)).code, "unauthorized");
 });
 
-Deno.test("Emptying the default keyspace causes a warning if an unset name has chosen it", async () => {
-  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  const warningsIn = (kv: KvClient) =>
-    warningsOf(async () => {
-      await kv.put("k", "v");
-      assertEquals(await kv.deleteRange({ all: true }), 1);
-    });
-  assertEquals(await warningsIn(await cluster.connect()), []);
-  assertEquals(await warningsIn(await cluster.connect({ level: undefined })), []);
-  const unnamed = await cluster.connect({ keyspace: undefined });
-  assertEquals(await warningsIn(unnamed.keyspace("ledger")), []);
-  assertEquals(await warningsIn(unnamed), [
-    "deleteRange empties the default keyspace, because connect() got undefined instead of the name of a keyspace",
-  ]);
-  assertEquals(await warningsIn(unnamed), []);
+Deno.test("connect refuses an option of a call, and the name of a keyspace that is undefined", async () => {
+  await using replica = new ScriptedReplica(() => RECEIPT);
+  for (const option of [{ ttl: "1h" }, { prefix: "test/" }, { keyspace: undefined }]) {
+    const open = async (): Promise<void> =>
+      (await connect({ addresses: replica.address, ...option })).close();
+    await assertRejects(open, TypeError, Object.keys(option)[0]);
+  }
+  await using cluster = await SimCluster.start({ replicas: 1 });
+  await assertRejects(() => cluster.connect({ keyspace: undefined }), TypeError, "keyspace is undefined");
 });

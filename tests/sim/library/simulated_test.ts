@@ -5,6 +5,7 @@ import type { Operation } from "../../../src/client/library/kv_types.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { Application } from "../../../src/sim/clients/application.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { resultsOfFailed } from "../../harness/batches.ts";
 
 const ALL = ["r1", "r2", "r3"];
 
@@ -38,7 +39,7 @@ Deno.test("When the cluster is down, all waiting calls fail after one time limit
   const kv = await cluster.connect();
   cluster.fault({ kind: "pause", replicas: ALL });
   const beginMs = cluster.nowMs;
-  const all = kv.batch([...puts(5000), ...Array.from({ length: 50 }, () => puts(1)).flat()]);
+  const all = resultsOfFailed(kv.batch([...puts(5000), ...Array.from({ length: 50 }, () => puts(1)).flat()]));
   const hasty = await assertRejects(
     () => kv.put("k", "v", { timeout_ms: 300 }),
     QuartetError,
@@ -58,7 +59,7 @@ Deno.test("One signal serves any number of calls, also those that wait", async (
   await using cluster = await start();
   const kv = await cluster.connect({ keyspace: "items" });
   const end = new AbortController();
-  const all = kv.batch(puts(500), { signal: end.signal });
+  const all = resultsOfFailed(kv.batch(puts(500), { signal: end.signal }));
   await cluster.advance(1);
   assertEquals(getEventListeners(end.signal, "abort").length, 1);
   end.abort();
@@ -86,10 +87,10 @@ Deno.test("An option that no call knows is refused, and the right one is named",
   await using cluster = await start();
   const kv = await cluster.connect();
   const wrong: [unknown, string][] = [
-    [{ abortSignal: 5 }, "did you mean signal?"],
-    [{ ifAbsent: true }, 'there is no option "ifAbsent"'],
-    [{ keyspace: "items" }, 'use kv.keyspace("items")'],
-    [60_000, "must be an object"],
+    [{ singal: 5 }, "did you mean signal?"],
+    [{ ifAbsent: true }, 'no option "ifAbsent"'],
+    [{ keyspace: "items" }, "use kv.keyspace(name)"],
+    [60_000, "must be a plain object"],
   ];
   for (const [given, advice] of wrong) {
     const options = given as never;
@@ -111,17 +112,14 @@ Deno.test("An option that no call knows is refused, and the right one is named",
   }
   const forPuts = {
     ttlMs: "did you mean ttl_ms?",
-    EX: "did you mean ttl?",
     timeout: "did you mean timeout_ms?",
     ifAbsent: "put takes timeout_ms, signal, level, ttl, ttl_ms, context",
   };
   for (const [name, advice] of Object.entries(forPuts)) {
     await assertRejects(() => kv.put("k", "1", { [name]: 5 }), QuartetError, advice);
   }
-  const [put] = await kv.batch([{ op: "put", key: "k", value: "1", ttlMs: 5 } as Operation]);
-  assertMatch(put!.error!.message, /unknown field "ttlMs"/);
-  const shared = { timeout_ms: 3000, ttl: "1h", prefix: "k", addresses: "a:1", other: undefined };
-  assertEquals([await kv.get("k", shared), await Array.fromAsync(kv.keys(shared))], [undefined, []]);
+  const misspelt = { op: "put", key: "k", value: "1", ttlMs: 5 } as Operation;
+  await assertRejects(() => kv.batch([misspelt]), QuartetError, 'unknown field "ttlMs"');
 });
 
 Deno.test("Values are stored whole or refused, and a sum is never rounded", async () => {
@@ -244,7 +242,7 @@ Deno.test("When the coordinator stops answering, only the calls that it has got 
   const kv = await cluster.connect({ keyspace: "items" });
   const { coordinator } = await kv.put("first", "v");
   cluster.fault({ kind: "pause", replicas: [coordinator] });
-  const failed = (await kv.batch(puts(2000))).filter(({ error }) => error !== undefined);
+  const failed = (await resultsOfFailed(kv.batch(puts(2000)))).filter(({ error }) => error !== undefined);
   assert(failed.length < 100 && failed.every(({ error }) => !error!.definite), `${failed.length} failed`);
 });
 
