@@ -61,8 +61,7 @@ export async function openClient(
   };
   if (first !== undefined) onAnswer(first);
   startHeartbeats(calls, caller.timeoutMs, lazy ? 0 : CLIENT_HEARTBEAT_MS, onAnswer);
-  const isUnnamed = keyspace === undefined && "keyspace" in defaults;
-  return new KvClient(calls, { keyspace, level, unnamedBy: isUnnamed ? "connect" : undefined });
+  return new KvClient(calls, { keyspace, level });
 }
 
 /**
