@@ -457,6 +457,91 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
   }
 });
 
+dashboardTest(
+  "A write that ends after the user has moved on shows its outcome with its key",
+  { replicas: 1, settings: PATIENT },
+  async (page) => {
+    /** Presses a button, and holds back its first request until `move` has ended. */
+    const pressAndMove = async (name: string, move: () => Promise<unknown>): Promise<void> => {
+      const moved = Promise.withResolvers<void>();
+      await page.route(/copies\?key=/, (route) => moved.promise.then(() => route.continue()));
+      await press(page, name);
+      await move();
+      moved.resolve();
+    };
+    await put(page, "other", "untouched", "ONE");
+    await put(page, "k", "first", "ONE");
+
+    // The edit of a failed put stays with its key, and does not follow to a key that is typed.
+    await field(page, "Value").fill("second");
+    await field(page, "Expires").fill("soon");
+    await pressAndMove("Put", () => field(page, "Key").fill("other"));
+    await sees(page, "#outcomes .bad", /^Put of "k" in items: malformed_request/);
+    await showsValue(page, "untouched");
+    assertEquals(await page.getByText("Press Put").count(), 0);
+    await inspectPage(page, "outcomes");
+    await field(page, "Key").fill("k");
+    await press(page, "k in items");
+    await showsValue(page, "second");
+
+    // A refusal gives no advice that would apply to the other key.
+    await field(page, "Expires").fill("");
+    await beside(page, "PUT", "items/k", { value: "changed" });
+    await pressAndMove("Delete", () => press(page, "other"));
+    await sees(page, "#outcomes .bad", /^Delete of "k" in items: Nothing was written: .* showed it\.$/);
+    await press(page, "k in items");
+    await press(page, "Put");
+    await sees(page, "#receipt", "Nothing was written: the key has changed");
+
+    // An edit that was stored no longer counts as unsaved, whether its key is open or not.
+    for (const move of [() => press(page, "Get"), () => page.getByLabel("Keyspace").selectOption("ledger")]) {
+      await press(page, "Dismiss");
+      await append(page, "!");
+      await pressAndMove("Put", move);
+      await sees(page, "#outcomes .good", /^Put of "k" in items: ok/);
+      assertEquals(await page.getByText("not stored yet").count(), 0);
+    }
+    assertEquals((await beside(page, "GET", "items/k")).value, "second!!");
+  },
+);
+
+dashboardTest("The dashboard asks before a reload discards an edit", { replicas: 1, settings: PATIENT }, async (page) => {
+  let questionCount = 0;
+  page.on("dialog", () => questionCount++);
+  const asksAtReload = async (): Promise<boolean> => {
+    questionCount = 0;
+    await page.reload();
+    return questionCount > 0;
+  };
+  await put(page, "other", "stored", "ONE");
+  await put(page, "k", "stored", "ONE");
+  assertEquals(await asksAtReload(), false, "all is stored");
+  await showsValue(page, "stored");
+  await append(page, "!");
+  assertEquals(await asksAtReload(), true, "the form has an edit");
+  await showsValue(page, "stored");
+  await append(page, "!");
+  await press(page, "other");
+  assertEquals(await asksAtReload(), true, "an edit was set aside");
+  await showsValue(page, "stored");
+  await page.route(/items\/keys\?/, () => {});
+  await Promise.all([page.waitForRequest(/items\/keys\?/), press(page, "Delete")]);
+  assertEquals(await asksAtReload(), true, "a write has not ended");
+});
+
+dashboardTest("A put or a delete removes the figure of Count", { replicas: 1, settings: PATIENT }, async (page) => {
+  await press(page, "Count");
+  await sees(page, ".keys output", "0 keys");
+  await put(page, "k", "v", "ONE");
+  assertEquals(await page.textContent(".keys output"), "");
+  await press(page, "Count");
+  await sees(page, ".keys output", "1 key");
+  await press(page, "Delete");
+  await showsValue(page, "");
+  await sees(page, "#receipt", /^ok/);
+  assertEquals(await page.textContent(".keys output"), "");
+});
+
 dashboardTest("Enter stores an edit, and otherwise reads the key", {
   replicas: 1,
   settings: PATIENT,

@@ -4,7 +4,7 @@ import { button, form, readable, select, VERBATIM } from "./controls.js";
 import { copyList, expiryText, timeText, visible } from "./copies.js";
 import { isEdited, liveName, shownField } from "./draft.js";
 import { chooseKey, discardEdit, getKey, typeKey, writeKey } from "./key.js";
-import { chooseKeyspace, textKeyAdvice } from "./keys.js";
+import { chooseKeyspace, forgetCount, textKeyAdvice } from "./keys.js";
 import { chosenKeyspace, hasSiblings, may, state, update } from "./state.js";
 import { traceDiagram } from "./trace.js";
 
@@ -27,6 +27,7 @@ export function requestForm({ asked }) {
     h("p.note", { id: "about-value" }, valueNotes().filter(Boolean).join(" ")),
     editNote(),
     unsavedNote(),
+    outcomeList(),
     h("p", { id: "receipt", role: "status", class: receipt?.look }, receipt?.text),
     typeof copies === "string" ? copiesProblem(copies) : copyList(copies),
     textKeyAdvice(state.key, moveKeyTo),
@@ -62,9 +63,18 @@ function enterPuts() {
   return may("write") && isEdited(state.draft) && !state.draft.isCarriedOver;
 }
 
+/**
+ * Sends a write, and then removes the count of keys. Even a write that has failed may have changed that number.
+ * @param {"PUT" | "DELETE"} method
+ */
+async function write(method) {
+  await writeKey(method);
+  forgetCount();
+}
+
 function submit() {
   if (state.key === "") return;
-  if (enterPuts()) writeKey("PUT");
+  if (enterPuts()) write("PUT");
   else getKey();
 }
 
@@ -84,7 +94,7 @@ function editDraft(changes) {
 }
 
 function confirmDelete() {
-  if (confirm(`Delete the key "${visible(state.key)}" from ${state.keyspace}?`)) writeKey("DELETE");
+  if (confirm(`Delete the key "${visible(state.key)}" from ${state.keyspace}?`)) write("DELETE");
 }
 
 function fields() {
@@ -135,7 +145,7 @@ function requestButtons() {
       "div.row",
       {},
       select("Level", level, levels.map((each) => [each]), (level) => update({ level })),
-      may("write") && button("Put", () => writeKey("PUT"), { class: enterPuts() && "primary", disabled }),
+      may("write") && button("Put", () => write("PUT"), { class: enterPuts() && "primary", disabled }),
       button("Get", getKey, { class: !enterPuts() && "primary", disabled: disabled || !may("read") }),
       may("write") && button("Delete", confirmDelete, { disabled }),
       // Add a hidden submit button, because a form with several fields ignores Enter unless it has one.
@@ -186,4 +196,10 @@ function unsavedNote() {
     return button(`${visible(key) || "no key"} in ${keyspace}`, open, { class: "link" });
   });
   return links.length > 0 && h("div.row", {}, h("p.note", {}, "Edits that are not stored yet:"), links);
+}
+
+function outcomeList() {
+  const lines = state.outcomes.map(({ text, look }) => h("p", { role: "alert", class: look }, text));
+  const dismiss = button("Dismiss", () => update({ outcomes: [] }), { class: "link" });
+  return lines.length > 0 && h("div.row", { id: "outcomes" }, lines, dismiss);
 }

@@ -2,6 +2,7 @@
 /** @import { KeyCopies } from "../compare_copies.ts" */
 /** @import { Base, Draft } from "./draft.js" */
 /** @import { KeyAnswer } from "./receipt.js" */
+/** @import { Write } from "./state.js" */
 import { readable } from "./controls.js";
 import { copiesIntervalMs, visible } from "./copies.js";
 import { baseOf, baseOfCopies, isEdited, shownField, storedText, ttlFields } from "./draft.js";
@@ -9,11 +10,8 @@ import { receiptOf } from "./receipt.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
 import { chosenKeyspace, hasSiblings, state, update } from "./state.js";
 
-/** Increases with each request and each choice of a key, so that a late receipt is dropped. */
+/** Increases with each request and each choice of a key, so that a late answer can be recognized. */
 let requestSerial = 0;
-
-/** The serial of the last write, until it has ended. */
-let writeSerial = -1;
 
 /** Identifies the newest versions at the last poll. A value from a get stays in the form until they change. */
 let polledName = /** @type {string | undefined} */ (undefined);
@@ -64,24 +62,35 @@ function keyPath(collection) {
  * @type {(keyspace: string, key: string, base?: Base) => void}
  */
 export function chooseKey(keyspace, key, base) {
-  if (keyspace === state.keyspace && key === state.key) return;
-  const { draft, unsaved } = state;
-  if (isEdited(draft)) unsaved.push({ keyspace: state.keyspace, key: state.key, draft });
+  const { unsaved } = state;
   const at = unsaved.findLastIndex((each) => each.keyspace === keyspace && each.key === key);
   const kept = at < 0 ? undefined : unsaved.splice(at, 1)[0]?.draft;
+  if (isOpen({ keyspace, key }) && !kept) return;
+  setEditAside();
   openKey({ keyspace, key, draft: kept ?? { base, ttl: "" }, isLoading: key !== "" && !kept && !base }, 0);
+}
+
+/** @type {(name: { keyspace: string, key: string }) => boolean} */
+const isOpen = ({ keyspace, key }) => keyspace === state.keyspace && key === state.key;
+
+function setEditAside() {
+  const { keyspace, key, draft } = state;
+  if (isEdited(draft)) state.unsaved.push({ keyspace, key, draft });
 }
 
 /**
  * Switches to a key that the user has typed. Keeps the edits in the other fields, but drops the value that was
- * loaded for the previous key.
+ * loaded for the previous key. An edit that is being written stays with its key, because the form would otherwise
+ * offer to put it over the new one.
  * @param {string} key
  */
 export function typeKey(key) {
+  if (key === state.key) return;
   const { edit, ttl } = state.draft;
-  if (key !== state.key) {
-    openKey({ key, draft: { edit, ttl, isCarriedOver: true }, isLoading: false }, TYPING_MS);
-  }
+  const isSent = [...state.writes].some((write) => isOpen(write) && write.draft.edit === edit);
+  if (isSent) setEditAside();
+  const draft = isSent ? { ttl: "" } : { edit, ttl, isCarriedOver: true };
+  openKey({ key, draft, isLoading: false }, TYPING_MS);
 }
 
 /** @type {(changes: Partial<typeof state>, delayMs: number) => void} */
@@ -132,12 +141,15 @@ export async function getKey() {
  * @param {"PUT" | "DELETE"} method
  */
 export async function writeKey(method) {
-  if (writeSerial === requestSerial) return;
-  const { draft } = state;
+  if ([...state.writes].some(({ serial }) => serial === requestSerial)) return;
+  // Read the state before the first await, because the user may choose another key or keyspace meanwhile.
+  const { keyspace, key, draft } = state;
   const isStrong = chosenKeyspace()?.mode === "strong";
-  const losesNothing = method === "PUT" && hasSiblings();
+  const keepsSiblings = hasSiblings();
+  const losesNothing = method === "PUT" && keepsSiblings;
   const { serial, target } = beginRequest();
-  writeSerial = serial;
+  const write = { serial, method, keyspace, key, draft };
+  state.writes.add(write);
   /** @type {import("./requests.js").Answer<KeyCopies>} */
   const { json: copies, error } = await ask("GET", keyPath("copies"));
   const stored = copies && baseOfCopies(copies);
@@ -149,26 +161,35 @@ export async function writeKey(method) {
   const isUnseen = hasChanged && !isBlind && !addsSibling;
   const base = isUnseen ? stored : draft.base ?? stored;
   if (base === undefined || isUnseen) {
-    const reason = base ? changeText(base, method) : error?.message ?? "no replica of the key has answered.";
+    const reason = base ? changeText(base) : error?.message ?? "no replica of the key has answered.";
     const receipt = { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad", trace: [] };
+    // Give no advice if the user has moved on, because the buttons may now write another key. Keep the old base too,
+    // because the form has not shown the change.
+    if (serial !== requestSerial) return endWrite(write, receipt, () => ({}));
+    if (base) receipt.text += changeAdvice(base, method);
     // If the key was deleted or has expired, keep the shown value as an edit. The form may have its last copy, and
     // the next Put stores it again.
     const isGone = method === "PUT" && isUnseen && stored.live[0] === undefined;
-    return endWrite(serial, receipt, { base, ...isGone && { edit: shownField(state.draft) } }, copies);
+    return endWrite(write, receipt, (now) => ({ base, ...isGone && { edit: shownField(now) } }), copies);
   }
   const begunMs = performance.now();
-  const answer = await sendWrite(method, target, { ...draft, base }, isStrong);
-  if (answer.json) state.unsaved = state.unsaved.filter((each) => each.draft !== draft);
-  endWrite(serial, receiptOf(method, answer, begunMs), draftAfter(method, answer, draft));
+  // With siblings, let `deleteKey` fetch a fresh context, because the form's context may cover fewer siblings than
+  // the form shows.
+  const context = method === "DELETE" && keepsSiblings ? undefined : draft.context;
+  const answer = await sendWrite(method, target, { ...draft, base, context }, isStrong);
+  endWrite(write, receiptOf(method, answer, begunMs), (now) => draftAfter(write, answer, now));
+}
+
+/** @type {(stored: Base) => string} */
+function changeText({ live }) {
+  return `the key has ${live[0] ? "changed since the form showed it" : "expired or was deleted"}.`;
 }
 
 /** @type {(stored: Base, method: string) => string} */
-function changeText(stored, method) {
-  if (stored.live[0] === undefined) {
-    return `the key has expired or was deleted.${method === "PUT" ? " Put again to create it anew." : ""}`;
-  }
+function changeAdvice({ live }, method) {
+  if (live[0] === undefined) return method === "PUT" ? " Put again to create it anew." : "";
   const again = method === "PUT" ? "Put again to replace it" : "Delete again to remove it";
-  return `the key has changed since the form showed it. Its value is below. ${again}.`;
+  return ` Its value is below. ${again}.`;
 }
 
 /** @type {(method: "PUT" | "DELETE", target: string, draft: Draft, isStrong: boolean) => Promise<KeyAnswer>} */
@@ -179,9 +200,7 @@ function sendWrite(method, target, draft, isStrong) {
   const condition = stamp === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${stamp}"` };
   const headers = isStrong ? condition : {};
   if (method === "DELETE" && isStrong) return ask(method, target, { headers });
-  // With siblings, let `deleteKey` fetch a fresh context, because the form's context may cover fewer siblings than
-  // the form shows.
-  if (method === "DELETE") return deleteKey(target, hasSiblings() ? undefined : context);
+  if (method === "DELETE") return deleteKey(target, context);
   const body = { value: storedText(shownField(draft)), context, ...ttlFields(ttl, base) };
   return ask(method, target, { body, headers });
 }
@@ -204,14 +223,13 @@ async function deleteKey(target, context) {
 }
 
 /**
- * The changes to the form after the answer to a write of `sent`. What the user has typed meanwhile stays.
- * @type {(method: "PUT" | "DELETE", answer: KeyAnswer, sent: Draft) => Partial<Draft>}
+ * The changes to the draft `now` after the answer to a write. What the user has typed meanwhile stays.
+ * @type {(write: Write, answer: KeyAnswer, now: Draft) => Partial<Draft>}
  */
-function draftAfter(method, { json, error }, sent) {
+function draftAfter({ method, draft: sent }, { json, error }, { edit, ttl }) {
   const context = json?.beside ? undefined : (error ?? json).context ?? sent.context;
   if (error) return { context };
   if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]) };
-  const { edit, ttl } = state.draft;
   return {
     context,
     base: baseOf([{ ...json.version, value: storedText(shownField(sent)) }]),
@@ -220,11 +238,27 @@ function draftAfter(method, { json, error }, sent) {
   };
 }
 
-/** @type {(serial: number, receipt: typeof state.receipt, changes: Partial<Draft>, copies?: KeyCopies) => void} */
-function endWrite(serial, receipt, changes, copies) {
-  if (serial !== requestSerial) return;
-  writeSerial = -1;
-  polledName = undefined;
-  update({ receipt, draft: { ...state.draft, ...changes }, copies: copies ?? state.copies });
-  copiesPoll.restart();
+/**
+ * Shows the outcome of a write, and applies `changesOf` to the drafts of its key, in the form or set aside.
+ * @param {Write} write
+ * @param {NonNullable<typeof state.receipt>} receipt
+ * @param {(now: Draft) => Partial<Draft>} changesOf
+ * @param {KeyCopies} [copies]
+ */
+function endWrite(write, receipt, changesOf, copies) {
+  const { serial, method, keyspace, key } = write;
+  state.writes.delete(write);
+  for (const each of [state, ...state.unsaved]) {
+    if (each.keyspace === keyspace && each.key === key) {
+      each.draft = { ...each.draft, ...changesOf(each.draft) };
+    }
+  }
+  state.unsaved = state.unsaved.filter(({ draft }) => isEdited(draft));
+  if (isOpen(write)) {
+    polledName = undefined;
+    copiesPoll.restart();
+  }
+  if (serial === requestSerial) return update({ receipt, copies: copies ?? state.copies });
+  const text = `${method === "PUT" ? "Put" : "Delete"} of "${visible(key)}" in ${keyspace}: ${receipt.text}`;
+  update({ outcomes: [...state.outcomes, { text, look: receipt.look }] });
 }

@@ -51,8 +51,8 @@ function turnTo(cursors, delayMs = 0) {
 
 /** @param {string} search */
 function searchFor(search) {
-  counting.abort();
-  update({ search, count: "" });
+  update({ search });
+  forgetCount();
   turnTo([], search === "" ? 0 : TYPING_MS);
 }
 
@@ -89,6 +89,11 @@ function moveSearchTo(keyspace) {
 function toggleDeleted() {
   update({ showsDeleted: !state.showsDeleted });
   turnTo([]);
+}
+
+export function forgetCount() {
+  counting.abort();
+  update({ count: "" });
 }
 
 /** Counts the keys that match the search. Runs only on a click, because counting reads all those keys. */

@@ -6,6 +6,7 @@
 /** @import { Draft } from "./draft.js" */
 
 /** @typedef {TraceStep & { text: string, isStale?: boolean }} Step */
+/** @typedef {{ serial: number, method: "PUT" | "DELETE", keyspace: string, key: string, draft: Draft }} Write */
 
 export const state = {
   view: /** @type {ClusterState | undefined} */ (undefined),
@@ -40,6 +41,10 @@ export const state = {
   /** The copies of `key`, or the reason why they cannot be shown. */
   copies: /** @type {KeyCopies | string} */ (""),
   receipt: /** @type {{ text: string, look: string, trace: Step[] } | undefined} */ (undefined),
+  /** The puts and deletes that have not ended, each with the form as it was sent. */
+  writes: /** @type {Set<Write>} */ (new Set()),
+  /** The outcomes of writes that ended after the user had chosen another key or sent another request. */
+  outcomes: /** @type {{ text: string, look: string }[]} */ ([]),
   tab: "Replicas",
   /** The tables of `/v1/show` for the tab. */
   tables: /** @type {readonly Table[]} */ ([]),
