@@ -93,3 +93,77 @@ browserTest("With a secret, the page asks for it, and sends it with each request
     await browser.close();
   }
 });
+
+browserTest(
+  "Send shows the events of a watch as they come, on one connection, until Stop",
+  async () => {
+    await using cluster = await LocalCluster.start({ replicas: 1, keyspaces: KEYSPACES, http: true });
+    const { host, httpPort } = cluster.places[0]!;
+    await using browser = await launch();
+    const page = await browser.newPage();
+    await page.goto(`http://${host}:${httpPort}/docs`);
+    const watch = await open(page, "get", "/v1/keyspaces/{keyspace}/watch");
+    await watch.locator('[name="path:keyspace"]').fill("items");
+    // A browser opens at most six connections to a host.
+    for (let count = 0; count < 8; count++) {
+      await Promise.all([
+        page.waitForResponse(/watch$/),
+        watch.getByRole("button", { name: "Send" }).click(),
+      ]);
+    }
+    await watch.locator("pre", { hasText: "event: progress" }).waitFor();
+    for (const value of ["first", "zwölf"]) {
+      await cluster.client("--keyspace", "items", "put", "k", value);
+      await watch.locator("pre", { hasText: `"value":"${value}"` }).waitFor();
+    }
+    const folder = Deno.env.get("SCREENSHOTS");
+    if (folder !== undefined) {
+      await watch.screenshot({ path: `${folder}/docs-watch.png` });
+    }
+    const stop = watch.getByRole("button", { name: "Stop" });
+    await Promise.all([page.waitForEvent("requestfailed"), stop.click()]);
+    await watch.locator("pre", { hasText: /200 OK.*first.*zwölf.*Stopped\.$/s })
+      .waitFor();
+    assertEquals(await stop.count(), 0);
+  },
+);
+
+browserTest("Every prefilled body can be sent", async () => {
+  const keyspaces = { ...KEYSPACES, ledger: { mode: "strong", keys: "text" } };
+  await using cluster = await LocalCluster.start({
+    replicas: 1,
+    keyspaces,
+    http: true,
+    top: { faults: true },
+  });
+  const { host, httpPort } = cluster.places[0]!;
+  await using browser = await launch();
+  const page = await browser.newPage();
+  await page.goto(`http://${host}:${httpPort}/docs`);
+  await page.locator("details").first().waitFor();
+  const refusals: string[] = [];
+  const forms = await page.locator("details:has(textarea)").all();
+  for (const [at, form] of forms.entries()) {
+    await form.locator("summary").click();
+    for (const [name, value] of Object.entries({ keyspace: "ledger", key: `k${at}`, replica: "r1" })) {
+      for (const input of await form.locator(`[name="path:${name}"]`).all()) {
+        await input.fill(value);
+      }
+    }
+    for (const type of await form.locator('[name="type"] option').allTextContents()) {
+      await form.locator('[name="type"]').selectOption(type);
+      const [answer] = await Promise.all([page.waitForResponse(/./), form.locator("button").click()]);
+      const { pathname } = new URL(answer.url());
+      const text = await answer.text();
+      // A cluster with a file refuses each new member, but only after it has read the body.
+      const isTaken = pathname === "/peers"
+        ? answer.status() === 409
+        : answer.ok();
+      if (!isTaken) {
+        refusals.push(`${pathname} as ${type}: ${answer.status()} ${text}`);
+      }
+    }
+  }
+  assert(forms.length >= 8);
+  assertEquals(refusals, []);
+});

@@ -38,10 +38,25 @@ const asHeader = (text) => String.fromCharCode(...new TextEncoder().encode(text)
 const asWritten = (name, value, context) => typeof value === "number" && context && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
 const sampleOf = (type, schema, all) => {
   if (schema.$ref) schema = all[schema.$ref.split("/").pop()];
-  if (schema.type !== "object") return "";
-  const required = schema.required ?? Object.keys(schema.properties ?? {});
-  const fields = Object.fromEntries(required.map((name) => [name, ""]));
-  return type === "application/json" ? JSON.stringify(fields, undefined, 1) : String(new URLSearchParams(fields));
+  if (schema.type === "string") return "";
+  const names = schema.required ?? Object.keys(schema.properties ?? {});
+  const sample = schema.examples?.[0] ?? Object.fromEntries(names.map((name) => [name, schema.properties[name].example ?? ""]));
+  return type === "application/json" ? JSON.stringify(sample, undefined, 1) : String(new URLSearchParams(sample));
+};
+// Appends the events of a stream to the output as they come, with a button that stops the stream.
+const showEvents = async (answer, out, request) => {
+  const stop = make("button", { type: "button", textContent: "Stop", onclick: () => request.abort() });
+  const events = new Text();
+  out.before(stop);
+  out.append(events);
+  try {
+    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let part = await reader.read(); !part.done; part = await reader.read()) events.appendData(part.value);
+    events.appendData("The replica has ended the stream.");
+  } catch (error) {
+    events.appendData(request.signal.aborted ? "Stopped." : "The connection was lost: " + error.message);
+  }
+  stop.remove();
 };
 const fieldFor = (parameter) => {
   const choices = parameter.schema?.enum;
@@ -78,8 +93,12 @@ const operationOf = (path, method, operation, all) => {
   }
   const codes = Object.entries(operation.responses).map(([status, { description }]) => status + " " + description).join("\\n");
   form.append(make("button", { textContent: "Send" }), out, make("pre", { textContent: codes }));
+  let last;
   form.addEventListener("submit", async (event) => {
     event.preventDefault();
+    // End the previous read, because a watch never ends by itself and a browser has only six connections to a host.
+    if (method === "get") last?.abort();
+    const request = last = new AbortController();
     out.hidden = false;
     try {
       const data = new FormData(form);
@@ -97,19 +116,24 @@ const operationOf = (path, method, operation, all) => {
         else if (value !== "" && place === "header") headers.set(name, asHeader(value));
       }
       if (secret !== "") headers.set("Authorization", asHeader("Bearer " + secret));
-      const init = { method: method.toUpperCase(), headers };
+      const init = { method: method.toUpperCase(), headers, signal: request.signal };
       if (hasBody) {
         headers.set("Content-Type", String(data.get("type")));
         init.body = String(data.get("body"));
       }
       if (String(query) !== "") target += "?" + query;
       const answer = await fetch(target, init);
+      const head = init.method + " " + target + "\\n" + answer.status + " " + answer.statusText + "\\n\\n";
+      if (answer.headers.get("Content-Type")?.startsWith("text/event-stream")) {
+        out.textContent = head;
+        return await showEvents(answer, out, request);
+      }
       const body = await answer.text();
       let shown = body;
       try { shown = JSON.stringify(JSON.parse(body, asWritten), undefined, 2); } catch { /* Not JSON: shown as text. */ }
-      out.textContent = init.method + " " + target + "\\n" + answer.status + " " + answer.statusText + "\\n\\n" + shown;
+      out.textContent = head + shown;
     } catch (error) {
-      out.textContent = "no response: " + error.message;
+      if (!request.signal.aborted) out.textContent = "no response: " + error.message;
     }
   });
   return make("details", { className: method }, make("summary", {}, make("b", { textContent: method.toUpperCase() }), make("code", { textContent: path }), make("span", { textContent: operation.summary })), form);
