@@ -102,9 +102,14 @@ export class Player {
     this.#suggestValue();
   }
 
+  /** Suggests a color that the plan does not put, because a stale value cannot be told from an equal new one. */
   #suggestValue(): void {
-    const count = ++this.#putCount;
-    this.value = COLORS[count % COLORS.length]! + (Math.floor(count / COLORS.length) || "");
+    const planned = (this.#next ?? this.run.plan).actions.map(({ action }) => action);
+    const used = new Set([...planned, ...this.#actions].map((action) => action.at(4)));
+    do {
+      const count = ++this.#putCount;
+      this.value = COLORS[count % COLORS.length]! + (Math.floor(count / COLORS.length) || "");
+    } while (used.has(this.value));
   }
 
   act(action: Action): void {

@@ -300,3 +300,34 @@ browserTest(
     }
   },
 );
+
+browserTest(
+  "After a reload, the playground suggests a new color, so the first hint works",
+  async () => {
+    const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+    try {
+      await using browser = await launch();
+      const page = await browser.newPage({
+        offline: true,
+        viewport: { width: 1300, height: 900 },
+      });
+      await page.goto(pathToFileURL(await writePlayground(directory)).href);
+      // Back takes back the put of green, so the number of puts does not tell which colors were used.
+      await click(page, "Back, Put, +3 s, Put, Back, Put, +3 s");
+      await page.waitForURL(/at=6\d{3}&.*purple/);
+      await page.reload();
+      await settled(page);
+      assertEquals(await page.getByLabel("Value").inputValue(), "green");
+      await click(page, "Put, +3 s");
+      assertEquals(await page.getByLabel("Value").inputValue(), "pink");
+      await click(page, "r1 r3, r2 r3, Put, +3 s, r3, ONE, Get, +3 s");
+      assertEquals(await page.locator("#solved").count(), 1);
+      const folder = Deno.env.get("SCREENSHOTS");
+      if (folder !== undefined) {
+        await page.screenshot({ path: `${folder}/playground-reloaded.png` });
+      }
+    } finally {
+      await Deno.remove(directory, { recursive: true });
+    }
+  },
+);
