@@ -91,7 +91,7 @@ export class MixedLoad implements AsyncDisposable {
   }
 
   async #follow(kv: KvClient): Promise<void> {
-    for await (const _ of kv.watch({ prefix: "k1", signal: this.#end.signal }));
+    for await (const _ of kv.watch({ prefix: "k1", signal: this.#end.signal, onReset(): void {} }));
   }
 
   async #counted(call: Promise<unknown>): Promise<void> {

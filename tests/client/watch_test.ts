@@ -172,6 +172,15 @@ Deno.test("A page without an index is read again if the cursor after it comes fr
   assertEquals(batches, ["reset b > c2"]);
 });
 
+Deno.test("The state is read again if the cursor after a page has another history", async () => {
+  const foreign = changes("900.00000000000000bb");
+  const { batches } = await run({ after: "0" }, [
+    ...[failed("compacted"), changes(c(1)), page(["a"]), foreign],
+    ...[changes(c(2)), page(["b"]), changes(c(2))],
+  ]);
+  assertEquals(batches, ["reset b > c2"]);
+});
+
 Deno.test("A watch waits for a replica that is behind the page, and reports that it is stale", async () => {
   const { asked, batches } = await run({ after: "0" }, [
     failed("compacted"),

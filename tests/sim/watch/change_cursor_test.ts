@@ -49,6 +49,11 @@ function changesIn(seen: readonly Seen[]): WatchChange[] {
   return seen.filter((each) => each !== "reset");
 }
 
+/** The cursor of a change depends on the batch in which the change came. */
+function withoutCursors(seen: readonly Seen[]): WatchChange[] {
+  return changesIn(seen).map((change) => ({ ...change, cursor: "" }));
+}
+
 function copyAfter(seen: readonly Seen[]): Map<unknown, string> {
   const copy = new Map<unknown, string>();
   for (const each of seen) {
@@ -81,7 +86,11 @@ async function checkEachCursor(world: World, seen: readonly Seen[]): Promise<voi
       assertEquals(copyAfter([...seen.slice(0, doneCount), ...resumed]), stored, message);
       if (!world.isStrong || resumed.includes("reset")) return;
       const rest = seen.slice(doneCount);
-      assertEquals(resumed.slice(resumed.length - rest.length), rest, message);
+      assertEquals(
+        withoutCursors(resumed.slice(resumed.length - rest.length)),
+        withoutCursors(rest),
+        message,
+      );
       assert(resumed.length - rest.length < KEYS.length, `at most one transaction repeats ${message}`);
     }),
   );
@@ -146,14 +155,18 @@ Deno.test("After a reset, the cursor is 0 until the last value of the last page"
   assertEquals(cursors, Array(PAGE_COUNT_MAX + 1).fill("0"));
 });
 
-Deno.test("A change compares and serializes without its cursor, which a program may overwrite", async () => {
+Deno.test("A copy of a change keeps its cursor", async () => {
   await using world = await start("strong");
   await world.kv.put("k", "v");
   const change = changesIn(await read(world, { after: "0" }))[0]!;
-  const plain: unknown = { key: "k", value: "v", version: change.version };
+  const plain: unknown = {
+    key: "k",
+    value: "v",
+    version: change.version,
+    cursor: await currentCursor(world),
+  };
   for (const each of [change, { ...change }, JSON.parse(JSON.stringify(change))]) {
     assertEquals(each, plain);
     deepStrictEqual(each, plain);
   }
-  assertEquals(Object.assign(change, { cursor: "own" }).cursor, "own");
 });

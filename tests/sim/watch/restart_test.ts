@@ -1,14 +1,12 @@
 /** The cursors of strong watches across clean stops and crashes. @module */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
-import { forgetWarnings } from "../../../src/client/warning.ts";
 import { drawScenario } from "../../../src/sim/scenario/draw.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { runScenario } from "../../../src/sim/simulation.ts";
 import { SimReplica } from "../../../src/sim/world/sim_replica.ts";
 import { HISTORY_FILE } from "../../../src/storage/identity.ts";
 import { writeAll } from "../../../src/storage/transfer.ts";
-import { warningsOf } from "../../harness/warnings.ts";
 
 const ALL = ["r1", "r2", "r3"];
 
@@ -98,24 +96,15 @@ Deno.test("After a forced recovery, a start ignores the changes that an earlier 
   assertEquals(await changesAfter(cluster, cursor, "r2"), ["b=3", "end=4"]);
 });
 
-Deno.test("After crashes a watch starts over, and the library warns once unless the program has an onReset", async () => {
+Deno.test("After crashes a resumed watch starts over if the program has an onReset, and fails otherwise", async () => {
   const { cluster, kv } = await start();
   await using _ = cluster;
   const after = await cursorOf(cluster);
   await kv.put("a", "1");
   await cluster.advance(STORED_MS);
   await restart(cluster, "kill", ALL);
-  const warningsAfter = (options: object): Promise<string[]> =>
-    warningsOf(async () => {
-      for await (const { key } of kv.watch(options)) return assertEquals(key, "a");
-    });
-  forgetWarnings();
-  assertEquals([await warningsAfter({ after, onReset(): void {} }), await warningsAfter({ after: "0" })], [
-    [],
-    [],
-  ]);
-  assertStringIncludes((await warningsAfter({ after })).join(), "cannot resume from its cursor");
-  assertEquals(await warningsAfter({ after }), []);
+  assertEquals((await kv.watch({ after, onReset(): void {} }).next()).value?.key, "a");
+  await assertRejects(() => kv.watch({ after }).next(), Error, "onReset() {}");
 });
 
 Deno.test("No watch starts over in a seed with only clean stops, but one does if they are kills", async () => {

@@ -1,10 +1,9 @@
-/** The manual's recipes for watches, and the warning that points to one. @module */
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+/** The manual's recipes for watches. @module */
+import { assertEquals, assertRejects } from "@std/assert";
 import { Readable } from "node:stream";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { manualPage } from "../../../src/manual/manual.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { warningsOf } from "../../harness/warnings.ts";
 
 const SETUP = { replicas: 1, keyspace: { main: { keys: "text" } } };
 
@@ -26,7 +25,7 @@ for (const keys of [[], ["a", "b"]]) {
     };
     const stop = new AbortController();
     const stopped = cluster.advance(500).then(() => stop.abort());
-    assertEquals(await warningsOf(() => recipe("keepCopy", kv)("", store, stop.signal)), []);
+    await recipe("keepCopy", kv)("", store, stop.signal);
     await stopped;
     assertEquals([...copy], keys);
     const broken = { clear: () => Promise.reject(new Error("store down")) };
@@ -34,19 +33,28 @@ for (const keys of [[], ["a", "b"]]) {
   });
 }
 
-Deno.test("A watch warns once of an onReset that returns a promise, and does not await it", async () => {
+Deno.test("The manual's copy and worker survive a restart of their replica", async () => {
   await using cluster = await SimCluster.start(SETUP);
   const kv = await cluster.connect();
-  await kv.put("k", "v");
-  const watchWith = (onReset: () => unknown): Promise<string[]> =>
-    warningsOf(async () => {
-      for await (const _ of kv.watch({ after: "0", onReset })) break;
-    });
-  for (const result of [undefined, null, 1, new Map()]) assertEquals(await watchWith(() => result), []);
-  const [warning = ""] = await watchWith(() => ({ then(): void {} }));
-  assertMatch(warning, /does not await/);
-  assertMatch(manualPage("watches")!, new RegExp(`# ${/see "(.*?)"/.exec(warning)![1]}\n`));
-  assertEquals(await watchWith(() => new Promise(() => {})), []);
+  for (const key of ["task/a", "task/b"]) await kv.put(key, "v");
+  const copy = new Map<string, string>();
+  const handled = new Set<string>();
+  const stop = new AbortController();
+  const running = Promise.all([
+    recipe("keepCopy", kv)("task/", copy, stop.signal),
+    recipe("work", kv)(({ key }: { key: string }) => handled.add(key), stop.signal),
+  ]);
+  await cluster.advance(500);
+  cluster.pauseClient(kv, 3000);
+  cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 100 });
+  await cluster.advance(2000);
+  await cluster.delete("task/a");
+  await cluster.put("task/c", "v");
+  await cluster.advance(5000);
+  stop.abort();
+  await running;
+  assertEquals([...copy.keys()], ["task/b", "task/c"]);
+  assertEquals([...handled], ["task/a", "task/b", "task/c"]);
 });
 
 Deno.test("The manual's worker resumes with a job that failed after later ones were done", async () => {
