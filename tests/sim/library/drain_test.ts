@@ -101,3 +101,30 @@ Deno.test("A loop that repeats a refused call or watch does not keep a drain fro
     assert(isDrained, method);
   }
 });
+
+Deno.test("drain serves calls until locked work has ended, but grants no further lock", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger" });
+  let drained: Promise<boolean> | undefined;
+  await kv.withLock("transfer", async () => {
+    await kv.increment("ann", -30);
+    drained = kv.drain();
+    const beginMs = cluster.nowMs;
+    await assertRejects(() => kv.withLock("other", () => {}), QuartetError, "closed");
+    assert(cluster.nowMs > beginMs, "a loop that asks again must not block the work");
+    await cluster.advance(500);
+    assertEquals(await kv.increment("bob", 30), 30);
+    await kv.keyspace("carts").delete("bob");
+  });
+  await assertRejects(() => kv.get("bob"), QuartetError, "closed");
+  assert(await drained);
+});
+
+Deno.test("If the limit of a drain cuts locked work off, both say so", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "ledger" });
+  const working = assertRejects(() => kv.withLock("a", () => cluster.advance(3000)), QuartetError, "lost");
+  await cluster.advance(1000);
+  assert(!await kv.drain({ timeout_ms: 500 }));
+  assert(!(await working).definite);
+});

@@ -2,11 +2,13 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import type { Lock } from "../../../src/client/library/lock.ts";
 import { LockLine } from "../../../src/client/library/lock_line.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { Application } from "../../../src/sim/clients/application.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { sized } from "../../harness/sized.ts";
+import { attemptFault } from "../../harness/random_fault.ts";
 
 const TTL_MS = 2000;
 
@@ -48,7 +50,7 @@ async function disturb(cluster: SimCluster, random: Random): Promise<void> {
     await cluster.advance(random.below(2500));
     const kind = random.pick(["kill", "pause", "partition"] as const);
     const victim = random.chance(700) && cluster.leader || random.pick(["r1", "r2", "r3"]);
-    cluster.fault({ kind, replicas: [victim], forMs: random.between(200, 3000) });
+    attemptFault(cluster, { kind, replicas: [victim], forMs: random.between(200, 3000) });
   }
 }
 
@@ -311,6 +313,46 @@ Deno.test("withLock holds the lock during the work, and releases it however the 
   await kv.lock("a");
   const late = () => kv.withLock("a", { timeout_ms: 500 }, mustNotRun);
   assert((await assertRejects(late, QuartetError)).held);
+});
+
+Deno.test("withLock rejects if the lock was lost during the work, even if no renewal has noticed", async () => {
+  await using cluster = await start();
+  const [kv, other] = [await cluster.connect(), await cluster.connect()];
+  const expire = (): Promise<void> => {
+    cluster.pauseClient(kv, 2 * TTL_MS);
+    return cluster.advance(2 * TTL_MS);
+  };
+  const losses: ((lock: Lock) => unknown)[] = [
+    expire,
+    (lock) => expire().then(() => lock.release()),
+    (lock) => other.delete(lock.key),
+    () => kv.close(),
+  ];
+  for (const lose of losses) {
+    const error = await assertRejects(() => kv.withLock("a", { ttl_ms: TTL_MS }, lose), QuartetError, "lost");
+    assertEquals([error.code, error.definite], ["conflict", false]);
+  }
+});
+
+Deno.test("withLock resolves if the work releases the lock, or if only the release fails", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  assert(await kv.withLock("a", (lock) => lock.release()));
+  const outage = (): void =>
+    cluster.fault({ kind: "pause", replicas: ["r1", "r2", "r3"], forMs: 2 * TTL_MS });
+  await kv.withLock("a", { ttl_ms: TTL_MS }, outage);
+});
+
+Deno.test("The condition of a lost lease fails, although a successor has the same value", async () => {
+  await using cluster = await start();
+  const [kv, other] = [await cluster.connect(), await cluster.connect()];
+  const { condition } = await kv.keepAlive("web", "same", { ttl_ms: TTL_MS });
+  assert((await kv.transaction({ if: [condition] })).succeeded);
+  cluster.pauseClient(kv, 2 * TTL_MS);
+  await cluster.advance(1.5 * TTL_MS);
+  const successor = await other.keepAlive("web", "same");
+  assert(!(await kv.transaction({ if: [condition] })).succeeded);
+  assert((await other.transaction({ if: [successor.condition] })).succeeded);
 });
 
 Deno.test("drain waits for the work of withLock, and for its release", async () => {
