@@ -6,6 +6,7 @@ import { Random } from "../../src/base/random.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import type { KeyspaceConfig } from "../../src/config/keyspace.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { attemptFault } from "./random_fault.ts";
 
 /** Pages end after a few kilobytes, so that small keyspaces have many. */
 export const SMALL_PAGES = { value_bytes_max: 2048 };
@@ -116,7 +117,7 @@ export async function runBackups(
   });
   const strike = (): void => {
     const id = random.chance(600) ? cluster.leader ?? "r1" : random.pick(IDS);
-    cluster.fault({
+    attemptFault(cluster, {
       kind: random.pick(["kill", "power", "partition", "pause"] as const),
       replicas: [id],
       forMs: random.pick([300, 1200]),

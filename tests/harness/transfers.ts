@@ -7,6 +7,7 @@ import { Random } from "../../src/base/random.ts";
 import { isDefinite } from "../../src/protocol/failure.ts";
 import type { Operation, Transaction } from "../../src/protocol/request.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { attemptFault } from "./random_fault.ts";
 
 const REPLICAS = ["r1", "r2", "r3", "r4", "r5"];
 const ACCOUNTS = Array.from({ length: 20 }, (_, index) => `account ${index}`);
@@ -78,7 +79,7 @@ class Transfers {
     const forMs = this.#random.pick([300, 1000]);
     const kind = this.#random.pick(["kill", "partition", "pause", "transfer"] as const);
     if (kind === "transfer") void this.#cluster.request({ op: "transfer", keyspace: "main", to: id });
-    else {this.#cluster.fault({
+    else {attemptFault(this.#cluster, {
         kind,
         replicas: kind === "partition" ? [...new Set([id, other])] : [id],
         forMs,

@@ -1,6 +1,5 @@
 /** A fault acts on all the replicas that it names, or says that it did not. @module */
-// deno-lint-ignore-file no-console
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import { parseScenario } from "../../../src/sim/scenario/document.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { SimRun } from "../../../src/sim/sim_run.ts";
@@ -16,21 +15,15 @@ for (const mode of ["eventual", "strong"]) {
   });
 }
 
-Deno.test("A test is warned of a fault that was skipped", async () => {
+Deno.test("A fault that was skipped fails the test", async () => {
   await using cluster = await SimCluster.start({ replicas: 3, keyspace: { main: { mode: "strong" } } });
   await cluster.put(7, "led");
-  const warnings: string[] = [];
-  const { warn } = console;
-  console.warn = (text) => warnings.push(text);
-  try {
-    // A test cannot name the role of the leader, so it names all replicas.
-    cluster.fault({ kind: "handover", replicas: ["r1", "r2", "r3"] });
-    cluster.fault({ kind: "wipe", replicas: ["r1"] });
-    cluster.fault({ kind: "wipe", replicas: ["r2", "r3"] });
-  } finally {
-    console.warn = warn;
-  }
-  assertEquals(warnings, ['warning: fault "wipe" skipped r2 and r3: r1 was down']);
+  // A test cannot name the role of the leader, so it names all replicas.
+  cluster.fault({ kind: "handover", replicas: ["r1", "r2", "r3"] });
+  cluster.fault({ kind: "wipe", replicas: ["r1"] });
+  const wipe = (): void => cluster.fault({ kind: "wipe", replicas: ["r2", "r3"] });
+  assertThrows(wipe, Error, 'fault "wipe" skipped r2 and r3: r1 was down');
+  cluster.heal();
 });
 
 Deno.test("The nemesis records what each fault of a scenario skipped, and why", async () => {

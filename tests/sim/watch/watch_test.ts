@@ -6,6 +6,7 @@ import type { Command } from "../../../src/messages/command.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { Watcher } from "../../harness/watcher.ts";
 import { sized } from "../../harness/sized.ts";
+import { attemptFault } from "../../harness/random_fault.ts";
 
 const STRONG = { keyspace: { main: { mode: "strong", keys: "text", replication: 3 } } };
 const RING = { keyspace: { main: { keys: "text", partitioner: "consistent-hash", replication: 3 } } };
@@ -214,7 +215,7 @@ async function disturb(
   for (let round = 0; round < rounds; round++) {
     const victim = random.pick(replicas);
     const kind = random.pick(["kill", "partition", "pause"] as const);
-    cluster.fault({ kind, replicas: [victim] });
+    attemptFault(cluster, { kind, replicas: [victim] });
     await cluster.advance(200 + random.below(3000));
     cluster.heal();
     await cluster.advance(random.below(2000));
