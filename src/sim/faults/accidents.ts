@@ -57,7 +57,6 @@ export class Accidents {
   readonly skipped: SkippedFault[] = [];
   /** The crashes whose replica was already down. Such a crash may still alter the time of the replica's restart. */
   readonly redundant: Omit<SkippedFault, "reason">[] = [];
-  onSkipped: ((skipped: SkippedFault) => void) | undefined;
   /** The faults injected so far, for the timeline. */
   readonly struck: HistoryFault[] = [];
   /** The number of faults by kind. Crashes and disk faults count once for each replica. */
@@ -169,9 +168,7 @@ export class Accidents {
   }
 
   protected skip({ index, kind, replicas }: Strike, reason: string): void {
-    const skipped = { index, kind, replicas, reason };
-    this.skipped.push(skipped);
-    this.onSkipped?.(skipped);
+    this.skipped.push({ index, kind, replicas, reason });
   }
 
   #skipEach(fault: Strike, spared: readonly SimReplica[], reason: string): void {

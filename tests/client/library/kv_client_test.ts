@@ -272,7 +272,7 @@ Deno.test("a watch begins with its call, continues at its cursor after a lost co
     const controller = new AbortController();
     const changes = kv.watch({ prefix: "a", signal: controller.signal });
     await sent(received, 1);
-    assertEquals(await changes.next(), { done: false, value: change });
+    assertEquals(await changes.next(), { done: false, value: { ...change, cursor: later.next } });
     await sent(received, 4);
     assertEquals(received.map(({ prefix, after }) => [prefix, after]), [
       ["a", undefined],

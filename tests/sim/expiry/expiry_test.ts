@@ -7,6 +7,7 @@ import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { sized } from "../../harness/sized.ts";
+import { attemptFault } from "../../harness/random_fault.ts";
 
 const IDS = ["r1", "r2", "r3"];
 const KEY_COUNT = 40;
@@ -119,7 +120,7 @@ class Play {
       const kind = random.pick(["partition", "power", "wipe", "clock", "kill"] as const);
       const skewMaxMs = kind !== "clock" ? 0 : random.pick([SKEW_MAX_MS / 2, JUMP_MS]);
       const skewMs = random.between(0, 2 * skewMaxMs) - skewMaxMs;
-      cluster.fault(kind === "clock" ? { kind, replicas, skewMs } : { kind, replicas, forMs });
+      attemptFault(cluster, kind === "clock" ? { kind, replicas, skewMs } : { kind, replicas, forMs });
       await cluster.advance(random.between(500, 3000));
     }
     cluster.heal();
