@@ -1,8 +1,7 @@
 /** The entry `quartet-kv/express-rate-limit` of the package: a store for express-rate-limit. @module */
 import { expiringIncrement } from "../client/counter.ts";
 import type { KvClient, OperationResult } from "../client/library/exports.ts";
-import { warn, warnOnceOf } from "../client/warning.ts";
-import { keyspaceCheck } from "./keyspace_check.ts";
+import { warn } from "../client/warning.ts";
 import { clampTtl, requireOptions } from "./options.ts";
 import { asOneCall } from "./writes.ts";
 
@@ -10,7 +9,10 @@ import { asOneCall } from "./writes.ts";
 export interface RateLimitStoreOptions {
   /** A client for a strong keyspace with text keys. */
   readonly client: KvClient;
-  /** The prefix of the store's keys; "rate/" by default. Each limiter needs its own prefix. */
+  /**
+   * The prefix of the store's keys; "rate/" by default. Each limiter needs its own prefix. A limiter is refused if an
+   * earlier one has the same client and prefix but another window, or, with the default prefix, another limit.
+   */
   readonly prefix?: string;
 }
 
@@ -20,11 +22,8 @@ export interface Hits {
   resetTime: Date | undefined;
 }
 
-/**
- * For each client and prefix, the window length of the first limiter that has used them. `#warnIfShared` compares
- * later limiters with it.
- */
-const firstWindowsMs = new WeakMap<KvClient, Map<string, number>>();
+/** For each client and prefix, the terms of the first limiter that has used them. `init` compares later limiters. */
+const firstTerms = new WeakMap<KvClient, Map<string, string>>();
 
 /**
  * Stores the counters of express-rate-limit 7 and 8 in quartet. Pass it as the limiter's option `store`.
@@ -34,36 +33,48 @@ const firstWindowsMs = new WeakMap<KvClient, Map<string, number>>();
 export class RateLimitStore {
   readonly prefix: string;
   readonly #client: KvClient;
-  readonly #checkKeyspace: () => void;
+  readonly #hasDefaultPrefix: boolean;
   #windowMs = 60_000;
+  /** Why `init` has refused the limiter. express-rate-limit 8 only logs that error, so each later call fails too. */
+  #refusal: Error | undefined;
 
   constructor(options: RateLimitStoreOptions) {
-    const { client, prefix = "rate/" } = requireOptions("RateLimitStore", options);
-    this.#client = client;
-    this.prefix = prefix;
-    this.#checkKeyspace = keyspaceCheck("RateLimitStore", {
-      client,
-      prefix,
-      unlessStrong: "no hit is counted",
+    const { client, prefix } = requireOptions("RateLimitStore", options, {
+      surplus: [...arguments].slice(1),
     });
+    this.#client = client;
+    this.prefix = prefix ?? "rate/";
+    this.#hasDefaultPrefix = prefix === undefined;
   }
 
-  init(options: { readonly windowMs: number }): void {
+  /** Called by express-rate-limit. Throws if the limiter would share the counters of a different one. */
+  init(options: { readonly windowMs: number; readonly limit?: unknown }): void {
     this.#windowMs = clampTtl(options.windowMs);
-    this.#warnIfShared();
+    // Compare the windows, because a counter expires with the window of the limiter that has created it. Compare the
+    // limits only for the default prefix: limiters that name the same prefix may count together on purpose.
+    const terms = `${this.#windowMs} ${this.#hasDefaultPrefix ? options.limit : ""}`;
+    const byPrefix = firstTerms.get(this.#client) ?? new Map<string, string>();
+    const first = byPrefix.get(this.prefix) ?? terms;
+    byPrefix.set(this.prefix, first);
+    firstTerms.set(this.#client, byPrefix);
+    if (terms === first) return;
+    this.#refusal = new Error(
+      `RateLimitStore: a different limiter already counts under the prefix ${JSON.stringify(this.prefix)}; ` +
+        'give each a store with its own prefix, as in new RateLimitStore({ client, prefix: "login/" })',
+    );
+    throw this.#refusal;
   }
 
   async get(key: string): Promise<Hits | undefined> {
-    const entry = await this.#client.entry(this.prefix + key);
+    const entry = await this.#client.entry(this.#keyOf(key));
     return entry && hitsIn(entry);
   }
 
   async increment(key: string): Promise<Hits> {
-    this.#checkKeyspace();
-    const counted = expiringIncrement(this.prefix + key, 1, this.#windowMs);
+    const counted = expiringIncrement(this.#keyOf(key), 1, this.#windowMs);
     const { results } = await this.#client.transaction({
       ...counted,
-      else: [...counted.else, { op: "get", key: this.prefix + key }],
+      else: [...counted.else, { op: "get", key: this.#keyOf(key) }],
     });
     return hitsIn(results.at(-1)!);
   }
@@ -89,29 +100,17 @@ export class RateLimitStore {
    * rejection does not end the process.
    */
   resetKey(key: string): Promise<void> {
-    return reset(this.#client.delete(this.prefix + key));
+    return reset(async () => await this.#client.delete(this.#keyOf(key)));
   }
 
   resetAll(): Promise<void> {
-    return reset(this.#client.deletePrefix(this.prefix));
+    return reset(async () => await this.#client.deletePrefix(this.#keyOf("")));
   }
 
-  /**
-   * Warns if limiters with different windows share a client and a prefix. A counter expires with the window of the
-   * limiter that has created it, so the short window would reset the counters of the long window.
-   */
-  #warnIfShared(): void {
-    const byPrefix = firstWindowsMs.get(this.#client) ?? new Map<string, number>();
-    const firstMs = byPrefix.get(this.prefix) ?? this.#windowMs;
-    firstWindowsMs.set(this.#client, byPrefix.set(this.prefix, firstMs));
-    if (firstMs === this.#windowMs) return;
-    warnOnceOf(
-      `shared counters in ${this.prefix}`,
-      `RateLimitStore: limiters with windows of ${firstMs} and ${this.#windowMs} ms share the prefix ` +
-        `${
-          JSON.stringify(this.prefix)
-        }, and reset each other's counters; give each a store with its own prefix`,
-    );
+  /** The key of a counter. Throws if the limiter was refused, because the counter then belongs to another limiter. */
+  #keyOf(name: string): string {
+    if (this.#refusal !== undefined) throw this.#refusal;
+    return this.prefix + name;
   }
 
   /**
@@ -119,7 +118,7 @@ export class RateLimitStore {
    * counter, which would never expire.
    */
   async #addIfPresent(client: KvClient, name: string, by: number): Promise<number> {
-    const key = this.prefix + name;
+    const key = this.#keyOf(name);
     const { results } = await client.transaction({
       if: [{ key, exists: true }],
       then: [{ op: "increment", key, by }],
@@ -132,8 +131,8 @@ export class RateLimitStore {
  * Warns if a reset fails, and marks the rejection as handled. express-rate-limit declares that a reset returns
  * nothing, so few programs await it, and an unhandled rejection would end the process.
  */
-function reset(deleted: Promise<unknown>): Promise<void> {
-  const done = deleted.then(() => {});
+function reset(remove: () => Promise<unknown>): Promise<void> {
+  const done = remove().then(() => {});
   done.catch((error) => warn(`RateLimitStore: hits may not have been reset: ${error}`));
   return done;
 }

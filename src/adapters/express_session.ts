@@ -1,15 +1,14 @@
 /** The entry `quartet-kv/express-session` of the package: a store for express-session. @module */
-import type { Entry, KvClient } from "../client/library/exports.ts";
+import type { Entry, KvClient, QuartetError } from "../client/library/exports.ts";
 import { warn } from "../client/warning.ts";
-import { keyspaceCheck } from "./keyspace_check.ts";
 import { clampTtl, requireOptions } from "./options.ts";
-import { asOneCall, overwrite, writeIfPresent } from "./writes.ts";
+import { asOneCall } from "./writes.ts";
 
 /** Options of `createSessionStore`. */
 export interface SessionStoreOptions {
   /**
-   * A client for a keyspace with text keys. Use a strong keyspace: in an eventual keyspace, a concurrent request can
-   * undo a save or a logout, and the store warns of that once.
+   * A client for a strong keyspace with text keys. In any other keyspace, every call of the store fails: in an
+   * eventual one, a concurrent request could undo a logout.
    */
   readonly client: KvClient;
   /** The prefix of the store's keys; "session/" by default. */
@@ -51,11 +50,10 @@ export function createSessionStore<Store extends object>(
   if (typeof session?.Store !== "function") {
     throw new TypeError("createSessionStore takes the module express-session, and then { client }");
   }
-  const { client, prefix = "session/", ttl_ms = DAY_MS } = requireOptions("createSessionStore", options, [
-    "ttl_ms",
-  ]);
-  const unlessStrong = "a concurrent request can undo a save or a logout";
-  const checkKeyspace = keyspaceCheck("session store", { client, prefix, unlessStrong });
+  const { client, prefix = "session/", ttl_ms = DAY_MS } = requireOptions("createSessionStore", options, {
+    others: ["ttl_ms"],
+    surplus: [...arguments].slice(2),
+  });
   const leftMs = ({ cookie }: Session): number =>
     cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : ttl_ms;
 
@@ -64,8 +62,26 @@ export function createSessionStore<Store extends object>(
   const store = new (session.Store as new () => Store & SessionMaker)();
   const { createSession: create } = store;
 
-  async function load(id: string): Promise<Session | null> {
-    checkKeyspace();
+  /** The check of the keyspace, which all calls share. It is forgotten if it fails, so that the next call repeats it. */
+  let checked: Promise<void> | undefined;
+
+  /**
+   * Runs `steps` once the keyspace is known to be strong, and passes their result to a Node-style callback. Without a
+   * callback, a failure causes a warning, because an unhandled rejection would end the process.
+   */
+  function call<T>(steps: (client: KvClient) => Promise<T>, done: Callback<T> = warnOfFailure): void {
+    const result = asOneCall(client, async (client) => {
+      checked ??= requireStrong(client, prefix).catch((error) => {
+        checked = undefined;
+        throw error;
+      });
+      await checked;
+      return await steps(client);
+    });
+    result.then((value) => done(null, value), done);
+  }
+
+  async function load(client: KvClient, id: string): Promise<Session | null> {
     const entry = await client.entry(prefix + id);
     if (entry === undefined) return null;
     const data = sessionIn(entry);
@@ -79,13 +95,13 @@ export function createSessionStore<Store extends object>(
     return created;
   }
 
-  async function save(id: string, data: Session): Promise<void> {
-    checkKeyspace();
+  async function save(client: KvClient, id: string, data: Session): Promise<void> {
+    const key = prefix + id;
     const ms = leftMs(data);
-    const put = { op: "put", key: prefix + id, value: JSON.stringify(data), ttl_ms: clampTtl(ms) } as const;
-    if (ms <= 0) await client.delete(put.key);
-    else if (loaded.get(data) === id) await writeIfPresent(client, put);
-    else await overwrite(client, put.key, put.value, put.ttl_ms);
+    const put = { op: "put", key, value: JSON.stringify(data), ttl_ms: clampTtl(ms) } as const;
+    if (ms <= 0) await client.delete(key);
+    else if (loaded.get(data) === id) await client.transaction({ if: [{ key, exists: true }], then: [put] });
+    else await client.put(key, put.value, { ttl_ms: put.ttl_ms });
   }
 
   /**
@@ -93,18 +109,13 @@ export function createSessionStore<Store extends object>(
    * bring back a destroyed session.
    */
   async function touch(client: KvClient, id: string, data: Session): Promise<void> {
-    const key = prefix + id;
-    const ms = clampTtl(leftMs(data));
-    await client.expire(key, ms).catch(async (error) => {
+    await client.expire(prefix + id, clampTtl(leftMs(data))).catch((error) => {
+      // Ignore a conflict. It means that other requests keep saving the session, and their saves renew it.
       if (error.code !== "conflict") throw error;
-      // A conflict without siblings means that other requests keep saving the session. Their saves renew it, so there
-      // is nothing left to do.
-      if ((await client.read(key)).siblings === undefined) return;
-      await client.resolve(key, ([newest]) => newest ?? null, { ttl_ms: ms });
     });
   }
 
-  async function all(): Promise<Session[]> {
+  async function all(client: KvClient): Promise<Session[]> {
     const sessions = [];
     for await (const entry of client.scan(prefix)) {
       sessions.push({ ...sessionIn(entry), id: entry.key.slice(prefix.length) });
@@ -114,15 +125,29 @@ export function createSessionStore<Store extends object>(
 
   return Object.assign(store, {
     createSession,
-    get: (id: string, done: Callback<unknown>) => call(load(id), done),
-    set: (id: string, data: Session, done?: Callback) => call(save(id, data), done),
-    touch: (id: string, data: Session, done?: Callback) =>
-      call(asOneCall(client, (client) => touch(client, id, data)), done),
-    destroy: (id: string, done?: Callback) => call(client.delete(prefix + id).then(() => {}), done),
-    all: (done: Callback<Session[]>) => call(all(), done),
-    length: (done: Callback<number>) => call(client.count(prefix), done),
-    clear: (done?: Callback) => call(client.deletePrefix(prefix).then(() => {}), done),
+    get: (id: string, done: Callback<unknown>) => call((client) => load(client, id), done),
+    set: (id: string, data: Session, done?: Callback) => call((client) => save(client, id, data), done),
+    touch: (id: string, data: Session, done?: Callback) => call((client) => touch(client, id, data), done),
+    destroy: (id: string, done?: Callback) =>
+      call((client) => client.delete(prefix + id).then(() => {}), done),
+    all: (done: Callback<Session[]>) => call(all, done),
+    length: (done: Callback<number>) => call((client) => client.count(prefix), done),
+    clear: (done?: Callback) => call((client) => client.deletePrefix(prefix).then(() => {}), done),
   });
+}
+
+/** Rejects unless the keyspace accepts a transaction on the text key `key`. That transaction writes nothing. */
+async function requireStrong(client: KvClient, key: string): Promise<void> {
+  try {
+    await client.transaction({ if: [{ key, exists: true }] });
+  } catch (cause) {
+    const { code, message } = cause as QuartetError;
+    if (code !== "malformed_request") throw cause;
+    const advice = 'give it a client for a keyspace with mode = "strong" and keys = "text"';
+    throw new Error(`the session store needs a strong keyspace with text keys; ${advice} (${message})`, {
+      cause,
+    });
+  }
 }
 
 /**
@@ -138,13 +163,6 @@ function sessionIn({ value, version: { expires_ms = 0 } }: Entry): Session {
   return data;
 }
 
-/**
- * Passes the result of a promise to a Node-style callback. Without a callback, a failure causes a warning, because an
- * unhandled rejection would end the process.
- */
-function call<T>(
-  result: Promise<T>,
-  done: Callback<T> = (error) => error && warn(`session store: ${error}`),
-): void {
-  result.then((value) => done(null, value), done);
+function warnOfFailure(error: unknown): void {
+  if (error) warn(`session store: ${error}`);
 }

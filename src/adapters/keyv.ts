@@ -6,17 +6,23 @@
  * @module
  */
 import type { KvClient, QuartetError } from "../client/library/exports.ts";
-import { warn, warnOnceOf } from "../client/warning.ts";
-import { keyspaceCheck } from "./keyspace_check.ts";
-import { KeyvOwnership, withoutMark } from "./keyv_ownership.ts";
+import { warnOnceOf } from "../client/warning.ts";
 import { clampTtl, requireOptions } from "./options.ts";
-import { asOneCall, deleteMatching, overwrite, writeIfPresent } from "./writes.ts";
+import { asOneCall, deleteIfPresent, deleteMatching, overwrite } from "./writes.ts";
 
-const SHARED = "two instances of Keyv with different namespaces share a store; give each its own KeyvStore";
-const KEYS_LEFT =
-  'KeyvStore: clear() has left keys that contain "::", because they may belong to a namespace. ' +
-  "To clear them too, set noNamespaceAffectsAll: true and give this store a prefix of its own; to keep them, set it to false";
-const TOO_LARGE = "KeyvStore: an entry is too large to be stored, so its key keeps any old value";
+const SHARED = "another instance of Keyv already uses this store; give each its own KeyvStore";
+
+/** Stands between the namespace and the key under Keyv 6. */
+const SEPARATOR = "::";
+
+/**
+ * Appended to the value of a key that has no namespace but contains the separator, so that no store takes it for the
+ * key of a namespace. The mark is white space, so that a reader which does not strip it can still parse the JSON.
+ */
+const MARK = " \t\r\t\n";
+
+/** The codes with which a `set` fails again each time that it is tried. */
+const LASTING = ["too_large", "malformed_request", "unknown_keyspace"];
 
 /** Options of a `KeyvStore`. */
 export interface KeyvStoreOptions {
@@ -28,15 +34,11 @@ export interface KeyvStoreOptions {
   /** The prefix of the store's keys; "keyv/" by default. */
   readonly prefix?: string;
   /**
-   * Decides which keys `clear` deletes, and the iterator yields, for a Keyv instance without a namespace. Keyv 6 passes
-   * the key `1` of the namespace `User` to the store as `User::1`. An instance without a namespace can set a key
-   * `User::1` too, and the two look the same.
+   * Decides which keys `clear` deletes, and the iterator yields, for a Keyv instance without a namespace. By default,
+   * these are the keys that were set without a namespace.
    *
-   * If true, both kinds are included. Under Keyv 6, `clear` then also empties the namespaces of other stores with the
-   * same `prefix`, so give this store its own. If false, every key with `::` after its first character is skipped, even
-   * one that this instance has set, and also under Keyv 4 and 5. If the option is not set, the store guesses under Keyv
-   * 6, from the keys in earlier calls, which keys belong to a namespace. It skips those, and warns the first time that
-   * `clear` leaves keys behind.
+   * If true, the keys of all Keyv 6 namespaces under the same `prefix` are included. If false, every key with `::` after
+   * its first character is skipped, even one that this instance has set, and also under Keyv 4 and 5.
    */
   readonly noNamespaceAffectsAll?: boolean | undefined;
 }
@@ -59,30 +61,27 @@ export class KeyvStore {
   readonly opts: Record<string, unknown> = { dialect: "etcd", url: "quartet, iterable like redis" };
   readonly #client: KvClient;
   readonly #prefix: string;
-  readonly #checkKeyspace: () => void;
   readonly #listeners: ((error: unknown) => void)[] = [];
   #namespace: string | undefined;
-  readonly #keyv6: KeyvOwnership;
+  #isKeyv6 = false;
   /**
    * Whether `on` was called since the namespace was last set. Each instance of Keyv 5 adds a listener and then sets its
    * namespace, so a new namespace after a new listener means that a second instance shares the store. Without a new
    * listener, the same instance has just changed its namespace.
    */
   #hasNewListener = false;
-  #isShared = false;
+  /** Whether an instance of Keyv has added its listener and set its namespace. */
+  #isTaken = false;
   readonly #affectsAll: boolean | undefined;
-  #shouldWarn: boolean;
 
   constructor(options: KeyvStoreOptions) {
-    const { client, prefix = "keyv/", noNamespaceAffectsAll } = requireOptions("KeyvStore", options, [
-      "noNamespaceAffectsAll",
-    ]);
-    this.#affectsAll = typeof noNamespaceAffectsAll === "boolean" ? noNamespaceAffectsAll : undefined;
-    this.#shouldWarn = this.#affectsAll === undefined;
-    this.#keyv6 = new KeyvOwnership({ mayGuess: this.#affectsAll !== false });
+    const { client, prefix = "keyv/", noNamespaceAffectsAll } = requireOptions("KeyvStore", options, {
+      others: ["noNamespaceAffectsAll"],
+      surplus: [...arguments].slice(1),
+    });
+    this.#affectsAll = noNamespaceAffectsAll;
     this.#client = client;
     this.#prefix = prefix;
-    this.#checkKeyspace = keyspaceCheck("KeyvStore", { client, prefix });
   }
 
   /**
@@ -90,15 +89,17 @@ export class KeyvStore {
    * detects Keyv 6.
    */
   get capabilities(): undefined {
-    // Add the bulk methods only now, for Keyv 6, because Keyv 4 and 5 expect other results from them. Do not add `has`:
-    // Keyv 6 would then expect the store to handle namespaces itself, and the store could not tell which of several
-    // Keyv instances has made a call.
+    // Refuse any second instance. If it had no namespace, it would silently take over that of the first.
+    if (this.#isKeyv6 || this.#isTaken) throw new Error(SHARED);
+    this.#isKeyv6 = true;
+    // Add these methods only now, because Keyv 4 and 5 expect other results from them. Keyv 6 tells a store its
+    // namespace only if the store has all of them.
     Object.assign(this, {
+      has: async (key: string) => await this.#read(key) !== undefined,
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: KeyvEntry[]) => await this.#setMany(entries),
       deleteMany: async (keys: string[]) => await this.#deleteMany(keys),
     });
-    this.#keyv6.onInstance();
     return undefined;
   }
 
@@ -108,11 +109,10 @@ export class KeyvStore {
   }
 
   set namespace(namespace: string | undefined) {
-    if (this.#hasNewListener && this.#namespace !== undefined && namespace !== this.#namespace) {
-      this.#isShared = true;
-      warn(SHARED);
-    }
+    const isNewInstance = this.#hasNewListener;
     this.#hasNewListener = false;
+    if (isNewInstance && this.#isTaken && namespace !== this.#namespace) throw new Error(SHARED);
+    this.#isTaken ||= isNewInstance;
     this.#namespace = namespace;
   }
 
@@ -131,7 +131,7 @@ export class KeyvStore {
     try {
       return await this.#read(key);
     } catch (error) {
-      if (!this.#keyv6.isInUse) this.#emit(error);
+      if (!this.#isKeyv6) this.#emit(error);
       throw error;
     }
   }
@@ -140,68 +140,45 @@ export class KeyvStore {
     return await Promise.all(keys.map((key) => this.#read<Value>(key)));
   }
 
+  /** Stores a value. If the value is too large, the call rejects, and the key's old value is deleted. */
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
-    this.#checkKeyspace();
-    const stored = this.#keyv6.onSet(key, value);
+    const usesMarks = this.#isKeyv6 && this.#affectsAll !== false;
+    const needsMark = usesMarks && !this.#namespace && looksNamespaced(key);
+    const stored = needsMark && typeof value === "string" ? value + MARK : value;
     try {
-      await overwrite(this.#client, this.#folder + key, stored, ttlMs ? clampTtl(ttlMs) : undefined);
+      await overwrite(this.#client, this.#keyPrefix + key, stored, ttlMs ? clampTtl(ttlMs) : undefined);
     } catch (error) {
-      // Warn too, because Keyv and cache-manager hide the error, and each later attempt fails in the same way.
+      // Warn too, because Keyv 5 and cache-manager hide the error, and each later attempt fails in the same way.
       const { code, message } = error as QuartetError;
-      if (code === "too_large") warnOnceOf(TOO_LARGE, `${TOO_LARGE}: ${message}; cache smaller entries`);
+      if (LASTING.includes(code)) {
+        warnOnceOf(`KeyvStore ${code}`, `KeyvStore: an entry was not stored: ${message}`);
+      }
       throw error;
     }
   }
 
   /** Deletes a key, and resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
-    return await writeIfPresent(this.#client, { op: "delete", key: this.#folder + key });
+    return await deleteIfPresent(this.#client, this.#keyPrefix + key);
   }
 
   async clear(): Promise<void> {
-    if (this.#isShared) throw new Error(`nothing was cleared, because ${SHARED}`);
-    const folder = this.#folder;
-    if (!this.#sparesNamespaces) {
-      await this.#client.deletePrefix(folder);
-      return;
-    }
-    // Record that the calling instance has no namespace. Keyv 6 calls `clear` only for such an instance, and clears a
-    // namespace through the iterator.
-    this.#keyv6.onCall("");
-    const leftCount = await asOneCall(
-      this.#client,
-      (client) =>
-        deleteMatching(
-          client,
-          folder,
-          ({ key, value }) => this.#keyv6.isPlain(key.slice(folder.length), value),
-        ),
-    );
-    if (leftCount > 0 && this.#shouldWarn) {
-      this.#shouldWarn = false;
-      warn(KEYS_LEFT);
-    }
+    const prefix = this.#keyPrefix;
+    const isOwn = this.#ownEntries();
+    if (isOwn === undefined) await this.#client.deletePrefix(prefix);
+    else await asOneCall(this.#client, (client) => deleteMatching(client, prefix, isOwn));
   }
 
-  async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Awaited<Value>], void> {
-    const folder = this.#folder;
-    // Scan for the namespace without the separator after it, because an application can choose another separator. The
-    // scan then also finds namespaces with longer names, but Keyv 6 drops their keys.
-    const prefix = this.#keyv6.isInUse ? namespace ?? "" : "";
-    const isPlain = prefix === "" && this.#sparesNamespaces;
-    if (isPlain) this.#keyv6.onCall("");
-    for await (const entry of this.#client.scan(folder + prefix)) {
-      const key = entry.key.slice(folder.length);
-      if (!isPlain || this.#keyv6.isPlain(key, entry.value)) {
-        yield [key, withoutMark(entry.value) as Awaited<Value>];
-      }
+  async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {
+    const prefix = this.#keyPrefix;
+    const isOwn = this.#ownEntries() ?? (() => true);
+    for await (const entry of this.#client.scan(prefix)) {
+      if (isOwn(entry)) yield [entry.key.slice(prefix.length), withoutMark(entry.value) as Awaited<Value>];
     }
   }
 
   async #read<Value>(key: string): Promise<Value | undefined> {
-    this.#checkKeyspace();
-    this.#keyv6.onCall(key);
-    const stored = await this.#client.get(this.#folder + key);
+    const stored = await this.#client.get(this.#keyPrefix + key);
     return (stored && withoutMark(stored)) as Value | undefined;
   }
 
@@ -233,19 +210,31 @@ export class KeyvStore {
   }
 
   /**
-   * Whether `clear` and the iterator must skip the keys of Keyv 6 namespaces. Those keys share the folder `PREFIX/`
-   * with the keys that have no namespace.
+   * Returns the test for the entries under `#keyPrefix` that `clear` and the iterator take, or undefined if they take
+   * all. A test is needed because the namespaces of Keyv 6 share a folder with the keys that have no namespace.
    */
-  get #sparesNamespaces(): boolean {
-    if (this.#keyv6.isInUse) return this.#affectsAll !== true;
-    return this.#affectsAll === false && !this.#namespace;
+  #ownEntries(): ((entry: { key: string; value: string }) => boolean) | undefined {
+    if (this.#namespace) return this.#isKeyv6 ? ({ value }) => !value.endsWith(MARK) : undefined;
+    const { length } = this.#keyPrefix;
+    if (this.#affectsAll === false) return ({ key }) => !looksNamespaced(key.slice(length));
+    if (this.#affectsAll === true || !this.#isKeyv6) return undefined;
+    return ({ key, value }) => !looksNamespaced(key.slice(length)) || value.endsWith(MARK);
   }
 
-  /**
-   * The prefix of this store's keys, including the namespace under Keyv 4 and 5. The namespace is escaped, so that no
-   * folder contains another.
-   */
-  get #folder(): string {
-    return `${this.#prefix}${encodeURIComponent(this.#namespace ?? "")}/`;
+  /** What the store puts before each key that Keyv passes to it. */
+  get #keyPrefix(): string {
+    const namespace = this.#namespace ?? "";
+    if (this.#isKeyv6 && namespace !== "") return `${this.#prefix}/${namespace}${SEPARATOR}`;
+    // Escape the namespace, so that no folder contains another.
+    return `${this.#prefix}${encodeURIComponent(namespace)}/`;
   }
+}
+
+/** Whether a key begins with a name of at least one character, followed by the separator. */
+function looksNamespaced(key: string): boolean {
+  return String(key).includes(SEPARATOR, 1);
+}
+
+function withoutMark(stored: string): string {
+  return stored.endsWith(MARK) ? stored.slice(0, -MARK.length) : stored;
 }

@@ -11,29 +11,37 @@ interface AdapterOptions {
   readonly client: KvClient;
   readonly prefix?: string;
   readonly ttl_ms?: number;
+  readonly noNamespaceAffectsAll?: boolean | undefined;
 }
 
 /**
  * Checks and returns the options of an adapter. `others` names the options that it takes besides `client` and
- * `prefix`. Throws `TypeError`.
+ * `prefix`, and `surplus` has any arguments after the options. Throws `TypeError`.
  */
 export function requireOptions<Options extends AdapterOptions>(
   adapter: string,
   options: Options,
-  others: readonly string[] = [],
+  { others = [], surplus }: { others?: readonly string[]; surplus: readonly unknown[] },
 ): Options {
   if (typeof options?.client?.transaction !== "function") {
     throw new TypeError(`${adapter} needs { client }, which is the result of await connect(…)`);
   }
-  const unknown = unknownField(options, ["client", "prefix", ...others], "the options");
+  const known = ["client", "prefix", ...others];
+  if (surplus.some((argument) => argument !== undefined)) {
+    throw new TypeError(`${adapter} takes its options in one object: { ${known.join(", ")} }`);
+  }
+  const unknown = unknownField(options, known, "the options");
   if (unknown !== undefined) throw new TypeError(`${adapter}: ${unknown.message}`);
-  const { prefix, ttl_ms } = options;
+  const { prefix, ttl_ms, noNamespaceAffectsAll } = options;
   // Refuse an empty prefix, because an adapter clears its store by deleting all keys with its prefix.
   if (prefix !== undefined && (typeof prefix !== "string" || prefix === "")) {
     throw new TypeError(`${adapter}: prefix must be a text that is not empty`);
   }
   if (ttl_ms !== undefined && !(typeof ttl_ms === "number" && ttl_ms > 0)) {
     throw new TypeError(`${adapter}: ttl_ms must be a number above 0`);
+  }
+  if (noNamespaceAffectsAll !== undefined && typeof noNamespaceAffectsAll !== "boolean") {
+    throw new TypeError(`${adapter}: noNamespaceAffectsAll must be true or false`);
   }
   return options;
 }

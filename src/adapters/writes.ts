@@ -27,7 +27,7 @@ export function asOneCall<T>(client: KvClient, steps: (client: KvClient) => Prom
 
 /**
  * A put that also replaces the key's siblings. With plain puts, each would add a sibling, until the key refused all
- * writes.
+ * writes. If the value is too large, the key is deleted, so that a cache does not go on serving the outdated value.
  */
 export async function overwrite(
   client: KvClient,
@@ -36,31 +36,32 @@ export async function overwrite(
   ttl_ms?: number,
 ): Promise<void> {
   await asOneCall(client, async (client) => {
-    const { beside } = await client.put(key, value, { ttl_ms });
-    if (beside) await client.resolve(key, ([newest]) => newest === undefined ? null : value, { ttl_ms });
+    try {
+      const { beside } = await client.put(key, value, { ttl_ms });
+      if (beside) await client.resolve(key, ([newest]) => newest === undefined ? null : value, { ttl_ms });
+    } catch (error) {
+      if ((error as QuartetError).code === "too_large") await client.delete(key);
+      throw error;
+    }
   });
 }
 
-/** Carries out a write if its key exists, and resolves to whether it did. Only in a strong keyspace is that atomic. */
-export async function writeIfPresent(
-  owner: KvClient,
-  write: { op: "delete"; key: string } | { op: "put"; key: string; value: string; ttl_ms: number },
-): Promise<boolean> {
-  const { key } = write;
+/** Deletes a key, and resolves to whether it existed. Only in a strong keyspace is that atomic. */
+export async function deleteIfPresent(owner: KvClient, key: string): Promise<boolean> {
   return await asOneCall(owner, async (client) => {
     if (!eventual.has(owner)) {
       try {
-        return (await client.transaction({ if: [{ key, exists: true }], then: [write] })).succeeded;
+        return (await client.transaction({ if: [{ key, exists: true }], then: [{ op: "delete", key }] }))
+          .succeeded;
       } catch (error) {
         if ((error as QuartetError).code !== "malformed_request") throw error;
       }
     }
-    const { value, context } = await client.read(key);
+    const { value } = await client.read(key);
     // Send a delete even if the read found nothing, because the read may have missed the latest put.
-    if (write.op === "delete") await client.delete(key);
-    else if (value !== undefined) await client.put(key, write.value, { context, ttl_ms: write.ttl_ms });
-    // Remember that the keyspace is eventual. These calls have shown that the key and the value are valid, so only
-    // the keyspace's mode can have made it refuse the transaction.
+    await client.delete(key);
+    // Remember that the keyspace is eventual. These calls have shown that the key is valid, so only the keyspace's
+    // mode can have made it refuse the transaction.
     eventual.add(owner);
     return value !== undefined;
   });
@@ -68,16 +69,15 @@ export async function writeIfPresent(
 
 /**
  * Like `deletePrefix`, but deletes only the entries that match. It lists and deletes at the level of a majority, so
- * that it misses no key. Resolves to the number of entries that did not match.
+ * that it misses no key.
  */
 export async function deleteMatching(
   client: KvClient,
   prefix: string,
   matches: (entry: { key: string; value: string }) => boolean,
-): Promise<number> {
+): Promise<void> {
   const level = await majorityLevel(client, prefix);
   const keys: string[] = [];
-  let leftCount = 0;
   const flush = (): Promise<unknown> =>
     Promise.all(
       keys.splice(0).map(async (key) => {
@@ -90,11 +90,9 @@ export async function deleteMatching(
     );
   for await (const entry of client.scan(prefix, { level })) {
     if (matches(entry)) keys.push(entry.key);
-    else leftCount++;
     if (keys.length === DELETES_MAX) await flush();
   }
   await flush();
-  return leftCount;
 }
 
 /**

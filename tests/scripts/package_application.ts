@@ -3,7 +3,7 @@
  * test fetches those.
  * @module
  */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { dirname, join } from "@std/path";
 import { cpSync } from "node:fs";
 import { connect } from "../../src/client/library/exports.ts";
@@ -89,7 +89,8 @@ import suite, { keyvIteratorTests } from "@keyv/test-suite";
 import session from "express-session";
 import Keyv from "keyv";
 import Keyv45 from "keyv45";
-import { Keyv as Keyv6 } from "keyv6";
+import { Keyv as Keyv6, KeyvBridgeAdapter } from "keyv6";
+import { rateLimit } from "express-rate-limit";
 import { rateLimit as rateLimit7 } from "rate-limit7";
 import { createRequire } from "node:module";
 import { promisify } from "node:util";
@@ -112,7 +113,13 @@ afterAll(() => (real.close(), simulated.stop()));
 describe.each(["ledger", "items"])("Keyv in %s", (name) => {
   const store = () => new KeyvStore({ client: real.keyspace(name) });
   suite(vitest, Keyv, store);
-  keyvIteratorTests(vitest, Keyv, store);
+  // One of these tests gives the same store to two instances, which the store refuses. So give each its own.
+  class WithOwnStore extends Keyv {
+    constructor(options) {
+      super({ ...options, store: store() });
+    }
+  }
+  keyvIteratorTests(vitest, WithOwnStore, store);
 
   it.each([["4.5", Keyv45], ["5.0", Keyv50]])("Keyv %s stores, iterates and clears", async (namespace, Early) => {
     const cache = new Early({ store: store(), namespace });
@@ -130,6 +137,27 @@ describe.each(["ledger", "items"])("Keyv in %s", (name) => {
     expect(await a.deleteMany(["l", "m"])).toEqual([true, false]);
     await a.clear();
     expect([await a.get("k"), await b.get("k")]).toEqual([undefined, 3]);
+    b.namespace = "c";
+    const plain = new Keyv6({ store: store() });
+    await Promise.all([b.set("k", 4), plain.set("ip::1", 5)]);
+    await plain.clear();
+    expect([await b.get("k"), await plain.get("ip::1")]).toEqual([4, undefined]);
+  });
+
+  it.each([[4, Keyv45], [5, Keyv], [6, Keyv6]])("Keyv %i needs its own store, and drops an outdated value", async (_, Any) => {
+    const own = store();
+    const cache = new Any({ store: own, namespace: "large" });
+    cache.on("error", () => {});
+    expect(() => new Any({ store: own, namespace: "other" })).toThrow("its own KeyvStore");
+    await cache.set("k", "old");
+    await cache.set("k", "x".repeat(1100000)).catch(() => {});
+    expect(await cache.get("k")).toBe(undefined);
+  });
+
+  it("Keyv 6 uses another separator through a bridge of its own", async () => {
+    const bridge = new KeyvBridgeAdapter(store(), { namespaceSeparator: ":" });
+    await new Keyv6({ store: bridge, namespace: "colon" }).set("k", 1);
+    expect(await real.keyspace(name).getJson("keyv//colon:k")).toEqual({ value: 1 });
   });
 });
 
@@ -156,6 +184,14 @@ it("express-rate-limit 7 counts its hits in the store", async () => {
   const limiter = rateLimit7({ store, keyGenerator: () => "ann", validate: false });
   await new Promise((resolve) => limiter({}, { setHeader() {} }, resolve));
   expect((await store.get("ann")).totalHits).toBe(1);
+});
+
+it.each([[7, rateLimit7], [8, rateLimit]])("express-rate-limit %i lets no login pass a refused limiter", async (_, any) => {
+  const client = await simulated.connect();
+  const open = (terms) => any({ store: new RateLimitStore({ client }), keyGenerator: () => "eve", validate: false, ...terms });
+  open({ windowMs: 1000 });
+  const login = new Promise((resolve, reject) => open({ windowMs: 900000 })({}, { setHeader() {} }, (error) => error ? reject(error) : resolve()));
+  await expect(login).rejects.toThrow("its own prefix");
 });
 
 it("a window of the limiter keeps its end, and a late decrement leaves nothing", async () => {
@@ -227,6 +263,14 @@ export async function useInApplication(t: Deno.TestContext, folder: string): Pro
   await t.step("the manual's service loses no session or count in a rolling restart", async () => {
     save("shop.mjs", /^\/\/ shop\.mjs[^]*?(?=^```$)/m.exec(manualPage("frameworks")!)![0]);
     await visitDuringRestarts(folder, cluster);
+  });
+  await t.step("the manual's service does not start with an eventual keyspace", async () => {
+    save("eventual.mjs", Deno.readTextFileSync(join(folder, "shop.mjs")).replace('"ledger"', '"items"'));
+    const env = { REPLICAS: cluster.addresses.join(), PORT: "0" };
+    const signal = AbortSignal.timeout(60_000);
+    const { stderr } = await new Deno.Command("node", { args: ["eventual.mjs"], cwd: folder, env, signal })
+      .output();
+    assertStringIncludes(new TextDecoder().decode(stderr), "needs a strong keyspace");
   });
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     await t.step(

@@ -1,5 +1,5 @@
 /** The namespaces and bulk calls of Keyv 6. `scripts/package_application.ts` repeats the main cases with the real package. @module */
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { KeyvStore } from "../../../src/adapters/keyv.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { forgetWarnings } from "../../../src/client/warning.ts";
@@ -20,48 +20,47 @@ interface Keyv6Store extends KeyvStore {
   deleteMany(keys: string[]): Promise<boolean[]>;
 }
 
-/** Does what the constructor of Keyv 6 does with its store. Keyv puts its namespace before each key by itself. */
-function underKeyv6(store: KeyvStore): Keyv6Store {
-  assertEquals([store.capabilities, "has" in store], [undefined, false]);
+/** Does what the constructor of Keyv 6 does with its store. Keyv leaves the namespace only to a store with `has`. */
+function underKeyv6(store: KeyvStore, namespace?: string): Keyv6Store {
+  assertEquals([store.capabilities, "has" in store], [undefined, true]);
   store.on("error", () => {});
+  if (namespace !== undefined) store.namespace = namespace;
   return store as Keyv6Store;
 }
 
-function open(client: KvClient): Keyv6Store {
-  return underKeyv6(new KeyvStore({ client }));
+function open(client: KvClient, namespace?: string): Keyv6Store {
+  return underKeyv6(new KeyvStore({ client }), namespace);
+}
+
+function keysOf(store: KeyvStore): Promise<string[]> {
+  return Array.fromAsync(store.iterator(), ([key]) => key);
 }
 
 testWithClients(
-  "Without a namespace, clear and the iterator take all its keys, and none of other namespaces",
+  "Clear and the iterator take all keys of their namespace, and none of another",
   async (wrap) => {
     await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
     for (const keyspace of Object.keys(KEYSPACE)) {
       const client = wrap(await cluster.connect({ keyspace }));
-      const [plain, users] = [open(client), open(client)];
-      await Promise.all([plain.set("home", "1"), plain.set("ip::1", "2"), users.set("users::a::b", "3")]);
-      assertEquals(await Array.fromAsync(plain.iterator()), [["home", "1"], ["ip::1", "2"]]);
-      assertEquals(await plain.get("ip::1"), "2");
-      assertEquals(await client.getJson("keyv//ip::1"), 2, "0.5.0 can parse the value");
-      await open(client).clear();
-      assertEquals(await Array.fromAsync(client.keys()), ["keyv//users::a::b"]);
-      assertEquals(await Array.fromAsync(users.iterator("users")), [["users::a::b", "3"]]);
-      const undecided = open(client);
-      await undecided.set("ip::2", "4");
-      await undecided.set("host::1", "5");
-      assertEquals(await Array.fromAsync(open(client).iterator()), [["host::1", "5"]]);
-      await undecided.clear();
-      assertEquals(await Array.fromAsync(client.keys()), ["keyv//users::a::b"]);
+      const plain = open(client);
+      for (const key of ["users::2", "::1", "home"]) await plain.set(key, "2");
+      const users = open(client, "users2");
+      await users.set("1", "3");
+      users.namespace = "users";
+      await users.set("a::b", "4");
+      assertEquals(await Array.fromAsync(open(client).iterator()), [["::1", "2"], ["home", "2"], [
+        "users::2",
+        "2",
+      ]]);
+      assertEquals(await plain.get("users::2"), "2");
+      assertEquals(await client.getJson("keyv//users::2"), 2, "0.5.0 can parse the value");
+      assertEquals(await keysOf(users), ["a::b"]);
+      await users.clear();
+      assertEquals([await keysOf(users), await plain.get("users::2")], [[], "2"]);
+      await users.set("3", "5");
+      assertEquals(await warningsOf(() => plain.clear()), []);
+      assertEquals(await Array.fromAsync(client.keys()), ["keyv//users2::1", "keyv//users::3"]);
     }
-  },
-);
-
-testWithClients(
-  "The iterator of a namespace lists its keys if Keyv was given another separator",
-  async (wrap) => {
-    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-    const users = open(wrap(await cluster.connect({ keyspace: "items" })));
-    await users.set("users:1", "ann");
-    assertEquals(await Array.fromAsync(users.iterator("users")), [["users:1", "ann"]]);
   },
 );
 
@@ -71,23 +70,23 @@ testWithClients(
     await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
     const client = wrap(await cluster.connect({ keyspace: "ledger" }));
     await client.batch(releasedEntries().map((entry) => ({ op: "put", ...entry })));
-    const [plain, users, odd] = [open(client), open(client), open(client)];
+    const [plain, users, odd] = [open(client), open(client, "users"), open(client, "a/b c")];
     const odd5 = Object.assign(new KeyvStore({ client }), { namespace: "a/b c" });
     const reads = [
       plain.get("home"),
       plain.get("ip::1"),
-      users.get("users::2"),
-      odd.get("a/b c::k"),
+      users.get("2"),
+      odd.get("k"),
       odd5.get("a/b c:k"),
     ];
     const values = (await Promise.all(reads)).map((text) => JSON.parse(String(text)).value);
     assertEquals(values, ["home 6", "ip 6", "bob 6", "odd 6", "odd 5"]);
 
-    await users.setMany([{ key: "users::1", value: "new", ttl: 1000 }]);
+    await users.setMany([{ key: "1", value: "new", ttl: 1000 }]);
     assertEquals(await client.get("keyv//users::1"), "new");
     await cluster.advance(2000);
-    assertEquals(await users.hasMany(["users::1", "users::2"]), [false, true]);
-    for await (const [key] of users.iterator("users")) await users.delete(key);
+    assertEquals(await users.hasMany(["1", "2"]), [false, true]);
+    await users.clear();
     await plain.clear();
     assertEquals(await Array.fromAsync(client.keys("keyv//")), ["keyv//a/b c::k", "keyv//ip::1"]);
     assertEquals(await client.count("keyv/users/"), 2);
@@ -118,20 +117,14 @@ testWithClients("Bulk calls and clear need no round trip for each key", async (w
   }
 });
 
-testWithClients(
-  "Instances of Keyv 6 can share a store, and one without a namespace clears no other",
-  async (wrap) => {
-    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-    const client = wrap(await cluster.connect({ keyspace: "ledger" }));
-    const shared = underKeyv6(open(client));
-    await shared.set("users::1", "ann");
-    await shared.set("home", "<p>");
-    await shared.set("users::2", "bob");
-    await shared.clear();
-    assertEquals(await Array.fromAsync(shared.iterator("users")), [["users::1", "ann"], ["users::2", "bob"]]);
-    assertEquals(await shared.get("home"), undefined);
-  },
-);
+Deno.test("A store refuses a second instance of Keyv 6, whose calls it could not tell from the first's", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  for (const namespace of [undefined, "users"]) {
+    const store = open(client, namespace);
+    assertThrows(() => underKeyv6(store), Error, "its own KeyvStore");
+  }
+});
 
 testWithClients(
   "A bulk call with an invalid key ends after its other writes, and tells which it has deleted",
@@ -152,26 +145,16 @@ testWithClients(
 );
 
 testWithClients(
-  "After a restart, noNamespaceAffectsAll decides about keys with ::, and without it clear warns once",
+  "With noNamespaceAffectsAll: true, only an instance without a namespace clears all",
   async (wrap) => {
     await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
     const client = wrap(await cluster.connect({ keyspace: "ledger" }));
-    await open(client).set("::1", "v");
-    assertEquals(
-      [await warningsOf(() => underKeyv6(new KeyvStore({ client })).clear()), await client.count()],
-      [[], 0],
-    );
-    for (const noNamespaceAffectsAll of [undefined, false, true]) {
-      for (const key of ["::1", "User::1"]) await client.put(`keyv//${key}`, "v");
-      const store = underKeyv6(new KeyvStore({ client, noNamespaceAffectsAll }));
-      const listed = await Array.fromAsync(store.iterator(), ([key]) => key);
-      assertEquals(listed, noNamespaceAffectsAll ? ["::1", "User::1"] : ["::1"]);
-      assertEquals(await Array.fromAsync(store.iterator("User")), [["User::1", "v"]]);
-      const warnings = await warningsOf(() => store.clear().then(() => store.clear()));
-      assertEquals(await store.hasMany(["::1", "User::1"]), [false, !noNamespaceAffectsAll]);
-      assertEquals(warnings.length, noNamespaceAffectsAll === undefined ? 1 : 0);
-      for (const text of warnings) assertMatch(text, /noNamespaceAffectsAll.*prefix/);
-    }
+    for (const namespace of [undefined, "a", "b"]) await open(client, namespace).set("1", "v");
+    await underKeyv6(new KeyvStore({ client, noNamespaceAffectsAll: true }), "a").clear();
+    const store = underKeyv6(new KeyvStore({ client, noNamespaceAffectsAll: true }));
+    assertEquals(await keysOf(store), ["1", "b::1"]);
+    await store.clear();
+    assertEquals(await client.count(), 0);
   },
 );
 
@@ -185,13 +168,10 @@ testWithClients(
       if (major === 6) underKeyv6(store);
       for (const key of ["users::1", "home", "::1", "::a::1"]) await store.set(key, "v");
       await open(client).set("users::2", "v");
-      // An instance that changes its namespace looks like one that has none.
-      const renamed = open(client);
-      for (const key of ["old::1", "new::1"]) await renamed.set(key, "v");
       assertEquals(await Array.fromAsync(store.iterator(), ([key]) => key), ["::1", "home"]);
       assertEquals(await warningsOf(() => store.clear()), []);
       const left = await Array.fromAsync(client.keys("keyv//"), (key) => key.slice("keyv//".length));
-      assertEquals(left, ["::a::1", "new::1", "old::1", "users::1", "users::2"]);
+      assertEquals(left, ["::a::1", "users::1", "users::2"]);
       assertEquals(await client.get("keyv//::a::1"), "v");
     }
     const named = Object.assign(new KeyvStore({ client, noNamespaceAffectsAll: false }), {
@@ -203,7 +183,7 @@ testWithClients(
   },
 );
 
-Deno.test("A value above the size limit is refused and warns once, however Keyv writes it", async () => {
+Deno.test("A value above the size limit is refused, deletes the old value and warns once, however Keyv writes it", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const value = "x".repeat(1_100_000);
   for (const keyspace of Object.keys(KEYSPACE)) {
@@ -215,16 +195,17 @@ Deno.test("A value above the size limit is refused and warns once, however Keyv 
       () => keyv6.set("k", value, 5000),
       () => keyv6.setMany([{ key: "small", value: "new" }, { key: "k", value }]),
     ];
-    await keyv5.set("k", "old");
     for (const write of writes) {
+      await keyv5.set("k", "old");
       forgetWarnings();
       const warnings = await warningsOf(async () => {
         await assertRejects(write, Error, "value_bytes_max");
         await assertRejects(write, Error, "value_bytes_max");
       });
       assertEquals(warnings.length, 1, `${keyspace}: ${write}`);
-      assertMatch(warnings[0]!, /keeps any old value: .*value_bytes_max/);
+      assertMatch(warnings[0]!, /value_bytes_max/);
+      assertEquals(await keyv5.get("k"), undefined);
     }
-    assertEquals(await keyv6.getMany(["k", "small"]), ["old", "new"]);
+    assertEquals(await keyv6.get("small"), "new");
   }
 });

@@ -1,5 +1,5 @@
 /** The stores in each kind of keyspace. `scripts/package_application.ts` runs them with the real packages. @module */
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { promisify } from "node:util";
 import { RateLimitStore } from "../../../src/adapters/express_rate_limit.ts";
 import { createSessionStore } from "../../../src/adapters/express_session.ts";
@@ -34,18 +34,46 @@ function sessionsIn(client: KvClient): (method: string, ...args: unknown[]) => P
 
 testWithClients("A request that saves its session after a logout does not bring it back", async (wrap) => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-  for (const keyspace of Object.keys(KEYSPACE)) {
-    const call = sessionsIn(wrap(await cluster.connect({ keyspace })));
-    await call("set", "s", { user: "ann" });
-    const session = await call("load", "s");
-    await call("set", "s", Object.assign(session, { cart: 1 }));
-    assertEquals(await call("get", "s"), { user: "ann", cart: 1 });
-    await call("destroy", "s");
-    await call("set", "s", session);
-    await call("set", "copy", session);
-    assertEquals(await call("all"), [{ ...session, id: "copy" }], keyspace);
-  }
+  const call = sessionsIn(wrap(await cluster.connect({ keyspace: "ledger" })));
+  await call("set", "s", { user: "ann" });
+  const session = await call("load", "s");
+  await call("set", "s", Object.assign(session, { cart: 1 }));
+  assertEquals(await call("get", "s"), { user: "ann", cart: 1 });
+  await call("destroy", "s");
+  await call("set", "s", session);
+  await call("set", "copy", session);
+  assertEquals(await call("all"), [{ ...session, id: "copy" }]);
 });
+
+testWithClients(
+  "In an eventual keyspace, each call of the session store fails and changes nothing",
+  async (wrap) => {
+    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+    const calls = {
+      get: ["s"],
+      set: ["t", {}],
+      touch: ["s", {}],
+      destroy: ["s"],
+      all: [],
+      length: [],
+      clear: [],
+    };
+    for (const keyspace of ["items", "carts"]) {
+      const client = wrap(await cluster.connect({ keyspace }));
+      await client.put("session/s", "{}");
+      const before = await Array.fromAsync(client.scan());
+      const call = sessionsIn(client);
+      for (const [method, args] of Object.entries(calls)) {
+        await assertRejects(
+          () => call(method, ...args),
+          Error,
+          "needs a strong keyspace with text keys",
+        );
+      }
+      assertEquals(await Array.fromAsync(client.scan()), before);
+    }
+  },
+);
 
 testWithClients(
   "A session that touches have kept alive has a cookie that is alive too, or a save would end it",
@@ -61,39 +89,43 @@ testWithClients(
   },
 );
 
-testWithClients("The stores leave no siblings, which would fill a key and stop its renewal", async (wrap) => {
+testWithClients("The cache leaves no siblings, which would fill a key", async (wrap) => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = wrap(await cluster.connect({ keyspace: "carts" }));
-  const call = sessionsIn(client);
-  for (const value of ["1", "2"]) {
-    await new KeyvStore({ client }).set("k", value, 5000);
-    await call("set", "saved", { value });
-    await client.putJson("session/raced", { value }, { ttl: "2s" });
-  }
-  await call("touch", "raced", {});
-  await cluster.advance(3000);
-  const entries = await Array.fromAsync(client.scan());
-  assertEquals(entries.map(({ value, siblings, version }) => [value, siblings, "expires_ms" in version]), [
-    ["2", undefined, true],
-    ['{"value":"2"}', undefined, true],
-    ['{"value":"2"}', undefined, true],
-  ]);
+  for (const value of ["1", "2"]) await new KeyvStore({ client }).set("k", value, 5000);
+  const { value, siblings, version } = (await client.entry("keyv//k"))!;
+  assertEquals([value, siblings, "expires_ms" in version], ["2", undefined, true]);
 });
 
-testWithClients(
-  "A store that two instances of Keyv 5 share does not clear the keys of both",
-  async (wrap) => {
-    await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
-    const store = new KeyvStore({ client: wrap(await cluster.connect({ keyspace: "ledger" })) });
+Deno.test("A store refuses a second instance of Keyv 5 with another namespace, and goes on for the first", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  for (const namespace of ["renamed", undefined]) {
+    const store = new KeyvStore({ client });
     store.on().namespace = "keyv";
-    store.namespace = "renamed";
-    await store.clear();
-    store.on().namespace = "second";
-    await store.set("second:k", "v");
-    await assertRejects(() => store.clear(), Error, "its own KeyvStore");
-    assertEquals(await store.get("second:k"), "v");
-  },
-);
+    store.namespace = namespace;
+    store.on().namespace = namespace;
+    await store.set("k", "v");
+    assertThrows(() => store.on().namespace = "second", Error, "its own KeyvStore");
+    assertEquals(await store.get("k"), "v");
+  }
+});
+
+Deno.test("The constructors refuse each option that they would not use", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  const constructors: ((...args: unknown[]) => unknown)[] = [
+    (...args) => Reflect.construct(KeyvStore, args),
+    (...args) => Reflect.construct(RateLimitStore, args),
+    (...args) => Reflect.apply(createSessionStore, undefined, [{ Store }, ...args]),
+  ];
+  for (const create of constructors) {
+    create({ client, prefix: undefined, ttl: undefined }, undefined);
+    assertMatch(assertThrows(() => create({ client, ttl: 5 }), TypeError).message, /"ttl".*client, prefix/);
+    assertThrows(() => create({ client }, { prefix: "a/" }), TypeError, "in one object");
+    assertThrows(() => create({ client, noNamespaceAffectsAll: "true" }), TypeError, "noNamespaceAffectsAll");
+  }
+});
 
 testWithClients("The sessions and hits that 0.5.0 stored are read", async (wrap) => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
@@ -103,41 +135,34 @@ testWithClients("The sessions and hits that 0.5.0 stored are read", async (wrap)
   assertEquals((await new RateLimitStore({ client }).increment("ann")).totalHits, 3);
 });
 
-testWithClients("Each store says once if its keyspace cannot serve it", async (wrap) => {
-  await using cluster = await SimCluster.start({
-    replicas: 1,
-    keyspace: { ...KEYSPACE, main: { keys: "byte" } },
-  });
-  const [never, eventual] = ["cannot store anything: .*byte key", "in an eventual keyspace"];
-  const wanted = {
-    ledger: [],
-    items: [`^RateLimitStore: .*${eventual}`, `^session store: .*${eventual}`],
-    main: [`^KeyvStore ${never}`, `^RateLimitStore ${never}`, `^session store ${never}`],
-  };
-  for (const [keyspace, patterns] of Object.entries(wanted)) {
-    const client = wrap(await cluster.connect({ keyspace }));
-    const [cache, limiter, call] = [
-      new KeyvStore({ client }),
-      new RateLimitStore({ client }),
-      sessionsIn(client),
-    ];
-    const warnings = await warningsOf(async () => {
-      for (const key of ["a", "b"]) {
-        await Promise.allSettled([cache.set(key, "v"), limiter.increment(key), call("get", key)]);
-        await cluster.advance(100);
-      }
+testWithClients(
+  "Each store fails in a keyspace that cannot serve it, and only the cache warns too",
+  async (wrap) => {
+    await using cluster = await SimCluster.start({
+      replicas: 1,
+      keyspace: { ...KEYSPACE, main: { keys: "byte" } },
     });
-    assertEquals(warnings.length, patterns.length, warnings.join("\n"));
-    warnings.sort().forEach((text, at) => assertMatch(text, new RegExp(patterns[at]!)));
-  }
-});
+    const items = wrap(await cluster.connect({ keyspace: "items" }));
+    const client = wrap(await cluster.connect({ keyspace: "main" }));
+    forgetWarnings();
+    const warnings = await warningsOf(async () => {
+      await assertRejects(() => new RateLimitStore({ client: items }).increment("ann"), Error, "strong");
+      await assertRejects(() => sessionsIn(client)("get", "s"), Error, "text keys");
+      for (const key of ["a", "b"]) {
+        await assertRejects(() => new KeyvStore({ client }).set(key, "v"), Error, "byte key");
+      }
+      await cluster.advance(100);
+    });
+    assertMatch(warnings.join("\n"), /^KeyvStore: .*byte key.*$/);
+  },
+);
 
 testWithClients(
-  "In an outage, a decrement and a reset warn, a get tells Keyv 5, and the keyspace is checked afterwards",
+  "In an outage, a decrement and a reset warn, a get tells Keyv 5, and the session store works afterwards",
   async (wrap) => {
     await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
     const client = wrap(await cluster.connect({ keyspace: "ledger" }));
-    const call = sessionsIn(wrap(client.keyspace("items")));
+    const call = sessionsIn(client);
     const errors: unknown[] = [];
     const cache = new KeyvStore({ client }).on("error", (error) => errors.push(error));
     cache.namespace = "keyv";
@@ -155,7 +180,7 @@ testWithClients(
     });
     assertMatch(
       warnings.join("\n"),
-      /^RateLimitStore: a hit may still count: .*\nRateLimitStore: .*reset.*\nsession store: .*$/,
+      /^RateLimitStore: a hit may still count: .*\nRateLimitStore: .*reset.*$/,
     );
   },
 );
@@ -163,17 +188,17 @@ testWithClients(
 Deno.test("A drain lets the calls of the stores end with all their steps", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "carts" });
-  const call = sessionsIn(client);
+  const ledger = client.keyspace("ledger");
+  const call = sessionsIn(ledger);
   const cache = new KeyvStore({ client });
   const cache6 = new KeyvStore({ client, prefix: "six/" });
   void cache6.capabilities;
   const limiter = new RateLimitStore({ client: client.keyspace("ledger").session() });
   await Promise.all([cache.set("a", "1"), cache.set("b", "1"), cache6.set("c", "1"), call("set", "s", {})]);
-  for (const value of ["{}", "{ }"]) await client.put("session/t", value);
   await client.keyspace("ledger").put("rate/ann", "0");
   const results = await Promise.allSettled([
     call("set", "s", await call("load", "s")),
-    call("touch", "t", {}),
+    sessionsIn(ledger)("touch", "s", {}),
     cache.set("a", "2"),
     cache.delete("b"),
     cache6.clear(),
@@ -185,21 +210,30 @@ Deno.test("A drain lets the calls of the stores end with all their steps", async
   await assertRejects(() => cache.set("a", "3"), Error, "closed");
 });
 
-Deno.test("Rate limiters warn once if they have the same client and prefix, but different windows", async () => {
+Deno.test("A rate limiter is refused if it would share the counters of a different one", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
-  const other = await cluster.connect({ keyspace: "ledger" });
-  forgetWarnings();
-  const harmless = await warningsOf(() => {
-    new RateLimitStore({ client }).init({ windowMs: 1000 });
-    new RateLimitStore({ client }).init({ windowMs: 1000 });
-    new RateLimitStore({ client, prefix: "login/" }).init({ windowMs: 900_000 });
-    new RateLimitStore({ client: other }).init({ windowMs: 900_000 });
-  });
-  assertEquals(harmless, []);
-  const warnings = await warningsOf(() => {
-    for (const windowMs of [900_000, 5000]) new RateLimitStore({ client }).init({ windowMs });
-  });
-  assertEquals(warnings.length, 1);
-  assertMatch(warnings[0]!, /windows of 1000 and 900000 ms .* "rate\/".* its own prefix$/);
+  const general = { windowMs: 60_000, limit: 100 };
+  const cases = [
+    { options: {}, terms: { windowMs: 900_000, limit: 100 } },
+    { options: {}, terms: { windowMs: 60_000, limit: 5 } },
+    { options: { prefix: "login/" }, terms: { windowMs: 900_000, limit: 100 } },
+  ];
+  for (const [index, { options, terms }] of cases.entries()) {
+    const first = new RateLimitStore({ client, ...options });
+    first.init(general);
+    await first.increment(`v${index}`);
+    const second = new RateLimitStore({ client, ...options });
+    assertThrows(() => second.init(terms), Error, "its own prefix");
+    // express-rate-limit 8 only logs the error of `init`, and then uses the store.
+    await warningsOf(async () => {
+      for (const method of ["increment", "get", "resetKey", "resetAll"] as const) {
+        await assertRejects(() => second[method](`v${index}`), Error, "its own prefix");
+      }
+      await second.decrement(`v${index}`);
+    });
+    assertEquals((await first.get(`v${index}`))?.totalHits, 1);
+  }
+  // Limiters that name one prefix, and have one window, share their counters on purpose.
+  new RateLimitStore({ client, prefix: "login/" }).init({ ...general, limit: 5 });
 });

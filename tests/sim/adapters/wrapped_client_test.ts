@@ -1,5 +1,5 @@
 /** Each call of an adapter passes through the object that the program has given to it. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { promisify } from "node:util";
 import { RateLimitStore } from "../../../src/adapters/express_rate_limit.ts";
 import { createSessionStore } from "../../../src/adapters/express_session.ts";
@@ -35,7 +35,9 @@ function storesOn(client: KvClient, kv: KvClient): () => Promise<void> {
   const limiter = new RateLimitStore({ client, prefix });
   const sessions = createSessionStore({ Store: class {} }, { client, prefix });
   const call = (name: string, ...args: unknown[]): Promise<unknown> =>
-    promisify(Reflect.get(sessions, name))(...args);
+    promisify(Reflect.get(sessions, name))(...args).catch((error: Error) =>
+      assertMatch(error.message, /strong keyspace/)
+    );
   return async () => {
     for (const value of ["1", "2"]) await cache.set("a", value);
     await cache.get("a");
