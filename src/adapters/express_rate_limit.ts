@@ -22,8 +22,14 @@ export interface Hits {
   resetTime: Date | undefined;
 }
 
-/** For each client and prefix, the terms of the first limiter that has used them. `init` compares later limiters. */
-const firstTerms = new WeakMap<KvClient, Map<string, string>>();
+/** For each connection, keyspace and prefix, the terms of the first limiter. `init` compares later limiters. */
+const firstTerms = new WeakMap<object, Map<string, string>>();
+
+/** The connection and the keyspace of a client. A wrapper hides both, and so counts as a connection of its own. */
+function originOf(client: KvClient): [connection: object, keyspace?: string] {
+  const hook = Object.getPrototypeOf(client)?.[Symbol.for("quartet.originOfClient")];
+  return hook?.(client) ?? [client];
+}
 
 /**
  * Stores the counters of express-rate-limit 7 and 8 in quartet. Pass it as the limiter's option `store`.
@@ -53,10 +59,12 @@ export class RateLimitStore {
     // Compare the windows, because a counter expires with the window of the limiter that has created it. Compare the
     // limits only for the default prefix: limiters that name the same prefix may count together on purpose.
     const terms = `${this.#windowMs} ${this.#hasDefaultPrefix ? options.limit : ""}`;
-    const byPrefix = firstTerms.get(this.#client) ?? new Map<string, string>();
-    const first = byPrefix.get(this.prefix) ?? terms;
-    byPrefix.set(this.prefix, first);
-    firstTerms.set(this.#client, byPrefix);
+    const [connection, keyspace] = originOf(this.#client);
+    const counters = JSON.stringify([keyspace, this.prefix]);
+    const byCounters = firstTerms.get(connection) ?? new Map<string, string>();
+    const first = byCounters.get(counters) ?? terms;
+    byCounters.set(counters, first);
+    firstTerms.set(connection, byCounters);
     if (terms === first) return;
     this.#refusal = new Error(
       `RateLimitStore: a different limiter already counts under the prefix ${JSON.stringify(this.prefix)}; ` +

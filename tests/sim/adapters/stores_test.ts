@@ -223,7 +223,7 @@ Deno.test("A rate limiter is refused if it would share the counters of a differe
     const first = new RateLimitStore({ client, ...options });
     first.init(general);
     await first.increment(`v${index}`);
-    const second = new RateLimitStore({ client, ...options });
+    const second = new RateLimitStore({ client: client.keyspace("ledger"), ...options });
     assertThrows(() => second.init(terms), Error, "its own prefix");
     // express-rate-limit 8 only logs the error of `init`, and then uses the store.
     await warningsOf(async () => {
@@ -234,6 +234,7 @@ Deno.test("A rate limiter is refused if it would share the counters of a differe
     });
     assertEquals((await first.get(`v${index}`))?.totalHits, 1);
   }
+  new RateLimitStore({ client: client.keyspace("items") }).init({ windowMs: 1 });
   // Limiters that name one prefix, and have one window, share their counters on purpose.
   new RateLimitStore({ client, prefix: "login/" }).init({ ...general, limit: 5 });
 });
