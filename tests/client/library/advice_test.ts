@@ -34,7 +34,15 @@ Deno.test("The JSON methods refuse an object whose content they would store as {
       return 1;
     }
   })();
-  for (const value of [new URLSearchParams("a=b"), new FormData(), new Response(), [1].values(), hidden]) {
+  const cart = new (class {
+    readonly #items = ["tea"];
+    has(item: string): boolean {
+      return this.#items.includes(item);
+    }
+  })();
+  for (
+    const value of [new URLSearchParams("a=b"), new FormData(), new Response(), [1].values(), hidden, cart]
+  ) {
     await assertRejects(() => kv.putJson("k", [{ value }]), TypeError, '"value"');
   }
   const withHeaders = (): object => ({ sent: new Headers({ a: "b" }) });
