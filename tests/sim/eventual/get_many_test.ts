@@ -82,7 +82,7 @@ Deno.test("A malformed get_many is refused as a whole, and the message names the
     [{ keys: [] }, "1 to 128 keys"],
     [{ keys: ["a", 1.5] }, "keys[1]"],
     [{ keys: ["a"], versions: 1 }, "versions"],
-    [{ keys: ["a"], session: "" }, 'get_many does not support "session"'],
+    [{ keys: ["a"], session: "" }, 'unknown field "session"'],
   ];
   for (const [fields, words] of cases) {
     const requests = parseRequestLine(JSON.stringify({ id: 1, op: "get_many", ...fields }));

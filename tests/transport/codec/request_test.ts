@@ -27,10 +27,10 @@ const request: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ op: fc.constantFrom("get" as const, "delete" as const), key, ...place }, {
     requiredKeys: ["op", "key"],
   }),
+  fc.record({ op: fc.constant("inspect" as const), keys: fc.array(key, { maxLength: 5 }) }),
   fc.record({
     op: fc.constant("inspect" as const),
     keyspace: name,
-    keys: fc.array(key, { maxLength: 5 }),
     after: key,
     limit: fc.integer({ min: 1, max: 256 }),
   }, { requiredKeys: ["op"] }),
@@ -192,9 +192,9 @@ Deno.test("A request is traced if trace is true, not if it is false", () => {
   assertEquals(one('{"id":1,"op":"delete","key":1,"trace":false}').request, { op: "delete", key: 1 });
 });
 
-Deno.test("Unknown fields are ignored, and __proto__ is one of them", () => {
+Deno.test("Unknown fields are refused, and __proto__ is one of them", () => {
   const line = '{"id":1,"op":"get","key":1,"__proto__":{"level":"ALL"},"constructor":{},"later":[1]}';
-  assertEquals(one(line).request, { op: "get", key: 1 });
+  assertStringIncludes(one(line).message!, 'unknown field "__proto__"');
   assertStringIncludes(one('{"id":1,"__proto__":{"op":"status"}}').message!, '"op" is missing');
   assertStringIncludes(one('{"id":1,"op":"toString"}').message!, '"op" is "toString"');
 });
@@ -248,7 +248,8 @@ Deno.test("Every field of every op is refused if its type is wrong, and the rest
     { op: "put", keyspace: "main", key: 7, value: "x", level: "TWO", trace: true },
     { op: "get", keyspace: "main", key: 7, level: "TWO", trace: true },
     { op: "delete", keyspace: "main", key: 7, level: "TWO", trace: true },
-    { op: "inspect", keyspace: "main", keys: [7], after: 7, limit: 3 },
+    { op: "inspect", keyspace: "main", keys: [7] },
+    { op: "inspect", keyspace: "main", after: 7, limit: 3 },
     { op: "status" },
   ];
   const wrong: readonly unknown[] = [null, 1.5, [], {}, [[1]], { length: 1 }, -1e300, "\ud800", {
@@ -318,24 +319,24 @@ Deno.test("A condition or operation that would not be checked as meant is refuse
 });
 
 const WRITES = [
-  { write: { op: "put", key: "a", value: "x" }, wayOut: 'in "expect"' },
-  { write: { op: "delete", key: "a" }, wayOut: 'in "expect"' },
-  { write: { op: "increment", key: "a" }, wayOut: 'send a "txn"' },
-  { write: { op: "put_many", entries: [["a", "x"]] }, wayOut: 'send a "txn"' },
+  { op: "put", key: "a", value: "x" },
+  { op: "delete", key: "a" },
+  { op: "increment", key: "a" },
+  { op: "put_many", entries: [["a", "x"]] },
 ];
 const CONDITION = { key: "a", absent: true };
 
 Deno.test('a write with "if" is refused, because it would be unconditional', () => {
-  for (const { write, wayOut } of WRITES) {
+  for (const write of WRITES) {
     for (const condition of [[CONDITION], CONDITION, "absent", false, 0]) {
       const line = JSON.stringify({ id: 1, ...write, if: condition });
-      assertStringIncludes(one(line).message ?? `accepted: ${line}`, wayOut);
+      assertStringIncludes(one(line).message ?? `accepted: ${line}`, 'unknown field "if"');
     }
   }
 });
 
 Deno.test('a null or empty "if" of a write is ignored', () => {
-  for (const { write } of WRITES) {
+  for (const write of WRITES) {
     for (const condition of [null, [], {}, ""]) {
       const line = JSON.stringify({ id: 1, ...write, if: condition });
       assertEquals<unknown>(one(line), { id: 1, request: write });

@@ -8,9 +8,9 @@ function requestOf(fields: string): unknown {
   return parsed.value[0]!.request;
 }
 
-Deno.test("The wire ignores unknown fields, and reads ttl like ttl_ms", () => {
+Deno.test("The wire takes the last of two equal fields, and reads ttl like ttl_ms", () => {
   const put = { op: "put", keyspace: "k", key: "a", value: "x" };
-  assertEquals(requestOf('"value":"w","value":"x","later":[[1]]'), put);
+  assertEquals(requestOf('"value":"w","value":"x"'), put);
   assertEquals(requestOf('"value":"x","ttl":"1m30s"'), { ...put, ttl_ms: 90_000 });
 });
 
