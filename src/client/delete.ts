@@ -24,6 +24,8 @@ export async function deleteShown(
   ask: (request: KeyRequest) => Promise<ReplyResult>,
   request: DeleteRequest,
 ): Promise<ReplyResult> {
+  // Treat an empty context as none, as the replica does.
+  if (request.context === "") return await deleteShown(ask, { ...request, context: undefined });
   const first = await ask(request);
   if (request.context !== undefined || request.expect !== undefined) return first;
   // A key with too many siblings refuses the delete. Nothing was written, so another attempt is safe.
