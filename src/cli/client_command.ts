@@ -5,7 +5,7 @@
  * other verbs that need a cluster, and all the rest, which includes the simulator.
  * @module
  */
-import { type Arguments, parseArguments, UsageError } from "./text/arguments.ts";
+import { type Arguments, parseArguments, refuseReplacedBytes, UsageError } from "./text/arguments.ts";
 import { reportUsage } from "./text/exit_codes.ts";
 import { Output } from "./text/output.ts";
 import type { Verb } from "./text/verb.ts";
@@ -19,6 +19,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
   const beforeEnd = args.slice(0, end < 0 ? undefined : end);
   const output = new Output({ isJson: beforeEnd.includes("--json") });
   try {
+    refuseReplacedBytes(["client", ...args]);
     const plain = plainCall(args, [GET, PUT]) ?? plainCall(args, (await import("./verb_table.ts")).VERBS);
     if (plain !== undefined) return await runVerb(plain.verb, plain.given, output);
     return await (await import("./client_grammar.ts")).runAnyCommand(args, beforeEnd, output);

@@ -34,6 +34,7 @@ export function timeoutIn(flags: Arguments["flags"]): number | undefined {
 
 /** Runs a verb, and returns the exit code. `given` has the words after the name of the verb. Throws `UsageError`. */
 export async function runVerb(verb: Verb, given: Arguments, output: Output): Promise<number> {
+  using interrupt = new ProcessInterrupt();
   const alone = verb.runAlone?.(given, output);
   if (alone !== undefined) return await alone;
   const action = verb.parse(given);
@@ -47,7 +48,6 @@ export async function runVerb(verb: Verb, given: Arguments, output: Output): Pro
   // Say which cluster file was found only for `status`. Otherwise a shell script would print the note for every
   // command.
   if (found !== undefined && verb.name === "status") output.note(found);
-  await using interrupt = new ProcessInterrupt();
   const caller = new Caller(options);
   try {
     if (options.coordinator !== undefined) await findCoordinator({ caller, timeoutMs }, options.coordinator);

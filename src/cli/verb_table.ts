@@ -1,6 +1,5 @@
 /** The verbs of `quartet client` that send requests to a cluster, and their aliases. @module */
 import { type Arguments, type Flags, UsageError } from "./text/arguments.ts";
-import { EMPTYING_ADVICE } from "./text/habits.ts";
 import { nearestOf } from "../base/nearest.ts";
 import { cut } from "./text/table.ts";
 import type { CommandShape, Verb } from "./text/verb.ts";
@@ -98,22 +97,6 @@ export const ALIASES: ReadonlyMap<string, string> = new Map([
   ["move-leader", "transfer-leader"],
 ]);
 
-/** Maps command names from other tools to the similar verb that an error message suggests. */
-const SUGGESTIONS: ReadonlyMap<string, string> = new Map([
-  ...["ping", "info", "health", "members", "endpoint"].map((name) => [name, "status"] as const),
-  ...["exists", "ttl", "mget"].map((name) => [name, "get"] as const),
-  ...["multi", "mset", "begin"].map((name) => [name, "txn"] as const),
-  ...["defrag", "vacuum"].map((name) => [name, "compact"] as const),
-  ...["snapshot", "save", "dump"].map((name) => [name, "backup"] as const),
-  ["dbsize", "count"],
-  ["decr", "increment"],
-  ["persist", "expire"],
-  ["subscribe", "watch"],
-  ["leader", "watch-leader"],
-  ["describe", "config"],
-  ["desc", "config"],
-]);
-
 /** Error messages truncate a typed word that is longer than this. */
 const NAME_WIDTH_MAX = 40;
 
@@ -128,11 +111,7 @@ export function verbOf(name: string, others: readonly string[], verbs: readonly 
   const verb = findVerb(name);
   if (verb !== undefined && verbs.includes(verb)) return verb;
   const names = [...verbs.map((candidate) => candidate.name), ...others];
-  const word = name.toLowerCase();
-  if (["flushdb", "flushall", "truncate"].includes(word)) {
-    throw new UsageError(`unknown verb "${name}"; ${EMPTYING_ADVICE}`);
-  }
-  const nearest = SUGGESTIONS.get(word) ?? nearestOf(word, names);
+  const nearest = nearestOf(name.toLowerCase(), names);
   throw new UsageError(
     `unknown verb "${cut(name, NAME_WIDTH_MAX)}"; ` +
       (nearest === undefined ? `known: ${names.join(" ")}` : `did you mean ${nearest}?`),

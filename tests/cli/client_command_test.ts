@@ -105,8 +105,10 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
       "--pick 0: not a positive integer; get --siblings lists the numbers",
     ],
     [["get", "7", "--context", "x"], "get takes no --context; it belongs to put, delete, resolve"],
-    [["info"], 'unknown verb "info"; did you mean status?'],
-    [["TTL", "k"], 'unknown verb "TTL"; did you mean get?'],
+    [
+      ["put", "k", "v", "EX", "10"],
+      "put takes KEY VALUE [LEVEL], but 4 arguments were given: put a value with spaces in quotes, as in put k 'v EX 10'",
+    ],
     [["use", "main"], "use works only in the console and in scripts; run quartet client without a verb"],
     [["wait", "sideways"], 'wait takes up, converged or safe-to-stop ID, but "sideways" was given'],
     [["status", "r1"], 'status takes no arguments, but "r1" was given'],

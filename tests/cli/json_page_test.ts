@@ -408,7 +408,7 @@ clusterTest(
   "a script with --json prints one object for each command, as in JSON.md",
   { inProcess: true, settings: PATIENT, replicas: 4 },
   async (cluster) => {
-    const script = "level two\nput 7 x\ngte 7\n# a comment\ntrace on\nuse main\ncoordinator r2\nhelp get\n";
+    const script = "level two\nput 7 x\nget\n# a comment\ntrace on\nuse main\ncoordinator r2\nhelp get\n";
     const { stdout, stderr, code } = await cluster.clientWithInput(script, "--json", "--keep-going");
     assertEquals([stderr, code], ["", 2]);
     const objects = stdout.trim().split("\n").map((line) => JSON.parse(line) as Fields);

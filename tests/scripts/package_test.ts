@@ -28,8 +28,8 @@ async function interrupt(sign, command, ...words) {
   const child = spawn(command, args, { detached: true });
   await once(child.stdout, "data");
   process.kill(sign * child.pid, "SIGINT");
-  const [output, [code]] = await Promise.all([child.stdout.toArray(), once(child, "exit")]);
-  return command === "npx" ? output.join("").trim() : String(code);
+  const [output, [, signal]] = await Promise.all([child.stdout.toArray(), once(child, "exit")]);
+  return output.join("").trim() + (command === "npx" ? "" : "," + signal);
 }
 const quartet = "node_modules/.bin/quartet";
 console.log(await interrupt(1, quartet), await interrupt(-1, quartet), await interrupt(-1, "npx", "quartet"));
@@ -280,7 +280,7 @@ Deno.test(
       });
       assertEquals(
         await run(folder, "node", "--input-type=module", "--eval", INTERRUPTING, strong.config),
-        "7 7 cleaned\n",
+        "cleaned,SIGINT cleaned,SIGINT cleaned\n",
       );
     });
     await t.step("a change's cursor, reverse, refusals and deleteRange work on Node with TLS", async () => {

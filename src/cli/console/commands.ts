@@ -33,11 +33,10 @@ export function splitLines(text: string): string[] {
 /** Joins the lines from `splitLines` into commands. A quoted value may span several lines. */
 export async function* commandsOf(
   lines: AsyncIterable<string> | Iterable<string>,
-  first = 1,
 ): AsyncGenerator<Command> {
   const reader = new CommandReader();
-  let begin = first;
-  let next = first;
+  let begin = 1;
+  let next = 1;
   let length = 0;
   let endsWithCr = false;
   for await (const line of lines) {
@@ -55,12 +54,9 @@ export async function* commandsOf(
     begin = next;
     length = 0;
   }
-  const [opening, ...rest] = reader.lines;
-  if (opening === undefined) return;
-  // The text ended inside a quote, so the first line of the command fails. If a script continues after that
-  // failure, the remaining lines are read as separate commands.
-  yield { text: opening, line: begin };
-  yield* commandsOf(rest, begin + 1);
+  // If the text ended inside a quote, yield the first line of that command, which then fails.
+  const [opening] = reader.lines;
+  if (opening !== undefined) yield { text: opening, line: begin };
 }
 
 function tooLong(line: number, { openQuote }: CommandReader): UsageError {

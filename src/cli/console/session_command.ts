@@ -46,6 +46,7 @@ export async function sessionCommand(command: SessionCommand): Promise<number | 
     caller,
     state,
     failsOver,
+    isScript: !isAtTerminal(),
     history: () => history.lines,
     config: command.config,
     file: command.file,

@@ -14,6 +14,7 @@ import type { SessionState } from "./session_state.ts";
 /** The part of `Session` that these verbs use. */
 export interface SessionControl {
   readonly state: SessionState;
+  readonly isScript?: boolean;
   /** A verb sets this flag to end the session. */
   isOver: boolean;
   /** The lines of the history, oldest first. */
@@ -38,11 +39,15 @@ const USE: SessionVerb = {
   name: "use",
   words: "[KEYSPACE]",
   summary: "sets the keyspace for later commands",
-  details: `EXAMPLES
+  details: `Without KEYSPACE the console shows the keyspace in use, and a script fails.
+
+EXAMPLES
   use main`,
   isAboutCluster: true,
-  run(words, { state }, output): number {
+  run(words, { state, isScript }, output): number {
     const [name] = atMostOne(this, words).map(plainWord);
+    // Refuse a missing name, which may be an unset variable. The next lines would run in another keyspace.
+    if (isScript && !name) throw new UsageError("in a script, use needs the name of a keyspace");
     const known = [...state.cluster.keyspaces.keys()];
     if (name !== undefined) {
       if (known.length > 0 && !known.includes(name)) {

@@ -10,10 +10,7 @@ import { withoutEchoes } from "../../base/interrupts.ts";
 import { printable } from "../../base/printable.ts";
 import { IGNORES_INTERRUPT, IS_UNDER_NOHUP } from "../nohup.ts";
 import type { Output } from "./output.ts";
-import { EXIT_STOPPED, StopSignal } from "./stop_signal.ts";
-
-/** How long a process waits for the signal that it has sent to itself. */
-const DELIVERY_MS = 1000;
+import { dieIfInterrupted, EXIT_STOPPED, markInterrupted, StopSignal } from "./stop_signal.ts";
 
 /** Ends an interrupted verb. The message says how far it came. */
 export class StoppedError extends Error {
@@ -50,12 +47,13 @@ export class Interrupt {
 }
 
 /**
- * Tracks SIGINT for a shell command or a script. If SIGINT has arrived, disposing this object ends the process.
+ * Tracks SIGINT for a shell command or a script. If SIGINT has arrived, here or at a `StopSignal`, disposing this
+ * object ends the process.
  *
  * SIGTERM is not handled, and so ends the process at once. A graceful stop could wait for writes to a frozen replica
  * for the whole `--timeout`, and a sender such as the `timeout` program sends no second signal to cut that short.
  */
-export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
+export class ProcessInterrupt extends Interrupt implements Disposable {
   #listener: (() => void) | undefined;
 
   override handle(): StopHandler {
@@ -74,34 +72,19 @@ export class ProcessInterrupt extends Interrupt implements AsyncDisposable {
     };
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (this.stop.aborted) await this.#die();
+  [Symbol.dispose](): void {
+    dieIfInterrupted();
   }
 
   #onSignal(): void {
+    markInterrupted(this.#listener!);
     this.press();
-    if (this.leave.aborted) this.#die();
+    if (this.leave.aborted) dieIfInterrupted();
   }
 
   #stopListening(): void {
     if (this.#listener !== undefined) Deno.removeSignalListener("SIGINT", this.#listener);
     this.#listener = undefined;
-  }
-
-  /**
-   * Ends the process by sending SIGINT to itself. An exit code is not enough, because a shell stops its script or
-   * loop only if the signal itself has ended the command.
-   */
-  async #die(): Promise<never> {
-    this.#stopListening();
-    try {
-      if (Deno.build.os !== "windows") {
-        Deno.kill(Deno.pid, "SIGINT");
-        await new Promise((resolve) => setTimeout(resolve, DELIVERY_MS));
-      }
-    } finally {
-      Deno.exit(EXIT_STOPPED);
-    }
   }
 }
 
@@ -128,8 +111,8 @@ export function handleStop({ interrupt = new Interrupt() }: Stoppable): StopHand
 }
 
 /**
- * Handles Ctrl-C for listings and watches. As a shell command, such a verb catches the signal and exits with its own
- * code. In a console, this is the same as `handleStop`. In a script, no listener is added, so the signal ends the
+ * Handles Ctrl-C for listings and watches. As a shell command, such a verb also stops gracefully at
+ * SIGTERM. In a console, this is the same as `handleStop`. In a script, no listener is added, so the signal ends the
  * process: a listener could not run while a full pipe blocks the output.
  */
 export function handleStopAndExit(call: Stoppable): StopHandler {

@@ -54,14 +54,10 @@ EXAMPLES
       isForced: flags.force,
       command: commandLine("apply", typed),
     };
-    return (call) => {
-      if (typed.flags.has("keyspace")) {
-        call.output.note(
-          `${call.output.paintErr.yellow("warning")}: apply ignores --keyspace, and applies to all keyspaces`,
-        );
-      }
-      return flags.cancel ? cancelMove(call, options) : applyFile(call, options);
-    };
+    if (typed.flags.has("keyspace")) {
+      throw new UsageError("apply takes no --keyspace, because it applies the file to all keyspaces");
+    }
+    return (call) => flags.cancel ? cancelMove(call, options) : applyFile(call, options);
   },
 });
 

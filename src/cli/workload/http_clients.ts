@@ -33,6 +33,8 @@ export class HttpClients {
   readonly #options: HttpClientsOptions;
   readonly #noted = new Set<string>();
   readonly #serving = new Set<URL>();
+  /** The servers that have sent any HTTP response, even an error. */
+  readonly #answering = new Set<URL>();
   readonly #writtenKeys = new Set<string>();
   readonly #leftovers = new Set<string>();
   #valueCount = 0;
@@ -45,6 +47,14 @@ export class HttpClients {
   /** The keys of all puts that may have happened. */
   get writtenKeys(): string[] {
     return [...this.#writtenKeys];
+  }
+
+  /** The reason why the run proves nothing, if a server has never answered. */
+  get inconclusive(): string | undefined {
+    const silent = this.#options.store.servers.filter((server) => !this.#answering.has(server));
+    if (silent.length === 0) return undefined;
+    const hosts = silent.map(({ host }) => host).join(", ");
+    return `${hosts} never answered: start each server of --servers, and run long enough to ask them all`;
   }
 
   /** Runs all clients until the time is up or the signal is aborted; resolves after the last answer. */
@@ -106,6 +116,7 @@ export class HttpClients {
       this.lastPutMs = endedMs;
     }
     if (completion.value !== undefined) this.#recordLeftover(request.key, completion.value);
+    if (exchange.isAnswered) this.#answering.add(server);
     if (completion.outcome === "ok") this.#serving.add(server);
     else this.#noteOnce(`${op} through ${server.host}: ${completion.code}`);
     return completion;

@@ -112,7 +112,7 @@ clusterTest(
     const script = `set 7 '${pem}'\ncas 7 '${pem.replaceAll("\n", "")}' --absent\n`;
     const wayOut = "error: unknown flag -----BEGIN PRIVATE …; a value that starts with - goes after --";
     const notes = (await cluster.clientWithInput(script, "--keep-going")).stderr.trimEnd().split("\n");
-    assertEquals(notes.filter((note) => !note.startsWith("warning: later lines still run")), [
+    assertEquals(notes, [
       `${wayOut}, or in a file: --file FILE`,
       "line 1 failed with exit code 2: set 7 '-----BEGIN PRIVATE …",
       wayOut,

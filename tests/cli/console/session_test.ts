@@ -15,13 +15,11 @@ interface RecordedSession {
   readonly output: Output;
   /** The operations that were sent to the coordinator. */
   readonly requests: readonly string[];
-  readonly notes: readonly string[];
 }
 
 /** A session whose requests all fail with `code`. */
 function failingSession(code: ErrorCode = "unavailable"): RecordedSession {
   const requests: string[] = [];
-  const notes: string[] = [];
   const ask = () => Promise.resolve({ result: fail({ code, message: "refused" }), replica: "r1" });
   const caller = {
     resolveCoordinator: () => "r1",
@@ -37,9 +35,8 @@ function failingSession(code: ErrorCode = "unavailable"): RecordedSession {
   const state = new SessionState({ replicas: ["r1", "r2"], keyspaces, defaultKeyspace: "main" }, "r1");
   const output = new Output({ isJson: false });
   output.silence();
-  output.note = (text) => notes.push(text);
   const session = new Session({ caller, state, failsOver: false, history: () => [] });
-  return { session, output, requests, notes };
+  return { session, output, requests };
 }
 
 async function endsPaste(line: string, code?: ErrorCode): Promise<boolean> {
@@ -77,12 +74,24 @@ Deno.test("a paste goes on after a line that succeeds, or whose request fails", 
   }
 });
 
-Deno.test("with --keep-going, a script warns after a line that would end a paste, and runs the rest", async () => {
-  const { session, output, requests, notes } = failingSession("too_large");
-  const lines = ReadableStream.from(["gte a", "put a b", "delete a"]);
-  assertEquals(await runScript(lines, session, output, { keepsGoing: true }), 2);
-  assertEquals(requests, ["put", "delete"]);
-  assertEquals(notes.flatMap((note) => /later lines still run; (.*)/.exec(note)?.[1] ?? []), [
-    "the keyspace in use is main, the level is QUORUM, and the coordinator is r1",
-  ]);
+/** The requests that a script sends with --keep-going, if it has this line and then a delete. */
+async function requestsAfter(line: string): Promise<readonly string[]> {
+  const { session, output, requests } = failingSession("too_large");
+  const lines = ReadableStream.from([...line.split("\n"), "delete a"]);
+  assertEquals(await runScript(lines, session, output, { keepsGoing: true }), 2, line);
+  return requests;
+}
+
+Deno.test("--keep-going stops at a failed line on which the next lines may depend", async () => {
+  const settings = ["use a b", "usee main", "keyspace items", "--keyspace items", "level al"];
+  for (const line of [...settings, "txn", "transaction --bad", "BEGIN;", "put a 'b", "put a 'b\nc't"]) {
+    assertEquals(await requestsAfter(line), [], line);
+  }
+});
+
+Deno.test("--keep-going goes on after a failed line that stands alone", async () => {
+  for (const line of ["put a", "SET a two words", 'put a {"b":1}', "get a --levl one"]) {
+    assertEquals(await requestsAfter(line), ["delete"], line);
+  }
+  assertEquals(await requestsAfter("put a b"), ["put", "delete"]);
 });

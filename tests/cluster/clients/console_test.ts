@@ -240,8 +240,7 @@ consoleTest(
     await terminal.enter("get 7");
     await terminal.shows(/\nkept\nok/);
     const script = await cluster.clientWithInput("use mian\nget 7\n", "--keep-going");
-    assertMatch(script.stderr, /warning: later lines still run; the keyspace in use is main/);
-    assertEquals(script.stdout, "kept\n");
+    assertEquals([script.code, script.stdout], [2, ""]);
 
     await cluster.pause("r1");
     await terminal.enter("wait up");

@@ -15,7 +15,7 @@ const TASK = ["task", "--quiet", "client"];
 
 /** Its clean-up lasts until a line is typed. */
 const JOB =
-  `trap 'trap "" INT; echo cleaning; read -r; echo cleaned; exit 7' INT; echo working; while :; do sleep 0.1; done`;
+  `trap 'echo terminated; exit' TERM; trap 'trap "" INT; echo cleaning; read -r; echo cleaned; exit 7' INT; echo working; while :; do sleep 0.1; done`;
 
 async function interruptedJob(start: readonly string[], config: string): Promise<Terminal> {
   const args = [...start, "--config", config, "lock", "a", "--", "bash", "-c", JOB];
@@ -36,14 +36,15 @@ for (const start of [DIRECT, TASK]) {
     assertEquals((await cluster.client("lock", "a", "--wait", "0", "--", "true")).code, 5);
     await once.type(KEYS.enter);
     await once.shows("cleaned");
-    assertEquals(await once.ended(), 7);
+    assertEquals(await once.ended(), 130);
 
     await using twice = await interruptedJob(start, cluster.config);
     await twice.type(KEYS.ctrlC);
     await pause(3 * ECHO_MS);
     // A job that still ran would now finish.
     await twice.type(KEYS.enter).catch(() => {});
-    assert(await twice.ended() > 128);
+    assertEquals(await twice.ended(), 130);
+    assert(!twice.text.includes("cleaned"));
   });
 }
 
@@ -52,7 +53,8 @@ clusterTest(
   LEDGER,
   async (cluster) => {
     await using terminal = await interruptedJob(DIRECT, cluster.config);
-    assertEquals(await terminal.ended(), 128 + 15);
+    assertEquals(await terminal.ended(), 130);
+    assert(terminal.text.includes("terminated"), terminal.text);
   },
 );
 
@@ -105,14 +107,15 @@ clusterTest(
   unless(NO_TERMINAL, "lock: after a SIGINT from kill, a SIGTERM still lets the job clean up"),
   LEDGER,
   async (cluster) => {
-    const job = "trap 'sleep 1; exit 7' TERM; echo under $PPID.; while :; do sleep 0.1; done";
+    const job = "trap 'sleep 1; echo cleaned; exit 7' TERM; echo under $PPID.; while :; do sleep 0.1; done";
     const args = [...DIRECT, "--config", cluster.config, "lock", "a", "--", "sh", "-c", job];
     await using terminal = Terminal.open(Deno.execPath(), args, { withinMs: 60_000 });
     const pid = Number((await terminal.shows(/under (\d+)\./))[1]);
     Deno.kill(pid, "SIGINT");
     await terminal.shows("interrupted");
     Deno.kill(pid, "SIGTERM");
-    assertEquals(await terminal.ended(), 7);
+    await terminal.shows("cleaned");
+    assertEquals(await terminal.ended(), 130);
   },
 );
 

@@ -90,6 +90,6 @@ Deno.test({
     await using status = open("status", "--watch", "--every", "200ms");
     for (let refreshes = 0; refreshes < 3; refreshes++) await status.shows("hints waiting");
     await status.type(KEYS.ctrlC);
-    assertEquals(await status.ended(), 0);
+    assertEquals(await status.ended(), 130);
   },
 });

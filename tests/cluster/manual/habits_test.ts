@@ -22,7 +22,6 @@ clusterTest(
     const [advice] = /delete --all .*/.exec(refusal.stderr)!;
     for (
       const line of [
-        "FLUSHDB",
         "delete --prefix * --keyspace items",
         "import - --format csv --replace",
       ]

@@ -71,6 +71,15 @@ Deno.test("The advised model decides on a store whose leader answers in JSON, an
   assertMatch(notes, /--model linearizable$/m);
 });
 
+Deno.test("H24: a run is inconclusive if a server has never answered", async () => {
+  const silent: Handler = async ({ signal }) => {
+    await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    return new Response();
+  };
+  const [result] = await run([store((value) => Response.json(value ?? null)), silent], "--timeout", "500ms");
+  assertMatch(result, /^5 inconclusive, unknown: 127.0.0.1:\d+ never answered/);
+});
+
 Deno.test("A server that dies after its headers has not said that the key is missing", async () => {
   using listener = Deno.listen(LOOPBACK);
   const url = new URL(`http://127.0.0.1:${listener.addr.port}`);
