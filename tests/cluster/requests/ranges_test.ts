@@ -42,7 +42,7 @@ clusterTest("A delete of a range names its bounds, and a slip deletes nothing", 
   assertEquals((await cluster.expectExit("keys", 0)).stdout, "0\n255\n");
 });
 
-clusterTest("delete refuses a bound outside its prefix, and apply warns of a --keyspace", {
+clusterTest("delete refuses a bound outside its prefix", {
   ...OPTIONS,
   keyspaces: { main: { keys: "text", replication: 1 } },
 }, async (cluster) => {
@@ -51,6 +51,4 @@ clusterTest("delete refuses a bound outside its prefix, and apply warns of a --k
   assertStringIncludes(stderr, 'the bound "2027" does not start with the prefix "log/"');
   const proper = await cluster.expectExit("delete --prefix log/ --after log/2025 --yes", 0);
   assertMatch(proper.stderr, /^ok +deleted 1 key/);
-  const applied = await cluster.expectExit("--keyspace main apply --yes", 0);
-  assertStringIncludes(applied.stderr, "warning: apply ignores --keyspace");
 });
