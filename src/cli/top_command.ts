@@ -6,7 +6,7 @@
 import { parseArgs } from "@std/cli/parse-args";
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
-import pythonClient from "../manual/files/quartet.py" with { type: "text" };
+import pythonClient from "../python/quartet.py" with { type: "text" };
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
 import { manualText, manualTopics } from "../manual/manual.ts";
