@@ -245,8 +245,8 @@ export const STORAGE_BUGS = {
   /** A backup with doubt makes an earlier one without doubt superfluous. */
   doubt_displaces_backup: {
     changes: [{
-      file: "backup/files/coverage.ts",
-      find: "isDoubted && before.doubt === undefined",
+      file: "backup/files/replacement.ts",
+      find: "hasDoubt(same) && !hasDoubt([saved])",
       put: "false",
     }],
     test: "tests/backup/replacement_test.ts",
