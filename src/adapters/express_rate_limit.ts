@@ -22,8 +22,21 @@ export interface Hits {
   resetTime: Date | undefined;
 }
 
-/** For each connection, keyspace and prefix, the terms of the first limiter. `init` compares later limiters. */
-const firstTerms = new WeakMap<object, Map<string, string>>();
+/** The keys under which a limiter counts, and the settings that another limiter of these keys must have too. */
+interface Limiter {
+  readonly keyspace: string | undefined;
+  readonly prefix: string;
+  readonly terms: string;
+}
+
+/** The accepted limiters of each connection. `init` compares later limiters with them. */
+const limiters = new WeakMap<object, Limiter[]>();
+
+function conflicts(one: Limiter, other: Limiter): boolean {
+  // Let a client without a keyspace match any, because the name of the cluster's default is not known here.
+  const mayShareKeyspace = !one.keyspace || !other.keyspace || one.keyspace === other.keyspace;
+  return mayShareKeyspace && one.prefix === other.prefix && one.terms !== other.terms;
+}
 
 /** The connection and the keyspace of a client. A wrapper hides both, and so counts as a connection of its own. */
 function originOf(client: KvClient): [connection: object, keyspace?: string] {
@@ -60,12 +73,12 @@ export class RateLimitStore {
     // limits only for the default prefix: limiters that name the same prefix may count together on purpose.
     const terms = `${this.#windowMs} ${this.#hasDefaultPrefix ? options.limit : ""}`;
     const [connection, keyspace] = originOf(this.#client);
-    const counters = JSON.stringify([keyspace, this.prefix]);
-    const byCounters = firstTerms.get(connection) ?? new Map<string, string>();
-    const first = byCounters.get(counters) ?? terms;
-    byCounters.set(counters, first);
-    firstTerms.set(connection, byCounters);
-    if (terms === first) return;
+    const own = { keyspace, prefix: this.prefix, terms };
+    const earlier = limiters.get(connection) ?? [];
+    if (!earlier.some((other) => conflicts(own, other))) {
+      limiters.set(connection, [...earlier, own]);
+      return;
+    }
     this.#refusal = new Error(
       `RateLimitStore: a different limiter already counts under the prefix ${JSON.stringify(this.prefix)}; ` +
         'give each a store with its own prefix, as in new RateLimitStore({ client, prefix: "login/" })',

@@ -14,6 +14,7 @@ export function refuseDynamoDb({ Item, Items }: Fields, line: number): void {
   );
   const key = paths.find((path) => /^\.(id|pk|key)\./i.test(path)) ?? paths[0];
   if (key === undefined) return;
-  const command = `jq -c '${items} | {key: ${key}, value: .}' FILE | quartet client import -`;
-  throw lineError(line, `these are items of DynamoDB; if ${key} is the key of the table, run: ${command}`);
+  const command = `jq -c '${items} | {key: ${key}, value: .}' FILE`;
+  const advice = `pipe ${command} into the same command, with - in place of the file`;
+  throw lineError(line, `these are items of DynamoDB; if ${key} is the key of the table, ${advice}`);
 }

@@ -33,7 +33,7 @@ export class HttpClients {
   readonly #options: HttpClientsOptions;
   readonly #noted = new Set<string>();
   readonly #serving = new Set<URL>();
-  /** The servers that have sent any HTTP response, even an error. */
+  /** The servers that have sent any HTTP response of their own, even an error. */
   readonly #answering = new Set<URL>();
   readonly #writtenKeys = new Set<string>();
   readonly #leftovers = new Set<string>();
@@ -116,7 +116,7 @@ export class HttpClients {
       this.lastPutMs = endedMs;
     }
     if (completion.value !== undefined) this.#recordLeftover(request.key, completion.value);
-    if (exchange.isAnswered) this.#answering.add(server);
+    if (exchange.isReached) this.#answering.add(server);
     if (completion.outcome === "ok") this.#serving.add(server);
     else this.#noteOnce(`${op} through ${server.host}: ${completion.code}`);
     return completion;

@@ -43,6 +43,8 @@ export interface Exchange {
   readonly answer: string;
   /** False if no HTTP response arrived. `answer` is then the error code, such as `ECONNREFUSED` or `timeout`. */
   readonly isAnswered: boolean;
+  /** Whether the server itself has answered, and not a proxy that cannot reach it. */
+  readonly isReached: boolean;
 }
 
 const TEMPLATES = {
@@ -121,6 +123,7 @@ export async function askStore(
     request: printable(`${method} ${server.origin}${request.path} ${request.body}`.trimEnd()),
     answer: typeof answer === "string" ? answer : answerText(answer),
     isAnswered: typeof answer !== "string",
+    isReached: typeof answer !== "string" && answer.status !== 502 && answer.status !== 504,
   };
   return { ...completionOf(op, answer, store.field), exchange };
 }

@@ -23,6 +23,23 @@ Deno.test("updateJson refuses a change that its function does not return", async
   assertEquals(await update((list) => list.pop() === 0 ? null : list), undefined);
 });
 
+Deno.test("updateJson refuses the value of an assignment, and takes a copy of the changed argument", async () => {
+  await using cluster = await SimCluster.start(SETUP);
+  const kv = await cluster.connect();
+  type User = { tags: string[] | null; boss: null };
+  const update = (change: (user: User) => unknown): Promise<unknown> =>
+    kv.updateJson("user", (user) => change(user as User));
+  await kv.putJson("user", { tags: ["a"], boss: null });
+  await assertRejects(() => update((user) => user.tags = ["x"]), TypeError, "nothing was written");
+  await assertRejects(() => update((user) => user.tags = null), TypeError, "nothing was written");
+  await update((user) => {
+    user.tags!.push("b");
+    return { ...user };
+  });
+  assertEquals(await kv.getJson("user"), { tags: ["a", "b"], boss: null });
+  assertEquals(await update((user) => user.tags!.pop() === "b" ? null : user), undefined);
+});
+
 Deno.test("The JSON methods refuse an object whose content they would store as {}", async () => {
   await using cluster = await SimCluster.start(SETUP);
   const kv = await cluster.connect();

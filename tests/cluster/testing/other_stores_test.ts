@@ -80,6 +80,12 @@ Deno.test("H24: a run is inconclusive if a server has never answered", async () 
   assertMatch(result, /^5 inconclusive, unknown: 127.0.0.1:\d+ never answered/);
 });
 
+Deno.test("H24: the answer of a proxy before a dead server does not count", async () => {
+  const proxy: Handler = () => new Response(null, { status: 502 });
+  const [result] = await run([store((value) => Response.json(value ?? null)), proxy]);
+  assertMatch(result, /^5 inconclusive, unknown: 127.0.0.1:\d+ never answered/);
+});
+
 Deno.test("A server that dies after its headers has not said that the key is missing", async () => {
   using listener = Deno.listen(LOOPBACK);
   const url = new URL(`http://127.0.0.1:${listener.addr.port}`);

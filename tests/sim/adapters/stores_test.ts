@@ -235,6 +235,10 @@ Deno.test("A rate limiter is refused if it would share the counters of a differe
     assertEquals((await first.get(`v${index}`))?.totalHits, 1);
   }
   new RateLimitStore({ client: client.keyspace("items") }).init({ windowMs: 1 });
+  const unnamed = await cluster.connect();
+  new RateLimitStore({ client: unnamed }).init(general);
+  const named = new RateLimitStore({ client: unnamed.keyspace("ledger") });
+  assertThrows(() => named.init({ windowMs: 1 }), Error, "its own prefix");
   // Limiters that name one prefix, and have one window, share their counters on purpose.
   new RateLimitStore({ client, prefix: "login/" }).init({ ...general, limit: 5 });
 });
