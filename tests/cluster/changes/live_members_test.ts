@@ -30,7 +30,7 @@ async function send(
 Deno.test("A server that was started with PORT for all addresses cannot join others, and says how it can", async () => {
   await using members = new Members();
   const [open, other] = [pickPort("127.0.0.1"), pickPort("127.0.0.1")];
-  members.start({ PORT: String(open), QUARTET_HOST: "0.0.0.0" });
+  members.start({ PORT: String(open), QUARTET_HOST: "0.0.0.0", QUARTET_INSECURE: "1" });
   members.start({ PORT: String(other) });
   const view = [open, other].map((port) => `127.0.0.1:${port}`);
   for (const member of view) await met([member]);

@@ -62,7 +62,7 @@ clusterTest(
     await cluster.expectExit("put k later");
     await terminal.shows("later");
     await terminal.type(KEYS.ctrlC);
-    assertEquals(await terminal.ended(), 0);
+    assertEquals(await terminal.ended(), 130);
   },
 );
 
