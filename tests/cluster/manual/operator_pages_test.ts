@@ -16,6 +16,7 @@ const NOT_RUN = {
   "docker build": "image_test.ts builds the image with buildah",
   "docker run": "it needs a container engine",
   "kubectl": "it needs Kubernetes; keeping_test.ts has the wait on which it relies",
+  'id = "r2"': "founder_test.ts adds such a table",
 };
 
 const IDS = ["r1", "r2", "r3"];
@@ -160,7 +161,7 @@ async function useOwnAuthority(site: Site, openssl: Openssl): Promise<void> {
   site.write("etc/quartet/r1.pem", own.pem);
   site.write("etc/quartet/r1.key", own.key);
   site.write("secret", "at least sixteen characters");
-  const file = [site.rooted(example("tls_key")), example("[[replica]]"), "[settings]", 'tls = "required"'];
+  const file = [site.rooted(example("tls_key")), example("secret_file = "), "[settings]", 'tls = "required"'];
   site.write("own.toml", file.join("\n"));
   await site.start("r1", "quartet replica --config own.toml --id r1");
   await site.shell("curl --fail --cacert /etc/quartet/ca.pem https://10.0.0.1:8411/healthz");
@@ -171,7 +172,7 @@ async function startWithoutFile(site: Site): Promise<void> {
   await site.shell("rm cluster.toml");
   await Promise.all([
     ...[1, 2, 3].map((n) => site.start(`r${n}`, example("VIEW=").replace(/(?<=IPPORT=10.0.0.)1/, `${n}`))),
-    site.start("r4", "IPPORT=10.0.0.4:8080 quartet replica"),
+    site.start("r4", "IPPORT=10.0.0.4:8080 quartet replica --insecure"),
   ]);
   for (const text of ["/peers", "type=remove"]) await site.shell(`${example(text)} --fail-with-body`);
   await site.shell("quartet client --connect 10.0.0.1:18080 put k v ALL");
