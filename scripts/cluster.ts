@@ -6,6 +6,7 @@ import { checkDeno } from "../src/cli/deno_version.ts";
 import { ClusterFileError, localCommand } from "../src/cli/local/local_command.ts";
 import { LOCAL_FLAGS } from "../src/cli/local/help.ts";
 import { typedDeno } from "../src/cli/local/program.ts";
+import { printErrorObject } from "../src/cli/local/status.ts";
 import { parseArguments, refuseRepeatedList, UsageError } from "../src/cli/text/arguments.ts";
 import { printError } from "./print.ts";
 import { quartetProgram } from "../src/testing/quartet_command.ts";
@@ -27,7 +28,8 @@ if (import.meta.main) {
     Deno.exit();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    printError(error.message);
+    if (Deno.args.includes("--json")) printErrorObject(error);
+    else printError(error.message);
     Deno.exit(error instanceof ClusterFileError ? 64 : error instanceof UsageError ? 2 : 1);
   }
 }

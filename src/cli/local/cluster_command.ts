@@ -18,6 +18,7 @@ import {
 } from "./data_directory.ts";
 import { followLogs, mergedLines } from "./log_file.ts";
 import { shortPath } from "./program.ts";
+import { printStatusObject } from "./status.ts";
 import { logPrinter, supervise, SUPERVISE_VERB, superviseInBackground } from "./supervisor.ts";
 
 const LOG_LINES = 100;
@@ -47,12 +48,14 @@ export interface ClusterWords {
   readonly isDetached: boolean;
   /** Whether `logs` also shows new lines. */
   readonly isFollowing: boolean;
+  /** Whether `status` prints one JSON object, and nothing else. */
+  readonly isJson: boolean;
 }
 
 /** Starts the cluster or runs a verb. Throws `UsageError`, or an error with a message for the user. */
 export async function clusterCommand(
   setup: ClusterSetup,
-  { verb, names, startFlags, isDetached, isFollowing }: ClusterWords,
+  { verb, names, startFlags, isDetached, isFollowing, isJson }: ClusterWords,
 ): Promise<void> {
   if (verb === undefined && isDetached) return await superviseInBackground(setup);
   if (verb === undefined) return await supervise(setup, { isDetached: false });
@@ -61,7 +64,7 @@ export async function clusterCommand(
   checkWords(setup, verb, ids);
   if (verb === "logs") return await showLogs(setup, ids, { isFollowing });
   if (verb === "clean") return print(await clean(setup, ids));
-  await control(setup, verb, ids, startFlags);
+  await control(setup, verb, ids, { startFlags, isJson });
 }
 
 function print(text: string): void {
@@ -88,12 +91,13 @@ async function control(
   setup: ClusterSetup,
   verb: string,
   ids: readonly string[],
-  startFlags: readonly string[],
+  { startFlags, isJson }: Pick<ClusterWords, "startFlags" | "isJson">,
 ): Promise<void> {
   const { dataDirectory, configFile, config, clusterCommand } = setup;
   const cluster = findCluster(dataDirectory, { isThorough: verb === "stop", configFile });
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
+    if (isJson) return printStatusObject(await askSupervisor(file, verb, ...ids, "--json"), clusterCommand);
     if (setup.isPrivate && config.secret === undefined) {
       throw new Error(`the running cluster has no secret; stop it first: ${clusterCommand} stop`);
     }
@@ -127,7 +131,7 @@ async function control(
     }
     const pidOf = (id: string): string => String(replicas.find((replica) => replica.id === id)?.pid ?? "-");
     const rows = config.members.map((member) => [member.id, placeText(member), pidOf(member.id)]);
-    if (verb === "status") print(formatTable([["id", "address", "pid"], ...rows]).join("\n"));
+    if (verb === "status" && !isJson) print(formatTable([["id", "address", "pid"], ...rows]).join("\n"));
     throw new Error(leftoverText(cluster, setup));
   } else if (verb === "start" && ids.length === 0) {
     // Without a supervisor, `start` starts the whole cluster.

@@ -24,6 +24,7 @@ export const LOCAL_FLAGS: Flags = {
   insecure: { help: "let every account of this machine use the cluster, until it stops" },
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },
+  json: { help: "with status: print one JSON object" },
   rebuild: { help: "with restart: set the data aside and refill the replica from the others" },
   restore: { help: "with restart: stop all named replicas, then start them from copies" },
   "accept-loss": {

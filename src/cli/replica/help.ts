@@ -24,7 +24,7 @@ export const REPLICA_FLAGS: Flags = {
   local: { value: "N", help: "start N replicas on this machine, or control them with a verb; see above" },
   insecure: { help: "without a secret: serve other accounts and other machines too" },
   check: { help: "check whether the replica can start, without starting it" },
-  json: { help: "with --check: print one JSON object" },
+  json: { help: "with --check or --local status: print one JSON object" },
   rebuild: { help: "set the data aside and refill the replica from the others" },
   restore: { help: "start from a copy of the data directory, with all other replicas; see above" },
   "accept-loss": {

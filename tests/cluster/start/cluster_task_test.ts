@@ -347,6 +347,65 @@ Deno.test("Both names of the launcher control one cluster, and clean removes onl
   assertEquals(await bench.expect("clean", "r2"), `removed ${join(bench.data, "r2")}\n`);
 });
 
+Deno.test("status --json prints the states and the real ports under both names, and every error as an object", async () => {
+  await using bench = new Bench();
+  const [r1, r2] = bench.places as [TestMember, TestMember];
+  const file = Deno.readTextFileSync(bench.config);
+  const address = `address = "${r1.host}:${r1.port}"`;
+  Deno.writeTextFileSync(
+    bench.config,
+    file.replace(address, `${address}\nhttp = "${r1.host}:${r1.httpPort}"`),
+  );
+  const local = (...words: string[]): Promise<CommandResult> =>
+    runQuartet(["replica", "--local", "--config", bench.config, ...words]);
+  const assertError = (result: CommandResult, exit: number, error: string, cause: RegExp): void => {
+    assertEquals([result.code, result.stderr], [exit, ""]);
+    const { message, ...rest } = JSON.parse(result.stdout);
+    assertEquals(rest, { ok: false, error, definite: true });
+    assertMatch(message, cause);
+  };
+  assertError(await local("status", "--json"), 5, "unavailable", /^no cluster is running in /);
+  assertError(await bench.task("status", "--json"), 1, "unavailable", /^no cluster is running in /);
+  assertError(await local("status", "--json", "--bogus"), 64, "malformed_request", /--bogus/);
+  assertError(await bench.task("-d", "--json"), 2, "malformed_request", /only for the verb status/);
+
+  using _taken = Deno.listen({ hostname: r2.host, port: r2.port });
+  await bench.expect("-d");
+  await bench.expect("kill", "r2");
+  assertError(await local("stop", "--json"), 64, "malformed_request", /only for the verb status/);
+  const { code, stdout, stderr } = await local("status", "--json");
+  assertEquals([code, stderr, stdout.split("\n").length], [0, "", 2]);
+  assertEquals(await bench.expect("status", "--json"), stdout);
+  const status = JSON.parse(stdout);
+  const offset = Number(status.replicas[1].address.split(":")[1]) - r2.port;
+  assert(offset !== 0, "the cluster has moved to other ports");
+  const first = {
+    id: "r1",
+    state: "ready",
+    pid: bench.pidOf("r1"),
+    address: `${r1.host}:${r1.port + offset}`,
+    http: `${r1.host}:${r1.httpPort + offset}`,
+    directory: join(bench.data, "r1"),
+  };
+  const second = {
+    id: "r2",
+    state: "ended",
+    detail: "was ended by SIGKILL",
+    address: `${r2.host}:${r2.port + offset}`,
+    directory: join(bench.data, "r2"),
+  };
+  assertEquals(status, { ok: true, replicas: [first, second] });
+  const answer = await fetch(`http://${first.http}/v1/status`, {
+    headers: { authorization: `Bearer ${SECRET}` },
+  });
+  assertEquals((await answer.json()).id, "r1");
+
+  const { supervisor } = readSupervisorState(bench.data)!;
+  Deno.kill(supervisor.pid, "SIGKILL");
+  await eventually(() => !isRunning(supervisor), { withinMs: 5000, what: "the supervisor has ended" });
+  assertError(await local("status", "--json"), 5, "unavailable", /^replicas are still running \(r1\)/);
+});
+
 Deno.test("An unknown verb or replica is refused with the known ones", async () => {
   await using bench = new Bench();
   const wrong = await bench.task("stauts");

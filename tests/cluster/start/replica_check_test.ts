@@ -393,5 +393,5 @@ Deno.test("--check excludes --rebuild, and --json needs --check", async () => {
     "error: --check changes nothing, so it excludes --rebuild; remove one of them\n",
   ]);
   const json = await runQuartet(["replica", "--config", cluster.config, "--id", "r9", "--json"]);
-  assertEquals([json.code, json.stderr], [CHANGE, "error: --json needs --check\n"]);
+  assertEquals([json.code, json.stderr], [CHANGE, "error: --json needs --check or --local status\n"]);
 });
