@@ -28,6 +28,12 @@ const PATH = "/v1/keyspaces/{keyspace}/locks/{name}";
 const WAIT_MS_MAX = 60_000;
 
 /**
+ * The longest time to live of a waiter's place in the line. The replica renews the place, so after a crash of the
+ * replica it stays until it expires, and blocks everyone behind it, including the same client when it asks again.
+ */
+const PLACE_TTL_MS_MAX = 10_000;
+
+/**
  * The client library waits this much longer than `request_timeout_ms` for an answer, so that it gets the replica's own
  * timeout error before it gives up.
  */
@@ -124,10 +130,11 @@ const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }, signal) 
   if (waitMs === undefined || waitMs > WAIT_MS_MAX) {
     throw new QuartetError(wrongField("wait", wait, "a time up to 60s, such as 500ms or 10s"));
   }
+  const options = { ttlMs, placeTtlMs: Math.min(ttlMs, PLACE_TTL_MS_MAX), signal };
   const lock = await waitOrTry(
     waitMs,
-    () => acquire(place, name, { ttlMs, signal, isTry: false, timeout_ms: waitMs }),
-    () => acquire(place, name, { ttlMs, signal, isTry: true }),
+    () => acquire(place, name, { ...options, isTry: false, timeout_ms: waitMs }),
+    () => acquire(place, name, { ...options, isTry: true }),
   ).catch((error) => {
     if (!(error instanceof QuartetError) || signal?.reason !== STOPPING) throw error;
     throw new QuartetError({ ...STOPPING, definite: error.cause !== MAY_BE_IN_LINE });

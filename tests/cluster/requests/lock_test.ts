@@ -102,6 +102,9 @@ clusterTest(
       `POST /v1/keyspaces/ledger/locks/a/acquire?ttl=1h&wait=60s HTTP/1.1\r\nHost: ${host}:${httpPort}\r\n\r\n`;
     await socket.write(new TextEncoder().encode(head));
     await untilLineHas(2);
+    const line = await Array.fromAsync(kv.scan("lock/"));
+    const shortLived = line.filter(({ version }) => version.expires_ms! < Date.now() + 60_000);
+    assertEquals(shortLived.length, 1, "the waiter's place expires soon, in case its replica crashes");
     socket.close();
     await untilLineHas(1);
     // The replica's client looks at its deadlines once more.
