@@ -49,9 +49,12 @@ Deno.test(
       }
       assertEquals(answers[1]!["value"], "hello");
     });
-    await t.step("an unknown field is accepted and has no effect", async () => {
+    await t.step("an unknown field is refused", async () => {
       const [answer] = await answersTo('{"id":1,"op":"put","key":"k","value":"v","consistency":"ALL"}');
-      assertEquals([answer!["ok"], answer!["level"]], [true, "QUORUM"]);
+      assertEquals([answer!["ok"], (answer!["error"] as { code: string }).code], [
+        false,
+        "malformed_request",
+      ]);
     });
     await t.step("the example in Python prints what its comments say", async () => {
       assertEquals(await run("python3", "-c", blocksIn("python")[0]!), "r1\nhello\n");

@@ -167,7 +167,10 @@ async function meetOtherCluster(site: Site): Promise<void> {
     "umask 077; quartet client init 10.0.0.4 --stdout | sed '/^secret/d; s/r1/r4/' | cat secret - > other.toml",
   );
   await site.start("r4", "quartet replica --config other.toml --id r4");
-  await site.shell("! quartet client --config other.toml member add r1 10.0.0.1:7411 --yes --timeout 1s");
+  await site.shell(
+    `cp other.toml client.toml; printf '[[replica]]\\nid = "r1"\\naddress = "10.0.0.1:7411"' >> other.toml`,
+  );
+  await site.shell("! quartet client --config client.toml member add r1 10.0.0.1:7411 --yes --timeout 1s");
   const [{ command, on }] = await site.advised("stopForeign");
   assertEquals(on, ["r4"]);
   await site.shell(command.replace("PID", "$(ss -Hltnp src 10.0.0.4:7411 | sed 's/.*pid=//; s/,.*//')"));

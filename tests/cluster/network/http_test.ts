@@ -184,6 +184,7 @@ Deno.test("Only named origins get CORS, and a change of the configuration alters
     keyspaces: ALONE,
     http: true,
     top: { secret, http_origins: [origin] },
+    settings: { tls: "off" },
   });
   // Other clusters use the usual port, each on its own loopback address.
   const httpPort = pickPort("0.0.0.0");

@@ -149,7 +149,11 @@ Deno.test("A message too long for an older peer is dropped and counted, and the 
 /** Answers the dial of r1 like a replica that accepts lines of at most 70,000 bytes. */
 async function welcomeAsR2(conn: Deno.Conn, beforeWelcome = async () => {}): Promise<void> {
   const hello = { protocol: 1, cluster: "lab", id: "r2", epoch: "ab", nonce: "0".repeat(32), auth: false };
-  const versions = { replicas: REPLICA_PROTOCOL_VERSION, line_bytes_max: 70_000 };
+  const versions = {
+    replicas: REPLICA_PROTOCOL_VERSION,
+    line_bytes_max: 70_000,
+    peer_line_bytes_max: 70_000,
+  };
   await conn.write(new TextEncoder().encode(`${JSON.stringify({ hello: { ...hello, ...versions } })}\n`));
   await conn.read(new Uint8Array(4096));
   await beforeWelcome();

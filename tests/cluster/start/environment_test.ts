@@ -153,16 +153,13 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
 
 Deno.test("With QUARTET_INSECURE, a start by environment serves other machines without a secret, and warns once", async () => {
   await using members = new Members();
-  const [own = ""] = pickView(1);
-  const child = members.start(
-    { VIEW: own, IPPORT: own, K: "1", QUARTET_INSECURE: "1" },
-    "--listen",
-    "0.0.0.0",
-  );
+  const port = String(pickPort("0.0.0.0"));
+  const own = `127.0.0.1:${port}`;
+  const child = members.start({ PORT: port, QUARTET_HOST: "0.0.0.0", QUARTET_INSECURE: "1" });
   await met([own]);
   assertEquals((await ask(own, "PUT", "/kv-store/k", { val: "x", causal_payload: "" })).status, 201);
   const { stderr } = await stop(child);
-  assertEquals(stderr.split("no secret is set").length, 2, stderr);
+  assertEquals(stderr.split("warn no secret is set").length, 2, stderr);
 });
 
 Deno.test("QUARTET_FAULTS holds for its own member after a join, and does not spread to the other", async () => {

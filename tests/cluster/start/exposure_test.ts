@@ -4,11 +4,12 @@ import { writeClusterToml } from "../../../src/testing/cluster_toml.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
+import { pickPort } from "../../harness/ports.ts";
 import { binaryUnderTest, runQuartetProcess } from "../../harness/processes.ts";
 
 const SECRET = `secret = "${generateSecret()}"`;
 const OLD_SECRET = `old_secret = "${generateSecret()}"`;
-const REACHABLE = ["--listen", "0.0.0.0"];
+const REACHABLE = ["--listen", `0.0.0.0:${pickPort("0.0.0.0")}`];
 
 /** The cluster file and the data directory of one replica. */
 class Site implements Disposable {

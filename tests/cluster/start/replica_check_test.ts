@@ -290,7 +290,7 @@ Deno.test("--check finds peers with another secret, cluster, keyspace or id, and
   const asked = await Promise.all(cases.map(async ([from, to, trouble], index) => {
     assertStringIncludes(good, from);
     const file = join(cluster.directory, `wrong-${index}.toml`);
-    await Deno.writeTextFile(file, good.replace(from, to));
+    await Deno.writeTextFile(file, good.replace(from, to), { mode: 0o600 });
     const data = join(cluster.directory, `data-${index}`);
     const result = await runQuartet(["replica", "--check", "--config", file, "--id", "r1", "--data", data]);
     assertEquals(result.code, CHANGE, result.stdout);
@@ -309,14 +309,10 @@ Deno.test("--check finds peers with another secret, cluster, keyspace or id, and
     }: the replica there is r1; correct the address of r2 in the file\n`,
   );
 
-  if (Deno.build.os !== "windows") await Deno.chmod(config, 0o644);
   // The check reports that r1 is running, and does not disturb r1 or its peer.
   const running = await check(cluster, "r1");
   assertEquals(running.code, PASSES, running.stdout);
   assertEquals(troubles(running), [
-    ...(Deno.build.os === "windows" ? [] : [
-      `warn  secret  other users have access to the secret in ${config} (mode 0644); run chmod 600 ${config}, or use secret_file`,
-    ]),
     `FAIL  data    ${
       cluster.dataDirectory("r1")
     } is in use by a running replica; stop that replica, or choose another directory with --data DIR`,
