@@ -75,6 +75,19 @@ Deno.test("ttl and ttl_ms mean the same in a put, an expire, a batch and a trans
   }
 });
 
+Deno.test("A put in a batch keeps an expiry time, but only beside its condition and a time to live", async () => {
+  const http = staged();
+  const { stamp, expires_ms } =
+    (await http.ask("PUT", `${KEY}?ttl=1h`, { body: { value: "0" } })).json.version;
+  const put = { ...PUT, expires_ms, expect: { version: stamp }, ttl: "1d" };
+  for (const lacking of ["expect", "ttl"]) {
+    const { json } = await http.ask("POST", BATCH, { body: [{ ...put, [lacking]: undefined }] });
+    assertStringIncludes(json[0].error?.message ?? "accepted", '"expires_ms" must be', lacking);
+  }
+  const { json } = await http.ask("POST", BATCH, { body: [put] });
+  assertEquals(json[0].version?.expires_ms, expires_ms);
+});
+
 Deno.test("A value may have 256 levels in each form of a batch, and deeper text is not parsed", async () => {
   const http = staged();
   for (const [depth, status] of [[256, 200], [257, 400]] as const) {

@@ -8,7 +8,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import { type Fields, isFields, isOptional, refuseField, unknownField } from "../../protocol/fields.ts";
 import { ID_ALLOWED, isWireId, parseOperation } from "./request.ts";
-import { ONCE_FIELDS } from "./request_fields.ts";
+import { ONCE_FIELDS, unusedField } from "./request_fields.ts";
 
 const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];
 
@@ -18,7 +18,7 @@ const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];
  */
 const REQUEST_FIELDS = new Map<unknown, readonly string[]>([
   ["get", ["key", ...COMMON]],
-  ["put", ["key", "value", "ttl", "ttl_ms", "expect", "once", ...COMMON]],
+  ["put", ["key", "value", "ttl", "ttl_ms", "expires_ms", "expect", "once", ...COMMON]],
   ["delete", ["key", "expect", "once", ...COMMON]],
   ["txn", ["if", "then", "else", "once", ...COMMON]],
 ]);
@@ -35,6 +35,9 @@ export function parseStrictRequest(input: Fields): Result<Request, Failure> {
   const parsed = parseOperation(input);
   if (!parsed.ok) return parsed;
   const request = parsed.value;
+  // Refuse an `expires_ms` that lacks `expect` or a time to live, because the parser has dropped it.
+  const unused = input.expires_ms === undefined ? undefined : unusedField(input, request);
+  if (unused !== undefined) return fail(unused);
   // In a request that injects a fault, refuse any field of `fault` that is missing from the parsed fault. The parser
   // copies every field that it knows, and a fault has no optional fields.
   const surplus = "fault" in request && isFields(request.fault)
