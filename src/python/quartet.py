@@ -1,6 +1,6 @@
 """A client for quartet, over HTTP. It needs Python 3.9 or later, and only the standard library.
 
-Copy this file into your project. `quartet help python` explains it.
+Install it with pip, or copy this file into your project. `quartet help python` explains it.
 
     with Client(["http://127.0.0.1:8411", "http://127.0.0.1:8412"], keyspace="ledger") as kv:
         kv.put("greeting", "hello")
@@ -8,41 +8,73 @@ Copy this file into your project. `quartet help python` explains it.
 """
 from __future__ import annotations
 
+import enum
+import inspect
 import itertools
 import json
 import math
+import mmap
 import os
+import random
 import re
+import signal
 import socket
 import ssl
 import threading
 import time
+import traceback
 import uuid
-import warnings
+from collections import Counter
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
+from datetime import timedelta
+from functools import wraps
 from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import Any, Callable, Generator, Iterable, Iterator, NamedTuple, Union
+from typing import (Any, Callable, ContextManager, Final, Generator, ItemsView, Iterable, Iterator, Mapping,
+                    NamedTuple, TypeVar, Union, ValuesView, cast)
 from urllib.parse import quote, urlencode, urlsplit
 
+__version__ = "0.15.0"
+
 Key = Union[str, int]  # an integer in a keyspace with byte keys
-Duration = Union[float, str]  # seconds, or text with a unit, such as "30m"
+Duration = Union[float, timedelta, str]  # seconds, or text with a unit, such as "30m"
 Json = dict[str, Any]
+_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 # The errors after which another attempt, at another replica, may succeed.
 _TEMPORARY = {"unavailable", "no_leader", "overloaded", "disk_full", "memory_full", "clock_skew", "timeout",
               "connection_lost"}
 _CLOSED = {"code": "closed", "message": "the client is closed", "definite": True}
+_MISSED_CHANGES = ("the watch may have missed changes, because its replica does not have those after its cursor; "
+                   "to go on with the current values, and without the missed deletes, pass on_reset=lambda: None")
+
+# The fields that each operation takes beside `op` and `key`.
+_TXN_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms"], "delete": [], "increment": ["by"]}
+_BATCH_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms", "context"], "delete": ["context"]}
+
+_UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
+_DAY = _UNITS["d"]
+_TTL_MAX = 3650 * _DAY
+_PAGE_MAX = 256  # the most keys in a page of a listing
+_BODY_MAX = 65536  # a replica accepts a body of this size, whatever its settings are
+
+
+class _Deletion(enum.Enum):
+    DELETE = enum.auto()
+
+
+DELETE: Final = _Deletion.DELETE  # the function of an `update` returns this to delete the key
 
 
 class QuartetError(Exception):
-    """A call has failed. Decide by `code`. Unless this is an `OutcomeUnknown`, the call had no effect."""
+    """A call has failed. Decide by `code`. If `definite` is true, the call had no effect."""
 
     def __init__(self, failure: Json) -> None:
         super().__init__(failure)
         self.failure = failure
         self.code: str = failure["code"]
         self.definite: bool = failure["definite"]
+        self.results: list[Json] = failure.get("results", [])  # from `batch`
 
     def __str__(self) -> str:
         return f"{self.code}: {self.failure['message']}"
@@ -67,6 +99,7 @@ class Entry:
     key: Key
     values: list[str]
     version: int | None
+    expires_ms: int | None  # when the newest value expires, in milliseconds since 1970; None if it never does
     context: str | None  # from `read`; a put or delete with this context replaces all `values`
     maybe_stale: bool  # from `read`; the values may be older than this thread's own writes
 
@@ -105,23 +138,32 @@ class Client:
     """A client for one keyspace. Threads may share it, and other processes may inherit it or get a copy.
 
     `urls` are the HTTP addresses of the replicas. `token` is a token or the cluster's secret, and `ca_file` has
-    the output of `quartet client certificate`. A call gives up after about `timeout` seconds.
+    the output of `quartet client certificate`. A call gives up after about `timeout`. With `fail_fast`, calls
+    fail at once while an outage goes on that has already used up the time of a call.
     """
 
     def __init__(self, urls: str | Iterable[str], keyspace: str, *, token: str | None = None,
-                 ca_file: str | os.PathLike[str] | None = None, timeout: float = 10) -> None:
-        self.urls = (urls,) if isinstance(urls, str) else tuple(urls)
-        self.keyspace = keyspace
-        self.timeout = timeout
-        self._root = f"/v1/keyspaces/{quote(keyspace, safe='')}"
+                 ca_file: str | os.PathLike[str] | None = None, timeout: Duration = 10,
+                 fail_fast: bool = False) -> None:
+        self.urls = tuple(_text("urls", url) for url in ([urls] if isinstance(urls, str) else _list("urls", urls)))
+        self.keyspace = _filled("keyspace", keyspace)
+        self.timeout = _seconds("timeout", timeout, 0.001, _TTL_MAX)
+        self._fails_fast = _flag("fail_fast", fail_fast)
+        self._root = f"/v1/keyspaces/{quote(self.keyspace, safe='')}"
         self._headers = {"Content-Type": b"application/json"}
+        token = "" if token is None else _text("token", token).strip()
+        # Check the token here, because the error of http.client would print it.
+        if re.search(r"[\x00-\x08\x0a-\x1f\x7f]", token):
+            raise ValueError("token has a line end or another control character")
         if token:
-            self._headers["Authorization"] = f"Bearer {token.strip()}".encode()
-        self._ca_file = ca_file
-        if not self.urls or not timeout > 0:
-            raise ValueError("a client needs at least one URL, and a timeout above 0")
-        for url in self.urls:
-            _check_url(url, (token or "").strip())
+            self._headers["Authorization"] = f"Bearer {token}".encode()
+        if not isinstance(ca_file, (str, os.PathLike, type(None))):
+            raise _wrong_type("ca_file", ca_file, "a path")
+        self._ca_file = None if ca_file is None else _filled("ca_file", os.fspath(ca_file))
+        if not self.urls:
+            raise ValueError("urls is empty")
+        for at, url in enumerate(self.urls):
+            _check_url(f"urls[{at}]", url, token, ca_file is not None)
         self._url = self.urls[0]  # the replica that the next call asks first
         self._last_session = ""
         self._start()
@@ -129,15 +171,17 @@ class Client:
     def _start(self) -> None:
         """Makes the attributes that a copy of the client must not share."""
         uses_tls = any(urlsplit(url).scheme == "https" for url in self.urls)
-        self._tls = ssl.create_default_context(cafile=self._ca_file) if uses_tls else None
+        self._tls = _tls_context(self._ca_file) if uses_tls else None
         self._idle: dict[tuple[int, str], list[HTTPConnection]] = {}  # by process and replica
         self._busy: dict[socket.socket, int] = {}  # the sockets of calls in progress, with their processes
+        self._copies: dict[tuple[int, str], _Copy] = {}  # the contents of the caches, by process and prefix
+        self._outages: dict[int, Json] = {}  # by process: empty while an outage is suspected, and then its failure
         self._thread = threading.local()
         self._registered: _Name | None = None
         self._closed = False
 
     def __getstate__(self) -> Json:
-        own = dict.fromkeys(["_tls", "_idle", "_busy", "_thread", "_registered"])
+        own = dict.fromkeys(["_tls", "_idle", "_busy", "_copies", "_outages", "_thread", "_registered"])
         return {**vars(self), **own, "_last_session": self.session}
 
     def __setstate__(self, state: Json) -> None:
@@ -151,7 +195,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Ends all calls and watches. A lock that is held stays so until its block ends."""
+        """Ends all calls, watches and caches. A lock that is held stays so until its block ends."""
         self._closed = True
         idle, self._idle = self._idle, {}
         for connection in itertools.chain(*idle.values()):
@@ -168,7 +212,7 @@ class Client:
 
     @session.setter
     def session(self, token: str) -> None:
-        self._thread.session = self._last_session = token
+        self._thread.session = self._last_session = _text("session", token)
 
     def get(self, key: Key, *, level: str | None = None) -> str | None:
         """Returns the value of a key; None if it is missing. Raises `conflict` if it has siblings."""
@@ -176,100 +220,263 @@ class Client:
 
     def read(self, key: Key, *, level: str | None = None) -> Entry:
         """Like `get`, but returns the whole entry, also for a missing key."""
-        answer = self._call("GET", self._key_path(key, level))
-        return Entry(key, *_state_of(answer))
+        key = _key("key", key)
+        return Entry(key, *_state_of(self._call("GET", self._key_path(key, _level(level)))))
 
     def put(self, key: Key, value: str, *, ttl: Duration | None = None, level: str | None = None,
             context: str | None = None) -> None:
         """Stores text, which expires after `ttl`. With siblings, it replaces only the values that `context` names."""
+        key, level, context = _key("key", key), _level(level), _optional(_text, "context", context)
+        fields = {"value": _text("value", value), "ttl": _optional(_ttl, "ttl", ttl)}
         if context is None and self._register().is_strong:
-            self.txn(then=[{"op": "put", "key": _checked(key), "value": _text(value), "ttl": ttl}], level=level)
+            self.txn(then=[{"op": "put", "key": key, **fields}], level=level)
         else:
-            fields = {"value": _text(value), "ttl": _duration(ttl)}
             self._call("PUT", self._key_path(key, level, context), fields, writes=True, repeats=False)
 
     def delete(self, key: Key, *, level: str | None = None, context: str | None = None) -> None:
         """Deletes a key, which need not exist. With siblings and a `context`, deletes only the values that it names."""
+        key, level, context = _key("key", key), _level(level), _optional(_text, "context", context)
         if context is None and self._register().is_strong:
-            self.txn(then=[{"op": "delete", "key": _checked(key)}], level=level)
+            self.txn(then=[{"op": "delete", "key": key}], level=level)
         else:
-            # Read the context first, because without it a keyspace with siblings would delete nothing.
+            # Read the context first, because without it a replica of 0.14.0 would delete no siblings.
             context = context or self.read(key, level=level).context
             self._call("DELETE", self._key_path(key, level, context), writes=True, repeats=False)
+
+    def expire(self, key: Key, ttl: Duration | None, *, level: str | None = None) -> bool:
+        """Makes a key expire after `ttl`, or never if that is None. Returns whether the key exists."""
+        path = f"/keys/{quote(str(_key('key', key)), safe='')}/expire"
+        body = {"ttl": _optional(_ttl, "ttl", ttl) or "never", "level": _level(level), "session": self.session}
+        return "code" not in self._call("POST", path, body, writes=True, repeats=False)
 
     def compare_and_set(self, key: Key, expected: str | None, value: str | None, *,
                         ttl: Duration | None = None) -> bool:
         """Writes `value` only if the key has the value `expected`. For both, None stands for a missing key."""
-        condition: Json = {"absent": True} if expected is None else {"value": _text(expected)}
-        write = {"op": "delete"} if value is None else {"op": "put", "value": _text(value)}
-        then = [{**write, "key": _checked(key), "ttl": ttl}]
-        return self.txn(if_=[{"key": key, **condition}], then=then).succeeded
+        key, ttl = _key("key", key), _optional(_ttl, "ttl", ttl)
+        if value is None and ttl is not None:
+            raise ValueError("ttl has no effect, because the value None deletes the key")
+        condition: Json = {"absent": True} if expected is None else {"value": _text("expected", expected)}
+        write = {"op": "delete"} if value is None else {"op": "put", "value": _text("value", value)}
+        return self.txn(if_=[{"key": key, **condition}], then=[{**write, "key": key, "ttl": ttl}]).succeeded
 
-    def increment(self, key: Key, by: int = 1) -> int:
-        """Adds `by` to the integer that a key holds, and returns the sum. A missing key counts as 0."""
-        return int(self.txn(then=[{"op": "increment", "key": _checked(key), "by": by}]).results[0]["value"])
+    def update(self, key: Key, change: Callable[[str | None], str | _Deletion | None], *,
+               ttl: Duration | None = None) -> str | None:
+        """Replaces a value with the result of `change` in one step, and returns the key's value afterwards.
+
+        `change` gets the value, or None if the key is missing. It returns the new value, or `DELETE`, or its argument
+        to leave the key alone. It runs again if the key has changed meanwhile. Without `ttl`, the expiry time stays.
+        """
+        key, ttl, change = _key("key", key), _optional(_ttl, "ttl", ttl), _function("change", change)
+        deadline, pause = time.monotonic() + self.timeout, 0.004
+        if not self._register().is_strong:
+            raise QuartetError(_failure("malformed_request", 'update needs a keyspace with mode = "strong"'))
+        while True:
+            entry = self.read(key, level="LINEARIZABLE")
+            result = change(entry.value)
+            # Refuse None for an existing key, because a function that lacks its `return` would delete that key.
+            if result is None and entry.values:
+                raise TypeError("change has returned None; return the new value, the old one, or quartet.DELETE")
+            value = None if result is None or result is DELETE else _text("the result of change", result)
+            is_unchanged = value == entry.value and (ttl is None or value is None)
+            if is_unchanged or self._replace(entry, value, ttl):
+                return value
+            if time.monotonic() + pause >= deadline:
+                raise QuartetError(_failure("timeout", f"key {key!r} has changed before each write of the update"))
+            # Pause for a random time, so that competing updates do not meet again.
+            time.sleep(random.SystemRandom().uniform(0, pause))
+            pause = min(2 * pause, 0.1)
+
+    def _replace(self, entry: Entry, value: str | None, ttl: Duration | None) -> bool:
+        """Writes or deletes a key. Returns False instead if the key has changed since `entry` was read."""
+        write: Json = {"op": "delete"} if value is None else {"op": "put", "value": value, "ttl": ttl}
+        if value is not None and ttl is None and entry.expires_ms is not None:
+            # Send the time itself, because a time to live would grow by the delay of each write. It overrides `ttl`.
+            write.update(expires_ms=entry.expires_ms, ttl=_ttl("ttl", _TTL_MAX))
+        expect = {"version": entry.version} if entry.values else {"absent": True}
+        [answer] = self._send_batch([{**write, "key": entry.key, "expect": expect}], None)
+        # Trust a conflict even after a lost answer, because a repeated write gets the outcome of the first attempt.
+        if answer.get("code") not in (None, "conflict"):
+            raise _error_of(answer)
+        return "code" not in answer
+
+    def increment(self, key: Key, by: int = 1, *, ttl: Duration | None = None) -> int:
+        """Adds `by` to the integer that a key holds, and returns the sum. A missing key counts as 0, and gets `ttl`."""
+        key, by, ttl = _key("key", key), _integer("by", by), _optional(_ttl, "ttl", ttl)
+        if ttl is None:
+            return int(self.txn(then=[{"op": "increment", "key": key, "by": by}]).results[0]["value"])
+        answer = self._write_once(f"/keys/{quote(str(key), safe='')}/increment", {"by": by, "ttl": ttl})
+        return int(answer["value"])
 
     def txn(self, *, if_: Iterable[Json] = (), then: Iterable[Json] = (), else_: Iterable[Json] = (),
             level: str | None = None) -> TxnResult:
         """Runs the operations of `then` if all conditions of `if_` hold, or else those of `else_`, in one step."""
-        then, else_ = list(map(_operation, then)), list(map(_operation, else_))
-        body: Json = {"if": list(if_), "then": then, "else": else_, "level": level, "session": self.session}
-        if all(operation.get("op") == "get" for operation in then + else_):
-            answer = self._call("POST", "/txn", body)
+        conditions = [_condition(f"if_[{at}]", each) for at, each in enumerate(_list("if_", if_))]
+        then, else_ = _operations("then", then, _TXN_FIELDS), _operations("else_", else_, _TXN_FIELDS)
+        body: Json = {"if": _on_wire(conditions), "then": _on_wire(then), "else": _on_wire(else_),
+                      "level": _level(level)}
+        if all(operation["op"] == "get" for operation in then + else_):
+            answer = self._call("POST", "/txn", {**body, "session": self.session})
         else:
-            with self._register().numbered() as once:
-                answer = self._call("POST", "/txn", {**body, "once": once}, writes=True)
+            answer = self._write_once("/txn", body)
         return TxnResult(answer["succeeded"], answer["results"])
 
-    def scan(self, prefix: str = "", *, level: str | None = None) -> Iterator[Entry]:
-        """Yields the keys that start with `prefix`, in order. Keys that are written meanwhile may be missed."""
-        query = {"prefix": _text(prefix) or None, "values": "true", "level": level}
-        page: Json = {"more": True}
-        while page["more"]:
-            page = self._call("GET", _path("/keys", after=page.get("last"), **query))
-            for entry in page["entries"]:
-                yield Entry(entry["key"], *_state_of(entry))
+    def batch(self, operations: Iterable[Json], *, level: str | None = None) -> list[Json]:
+        """Runs any number of gets, puts and deletes, and returns their results. It is not atomic.
+
+        Operations on one key happen in order. If any has failed, the batch raises the code of the first, with the
+        `results` of all. After a temporary failure, it sends nothing more.
+        """
+        requests, level = _operations("operations", operations, _BATCH_FIELDS), _level(level)
+        not_sent = _failure("unavailable", "the operation was not sent, because an earlier one has failed")
+        answers = [not_sent] * len(requests)
+        for part in _parts_of(requests):
+            for at, answer in zip(part, self._send_batch([requests[at] for at in part], level)):
+                answers[at] = answer
+            if any(_is_temporary(answers[at]) or not answers[at].get("definite", True) for at in part):
+                break
+        results = [_result_of(request, answer) for request, answer in zip(requests, answers)]
+        failed = [result for result in results if "error" in result]
+        if not failed:
+            return results
+        first = next(result for result in failed if result["error"].failure is not not_sent)
+        message = (f"{len(failed)} of {len(results)} operations of the batch failed, "
+                   f"the first for key {first['key']!r}: {first['error'].failure['message']}")
+        writes = (answer for request, answer in zip(requests, answers) if request["op"] != "get")
+        definite = all(answer.get("definite", False) for answer in writes)
+        raise _error_of({**first["error"].failure, "message": message, "definite": definite, "results": results})
+
+    def _send_batch(self, requests: list[Json], level: str | None) -> list[Json]:
+        """Returns an answer or a failure for each request. Their keys must differ, so that any may be repeated."""
+        writes = [request["op"] != "get" for request in requests]
+        try:
+            name = self._register() if any(writes) else _Name()
+            if not name.is_strong:
+                self._add_contexts(requests, level)
+        except QuartetError as error:
+            return [error.failure] * len(requests)
+
+        def ask(url: str, pending: list[int], limit: float) -> list[Json]:
+            body = {"keyspace": self.keyspace, "level": level, "session": self.session,
+                    "requests": _on_wire(requests[at] for at in pending)}
+            whole = self._attempt(url, "POST", "/v1/batch", body, limit)
+            self.session = whole.get("session") or self.session
+            if "answers" not in whole:
+                return [whole] * len(pending)
+            return [answer.get("error", answer) for answer in whole["answers"]]
+
+        if not name.is_strong:
+            return self._settle(ask, writes, repeats=not any(writes))
+        with name.numbered(sum(writes)) as numbers:
+            for request, once in zip(itertools.compress(requests, writes), numbers):
+                request["once"] = once
+            answers = self._settle(ask, writes, repeats=True)
+        if any(answer.get("code") == "session_expired" for answer in answers):
+            name.is_usable = False
+        return answers
+
+    def _add_contexts(self, requests: list[Json], level: str | None) -> None:
+        """Gives each delete a context, as `delete` does."""
+        deletes = [request for request in requests if request["op"] == "delete" and not request.get("context")]
+        gets = [{"op": "get", "key": request["key"]} for request in deletes]
+        for request, answer in zip(deletes, self._send_batch(gets, level) if gets else []):
+            if _is_temporary(answer):
+                raise QuartetError(answer)
+            request["context"] = answer.get("context")
+
+    def scan(self, prefix: str = "", *, after: Key | None = None, before: Key | None = None, limit: int | None = None,
+             reverse: bool = False, level: str | None = None) -> Iterator[Entry]:
+        """Yields the entries whose keys start with `prefix`, and lie between `after` and `before`, in order.
+
+        `reverse` yields them from the greatest key down. Keys that are written meanwhile may be missed.
+        """
+        entries = self._listing({**_range(prefix, after, before, level), "values": True}, limit, reverse)
+        return (Entry(entry["key"], *_state_of(entry)) for entry in entries)
+
+    def keys(self, prefix: str = "", *, after: Key | None = None, before: Key | None = None, limit: int | None = None,
+             reverse: bool = False, level: str | None = None) -> Iterator[Key]:
+        """Like `scan`, but reads only the keys."""
+        return (entry["key"] for entry in self._listing(_range(prefix, after, before, level), limit, reverse))
+
+    def _listing(self, query: Json, limit: int | None, reverse: bool) -> Iterator[Json]:
+        """Checks its arguments at once, and reads each page when it is needed."""
+        query["reverse"] = _flag("reverse", reverse)
+
+        def entries(left: float) -> Iterator[Json]:
+            page: Json = {"more": True}
+            while page["more"] and left > 0:
+                page = self._call("GET", _path("/keys", limit=min(left, _PAGE_MAX), **query))
+                query["before" if reverse else "after"] = page.get("last")
+                left -= len(page["entries"])
+                yield from page["entries"]
+
+        return entries(math.inf if limit is None else _integer("limit", limit, least=0))
+
+    def count(self, prefix: str = "", *, after: Key | None = None, before: Key | None = None,
+              level: str | None = None) -> int:
+        """Counts the keys that `keys` would yield."""
+        # Give the replica the whole timeout, because it answers only once it has listed all keys.
+        return int(self._call("GET", _path("/count", **_range(prefix, after, before, level)), repeats=False)["count"])
+
+    def delete_prefix(self, prefix: str, *, level: str | None = None) -> int:
+        """Deletes the keys that start with `prefix`, one by one, and returns their number."""
+        path = _path("/keys", prefix=_filled("prefix", prefix), level=_level(level))
+        return int(self._call("DELETE", path, writes=True, repeats=False)["deleted"])
 
     def watch(self, prefix: str = "", *, key: Key | None = None, after: str | None = None,
               on_reset: Callable[[], object] | None = None) -> Generator[Change, None, None]:
         """Yields the changes of `key`, or of the keys that start with `prefix`, from this call on.
 
         `after` resumes from the cursor of a change, and "0" begins with the current values. A watch that may have
-        missed changes starts over: it calls `on_reset`, or else warns, and then yields the current values.
+        missed changes starts over: it calls `on_reset`, and then yields the current values. Without `on_reset`,
+        a watch of one key or from "0" adds a delete for each key that has vanished. Any other raises `compacted`.
         """
-        query = {"prefix": _text(prefix) or None, "key": key}
+        key, after = _optional(_key, "key", key), _optional(_filled, "after", after)
+        on_reset = _optional(_function, "on_reset", on_reset)
+        query = {"prefix": _text("prefix", prefix) or None, "key": key}
+        if prefix and key is not None:
+            raise ValueError("a watch takes either prefix or key")
         events = self._events(query, after)
         # Connect now, and not in the first turn of the caller's loop, which would miss the changes until then.
         begin: str = next(events)["next"]
+        finds_deletes = on_reset is None and (key is not None or after == "0")
+        completed = _with_missed_deletes(events, key, after) if finds_deletes else events
 
         def changes(cursor: str) -> Generator[Change, None, None]:
-            expects_reset = cursor == "0"
             with closing(events):
-                for event in events:
-                    if event.get("reset"):
-                        if on_reset is not None:
-                            on_reset()
-                        elif not expects_reset:
-                            warnings.warn("the watch starts over, and may have missed deletes", stacklevel=2)
-                        cursor, expects_reset = "0", False
+                for event in completed:
+                    if event.get("reset") and not finds_deletes:
+                        if on_reset is None:
+                            raise QuartetError(_failure("compacted", _MISSED_CHANGES))
+                        _finished("on_reset", on_reset())
+                        cursor = "0"
                     # Only the last change gets the event's cursor, so that a resumed watch skips no other one.
                     for change in event["changes"][:-1]:
                         yield Change(change["key"], *_state_of(change), cursor)
-                    cursor = event["next"]
+                    # Keep the old cursor during a listing, because a new watch from "0" would not find the deletes.
+                    if event["next"] != "0":
+                        cursor = event["next"]
                     for change in event["changes"][-1:]:
                         yield Change(change["key"], *_state_of(change), cursor)
 
         return changes(begin)
 
-    @contextmanager
-    def lock(self, name: str, *, ttl: Duration = 10, wait: float | None = None) -> Iterator[Lock]:
-        """Holds a lock during a `with` block. Raises `LockHeld` if others still hold it after `wait` seconds.
+    def cache(self, prefix: str = "") -> Cache:
+        """Returns a read-only mapping of the keys that start with `prefix`, which a watch keeps up to date."""
+        return Cache(self, _text("prefix", prefix))
+
+    def lock(self, name: str, *, ttl: Duration = 10, wait: Duration | None = None) -> _Locking:
+        """Holds a lock during a `with` block. Raises `LockHeld` if others still hold it after `wait`.
 
         The lock is renewed in the background, and expires `ttl` after the last renewal. If it was lost,
         the end of the block raises `LockLost`.
         """
-        deadline = math.inf if wait is None else time.monotonic() + wait
-        lock = self._acquire(f"/locks/{quote(name, safe='')}", ttl, deadline)
+        name, ttl = _filled("name", name), _seconds("ttl", ttl, 0.1, _DAY)
+        seconds = math.inf if wait is None else _seconds("wait", wait, 0, math.inf)
+        return _Locking(lambda: self._holding(name, ttl, seconds))
+
+    @contextmanager
+    def _holding(self, name: str, ttl: Duration, wait: float) -> Iterator[Lock]:
+        lock = self._acquire(f"/locks/{quote(name, safe='')}", ttl, time.monotonic() + wait)
         process, done = os.getpid(), threading.Event()
         try:
             threading.Thread(target=lock._keep, args=(done,), daemon=True).start()
@@ -279,12 +486,12 @@ class Client:
             # Release only in the process that took the lock, because a forked child may leave the block too.
             if os.getpid() == process:
                 lock._release()
-        if lock._lost:
-            raise LockLost(_failure("lock_lost", f"the lock {name!r} was lost before its block ended"))
+        if lock.lost:
+            raise LockLost(_failure("lock_lost", f"the lock {name!r} was lost before its block ended", False))
 
     def _acquire(self, path: str, ttl: Duration, deadline: float) -> Lock:
         """Waits for a lock. After a lost answer, it waits for the lock of that answer to expire."""
-        body = {"ttl": _duration(ttl)}
+        body = {"ttl": _ttl("ttl", ttl)}
         wait = 0.0
         while True:
             asked = _clocks()
@@ -292,8 +499,9 @@ class Client:
                 if wait == 0:
                     grant = self._call("POST", f"{path}/acquire", body)
                 else:
-                    waiting = {**body, "wait": _duration(wait)}
-                    grant = self._attempt(self._url, "POST", f"{path}/acquire", waiting, wait + self.timeout / 4)
+                    waiting = {**body, "wait": f"{math.ceil(wait * 1000)}ms"}
+                    limit = wait + self.timeout / 4
+                    grant = self._attempt(self._url, "POST", f"{self._root}{path}/acquire", waiting, limit)
                     # Ask again without waiting, because that fails over, and raises if the cluster is down.
                     wait = 0
                     if "code" in grant:
@@ -311,7 +519,7 @@ class Client:
                     raise LockHeld(error.failure) from None
 
     def _key_path(self, key: Key, level: str | None, context: str | None = None) -> str:
-        return _path("/keys", key=_checked(key), level=level, context=context, session=self.session)
+        return _path("/keys", key=key, level=level, context=context, session=self.session)
 
     def _register(self) -> _Name:
         """Returns the name of this process. Each client registers it once, and so learns the keyspace's mode."""
@@ -327,32 +535,87 @@ class Client:
             self._registered = name
         return name
 
+    def _write_once(self, path: str, body: Json) -> Json:
+        """Sends a strong write with a number, so that it counts once, however often it is repeated."""
+        with self._register().numbered(1) as [once]:
+            return self._call("POST", path, {**body, "session": self.session, "once": once}, writes=True)
+
     def _call(self, method: str, path: str, body: Json | None = None, *, writes: bool = False,
               repeats: bool = True, lock_time: float | None = None) -> Json:
-        """Asks one replica after the other. Unless `repeats`, it stops at a write whose outcome is unknown.
+        """Returns the answer to a request below the keyspace's path, or raises. `_settle` explains the options."""
+        def ask(url: str, _: list[int], limit: float) -> list[Json]:
+            answer = self._attempt(url, method, self._root + path, body, limit, lock_time is not None)
+            if "session" in answer:
+                self.session = answer["session"]
+            return [answer]
 
-        A request for a lock that is held has at most `lock_time` seconds, and is sent even after `close`.
+        [answer] = self._settle(ask, [writes], repeats=repeats, lock_time=lock_time)
+        if answer.get("code") not in (None, "not_found"):
+            raise _error_of(answer)
+        return answer
+
+    def _settle(self, ask: Callable[[str, list[int], float], list[Json]], writes: list[bool], *, repeats: bool,
+                lock_time: float | None = None) -> list[Json]:
+        """Asks one replica after the other, until each request has an answer, or a failure that is final.
+
+        `writes` says for each request whether it is a write. `ask` sends the requests with the given indexes to a URL,
+        within a time limit. Unless `repeats`, a write whose outcome is unknown is not sent again.
+        A request for a lock that is held has at most `lock_time` seconds, and is never refused by this client.
         """
         timeout = min(self.timeout, lock_time or math.inf)
         deadline = time.monotonic() + timeout
-        url, is_unknown = self._url, False
-        outlives_close = lock_time is not None
+        url, pending = self._url, list(range(len(writes)))
+        outcomes: list[Json] = [{}] * len(writes)
+        unknown: set[int] = set()
         while True:
             # Leave time for other replicas, unless nothing can follow an attempt that gets no answer.
             limit = min(max(deadline - time.monotonic(), 0.05), max(timeout / 4, 1) if repeats else timeout)
-            is_closed = self._closed and not outlives_close
-            answer = _CLOSED if is_closed else self._attempt(url, method, path, body, limit, outlives_close)
-            if "session" in answer:
-                self.session = answer["session"]
-            if answer.get("code") in (None, "not_found"):
-                return answer
-            is_unknown |= writes and not answer["definite"]
-            if _is_temporary(answer):
-                url = self._url = self._after(url)
-            may_repeat = _is_temporary(answer) and (repeats or not is_unknown)
-            if not may_repeat or time.monotonic() + 0.1 >= deadline:
-                raise (OutcomeUnknown if is_unknown else QuartetError)({**answer, "definite": not is_unknown})
+            # Do not fail fast after a write without an answer, because a later attempt may still learn its outcome.
+            may_refuse = lock_time is None and (self._closed or not unknown)
+            refusal = self._refusal() if may_refuse else None
+            answers = [refusal] * len(pending) if refusal else ask(url, pending, limit)
+            for at, answer in zip(pending, answers):
+                if writes[at] and not answer.get("definite", True):
+                    unknown.add(at)
+                outcomes[at] = {**answer, "definite": at not in unknown} if "code" in answer else answer
+            pending = [at for at in pending if _is_temporary(outcomes[at])]
+            if refusal or not pending:
+                return outcomes
+            url = self._url = self._after(url)
+            if time.monotonic() + 0.1 >= deadline:
+                self._suspect_outage()
+                return outcomes
+            pending = [at for at in pending if repeats or at not in unknown]
+            if not pending:
+                return outcomes
             time.sleep(0.05)
+
+    def _refusal(self) -> Json | None:
+        """The failure with which a call ends without asking a replica, if there is one."""
+        return _CLOSED if self._closed else self._outages.get(os.getpid()) or None
+
+    def _suspect_outage(self) -> None:
+        """With `fail_fast`, starts to probe the replicas, unless this process already does."""
+        suspicion: Json = {}
+        if self._fails_fast and self._outages.setdefault(os.getpid(), suspicion) is suspicion:
+            threading.Thread(target=self._probe, daemon=True).start()
+
+    def _probe(self) -> None:
+        """Makes calls fail once no replica has served a read, and until one does."""
+        # A strong keyspace serves this read only with a majority. An eventual one refuses it, which is an answer too.
+        path = _path(f"{self._root}/keys", limit=1, level="LINEARIZABLE")
+        try:
+            while not self._closed:
+                for url in self.urls:
+                    answer = self._attempt(url, "GET", path, None, max(self.timeout / 4, 1))
+                    if not _is_temporary(answer):
+                        self._url = url
+                        return
+                message = f"not sent, because of fail_fast and an outage: {answer['message']}"
+                self._outages[os.getpid()] = _failure(answer["code"], message)
+                time.sleep(0.1)
+        finally:
+            del self._outages[os.getpid()]
 
     def _after(self, url: str) -> str:
         return self.urls[(self.urls.index(url) + 1) % len(self.urls)]
@@ -361,8 +624,8 @@ class Client:
                  outlives_close: bool = False) -> Json:
         """Asks one replica, and waits up to `limit` seconds. Returns its answer, or a failure, which has a `code`."""
         try:
-            request = self._request(url, method, self._root + path, body, limit, outlives_close)
-            with request as response, _network(url, limit):
+            request = self._request(url, method, path, body, limit, outlives_close)
+            with request as response, _network(url):
                 return _parse(url, response)
         except QuartetError as error:
             return error.failure
@@ -371,6 +634,9 @@ class Client:
         """Yields the events of a watch. Once it has begun, it outlasts any outage."""
         url, deadline = self._url, time.monotonic() + self.timeout
         while not self._closed:
+            refusal = self._refusal()
+            if refusal and deadline != math.inf:
+                raise QuartetError(refusal)
             has_served = False
             try:
                 for event in self._stream(url, _path("/watch", after=after, **query)):
@@ -381,7 +647,10 @@ class Client:
                     if self._closed or (event.get("maybe_stale") and any(map(self._has_majority, others))):
                         break
             except QuartetError as error:
-                if not _is_temporary(error.failure) or time.monotonic() > deadline:
+                is_late = time.monotonic() > deadline
+                if is_late:
+                    self._suspect_outage()
+                if is_late or not _is_temporary(error.failure):
                     raise QuartetError({**error.failure, "definite": True}) from None
                 # Stay with a healthy replica, which may have ended the stream only because the program was slow.
                 if has_served and not self._closed and self._has_majority(url):
@@ -396,7 +665,7 @@ class Client:
         limit = 4 + self.timeout / 4
         with self._request(url, "GET", self._root + path, None, limit) as response:
             while True:
-                with _network(url, limit):
+                with _network(url):
                     if response.status != 200:
                         raise QuartetError(_parse(url, response))
                     line = response.readline()
@@ -428,17 +697,17 @@ class Client:
                 host, is_tls = parts.netloc, parts.scheme == "https"
                 connection = HTTPSConnection(host, context=self._tls) if is_tls else HTTPConnection(host)
                 connection.timeout = min(limit, max(self.timeout / 4, 1))
-                with _network(url, connection.timeout, definite=True):
+                with _network(url, definite=True):
                     connection.connect()
             sock = connection.sock
             self._busy[sock] = os.getpid()
             # Check for a `close` now, because one that came before the line above has not shut this socket down.
             if self._closed and not outlives_close:
                 raise QuartetError(_failure("connection_lost", f"{url}: the client is closed"))
-            with _network(url, limit, definite=True):
+            with _network(url, definite=True):
                 sock.settimeout(limit)
                 connection.request(method, parts.path.rstrip("/") + path, data, self._headers)
-            with _network(url, limit):
+            with _network(url):
                 response = connection.getresponse()
             with response:
                 yield response
@@ -450,6 +719,111 @@ class Client:
                 idle.append(connection)
             elif connection is not None:
                 connection.close()
+
+
+class Cache(Mapping[str, str]):
+    """The keys with a prefix, and their values, in the memory of each process that reads them.
+
+    The first read in a process waits until all keys are loaded, or raises. Later reads never wait: during an outage
+    they return the last known values. A lasting error, such as a revoked token, makes reads raise.
+    """
+
+    def __init__(self, client: Client, prefix: str) -> None:
+        self._client = client
+        self._prefix = prefix
+
+    def __getitem__(self, key: str) -> str:
+        with self._entries() as entries:
+            return cast(str, entries[key].value)
+
+    def __contains__(self, key: object) -> bool:
+        with self._entries() as entries:
+            return key in entries
+
+    def __len__(self) -> int:
+        with self._entries() as entries:
+            return len(entries)
+
+    def __iter__(self) -> Iterator[str]:
+        with self._entries() as entries:
+            return iter(list(entries))
+
+    def copy(self) -> dict[str, str]:
+        """All keys and values as of one moment."""
+        with self._entries() as entries:
+            return {key: entry.value for key, entry in entries.items() if entry.value is not None}
+
+    def items(self) -> ItemsView[str, str]:
+        return self.copy().items()
+
+    def values(self) -> ValuesView[str]:
+        return self.copy().values()
+
+    @contextmanager
+    def _entries(self) -> Iterator[dict[Any, Entry]]:
+        """The entries, which do not change during the block."""
+        # Each process loads a copy of its own, because a fork inherits the entries, but not the thread that updates
+        # them. By the time of the child's first read, they could have any age.
+        client, name = self._client, (os.getpid(), self._prefix)
+        copy = client._copies.get(name) or client._copies.setdefault(name, _Copy())
+        with copy.changed:
+            if not copy.is_started:
+                threading.Thread(target=copy.follow, args=(client, self._prefix), daemon=True).start()
+                copy.is_started = True
+            if not copy.changed.wait_for(lambda: copy.is_settled() or client._refusal(), client.timeout):
+                client._suspect_outage()
+            if client._closed:
+                raise QuartetError(_CLOSED)
+            if copy.entries is None:
+                late = _failure("timeout", f"the keys with the prefix {self._prefix!r} have not been loaded yet")
+                raise QuartetError(copy.failure or client._refusal() or late)
+            yield copy.entries
+
+
+class _Copy:
+    """The content of a `Cache` in one process."""
+
+    def __init__(self) -> None:
+        self.changed = threading.Condition()
+        self.is_started = False
+        self.entries: dict[Any, Entry] | None = None  # None before the first load, and after a lasting error
+        self.failure: Json | None = None  # why the last watch has ended
+
+    def is_settled(self) -> bool:
+        """Whether a read has no reason to wait."""
+        return self.entries is not None or (self.failure is not None and not _is_temporary(self.failure))
+
+    def follow(self, client: Client, prefix: str) -> None:
+        """Watches until the client is closed. Tries again even after a lasting error, whose cause may get fixed."""
+        while True:
+            try:
+                self._apply(client._events({"prefix": prefix or None}, "0"))
+                failure = _CLOSED
+            except QuartetError as error:
+                failure = error.failure
+            except Exception as error:
+                failure = _failure("internal", f"the watch of the cache has failed: {error!r}")
+            with self.changed:
+                self.entries, self.failure = None, failure
+                self.changed.notify_all()
+            if failure is _CLOSED:
+                return
+            time.sleep(0.1 if _is_temporary(failure) else 1)
+
+    def _apply(self, events: Iterator[Json]) -> None:
+        entries: dict[Any, Entry] = {}
+        for event in events:
+            # List the current values into a new dictionary, which readers get only once it is complete.
+            if event.get("reset"):
+                entries = {}
+            with self.changed:
+                for change in event["changes"]:
+                    entry = entries[change["key"]] = Entry(change["key"], *_state_of(change))
+                    if not entry.values:
+                        del entries[entry.key]
+                if event["next"] != "0":
+                    self.entries, self.failure = entries, None
+                    self.changed.notify_all()
 
 
 class Lock:
@@ -466,23 +840,27 @@ class Lock:
         self._path = path
         self._holder = {"holder": grant["holder"]}
         self._ttl: float = grant["ttl_ms"] / 1000
-        self._renewed = asked
         self._lost = False
+        self._released_by: int | None = None  # a process
+        # Keep the state in shared memory, so that a forked child sees the renewals of its parent. It has both clocks
+        # at the last renewal, and then 1 once the lock is known to be gone.
+        self._state: Any = memoryview(mmap.mmap(-1, 24)).cast("d")
+        self._state[0], self._state[1] = asked
 
     @property
     def lost(self) -> bool:
         """Whether the lock may have expired. Long work should check this, because nothing interrupts it."""
-        if self._age() >= self._ttl:
-            self._lost = True
+        if self._released_by != os.getpid():
+            self._lost |= self._state[2] == 1 or self._age() >= self._ttl
         return self._lost
 
     def _age(self) -> float:
-        return max(now - then for now, then in zip(_clocks(), self._renewed))
+        return float(max(now - then for now, then in zip(_clocks(), self._state)))
 
     def _renew(self, time_left: float) -> None:
         asked = _clocks()
         self._client._call("POST", f"{self._path}/renew", self._holder, lock_time=time_left)
-        self._renewed = asked
+        self._state[0], self._state[1] = asked
 
     def _keep(self, done: threading.Event) -> None:
         """Renews the lock after each third of its time, and tries again until that time is over."""
@@ -491,17 +869,50 @@ class Lock:
                 self._renew(max(self._ttl - self._age(), 0.05))
             except QuartetError as error:
                 if error.code == "conflict" and not done.is_set():
-                    self._lost = True
+                    self._state[2] = 1
 
     def _release(self) -> None:
         """Releases the lock, or else leaves it to expire."""
-        lost = self.lost
+        self._lost, self._released_by = self.lost, os.getpid()
+        self._state[2] = 1
         try:
             self._client._call("POST", f"{self._path}/release", self._holder, writes=True, lock_time=self._ttl)
         except QuartetError as error:
             # A conflict after an attempt without an answer proves nothing, because that attempt may have released it.
-            lost |= error.code == "conflict" and error.definite
-        self._lost, self._ttl = lost, math.inf
+            self._lost |= error.code == "conflict" and error.definite
+
+
+class _Locking:
+    """The result of `lock`, for one `with` statement, or to decorate a plain function."""
+
+    def __init__(self, holding: Callable[[], ContextManager[Lock]]) -> None:
+        self._holding = holding
+        self._manager = holding()
+        self._used = threading.Lock()
+
+    def __enter__(self) -> Lock:
+        if not self._used.acquire(blocking=False):
+            raise TypeError("the result of lock() serves one with statement; call lock() again")
+        return self._manager.__enter__()
+
+    def __exit__(self, *exception: Any) -> None:
+        self._manager.__exit__(*exception)
+
+    def __bool__(self) -> bool:
+        raise TypeError("lock() takes the lock only in a with statement")
+
+    def __call__(self, work: _Function) -> _Function:
+        name = "what lock() decorates"
+        if inspect.isclass(work):
+            raise _wrong_type(name, work, "a function")
+        _function(name, inspect.unwrap(work))
+
+        @wraps(work)
+        def locked(*args: Any, **options: Any) -> Any:
+            with self._holding():
+                return _finished(name, work(*args, **options))
+
+        return cast(_Function, locked)
 
 
 class _Name:
@@ -518,7 +929,7 @@ class _Name:
         self.is_usable = True
         self.is_strong = False  # whether the keyspace has accepted the name
         self.sequences = itertools.count()
-        self.open: set[int] = set()
+        self.open: set[int] = set()  # the first number of each call in progress
         self.mutex = threading.RLock()  # reentrant, because a signal handler may write too
 
     @classmethod
@@ -532,18 +943,19 @@ class _Name:
         return cls.by_cluster.get(cluster) or cls.by_cluster.setdefault(cluster, cls())
 
     @contextmanager
-    def numbered(self) -> Iterator[Json]:
-        """The `once` of a write, whose number is open until the block ends."""
-        sequence = -1
+    def numbered(self, count: int) -> Iterator[list[Json]]:
+        """The `once` of each of `count` writes, whose numbers are open until the block ends."""
+        sequences = [-1]
         try:
             with self.mutex:
-                sequence = next(self.sequences)
-                self.open.add(sequence)
+                sequences = list(itertools.islice(self.sequences, count))
+                self.open.add(sequences[0])
                 acked_below = min(self.open)
-            # Give later writes a new name, because the keyspace keeps only 4096 outcomes under one.
-            if sequence - acked_below > 4000:
+            # Give later writes a new name, because the keyspace keeps only 4096 outcomes under one. Leave room for
+            # the batches that have already taken this name.
+            if sequences[-1] - acked_below > 3000:
                 self.is_usable = False
-            yield {"client": self.text, "sequence": sequence, "acked_below": acked_below}
+            yield [{"client": self.text, "sequence": each, "acked_below": acked_below} for each in sequences]
             self.used = time.monotonic()
         except QuartetError as error:
             if error.code == "session_expired":
@@ -551,22 +963,34 @@ class _Name:
             raise
         finally:
             with self.mutex:
-                self.open.discard(sequence)
+                self.open.discard(sequences[0])
 
 
 @contextmanager
-def _network(url: str, limit: float, *, definite: bool = False) -> Iterator[None]:
-    """Turns the errors of a socket whose timeout is `limit` into `connection_lost`."""
-    timeout_at = time.monotonic() + limit - 0.02
+def _network(url: str, *, definite: bool = False) -> Iterator[None]:
+    """Turns the errors of a socket into `connection_lost`."""
     try:
         yield
     except (OSError, HTTPException) as error:
-        # Let the program's own time limit pass, which a signal handler may raise.
-        if isinstance(error, TimeoutError) and error.errno is None and time.monotonic() < timeout_at:
+        if _is_from_signal_handler(error):
             raise
         reason = "this is not the HTTP address of a replica" if type(error) is BadStatusLine else error
         advice = "; check ca_file" if isinstance(error, ssl.SSLCertVerificationError) else ""
         raise QuartetError(_failure("connection_lost", f"{url}: {reason}{advice}", definite)) from error
+
+
+def _is_from_signal_handler(error: BaseException) -> bool:
+    """Whether the program has raised the error itself, for example as its own time limit, while a call waited."""
+    handlers = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    for caller, frame in zip(frames, frames[1:]):
+        # A handler may be no plain function, or no longer be installed. It still has the interrupted frame as an
+        # argument, perhaps in its *args.
+        values = list(frame.f_locals.values())
+        values += [each for value in values if type(value) is tuple for each in value]
+        if frame.f_code in handlers or any(value is caller for value in values):
+            return True
+    return False
 
 
 def _take_open(idle: list[HTTPConnection]) -> HTTPConnection | None:
@@ -588,34 +1012,98 @@ def _take_open(idle: list[HTTPConnection]) -> HTTPConnection | None:
 
 def _parse(url: str, response: HTTPResponse) -> Json:
     """Reads an answer or a failure. The answer of a proxy, or of another program, says nothing about a write."""
+    body = response.read()
     with suppress(ValueError, KeyError, TypeError):
-        answer = json.loads(response.read())
+        answer = json.loads(body)
+        if response.status == 200 and isinstance(answer, list):
+            return {"answers": answer, "session": response.getheader("X-Quartet-Session", "")}
         return {**answer} if response.status == 200 else {"definite": answer["error"]["definite"], **answer["error"]}
     code = "connection_lost" if response.status >= 500 else "internal"
     return _failure(code, f"{url}: the answer {response.status} {response.reason} is not that of a replica", False)
 
 
-def _check_url(url: str, token: str) -> None:
-    parts = urlsplit(url)
-    if parts.scheme not in ("http", "https") or not parts.hostname or parts.username or parts.port == 0:
-        raise ValueError(f"{url!r} is not the URL of a replica, such as http://127.0.0.1:8411")
-    is_local = re.fullmatch(r"localhost|127(\.\d+){3}|::1", parts.hostname)
-    if token.startswith("quartet-token.") and parts.scheme == "http" and not is_local:
-        raise ValueError(f"a token is sent to another machine only over https, but the URL is {url}")
+def _tls_context(ca_file: str | None) -> ssl.SSLContext:
+    """Accepts the authorities that replicas and curl accept: also a root without key usages, or an intermediate."""
+    context = ssl.create_default_context(cafile=ca_file)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)  # Python 3.9 lacks the name
+    return context
 
 
-def _state_of(answer: Json) -> tuple[list[str], int | None, str | None, bool]:
+def _with_missed_deletes(events: Iterator[Json], key: Key | None, after: str | None) -> Iterator[Json]:
+    """Ends each listing of the current values with a delete for each known key that the listing lacks."""
+    # Assume that the one key exists, because the program may have read it before the watch began.
+    known: set[Key] = set() if key is None or after == "0" else {key}
+    unlisted: set[Key] = set()
+    for event in events:
+        if event.get("reset"):
+            known, unlisted = set(), unlisted | known
+        for change in event["changes"]:
+            # Forget the one key as it was given, because a replica reports the byte key "07" as 7.
+            if key is not None:
+                known, unlisted = set(), set()
+            unlisted.discard(change["key"])
+            if _state_of(change)[0]:
+                known.add(change["key"])
+            else:
+                known.discard(change["key"])
+        if event["next"] != "0":
+            event["changes"] += [{"key": gone} for gone in sorted(unlisted)]
+            unlisted = set()
+        yield event
+
+
+def _parts_of(requests: list[Json]) -> Iterator[list[int]]:
+    """Splits a batch into lists of indexes that each fit into one body, and have each key only once."""
+    turns: dict[int, list[int]] = {}  # the first request for each key, the second for each key, and so on
+    seen: Counter[str] = Counter()
+    for at, request in enumerate(requests):
+        key = str(request["key"]).lstrip("0")  # the byte keys 7 and "007" are the same
+        turns.setdefault(seen[key], []).append(at)
+        seen[key] += 1
+    for turn in turns.values():
+        part: list[int] = []
+        room = _BODY_MAX
+        for at in turn:
+            # Leave space for `once` or a context. That also keeps a part below a replica's limit of 1024 requests.
+            size = len(json.dumps(requests[at])) + 128
+            if part and size > room:
+                yield part
+                part, room = [], _BODY_MAX
+            part.append(at)
+            room -= size
+        yield part
+
+
+def _result_of(request: Json, answer: Json) -> Json:
+    """The result of an operation of a batch: like that of a transaction, or else with an `error`."""
+    key = request["key"]
+    if answer.get("code") not in (None, "not_found"):
+        return {"key": key, "error": _error_of(answer)}
+    try:
+        value = Entry(key, *_state_of(answer)).value
+    except QuartetError as error:
+        return {"key": key, "error": error}
+    return _present({"key": key, "value": value, "version": None if "code" in answer else answer.get("version")})
+
+
+def _state_of(answer: Json) -> tuple[list[str], int | None, int | None, str | None, bool]:
     values = [each["value"] for each in answer.get("siblings", [answer]) if "value" in each]
-    version = answer["version"]["stamp"] if values else None
-    return values, version, answer.get("context"), answer.get("maybe_stale", False)
+    version = answer["version"] if values else {}
+    is_stale = answer.get("maybe_stale", False)
+    return values, version.get("stamp"), version.get("expires_ms"), answer.get("context"), is_stale
+
+
+def _error_of(failure: Json) -> QuartetError:
+    return QuartetError(failure) if failure["definite"] else OutcomeUnknown(failure)
 
 
 def _failure(code: str, message: str, definite: bool = True) -> Json:
     return {"code": code, "message": message, "definite": definite}
 
 
-def _is_temporary(failure: Json) -> bool:
-    return failure["code"] in _TEMPORARY or failure.get("elsewhere", False)
+def _is_temporary(answer: Json) -> bool:
+    return answer.get("code") in _TEMPORARY or answer.get("elsewhere", False)
 
 
 def _clocks() -> tuple[float, float]:
@@ -631,19 +1119,161 @@ def _present(fields: Json) -> Json:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _operation(fields: Json) -> Json:
-    return _present({**fields, "ttl": _duration(fields.get("ttl"))})
+def _on_wire(parts: Iterable[Json]) -> list[Json]:
+    """Writes each key as text, as a URL does. In JSON, a keyspace with text keys would refuse a number."""
+    return [_present({**part, "key": str(part["key"])}) for part in parts]
 
 
-def _duration(span: Duration | None) -> str | None:
-    return span if span is None or isinstance(span, str) else f"{math.ceil(span * 1000)}ms"
+# The checks of arguments. Each raises TypeError or ValueError with the argument's name, or returns a plain str or int.
+# A subclass, such as an enum, could show one text in a URL and another in JSON.
+
+def _wrong_type(name: str, value: object, allowed: str) -> TypeError:
+    return TypeError(f"{name} must be {allowed}, not {type(value).__name__}")
 
 
-def _checked(key: Key) -> Key:
-    return key if type(key) is int else _text(key)
+def _optional(check: Callable[[str, Any], Any], name: str, value: object) -> Any:
+    return None if value is None else check(name, value)
 
 
-def _text(value: object) -> str:
+def _text(name: str, value: object) -> str:
     if not isinstance(value, str):
-        raise TypeError(f"keys, prefixes and values are str, but this is {type(value).__name__}")
+        raise _wrong_type(name, value, "str")
+    with suppress(UnicodeEncodeError):
+        return str.encode(value).decode()
+    raise ValueError(f"{name} has a surrogate, which UTF-8 cannot encode")
+
+
+def _filled(name: str, value: object) -> str:
+    text = _text(name, value)
+    if not text:
+        raise ValueError(f"{name} must not be empty")
+    return text
+
+
+def _integer(name: str, value: object, least: int = 1 - 2**53) -> int:
+    if not isinstance(value, int) or isinstance(value, bool):
+        raise _wrong_type(name, value, "int")
+    number = int.__int__(value)
+    if not least <= number < 2**53:
+        raise ValueError(f"{name} must be from {least} to {2**53 - 1}")
+    return number
+
+
+def _flag(name: str, value: object) -> bool:
+    if not isinstance(value, bool):
+        raise _wrong_type(name, value, "True or False")
     return value
+
+
+def _key(name: str, key: object) -> Key:
+    return _integer(name, key) if isinstance(key, int) else _filled(name, key)
+
+
+def _level(level: object) -> str | None:
+    text = None if level is None else _text("level", level)
+    if text is not None and not re.fullmatch("ONE|TWO|THREE|QUORUM|ALL|LINEARIZABLE|[123]", text.strip().upper()):
+        raise ValueError(f"level must be ONE, TWO, THREE, QUORUM, ALL or LINEARIZABLE, not {text!r}")
+    return text
+
+
+def _range(prefix: str, after: Key | None, before: Key | None, level: str | None) -> Json:
+    bounds = {"after": _optional(_key, "after", after), "before": _optional(_key, "before", before)}
+    return {"prefix": _text("prefix", prefix) or None, **bounds, "level": _level(level)}
+
+
+def _seconds(name: str, span: Any, least: float, most: float) -> float:
+    if isinstance(span, timedelta):
+        seconds = span.total_seconds()
+    elif isinstance(span, str):
+        text = _text(name, span).strip().lower()
+        found = re.fullmatch("".join(f"(?:([0-9]+(?:[.][0-9]+)?){unit})?" for unit in _UNITS), text)
+        # Refuse "10.000ms", as replicas do, because its dot may separate thousands.
+        if not text or not found or re.search("[.][0-9]{3}ms", text):
+            raise ValueError(f'{name} must be a duration such as "500ms", "5s" or "1h30m", not {text!r}')
+        seconds = sum(float(count or 0) * unit for count, unit in zip(found.groups(), _UNITS.values()))
+    elif hasattr(span, "__float__") and not isinstance(span, bool):
+        seconds = int.__int__(span) if isinstance(span, int) else float(span)
+    else:
+        raise _wrong_type(name, span, 'seconds, a timedelta, or text such as "5s"')
+    if not least <= seconds <= most:
+        raise ValueError(f"{name} must be from {least} to {most} seconds, not {seconds}")
+    return seconds
+
+
+def _ttl(name: str, span: object) -> str:
+    return f"{round(_seconds(name, span, 0.001, _TTL_MAX) * 1000)}ms"
+
+
+def _function(name: str, function: Any) -> Any:
+    """Refuses a function whose body would not run during its call."""
+    if not callable(function):
+        raise _wrong_type(name, function, "a function")
+    kinds = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    if any(is_kind(function) for is_kind in kinds):
+        raise TypeError(f"{name} must be a plain function, not an async one or a generator")
+    return function
+
+
+def _finished(name: str, result: object) -> Any:
+    """Refuses the result of a function that has left its work for later, which `_function` cannot always foresee."""
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(f"{name} must do its work before it returns, but has returned a {type(result).__name__}")
+    return result
+
+
+def _list(name: str, items: object) -> list[Any]:
+    if not isinstance(items, Iterable) or isinstance(items, (str, bytes, dict)):
+        raise _wrong_type(name, items, "a list")
+    return list(items)
+
+
+_CHECKS: dict[str, Callable[[str, Any], object]] = {
+    "op": _text, "key": _key, "value": _text, "context": _text, "ttl": _ttl, "ttl_ms": _integer, "by": _integer,
+    "version": _integer, "absent": _flag, "exists": _flag,
+}
+
+
+def _fields(name: str, given: Mapping[str, Any], allowed: list[str]) -> Json:
+    for field in given:
+        if field not in allowed:
+            raise ValueError(f"{name} has the field {field!r}, but takes only {', '.join(allowed)}")
+    required = {"key": None, "value": None} if given.get("op") == "put" else {"key": None}
+    return {field: _CHECKS[field](f"{name}[{field!r}]", value) for field, value in {**required, **given}.items()}
+
+
+def _condition(name: str, condition: object) -> Json:
+    if not isinstance(condition, Mapping):
+        raise _wrong_type(name, condition, "a dict")
+    return _fields(name, condition, ["key", "value", "version", "absent", "exists"])
+
+
+def _operations(name: str, operations: object, fields_by_op: Mapping[str, list[str]]) -> list[Json]:
+    checked = []
+    for at, operation in enumerate(_list(name, operations)):
+        where = f"{name}[{at}]"
+        if not isinstance(operation, Mapping):
+            raise _wrong_type(where, operation, "a dict")
+        op = _text(f"{where}['op']", operation.get("op"))
+        if op not in fields_by_op:
+            raise ValueError(f"{where}['op'] must be one of {', '.join(fields_by_op)}, not {op!r}")
+        checked.append(_fields(where, _present({**operation, "op": op}), ["op", "key", *fields_by_op[op]]))
+    return checked
+
+
+def _check_url(name: str, url: str, token: str, has_authority: bool) -> None:
+    """Never prints a URL that is wrong, because it may contain a password or a token."""
+    if "@" in url:
+        raise ValueError(f"{name} must have no user and no password; pass token instead")
+    host = None
+    with suppress(ValueError):
+        parts = urlsplit(url)
+        if parts.scheme in ("http", "https") and parts.port != 0 and not re.search(r"[?#]|\S\s+\S", url):
+            host = parts.hostname
+    if not host:
+        raise ValueError(f"{name} is not the URL of a replica, such as http://127.0.0.1:8411")
+    if parts.scheme == "https":
+        return
+    if has_authority:
+        raise ValueError(f"ca_file applies only to https, but {name} begins with http://")
+    if token.startswith("quartet-token.") and not re.fullmatch(r"localhost|127(\.\d+){3}|::1", host):
+        raise ValueError(f"a token is sent to another machine only over https, but {name} begins with http://")

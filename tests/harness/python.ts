@@ -2,6 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { manualPage } from "../../src/manual/manual.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { type LocalCluster, runCommand, runQuartet } from "./processes.ts";
 
 /** The keyspaces of a local cluster that the page "Python" uses. */
@@ -21,6 +22,17 @@ export function urlsOf({ places }: LocalCluster, scheme = "http"): string[] {
   return places.map(({ host, httpPort }) => `${scheme}://${host}:${httpPort}`);
 }
 
+/** The leader of the strong keyspace. */
+export function leaderOf(cluster: LocalCluster): Promise<string> {
+  return eventually(
+    async () => /"leader":"(r\d)"/.exec((await cluster.client("status", "--json")).stdout)?.[1],
+    {
+      withinMs: 30_000,
+      what: "the keyspace has a leader",
+    },
+  );
+}
+
 /** Saves `quartet.py` as a user does. Returns the environment in which programs find it. */
 export async function installClient({ directory }: LocalCluster): Promise<Record<string, string>> {
   const { stdout } = await runQuartet(["help", "quartet.py"]);
@@ -32,6 +44,17 @@ export async function installClient({ directory }: LocalCluster): Promise<Record
 /** The programs and fragments of the page "Python". */
 export function pythonExamples(): string[] {
   return [...manualPage("python")!.matchAll(/^```python\n([^]*?)^```$/gm)].map(([, code]) => code!);
+}
+
+/** The example whose first line names this file. */
+export function pythonFile(name: string): string {
+  return pythonExamples().find((code) => code.startsWith(`# ${name}`))!;
+}
+
+/** `hello.py`, continued by the examples that use its `kv`. */
+export function helloWithFragments(): string {
+  const fragments = pythonExamples().filter((code) => !/^# \w+\.py/.test(code));
+  return pythonFile("hello.py") + fragments.join("").replaceAll(/^(?=.)/gm, "    ");
 }
 
 /** Runs an example with these addresses. It must print what its comments say, and no warning. */

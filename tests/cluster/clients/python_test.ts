@@ -1,6 +1,7 @@
 /** `quartet.py` on real replicas. The first `python3` in `PATH` runs it. @module */
 import { assert, assertEquals } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
+import { ROOT } from "../../../scripts/repository.ts";
 import { linesOf } from "../../../src/cli/console/script.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
@@ -9,7 +10,14 @@ import { eventually } from "../../../src/testing/eventually.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { requiredInCi, whyNoProgram } from "../../harness/abilities.ts";
 import { clusterTest, type LocalCluster, runCommand } from "../../harness/processes.ts";
-import { installClient, keyspacesWith, pythonExamples, runExample, urlsOf } from "../../harness/python.ts";
+import {
+  installClient,
+  keyspacesWith,
+  leaderOf,
+  pythonFile,
+  runExample,
+  urlsOf,
+} from "../../harness/python.ts";
 
 const WHY_NOT = await whyNoProgram("python3");
 
@@ -26,6 +34,18 @@ clusterTest(
     assertEquals(code, 0, stderr);
   },
 );
+
+Deno.test({
+  ...requiredInCi(
+    WHY_NOT ?? await whyNoProgram("openssl"),
+    "quartet.py accepts a plain root or an intermediate as its authority, and no foreign one",
+  ),
+  async fn() {
+    const env = { PYTHONPATH: join(ROOT, "src/python") };
+    const { code, stderr } = await runCommand("python3", ["-B", programPath("authorities.py")], "", env);
+    assertEquals(code, 0, stderr);
+  },
+});
 
 /** What `failover.py` has done so far. */
 interface Progress {
@@ -100,16 +120,6 @@ async function contend(kv: KvClient, notes: string, signal: AbortSignal): Promis
   return holds;
 }
 
-function leaderOf(cluster: LocalCluster): Promise<string> {
-  return eventually(
-    async () => /"leader":"(r\d)"/.exec((await cluster.client("status", "--json")).stdout)?.[1],
-    {
-      withinMs: 30_000,
-      what: "the keyspace has a leader",
-    },
-  );
-}
-
 /** Causes three rolling restarts, three kills of the leader, three freezes and a partition. */
 async function disturb(cluster: LocalCluster, counting: Program): Promise<void> {
   for (const id of [...cluster.ids, ...cluster.ids, ...cluster.ids]) {
@@ -153,7 +163,7 @@ clusterTest(
     await Deno.writeTextFile(authority, (await cluster.expectExit("certificate")).stdout);
     const token = (await cluster.expectExit("token create shop --write ledger")).stdout.trim();
     const env = { ...await installClient(cluster), SHOP_TOKEN: token, QUARTET_AUTHORITY: authority };
-    await runExample(pythonExamples().find((code) => code.startsWith("# secure.py"))!, urls, env);
+    await runExample(pythonFile("secure.py"), urls, env);
 
     const notes = join(cluster.directory, "holders");
     const addresses = cluster.places.map(({ host, port }) => `${host}:${port}`);

@@ -1,5 +1,7 @@
 """Does to quartet.py what ordinary programs do, and loses its answers. The argument is the URL of a replica."""
 import copy
+import enum
+import functools
 import http.client
 import json
 import multiprocessing
@@ -12,8 +14,9 @@ import sys
 import threading
 import time
 import unittest
-import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import contextmanager
+from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from itertools import islice
 from unittest import mock
@@ -38,6 +41,10 @@ class Relay(ThreadingHTTPServer):
         self.plan, self.requests, self.connections = plan, [], []
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *request):
+        if not isinstance(sys.exc_info()[1], ConnectionError):  # clients may leave without their answer
+            super().handle_error(*request)
 
     def bodies(self, ending):
         return [body for path, body in self.requests if path.endswith(ending)]
@@ -64,13 +71,14 @@ class Relayed(BaseHTTPRequestHandler):
         if action == "lose the answer":
             self.close_connection = True
         else:
-            self.answer(response.status, response.read())
+            self.answer(response.status, response.read(), response.getheader("X-Quartet-Session", ""))
         replica.close()
 
     do_GET = do_PUT = do_POST = do_DELETE = relay
 
-    def answer(self, status, body):
+    def answer(self, status, body, session=""):
         self.send_response(status)
+        self.send_header("X-Quartet-Session", session)
         self.send_header("Content-Length", len(body))
         self.end_headers()
         self.wfile.write(body)
@@ -87,6 +95,55 @@ def at(ending, action, times=1):
     """A plan for the first requests whose path has this ending."""
     actions = iter([action] * times)
     return lambda path, _: next(actions, None) if path.endswith(ending) else None
+
+
+def until(condition):
+    """Waits for a condition. A failed call counts as false."""
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        try:
+            if condition():
+                return
+        except QuartetError:
+            pass
+        time.sleep(0.01)
+    raise AssertionError("the condition has not come true")
+
+
+def event(cursor, *changes, reset=False):
+    """An event of a watch. A change is a key, which is also its value, or "-" and a key that was deleted."""
+    entries = [{"key": key[1:]} if key[0] == "-" else {"key": key, "value": key, "version": {"stamp": 1}} for key in changes]
+    return f"data: {json.dumps({'reset': reset, 'changes': entries, 'next': cursor})}\n\n"
+
+
+def streaming(*streams):
+    """A client whose watch gets these streams, one after the other. A function is called for its stream."""
+    streams = iter(streams)
+
+    def plan(path, _):
+        if not path.endswith("/watch"):
+            return None
+        stream = next(streams, refusal(401, "unauthorized"))
+        stream = stream() if callable(stream) else stream
+        return (200, stream.encode()) if isinstance(stream, str) else stream
+
+    return Client(Relay(plan).url, "main", timeout=60)
+
+
+def in_child(work):
+    """Whether the work succeeds in a forked child."""
+    child = os.fork()
+    if child == 0:
+        try:
+            work()
+            os._exit(0)
+        finally:
+            os._exit(1)
+    return os.waitpid(child, 0)[1] == 0
+
+
+def puts(keys, value="v"):
+    return [{"op": "put", "key": key, "value": value} for key in keys]
 
 
 class NamedClient(Client):
@@ -147,9 +204,6 @@ class Calls(Case):
             self.assertRaises(TypeError, kv.put, self.key, {"a": 1})
             self.assertRaises(TypeError, kv.put, self.key, None)
             self.assertRaises(TypeError, kv.delete, None)
-            self.assertRaises(TypeError, list, kv.scan(None))
-            self.assertRaises(QuartetError, kv.delete, "")
-            self.fails_with("malformed_request", kv.put, self.key, "v", ttl=0)
             self.fails_with("too_large", kv.put, self.key, "v" * 2_000_000)
             self.fails_with("too_large", kv.put, self.key, "v" * 20_000_000)
         self.assertEqual(self.main.get(self.key), "kept")
@@ -212,6 +266,268 @@ class Calls(Case):
         self.assertEqual(error.code, "unknown_keyspace")
 
 
+class Arguments(Case):
+    def test_wrong_argument_is_named_before_anything_is_sent(self):
+        async def later(*_):
+            pass
+
+        relay = Relay()
+        kv = Client(relay.url, "ledger")
+        cases = [
+            ("key", lambda: kv.get(True)),
+            ("key", lambda: kv.delete("")),
+            ("value", lambda: kv.put("k", "\ud800")),
+            ("level", lambda: kv.put("k", "v", level="MOST")),
+            ("context", lambda: kv.delete("k", context=1)),
+            *(("ttl", lambda ttl=ttl: kv.put("k", "v", ttl=ttl))
+              for ttl in (0, -1, True, "5", "", "10.000ms", float("nan"), timedelta(days=4000), [1])),
+            ("ttl", lambda: kv.expire("k", 0)),
+            ("ttl", lambda: kv.compare_and_set("k", "v", None, ttl=1)),
+            ("expected", lambda: kv.compare_and_set("k", 1, "v")),
+            ("by", lambda: kv.increment("k", 1.5)),
+            ("by", lambda: kv.increment("k", 2**53)),
+            ("change", lambda: kv.update("k", "v")),
+            ("change", lambda: kv.update("k", later)),
+            ("prefix", lambda: kv.scan(None)),
+            ("prefix", lambda: kv.delete_prefix("")),
+            ("prefix", lambda: kv.cache(None)),
+            ("prefix", lambda: kv.watch("p", key="k")),
+            ("limit", lambda: kv.keys(limit=-1)),
+            ("reverse", lambda: kv.scan(reverse="false")),
+            ("before", lambda: kv.count(before=b"k")),
+            ("after", lambda: kv.watch(after=0)),
+            ("on_reset", lambda: kv.watch(on_reset=later)),
+            ("if_", lambda: kv.txn(if_={"key": "k", "absent": True})),
+            ("then.0.*tll", lambda: kv.txn(then=[{"op": "put", "key": "k", "value": "v", "tll": 1}])),
+            ("operations.1.*value", lambda: kv.batch(puts("a") + puts("b", None))),
+            ("operations.0.*op", lambda: kv.batch([{"op": "increment", "key": "k"}])),
+            ("name", lambda: kv.lock("")),
+            ("wait", lambda: kv.lock("k", wait="soon")),
+            ("ttl", lambda: kv.lock("k", ttl=None)),
+            ("timeout", lambda: Client(relay.url, "ledger", timeout=0)),
+            ("fail_fast", lambda: Client(relay.url, "ledger", fail_fast="no")),
+        ]
+        for at, (name, call) in enumerate(cases):
+            with self.subTest(at=at), self.assertRaisesRegex((TypeError, ValueError), name):
+                call()
+        self.assertEqual(relay.requests, [])
+
+    def test_each_duration_has_three_forms(self):
+        for span in (5400, timedelta(minutes=90), "1h30m"):
+            kv = Client(URL, "ledger", timeout=span)
+            result = kv.txn(then=[{"op": "put", "key": self.key, "value": "v", "ttl": span}]).results[0]
+            minutes = round((kv.read(self.key).expires_ms - result["version"]["wall_ms"]) / 60_000)
+            with kv.lock(self.key, ttl=span, wait=span) as lock:
+                self.assertEqual((kv.timeout, minutes, lock._ttl), (5400, 90, 5400))
+
+    def test_subclasses_mean_their_content(self):
+        Word = enum.Enum("Word", {"KEY": self.key, "LEDGER": "ledger", "MAIN": "main", "ONE": "ONE", "TTL": "1h"}, type=str)
+        for keyspace in (Word.LEDGER, Word.MAIN):
+            kv = Client(URL, keyspace)
+            kv.put(Word.KEY, Word.ONE, ttl=Word.TTL)
+            self.assertEqual([kv.get(Word.KEY, level=Word.ONE), kv.get(self.key)], ["ONE", "ONE"])
+            self.assertEqual(list(kv.keys(Word.KEY)), [self.key])
+            self.assertTrue(kv.expire(Word.KEY, None))
+        Number = enum.Enum("Number", {"NINE": 9}, type=int)
+        kv = Client(URL, "ranges")
+        kv.put(Number.NINE, "nine")
+        self.assertEqual([kv.get(Number.NINE), kv.batch([{"op": "get", "key": Number.NINE}])[0]["value"]], ["nine"] * 2)
+        kv.delete(9)
+
+    def test_number_names_one_key_in_a_keyspace_with_text_keys(self):
+        for kv in (self.main, self.ledger):
+            kv.put(7, "put")
+            self.assertEqual([kv.get(7), kv.batch([{"op": "get", "key": 7}])[0]["value"]], ["put"] * 2)
+
+    def test_secret_is_neither_sent_in_clear_nor_printed(self):
+        cases = [
+            (URL, {"token": "hidden", "ca_file": "quartet.pem"}),
+            (URL, {"token": "hidden\nline"}),
+            (URL, {"token": b"hidden"}),
+            *((url, {}) for url in ("http://a:hidden@127.0.0.1", "http://a:hidden/x@127.0.0.1", "http://a:hidden",
+                                    "a:hidden@127.0.0.1", f"{URL}?token=hidden", "hidden")),
+        ]
+        for at, (url, options) in enumerate(cases):
+            with self.subTest(at=at):
+                with self.assertRaises((TypeError, ValueError)) as caught:
+                    Client(url, "main", **options)
+                self.assertNotIn("hidden", f"{caught.exception} {caught.exception.__context__}")
+
+
+class EverydayCalls(Case):
+    def test_ranges(self):
+        keys = [f"{self.key}/{n:03}" for n in range(600)]
+        for kv in (self.main, self.ledger):
+            kv.batch(puts(keys))
+            cases = [
+                ({}, keys),
+                ({"limit": 0}, []),
+                ({"after": keys[9], "limit": 300}, keys[10:310]),
+                ({"after": keys[9], "before": keys[400]}, keys[10:400]),
+                ({"reverse": True, "limit": 257}, keys[:342:-1]),
+                ({"reverse": True, "after": keys[9], "before": keys[400]}, keys[399:9:-1]),
+            ]
+            for options, expected in cases:
+                self.assertEqual(list(kv.keys(self.key, **options)), expected)
+                self.assertEqual([entry.key for entry in kv.scan(self.key, **options)], expected)
+            self.assertEqual(kv.count(self.key, after=keys[9], before=keys[400]), 390)
+            self.assertEqual([kv.delete_prefix(f"{self.key}/1"), kv.count(self.key)], [100, 500])
+
+    def test_expire(self):
+        key = f"{self.key}/a b?/.."
+        for kv in (self.main, self.ledger):
+            self.assertFalse(kv.expire(key, 60))
+            kv.put(key, "v")
+            self.assertTrue(kv.expire(key, 600))
+            self.assertIsNotNone(kv.read(key).expires_ms)
+            self.assertTrue(kv.expire(key, None))
+            self.assertIsNone(kv.read(key).expires_ms)
+
+    def test_only_a_new_counter_gets_the_ttl(self):
+        kv = Client(Relay(at("/increment", "lose the answer")).url, "ledger")
+        self.assertEqual(kv.increment(self.key, 5, ttl="1h"), 5)
+        expires_ms = kv.read(self.key).expires_ms
+        self.assertIsNotNone(expires_ms)
+        self.assertEqual((kv.increment(self.key, ttl="2h"), kv.read(self.key).expires_ms), (6, expires_ms))
+
+    def test_updates_count_once_and_keep_the_expiry_time(self):
+        self.ledger.put(self.key, "", ttl="1h")
+        expires_ms = self.ledger.read(self.key).expires_ms
+        kv = Client(Relay(at("/batch", "lose the answer", 8)).url, "ledger", timeout=60)
+        with ThreadPoolExecutor(4) as pool:
+            values = list(pool.map(lambda _: kv.update(self.key, lambda old: old + "x"), range(20)))
+        self.assertEqual(sorted(map(len, values)), list(range(1, 21)))
+        self.assertEqual(kv.read(self.key).expires_ms, expires_ms)
+        kv.update(self.key, lambda old: old, ttl="2h")
+        self.assertGreater(kv.read(self.key).expires_ms, expires_ms)
+
+    def test_update_deletes_only_when_told(self):
+        kv = self.ledger
+        self.assertEqual([kv.update(self.key, lambda old: old), kv.update(self.key, lambda old: "v")], [None, "v"])
+        self.assertRaisesRegex(TypeError, "DELETE", kv.update, self.key, lambda old: None)
+        self.assertEqual([kv.update(self.key, lambda old: quartet.DELETE), kv.get(self.key)], [None, None])
+        self.assertIn("strong", str(self.fails_with("malformed_request", self.main.update, self.key, str)))
+
+    def test_update_gives_up_on_a_key_that_always_changes(self):
+        kv = Client(URL, "ledger", timeout=2)
+        with self.assertRaisesRegex(QuartetError, "timeout"):
+            kv.update(self.key, lambda _: f"{self.ledger.increment(self.key)} and more")
+
+
+class Batches(Case):
+    def test_operations_on_a_key_keep_their_order(self):
+        get, delete = ({"op": op, "key": self.key} for op in ("get", "delete"))
+        for kv in (self.main, self.ledger, self.carts):
+            results = kv.batch([get, *puts([self.key], "a"), get, delete, get])
+            self.assertEqual([result.get("value") for result in results], [None, None, "a", None, None])
+            self.assertEqual(kv.batch([]), [])
+
+    def test_many_operations_take_few_requests_and_large_ones_fit(self):
+        relay = Relay()
+        kv = Client(relay.url, "ledger", timeout=60)
+        kv.batch(puts(f"{self.key}/{n}" for n in range(1100)))
+        self.assertLess(len(relay.requests), 8)
+        large = [f"{self.key}/large{n}" for n in range(8)]
+        kv.batch(puts(large, "v" * 900_000))
+        results = kv.batch({"op": "get", "key": key} for key in large)
+        self.assertEqual([len(result["value"]) for result in results], [900_000] * 8)
+        self.assertEqual(kv.delete_prefix(self.key), 1108)
+
+    def test_batch_continues_the_session(self):
+        self.main.batch(puts([self.key]))
+        self.assertNotEqual(self.main.session, "")
+
+    def test_failed_operation_raises_with_all_results(self):
+        large = puts([f"{self.key}/large"], "v" * 2_000_000)
+        with self.assertRaisesRegex(OutcomeUnknown, "too_large: 1 of 2") as caught:
+            self.ledger.batch(large + puts([self.key]))
+        results = pickle.loads(pickle.dumps(caught.exception)).results
+        self.assertEqual(["error" in result for result in results], [True, False])
+        error = self.fails_with("too_large", self.ledger.batch, [{"op": "get", "key": self.key}] + large)
+        self.assertEqual(error.results[0]["value"], "v")
+
+    def test_get_chooses_no_sibling_and_delete_removes_all(self):
+        self.carts.batch(puts([self.key], "milk") + puts([self.key], "eggs"))
+        self.fails_with("conflict", self.carts.batch, [{"op": "get", "key": self.key}])
+        self.carts.batch([{"op": "delete", "key": self.key}])
+        self.assertIsNone(self.carts.get(self.key))
+
+    def test_strong_batch_is_repeated_and_counts_once(self):
+        changes = self.ledger.watch(self.key)
+        refused = 200, b"[%s]" % refusal(503, "no_leader")[1]
+        actions = iter(["lose the answer", refused])
+        relay = Relay(lambda path, _: next(actions, None) if path.endswith("/batch") else None)
+        Client(relay.url, "ledger").batch(puts([self.key], "first"))
+        self.ledger.put(self.key, "second")
+        self.assertEqual([change.value for change in islice(changes, 2)], ["first", "second"])
+
+    def test_eventual_batch_stops_at_an_unknown_outcome(self):
+        kv = Client(Relay(at("/batch", "lose the answer")).url, "carts")
+        with self.assertRaises(OutcomeUnknown) as caught:
+            kv.batch(puts([self.key], "first") + puts([self.key], "second"))
+        self.assertEqual([result["error"].definite for result in caught.exception.results], [False, True])
+        self.assertEqual(kv.read(self.key).values, ["first"])
+
+
+class Caches(Case):
+    def test_cache_follows_its_prefix_until_the_client_is_closed(self):
+        a, b = f"{self.key}/a", f"{self.key}/b"
+        self.ledger.put(a, "1")
+        cache = self.ledger.cache(self.key)
+        self.assertEqual((dict(cache), cache.get(b), len(cache), a in cache), ({a: "1"}, None, 1, True))
+        self.ledger.txn(then=[{"op": "delete", "key": a}, *puts([b], "2")])
+        until(lambda: cache.copy() == {b: "2"})
+        self.ledger.close()
+        self.fails_with("closed", cache.get, b)
+
+    def test_cache_resumes_after_a_fork(self):
+        self.ledger.put(self.key, "before")
+        cache = self.ledger.cache(self.key)
+        self.assertEqual(cache[self.key], "before")
+
+        def follow():
+            for value in ("first", "second"):
+                self.ledger.put(self.key, value)
+                until(lambda: cache[self.key] == value)
+
+        self.assertTrue(in_child(follow))
+
+    def test_reset_swaps_the_whole_copy_and_a_lasting_error_raises(self):
+        steps = threading.Barrier(2, timeout=60)
+
+        def held(stream):
+            return lambda: [steps.wait(), steps.wait(), stream][-1]
+
+        kv = streaming(
+            event("0") + event("1.a", "a", "b", reset=True),
+            refusal(503, "unavailable"),
+            event("1.a") + event("0", "c", reset=True),
+            held(event("0") + event("0", "a", reset=True) + event("1.b", "d")),
+            held(refusal(401, "unauthorized")),
+        )
+        self.addCleanup(kv.close)
+        cache = kv.cache()
+        self.assertEqual(list(cache), ["a", "b"])
+        for expected in (["a", "b"], ["a", "d"]):
+            steps.wait()
+            self.assertEqual(list(cache), expected)
+            steps.wait()
+        with self.assertRaisesRegex(QuartetError, "unauthorized"):
+            for _ in range(6000):
+                self.assertEqual(cache["a"], "a")
+                time.sleep(0.01)
+
+    def test_first_read_raises_in_an_outage_and_a_later_one_succeeds(self):
+        is_down = True
+        kv = Client(Relay(lambda *_: refusal(503, "no_leader") if is_down else (200, stream)).url, "main", timeout=0.3)
+        stream = (event("0") + event("1.a", "a", reset=True)).encode()
+        self.addCleanup(kv.close)
+        cache = kv.cache()
+        self.assertRaises(QuartetError, cache.get, "a")
+        is_down = False
+        until(lambda: cache["a"] == "a")
+
+
 class Watches(Case):
     def test_resuming_within_a_transaction_skips_nothing(self):
         changes = self.ledger.watch(self.key)
@@ -226,14 +542,35 @@ class Watches(Case):
         self.ledger.put(self.key, "other")
         self.main.put(self.key, "present")
         foreign = next(self.ledger.watch(self.key, after="0")).cursor
-        with self.assertWarnsRegex(UserWarning, "starts over"):
-            self.assertEqual(next(self.main.watch(self.key, after=foreign)).value, "present")
+        error = self.fails_with("compacted", next, self.main.watch(self.key, after=foreign))
+        self.assertIn("on_reset", str(error))
         resets = []
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", UserWarning)
-            next(self.main.watch(self.key, after="0"))
-            next(self.main.watch(self.key, after=foreign, on_reset=lambda: resets.append(True)))
-        self.assertEqual(resets, [True])
+        change = next(self.main.watch(self.key, after=foreign, on_reset=lambda: resets.append(True)))
+        self.assertEqual((resets, change.value), ([True], "present"))
+
+    def changes_of(self, streams, **options):
+        found = []
+        with self.assertRaisesRegex(QuartetError, "unauthorized"):
+            for change in streaming(*streams).watch(**options):
+                found.append((change.value or f"-{change.key}", change.cursor))
+        return found
+
+    def test_watch_from_the_start_reports_vanished_keys_before_its_cursor_moves(self):
+        streams = [
+            event("0") + event("1.a", "a", "b", "c", reset=True) + event("2.a", "-c"),
+            event("2.a") + event("0", "d", reset=True),  # this listing breaks off
+            event("0") + event("0", "a", reset=True) + event("1.b", "e"),
+        ]
+        first = [("a", "0"), ("b", "0"), ("c", "1.a"), ("-c", "2.a")]
+        self.assertEqual(self.changes_of(streams, after="0"),
+                         first + [("d", "2.a"), ("a", "2.a"), ("e", "2.a"), ("-b", "2.a"), ("-d", "1.b")])
+        self.assertEqual(self.changes_of(streams, after="0", on_reset=lambda: None),
+                         first + [("d", "0"), ("a", "0"), ("e", "1.b")])
+
+    def test_watch_of_one_key_reports_its_state_unless_it_knew_of_its_absence(self):
+        stream = event("1.a") + event("1.b", reset=True) + event("1.c", reset=True) + event("1.d", "k", reset=True)
+        self.assertEqual(self.changes_of([stream], key="k"), [("-k", "1.b"), ("k", "1.d")])
+        self.assertEqual(self.changes_of([stream], key="k", after="0"), [("k", "1.d")])
 
     def test_watch_stays_with_a_healthy_replica_that_has_ended_its_stream(self):
         def stream(*changes):
@@ -271,6 +608,20 @@ class Failover(Case):
         actions = iter(["lose the answer", refusal(401, "unauthorized")])
         relay = Relay(lambda path, _: next(actions) if path.endswith("/txn") else None)
         self.assertRaises(OutcomeUnknown, Client(relay.url, "ledger").increment, self.key)
+
+    def test_fail_fast_sends_nothing_until_the_outage_ends(self):
+        is_down = True
+        relay = Relay(lambda *_: refusal(503, "no_leader") if is_down else None)
+        kv = Client([relay.url, relay.url + "/"], "ledger", timeout=0.5, fail_fast=True)
+        self.fails_with("no_leader", kv.get, self.key)
+        kv.timeout = 600
+        until(lambda: "fail_fast" in str(self.fails_with("no_leader", kv.get, self.key)))
+        for call in (lambda: kv.put(self.key, "v"), kv.watch, lambda: len(kv.cache()), lambda: kv.batch(puts("k"))):
+            self.fails_with("no_leader", call)
+        self.assertEqual({path.rpartition("/")[2] for path, _ in relay.requests}, {"keys"})
+        is_down = False
+        until(lambda: kv.increment(self.key) == 1)
+        kv.close()
 
     def test_silent_replica_is_left(self):
         with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -396,13 +747,53 @@ class Locks(Case):
         if child == 0:
             os._exit(0)
 
+    def test_forked_child_sees_the_renewals_and_the_release(self):
+        def outlast_ttl():
+            time.sleep(3.2)
+            assert not lock.lost
+
+        with self.ledger.lock(self.key, ttl=3) as lock:
+            self.assertTrue(in_child(outlast_ttl))
+        with self.ledger.lock(self.key, ttl=600) as lock:
+            child = multiprocessing.get_context("fork").Process(target=until, args=(lambda: lock.lost,))
+            child.start()
+        child.join()
+        self.assertEqual((child.exitcode, lock.lost), (0, False))
+
+    def test_decorated_function_holds_the_lock_in_each_call(self):
+        @self.ledger.lock(self.key)
+        def holders():
+            return len(list(self.ledger.scan(f"lock/{self.key}")))
+
+        self.assertEqual([holders(), holders(), holders.__wrapped__()], [1, 1, 0])
+
+    def test_use_that_would_run_unlocked_is_refused(self):
+        async def coroutine():
+            pass
+
+        def generator():
+            yield
+
+        async def async_generator():
+            yield
+
+        locking = self.ledger.lock(self.key)
+        for work in (coroutine, generator, async_generator, contextmanager(generator), Case):
+            self.assertRaises(TypeError, locking, work)
+        for work in (coroutine, generator, async_generator):
+            self.assertRaises(TypeError, locking(lambda: work()))
+        self.assertRaises(TypeError, bool, locking)
+        with locking:
+            self.assertRaises(TypeError, locking.__enter__)
+            self.assertRaises(LockHeld, self.ledger.lock(self.key, wait=0).__enter__)
+
 
 class OrdinaryUse(Case):
     def setUp(self):
         super().setUp()
         self.write_and_read("first")
 
-    def increment_with_alarm(self, handler):
+    def increment_with_alarm(self, handler, wrap=lambda function: function):
         """Runs the handler of a signal while a write waits for its answer."""
         handled = threading.Event()
 
@@ -417,15 +808,15 @@ class OrdinaryUse(Case):
                 signal.pthread_kill(threading.main_thread().ident, signal.SIGALRM)
                 handled.wait()
 
-        signal.signal(signal.SIGALRM, on_alarm)
+        signal.signal(signal.SIGALRM, wrap(on_alarm))
         self.ledger = Client(Relay(hold).url, "ledger", timeout=60)
         return self.ledger.increment(self.key)
 
-    def interrupt_with(self, kind):
+    def interrupt_with(self, kind, *wrap):
         def interrupt():
             raise kind("timed out")
 
-        self.assertRaises(kind, self.increment_with_alarm, interrupt)
+        self.assertRaises(kind, self.increment_with_alarm, interrupt, *wrap)
         self.write_and_read(kind.__name__)
 
     def test_ctrl_c(self):
@@ -433,6 +824,10 @@ class OrdinaryUse(Case):
 
     def test_time_limit(self):
         self.interrupt_with(TimeoutError)
+
+    def test_other_errors_of_a_signal_handler(self):
+        self.interrupt_with(OSError)
+        self.interrupt_with(ConnectionResetError, functools.partial)
 
     def test_call_in_signal_handler(self):
         self.assertEqual(self.increment_with_alarm(lambda: self.ledger.increment(self.key)), 2)
