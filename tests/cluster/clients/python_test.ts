@@ -40,7 +40,7 @@ Deno.test({
     WHY_NOT ?? await whyNoProgram("openssl"),
     "quartet.py accepts a plain root or an intermediate as its authority, and no foreign one",
   ),
-  async fn() {
+  async fn(): Promise<void> {
     const env = { PYTHONPATH: join(ROOT, "src/python") };
     const { code, stderr } = await runCommand("python3", ["-B", programPath("authorities.py")], "", env);
     assertEquals(code, 0, stderr);
