@@ -51,7 +51,7 @@ Deno.test(
     });
     await t.step("an unknown field is refused", async () => {
       const [answer] = await answersTo('{"id":1,"op":"put","key":"k","value":"v","consistency":"ALL"}');
-      assertEquals([answer!["ok"], (answer!["error"] as { code: string }).code], [
+      assertEquals([answer!["ok"], answer!["error"]], [
         false,
         "malformed_request",
       ]);
